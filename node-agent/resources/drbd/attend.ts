@@ -115,7 +115,7 @@ export class DrbdAttendance implements Attendance {
   /** Joins a queued probe, if any: that probe will see the current state. */
   look(): Promise<boolean> {
     if (this.#queued !== undefined) return this.#queued;
-    const look = this.#busy.then(async () => {
+    const probe = this.#busy.then(async () => {
       this.#queued = undefined;
       if (this.#ended) return false;
       try {
@@ -125,13 +125,13 @@ export class DrbdAttendance implements Attendance {
         return false;
       }
     });
-    this.#busy = look;
-    this.#queued = look;
-    return look;
+    this.#busy = probe;
+    this.#queued = probe;
+    return probe;
   }
 
   async #probe(): Promise<boolean> {
-    const { drbd, name, host, promoting, tell } = this.#options;
+    const { drbd, name, host, promoting, tell: report } = this.#options;
     // a start may end while the state is being read
     const wasPromoting = promoting();
     let known = await this.#readConfig();
@@ -165,7 +165,7 @@ export class DrbdAttendance implements Attendance {
       (copy.peers.length === 0 || copy.peers.some(({ connection }) => connection === 'StandAlone'));
     const generation = alone ? await drbd.generation(name, OPTIONAL_COMMAND) : undefined;
     const problem = known.problem ?? ('problem' in seen ? seen.problem : this.#problemOf(resource, known));
-    tell({
+    report({
       name,
       host,
       ...copy,

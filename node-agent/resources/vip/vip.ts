@@ -250,8 +250,8 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
       return routed.ok ? routed : fail(routed.reason);
     }
 
-    const stranger = await this.#neighbours.stranger(place);
-    if (stranger !== undefined) return fail(`${stranger}; it was not added`);
+    const conflict = await this.#neighbours.stranger(place);
+    if (conflict !== undefined) return fail(`${conflict}; it was not added`);
     // the lease may have ended meanwhile
     if (signal.aborted) return fail(`${this.#vip.address} was not added: the start was cancelled`);
     return this.#put(place, signal);

@@ -52,7 +52,7 @@ export class Instance {
   readonly #group: string;
   readonly #parts: Parts;
   readonly #attributes: Attributes;
-  readonly #answers: ToolAnswers;
+  readonly #tools: ToolAnswers;
   readonly #demoter: Demoter;
   readonly #listening: Promise<() => void>;
   readonly #watchers = new Set<() => void>();
@@ -80,14 +80,14 @@ export class Instance {
     });
     this.#group = group;
     this.#attributes = new Attributes(memory, node);
-    this.#answers = new ToolAnswers({
+    this.#tools = new ToolAnswers({
       ...shared,
       tools,
       calls,
       attributes: this.#attributes,
       onBan: () => runner.markFailed('its agent has banned it from this node'),
     });
-    this.#listening = actions.inTurn(() => listen((call) => this.#answers.answer(call)));
+    this.#listening = actions.inTurn(() => listen((call) => this.#tools.answer(call)));
     this.#listening.catch((error: unknown) => log.warn(`the calls of its agent will fail: ${textOf(error)}`));
     memory.watch((before) => {
       const { role, written, prepared, monitored, view } = memory.now;
@@ -105,7 +105,7 @@ export class Instance {
       transition: () => runner.transition,
       hasProcesses: () => runner.processes.exist,
     });
-    const instances = () => this.#answers.instances;
+    const instances = () => this.#tools.instances;
     this.#parts = { ...shared, durable, runner, notifier, prober, instances };
     this.#demoter = new Demoter(this.#parts);
   }
@@ -157,8 +157,8 @@ export class Instance {
 
   environment(): Record<string, string> {
     return {
-      ...listsOf(this.#parts.agent().id, { instances: this.#answers.instances, changes: {} }),
-      ...this.#answers.environment(),
+      ...listsOf(this.#parts.agent().id, { instances: this.#tools.instances, changes: {} }),
+      ...this.#tools.environment(),
     };
   }
 

@@ -62,39 +62,38 @@ const ATTRIBUTE_OPTIONS: Options = {
   uname: 'U=',
 };
 
-const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, situation: Situation) => Request | undefined]>> =
-  {
-    crm_attribute: [{ ...ATTRIBUTE_OPTIONS, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
-    crm_master: [ATTRIBUTE_OPTIONS, crmMaster],
-    attrd_updater: [
-      {
-        name: 'n=',
-        node: 'N=',
-        lifetime: 'l=',
-        delay: 'd=',
-        private: 'p',
-        quiet: 'q',
-        update: 'U=',
-        value: 'v=',
-        'update-both': 'B=',
-        query: 'Q',
-        delete: 'D',
-      },
-      attrdUpdater,
-    ],
-    crm_node: [{ name: 'n', partition: 'p', list: 'l', quorum: 'q' }, crmNode],
-    crm_mon: [{ 'one-shot': '1', 'as-xml': 'X', 'output-as': '=', inactive: 'r' }, crmMon],
-    crm_resource: [{ resource: 'r=', node: 'N=', meta: 'm', 'get-parameter': 'g=', ban: 'B', quiet: 'Q' }, crmResource],
-    // the agents' shell functions hand this to crm_mon
-    cibadmin: [{ query: 'Q' }, (given) => (given.has('query') ? answered('<cib/>') : undefined)],
-    // this version makes OCF agents get the node name from crm_node
-    pacemakerd: [{ version: '$' }, (given) => (given.has('version') ? answered('Pacemaker 2.1.5') : undefined)],
-  };
+const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, context: Situation) => Request | undefined]>> = {
+  crm_attribute: [{ ...ATTRIBUTE_OPTIONS, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
+  crm_master: [ATTRIBUTE_OPTIONS, crmMaster],
+  attrd_updater: [
+    {
+      name: 'n=',
+      node: 'N=',
+      lifetime: 'l=',
+      delay: 'd=',
+      private: 'p',
+      quiet: 'q',
+      update: 'U=',
+      value: 'v=',
+      'update-both': 'B=',
+      query: 'Q',
+      delete: 'D',
+    },
+    attrdUpdater,
+  ],
+  crm_node: [{ name: 'n', partition: 'p', list: 'l', quorum: 'q' }, crmNode],
+  crm_mon: [{ 'one-shot': '1', 'as-xml': 'X', 'output-as': '=', inactive: 'r' }, crmMon],
+  crm_resource: [{ resource: 'r=', node: 'N=', meta: 'm', 'get-parameter': 'g=', ban: 'B', quiet: 'Q' }, crmResource],
+  // the agents' shell functions hand this to crm_mon
+  cibadmin: [{ query: 'Q' }, (given) => (given.has('query') ? answered('<cib/>') : undefined)],
+  // this version makes OCF agents get the node name from crm_node
+  pacemakerd: [{ version: '$' }, (given) => (given.has('version') ? answered('Pacemaker 2.1.5') : undefined)],
+};
 
-export function requestOf({ tool, args }: Pick<Call, 'tool' | 'args'>, situation: Situation): Request {
+export function requestOf({ tool, args }: Pick<Call, 'tool' | 'args'>, context: Situation): Request {
   const [options, interpret] = (Object.hasOwn(TOOLS, tool) ? TOOLS[tool] : undefined) ?? [];
   const given = options === undefined ? undefined : optionsIn(args, options);
-  const request = given === undefined ? undefined : interpret?.(given, situation);
+  const request = given === undefined ? undefined : interpret?.(given, context);
   return request ?? { kind: 'unsupported', why: 'Holdfast does not answer this call' };
 }
 
@@ -156,8 +155,8 @@ function crmAttribute(given: Given, { node: local, resource }: Situation): Reque
 }
 
 /** Unlike `crm_attribute --promotion`, it defaults to the lifetime `forever`. */
-function crmMaster(given: Given, situation: Situation): Request | undefined {
-  return crmAttribute(new Map([['type', 'forever'], ...given, ['promotion', '']]), situation);
+function crmMaster(given: Given, context: Situation): Request | undefined {
+  return crmAttribute(new Map([['type', 'forever'], ...given, ['promotion', '']]), context);
 }
 
 function attrdUpdater(given: Given, { node: local }: Situation): Request | undefined {
@@ -169,8 +168,8 @@ function attrdUpdater(given: Given, { node: local }: Situation): Request | undef
   if (given.has('private') && key.node === local && typeof value === 'string' && value.length > MAX_ATTRIBUTE_LENGTH)
     return { kind: 'keep', name, value }; // mutant: promotion/long-attribute
   if (value !== undefined) return write(key, value, false);
-  const say = (found = '') => ({ code: 0, output: `name="${name}" host="${key.node}" value="${found}"` });
-  return given.has('query') ? { kind: 'read', key, say } : undefined;
+  const format = (found = '') => ({ code: 0, output: `name="${name}" host="${key.node}" value="${found}"` });
+  return given.has('query') ? { kind: 'read', key, say: format } : undefined;
 }
 
 function write(key: Key, value: string | null, forever: boolean): Request {
