@@ -47,7 +47,7 @@ export class Script implements Member {
     host.processes.add(this);
     void this.sleep(host.world.random.between(10, 60))
       .then(() => behaviour.actions[action](this))
-      .then((code) => this.#end({ code, reason: `${action}: exit code ${code}` }));
+      .then((code) => this.#end({ code, action, reason: `${action}: exit code ${code}` }));
     return this.#ended.promise.finally(() => {
       process.clock.clear(timer);
       signal.removeEventListener('abort', killAll);
