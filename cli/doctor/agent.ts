@@ -23,14 +23,14 @@ import { type Finding, sayer } from './finding.ts';
 
 export interface AgentProcessFacts {
   readonly stateDir: string;
-  /** Something answers on its socket. */
+  /** True if the agent's socket responds. */
   readonly answers: boolean;
   readonly pid: number | undefined;
   /** The service unit of its cgroup. */
   readonly unit: string | undefined;
-  /** The state of that unit in systemd (without one: of the unit with the usual name), or why systemd could not be asked. */
+  /** The state of that unit (default: `AGENT_UNIT`), or why systemd could not be queried. */
   readonly supervision: Supervision | { readonly unreadable: string };
-  /** A declared resource is a service of systemd. */
+  /** True if a declared resource is a systemd service. */
   readonly runsServices: boolean;
 }
 
@@ -49,18 +49,18 @@ export function agentFindings(facts: AgentProcessFacts, timing: LeaseTiming | un
   const { answers, pid, stateDir } = facts;
   const found = [...unitFindings(facts, timing)];
   if (!answers) {
-    const log = `look at its log: journalctl -u ${facts.unit ?? AGENT_UNIT}`;
+    const log = `check its log: journalctl -u ${facts.unit ?? AGENT_UNIT}`;
     const running =
       pid === undefined
-        ? error('agent', `none runs for ${stateDir}: this node takes no group`, startOf(facts))
+        ? error('agent', `is not running for ${stateDir}: this node cannot run any group`, startCommand(facts))
         : error('agent', `process ${pid} does not answer on ${stateDir}/agent.sock`, log);
     return [...running, ...found];
   }
   if (found.length > 0) return found;
-  return ok('agent', `runs as ${facts.unit}, and is started again whenever it ends`);
+  return ok('agent', `runs as ${facts.unit}, and is restarted whenever it exits`);
 }
 
-/** Reports strays that the agent does not stop, or has not stopped yet. */
+/** Reports orphans that the agent does not stop, or has not stopped yet. */
 export function unleasedFindings(
   groups: readonly {
     readonly group: string;
@@ -72,23 +72,23 @@ export function unleasedFindings(
       warning(
         `${group}/${resource}`,
         reason,
-        `if it is not meant to run here, stop it; holdfast why ${group} says who may have it`,
+        `if it is not meant to run here, stop it; holdfast why ${group} shows where it may run`,
       ),
     ),
   );
 }
 
-function startOf({ supervision }: AgentProcessFacts): string {
+function startCommand({ supervision }: AgentProcessFacts): string {
   const known = !('unreadable' in supervision) && supervision.load === 'loaded';
   return known ? `systemctl enable --now ${AGENT_UNIT}` : `holdfast agent, or as a unit (${UNIT_TEXT})`;
 }
 
 function* unitFindings({ unit, supervision, answers, runsServices }: AgentProcessFacts, timing?: LeaseTiming) {
   if ('unreadable' in supervision)
-    return yield* unknown('agent', `what supervises it was not looked at: ${supervision.unreadable}`);
+    return yield* unknown('agent', `its supervisor was not checked: ${supervision.unreadable}`);
   if (unit === undefined || supervision.load !== 'loaded') {
     const fix = `run it as ${AGENT_UNIT} (${UNIT_TEXT})`;
-    if (answers) yield* warning('agent', 'no unit of systemd runs it: nothing starts it again when it ends', fix);
+    if (answers) yield* warning('agent', 'does not run in a systemd unit, so it is not restarted when it exits', fix);
     return;
   }
   const set = (setting: string) => dropIn(unit, setting);
@@ -101,16 +101,16 @@ function* unitFindings({ unit, supervision, answers, runsServices }: AgentProces
   if (!supervision.delegate)
     yield* warning(
       unit,
-      'Delegate= is off: systemd may move what the agent runs to other cgroups',
+      'Delegate= is off: systemd may move the agent’s processes to other cgroups',
       set('Delegate=yes'),
     );
   if (supervision.restart !== 'always')
-    yield* warning(unit, `Restart=${supervision.restart}: an agent that ends stays ended`, set('Restart=always'));
+    yield* warning(unit, `Restart=${supervision.restart}: the agent is not always restarted`, set('Restart=always'));
   const left = timing === undefined ? undefined : timing.leaseMs - timing.stopMs - timing.renewMs;
   if (left !== undefined && supervision.restart !== 'no' && supervision.restartMs >= left)
     yield* warning(
       unit,
-      `RestartSec=${supervision.restartMs} ms: an agent that ends is not back within ${left} ms (lease ${timing?.leaseMs} − forced stop ${timing?.stopMs} − age of the last renewal, up to ${timing?.renewMs}), and its services are taken down`,
+      `RestartSec=${supervision.restartMs} ms: an agent that exits is not back within ${left} ms (lease ${timing?.leaseMs} − forced stop ${timing?.stopMs} − age of the last renewal, up to ${timing?.renewMs}), and its services are taken down`,
       set('RestartSec=200ms'),
     );
   if (!supervision.file.startsWith('enabled'))
@@ -122,12 +122,12 @@ function* unitFindings({ unit, supervision, answers, runsServices }: AgentProces
   if (runsServices && unit !== AGENT_UNIT)
     yield* warning(
       unit,
-      `is not called ${AGENT_UNIT}, which services are ordered by: when the machine goes down they are stopped beside the agent instead of after it`,
+      `is not called ${AGENT_UNIT}, which services are ordered by: at shutdown they are stopped in parallel with the agent instead of after it`,
       `rename it: mv /etc/systemd/system/${unit} /etc/systemd/system/${AGENT_UNIT}, systemctl daemon-reload, stop the old and enable the new one`,
     );
 }
 
-/** Each setting in a file of its own, so that one fix does not undo another. */
+/** Uses one drop-in per setting, so that one fix does not undo another. */
 function dropIn(unit: string, setting: string): string {
   const directory = `/etc/systemd/system/${unit}.d`;
   const file = `${directory}/holdfast-${setting.split('=', 1)[0]?.toLowerCase()}.conf`;
@@ -140,11 +140,11 @@ export function readGuard(stateDir: string, seen: readonly SeenProcess[], old: s
   const protections = found === undefined ? undefined : protectionsOf(found.pid);
   return {
     pid: protections === undefined ? undefined : found?.pid,
-    /** Of the running guard, from /proc. */
+    /** This and the next two are read from /proc. */
     locked: (protections?.lockedBytes ?? 0) > 0,
     realtime: protections?.realtime ?? false,
     spared: (protections?.oomScoreAdjust ?? 0) <= -1_000,
-    /** Why another build of the guard runs than the one installed with the agent; undefined where it is that one. */
+    /** Why the running guard differs from the installed build. Undefined if they are the same. */
     old,
   };
 }
@@ -152,10 +152,10 @@ export function readGuard(stateDir: string, seen: readonly SeenProcess[], old: s
 export type GuardFacts = ReturnType<typeof readGuard>;
 
 export function guardFindings(facts: GuardFacts): Finding[] {
-  const say = sayer('guard');
+  const report = sayer('guard');
   if (facts.pid === undefined)
-    return say.unknown('guard', 'none runs, so its protections cannot be looked at; the agent starts it');
-  const lacks = [
+    return report.unknown('guard', 'is not running, so its protections cannot be checked; the agent starts it');
+  const protections = [
     [
       facts.locked,
       'its memory is not locked: it may be late on a machine that swaps',
@@ -166,25 +166,25 @@ export function guardFindings(facts: GuardFacts): Finding[] {
       'it has no real-time priority: it may be late on a loaded machine',
       'CAP_SYS_NICE, LimitRTPRIO=10; where the kernel shares real-time by cgroup, cpu.rt_runtime_us',
     ],
-    [facts.spared, 'the kernel may end it when memory runs out', 'CAP_SYS_RESOURCE'],
+    [facts.spared, 'the OOM killer may kill it', 'CAP_SYS_RESOURCE'],
   ] as const;
-  const restart = `with nothing held here, end the guard (kill ${facts.pid}) and the agent starts it anew`;
-  const found = lacks
+  const restart = `when this node runs no group, stop the guard (kill ${facts.pid}) and the agent restarts it`;
+  const found = protections
     .filter(([has]) => !has)
-    .flatMap(([, what, needs]) => say.warning('guard', what, `run the agent as root, with ${needs}; ${restart}`));
+    .flatMap(([, what, needs]) => report.warning('guard', what, `run the agent as root, with ${needs}; ${restart}`));
   if (facts.old !== undefined) {
-    const detail = `is of another version than the agent, so that an upgrade has mended nothing in it: ${facts.old}`;
+    const detail = `is not the same version as the agent, so it lacks the fixes of the upgrade: ${facts.old}`;
     found.push(
-      ...say.warning('guard', detail, 'systemctl restart holdfast, which has it replaced; what runs here goes on'),
+      ...report.warning('guard', detail, 'systemctl restart holdfast, which replaces it; resources keep running'),
     );
   }
   return orHealthy(
     found,
-    say.ok('guard', 'has its memory locked, real-time priority, and is spared when memory runs out'),
+    report.ok('guard', 'has its memory locked, real-time priority, and is exempt from the OOM killer'),
   );
 }
 
-/** @throws when the directory cannot be looked at. */
+/** @throws if the directory cannot be read. */
 export async function readStateDir(path: string) {
   const [found, space] = await Promise.all([stat(path), statfs(path)]);
   const identityProblem = await loadIdentity(path).then(
@@ -220,42 +220,42 @@ function mountOf(path: string): MountEntry | undefined {
   }
 }
 
-/** The state itself needs a few hundred bytes; the rest is time to react, a day or so, when something else fills the disk. */
+/** The state needs a few hundred bytes. The margin leaves about a day to react when another program fills the disk. */
 const LOW_BYTES = 64 << 20;
 const NO_BYTES = 1 << 20;
 
 export function stateDirFindings(facts: StateDirFacts): Finding[] {
   const files = facts.freeFiles === Number.POSITIVE_INFINITY ? 'no limit of' : facts.freeFiles;
   const free = `${Math.floor(facts.freeBytes / (1 << 20))} MiB and ${files} files are free`;
-  const found = [...stateDirTroubles(facts, free)];
+  const found = [...stateDirProblems(facts, free)];
   return orHealthy(found, sayer('state-directory').ok(facts.path, `private, on ${facts.fileSystem}; ${free}`));
 }
 
-function* stateDirTroubles(facts: StateDirFacts, free: string) {
-  const say = sayer('state-directory');
+function* stateDirProblems(facts: StateDirFacts, free: string) {
+  const report = sayer('state-directory');
   const { path, mode, uid, fileSystem, freeBytes, freeFiles } = facts;
-  if (uid !== 0) yield* say.error(path, `belongs to uid ${uid}, who could write the policy`, `chown root ${path}`);
+  if (uid !== 0) yield* report.error(path, `belongs to uid ${uid}, who could write the policy`, `chown root ${path}`);
   if ((mode & 0o022) !== 0)
-    yield* say.error(path, 'can be written by group or others, who could replace the policy', `chmod go-w ${path}`);
+    yield* report.error(path, 'can be written by group or others, who could replace the policy', `chmod go-w ${path}`);
   const { message, fix: remedy = 'holdfast node remove NODE, then join again' } = facts.identityProblem ?? {};
-  if (message !== undefined) yield* say.error(path, message, remedy);
+  if (message !== undefined) yield* report.error(path, message, remedy);
   if (fileSystem === 'tmpfs' || fileSystem === 'ramfs')
-    yield* say.error(
+    yield* report.error(
       path,
-      `is on a ${fileSystem}: key and epochs are forgotten at a reboot`,
+      `is on a ${fileSystem}: key and epochs are lost on reboot`,
       'move it to a disk: holdfast join --state-dir',
     );
   if (facts.readOnly)
-    yield* say.error(
+    yield* report.error(
       path,
       'is on a file system that is read-only',
-      'look in dmesg for errors of the disk; mount it writable',
+      'check dmesg for disk errors; mount it writable',
     );
   const fix = `free space there: df -h ${path}; df -i ${path}`;
   if (freeBytes < NO_BYTES || freeFiles < 8)
-    yield* say.error(path, `${free}: no epoch can be written, so no group can be started here`, fix);
+    yield* report.error(path, `${free}: no epoch can be written, so no group can be started here`, fix);
   else if (freeBytes < LOW_BYTES || freeFiles < 1_000)
-    yield* say.warning(path, `${free}: when nothing is left no group can be started here`, fix);
+    yield* report.warning(path, `${free}: once it is full, no group can be started here`, fix);
 }
 
 export function agentProcess(stateDir: string, seen: readonly SeenProcess[]): SeenProcess | undefined {
@@ -267,8 +267,11 @@ export function guardProcess(stateDir: string, seen: readonly SeenProcess[]): Se
 }
 
 function usesDirectory(argv: readonly string[], stateDir: string, byDefault: string): boolean {
-  const its = optionIn(argv, '--state-dir') ?? byDefault;
-  return its === stateDir || (existsSync(its) && existsSync(stateDir) && realpathSync(its) === realpathSync(stateDir));
+  const directory = optionIn(argv, '--state-dir') ?? byDefault;
+  return (
+    directory === stateDir ||
+    (existsSync(directory) && existsSync(stateDir) && realpathSync(directory) === realpathSync(stateDir))
+  );
 }
 
 /** `holdfast agent`, or the program run by Node from its source. */
@@ -277,7 +280,7 @@ function isAgent(argv: readonly string[]): boolean {
   return (at === 1 || at === 2) && /^(holdfast|main\.ts)|^agent-.*\.cjs$/.test(basename(argv[at - 1] ?? ''));
 }
 
-/** The last one that is given counts. */
+/** The value of a command-line option. The last occurrence wins. */
 export function optionIn(words: readonly string[], name: string): string | undefined {
   const at = words.findLastIndex((word) => word === name || word.startsWith(`${name}=`));
   if (at === -1) return undefined;

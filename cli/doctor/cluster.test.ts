@@ -33,7 +33,7 @@ const running: Status['groups'][string] = {
   candidates: [eligible('alice'), eligible('bob')],
 };
 const paused = { since: at, until: '2026-11-22T12:00:00.000Z', reason: 'new disk' };
-const sound: Status = {
+const healthy: Status = {
   schema: 'holdfast/status/v1',
   cluster: 'shop',
   at,
@@ -43,16 +43,16 @@ const sound: Status = {
 };
 
 const find = (differs: Partial<Status>, facts: Partial<ClusterFacts> = {}) =>
-  clusterFindings({ status: { ...sound, ...differs }, timing: LEASE_PROFILES.default, events: [], ...facts });
+  clusterFindings({ status: { ...healthy, ...differs }, timing: LEASE_PROFILES.default, events: [], ...facts });
 
-test('a coordinator that dies with a node comes first', () => {
+test('a coordinator that runs on a node is reported first', () => {
   const [first] = find({ coordinator: { node: 'alice' } });
   expectFindings(first === undefined ? [] : [first], [
     [/^error shop: THE COORDINATOR RUNS ON alice: /, /^take it to a machine that is no node/],
   ]);
 });
 
-test('a cluster is to have a drill every 90 days', () => {
+test('a drill is due every 90 days', () => {
   const createdAt = '2025-11-22T11:00:00.000Z';
   const drill = { operation: 'op', at: '2026-11-01T11:00:00.000Z', passed: true, detail: 'web would have stopped' };
   const drills = (differs: Partial<Status>) => find(differs).filter(({ subject }) => subject === 'drill');
@@ -67,7 +67,7 @@ test('a cluster is to have a drill every 90 days', () => {
   expectFindings(drills({}), []);
 });
 
-test('a sound cluster has nothing but what is in order', () =>
+test('a healthy cluster has only ok findings', () =>
   expectFindings(find({}), [
     [/^ok revision 4: is in force on every node that reports/],
     [/^ok alice: is ready/],
@@ -76,7 +76,7 @@ test('a sound cluster has nothing but what is in order', () =>
     [/^ok lease: of 4000 ms/],
   ]));
 
-test('a group that could run twice is a warning with its ways out', () => {
+test('a group that could run twice is a warning with its fixes', () => {
   const risk = { name: 'may-run-twice', resources: [{ id: 'app', type: 'ocf', why: 'Docker runs the container' }] };
   expectFindings(
     find({ groups: { web: { ...running, risk } } }).filter(({ level }) => level !== 'ok'),
@@ -89,7 +89,7 @@ test('a group that could run twice is a warning with its ways out', () => {
   );
 });
 
-test('a webhook that does not arrive is named, one that was disabled more loudly', () => {
+test('a failing webhook is a warning, and a disabled webhook an error', () => {
   const webhook: Webhook = {
     id: 'wh_1',
     url: 'https://hooks.example.org/…',
@@ -114,13 +114,13 @@ test('a webhook that does not arrive is named, one that was disabled more loudly
     },
   ).filter(({ check }) => check === 'webhooks');
   expectFindings(found, [
-    [/^ok wh_1: https:\/\/hooks\.example\.org\/… is told/],
-    [/^warning wh_2: .* was not told: answered 503; 3 notices wait/, /^holdfast webhook deliveries wh_2$/],
-    [/^error wh_3: .* is told nothing any more: the receiver answered 410; 1 notice wait/, /webhook enable wh_3$/],
+    [/^ok wh_1: https:\/\/hooks\.example\.org\/… is notified/],
+    [/^warning wh_2: .* was not notified: answered 503; 3 notices wait/, /^holdfast webhook deliveries wh_2$/],
+    [/^error wh_3: .* is no longer notified: the receiver answered 410; 1 notice wait/, /webhook enable wh_3$/],
   ]);
 });
 
-test('what requires the uplink, is about to change, or has one node is in order as it is', () => {
+test('a group that requires the uplink, is in transition or has one node is ok', () => {
   for (const differs of [
     { survives: false, requires: 'uplink' as const },
     { survives: false, settling: true as const },
@@ -141,7 +141,7 @@ test('what requires the uplink, is about to change, or has one node is in order 
   );
 });
 
-/** What is not in order of a cluster that differs from the sound one. */
+/** Deviations from the healthy cluster, with their expected findings. */
 const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
   [
     'nothing configured',
@@ -150,34 +150,34 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
   ],
   [
     'a node that has not joined',
-    { nodes: { ...sound.nodes, carol: { ...lost, joined: false, agentVersion: null } } },
+    { nodes: { ...healthy.nodes, carol: { ...lost, joined: false, agentVersion: null } } },
     [/^warning carol: .*has not joined/, /^holdfast node token create --node carol/],
   ],
   [
     'a node that was removed and is still named',
-    { nodes: { ...sound.nodes, carol: { ...lost, state: 'removed', joined: false } } },
+    { nodes: { ...healthy.nodes, carol: { ...lost, state: 'removed', joined: false } } },
     [/^warning carol: was removed/, /holdfast apply FILE/],
   ],
   [
     'a node that was never started',
-    { nodes: { ...sound.nodes, carol: { ...lost, agentVersion: null, lastSeenMs: null } } },
+    { nodes: { ...healthy.nodes, carol: { ...lost, agentVersion: null, lastSeenMs: null } } },
     [/^warning carol: .*its agent has not started/, /^on carol: systemctl enable --now holdfast/],
   ],
   [
     'a lost node',
-    { nodes: { ...sound.nodes, carol: lost } },
+    { nodes: { ...healthy.nodes, carol: lost } },
     [/^error carol: has not reported for 47 s/, /holdfast node remove carol$/],
   ],
   [
     'a node that was declared dead',
-    { nodes: { ...sound.nodes, carol: { ...lost, note: 'declared dead' } } },
+    { nodes: { ...healthy.nodes, carol: { ...lost, note: 'declared dead' } } },
     [/^error carol: declared dead/, /^on carol: systemctl/],
   ],
   [
     'a node that refuses',
     {
       nodes: {
-        ...sound.nodes,
+        ...healthy.nodes,
         bob: {
           ...ready,
           refusals: [{ group: 'web', resource: 'nginx', reason: '/var/lib/holdfast/policy.yaml:7: no' }],
@@ -259,7 +259,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
     [/^warning web: is paused until .*2026.* \(new disk\); nobody takes it over/, /group resume web$/],
   ],
   [
-    'a node in maintenance, and nothing of what it runs',
+    'a node in maintenance, but none of its groups',
     {
       groups: { web: { ...running, candidates: [eligible('alice'), not('bob', { rule: 'standby' })] } },
       nodes: { alice: { ...ready, maintenance: paused }, bob: ready },
@@ -276,7 +276,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
         },
       },
     },
-    [/^warning bob: works by revision 3, not yet 4/, /holdfast doctor, on bob/],
+    [/^warning bob: uses revision 3, not yet 4/, /holdfast doctor, on bob/],
     [/^warning web: only alice/, /why web/],
   ],
   [
@@ -294,18 +294,18 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
         },
       },
     },
-    [/^error revision 4: is not yet in force anywhere: alice works by 3, bob works by 3/, /on alice$/],
+    [/^error revision 4: is not yet in force anywhere: alice uses 3, bob uses 3/, /on alice$/],
     [/^error web: is waiting/, /why web/],
   ],
 ];
 for (const [what, differs, ...expected] of table)
-  test(`${what} is named`, () =>
+  test(`${what} is reported`, () =>
     expectFindings(
       find(differs).filter(({ level }) => level !== 'ok'),
       expected,
     ));
 
-test('a group that follows another, or waits for a person, lacks no second node: what it waits for is said', () => {
+test('a colocated or manual-failover group reports its dependency instead of a missing second node', () => {
   const candidates = (reason: Candidate['reasons'][number]) => [eligible('alice'), not('bob', reason)];
   const findings = find({
     groups: {
@@ -323,7 +323,7 @@ test('a group that follows another, or waits for a person, lacks no second node:
   expectFindings(apart, [[/^warning web: only alice could run it/, /why web/]]);
 });
 
-test('a group that is meant for one node, one stopped on purpose and a node in standby are in order, and said', () => {
+test('a single-node group, a stopped group and a drained node are reported as ok', () => {
   const findings = find({
     groups: { web: { ...running, candidates: [eligible('alice')] }, db: { ...running, state: 'stopped', owner: null } },
     nodes: { alice: ready, bob: { ...ready, state: 'standby' } },
@@ -334,7 +334,7 @@ test('a group that is meant for one node, one stopped on purpose and a node in s
   );
 });
 
-test('leases that ran out on nodes that were up within a day speak for a longer one; older ones do not', () => {
+test('only recent lease expiries on running nodes suggest a longer lease', () => {
   const events = [
     { at: '2026-11-20T11:00:00.000Z', kind: 'agent.lease-lost', node: 'carol' },
     { at: '2026-11-22T02:00:00.000Z', kind: 'agent.lease-lost', node: 'alice' },
@@ -342,9 +342,9 @@ test('leases that ran out on nodes that were up within a day speak for a longer 
     { at: '2026-11-22T03:00:00.000Z', kind: 'node.lost', node: 'bob' },
   ];
   const about = (facts: Partial<ClusterFacts>) => find({}, facts).filter(({ check }) => check === 'timing');
-  expectFindings(about({ events }), [[/^warning lease: of 4000 ms ran out.*: alice 2×$/, /lease: wan/]]);
+  expectFindings(about({ events }), [[/^warning lease: of 4000 ms expired.*: alice 2×$/, /lease: wan/]]);
   expectFindings(about({ events, timing: LEASE_PROFILES.wan }), [
-    [/^warning lease: of 15000 ms/, /^look at load and network of those nodes \(holdfast events --since 24h\)$/],
+    [/^warning lease: of 15000 ms/, /^check load and network of those nodes \(holdfast events --since 24h\)$/],
   ]);
   expectFindings(about({ events, timing: undefined }), []);
 });

@@ -1,4 +1,4 @@
-/** Checks the cluster as a whole, by the status that the coordinator gives. */
+/** Checks the cluster as a whole, from the coordinator's status. */
 import { eligibility, findingsBySubject, type Finding as StatusFinding } from '../../messages/findings/index.ts';
 import { serviceOf, staysPut } from '../../messages/takeover.ts';
 import { riskText } from '../../messages/warnings.ts';
@@ -25,20 +25,20 @@ const LOOK_BACK_MS = 24 * 3_600_000;
 
 export function clusterFindings(facts: ClusterFacts): Finding[] {
   const { status } = facts;
-  const about = findingsBySubject(status);
+  const findingsFor = findingsBySubject(status);
   const shown = (found: readonly StatusFinding[]) => found.flatMap((one) => fromCatalogue(one, status));
   return [
-    ...shown(about('cluster')),
+    ...shown(findingsFor('cluster')),
     ...configurationFindings(status),
     ...Object.entries(status.nodes).flatMap(([name, node]) => {
-      const found = about('node', name);
+      const found = findingsFor('node', name);
       return [...healthyNode(name, node, found), ...shown(found)];
     }),
     ...copyFindings(
       Object.entries(status.nodes).flatMap(([node, { copies = [] }]) => copies.map((copy) => ({ node, copy }))),
     ),
     ...Object.entries(status.groups).flatMap(([name, group]) => {
-      const found = about('group', name);
+      const found = findingsFor('group', name);
       return [...healthyGroup(name, group, found, status), ...shown(found)];
     }),
     ...leaseFindings(facts),
@@ -49,16 +49,16 @@ export function clusterFindings(facts: ClusterFacts): Finding[] {
 
 function webhookFinding({ id, url, state, reason, pending, last }: Webhook): Finding[] {
   const { ok, warning, error } = sayer('webhooks');
-  const waiting = pending === 0 ? '' : `; ${pending} notice${pending === 1 ? '' : 's'} wait`;
+  const waiting = pending === 0 ? '' : `; ${pending} notification${pending === 1 ? '' : 's'} pending`;
   const fix = `holdfast webhook deliveries ${id}`;
   if (state === 'disabled')
     return error(
       id,
-      `${url} is told nothing any more: ${reason ?? 'it was disabled'}${waiting}`,
-      `${fix}; when it answers: holdfast webhook enable ${id}`,
+      `${url} is no longer notified: ${reason ?? 'it was disabled'}${waiting}`,
+      `${fix}; when it responds: holdfast webhook enable ${id}`,
     );
-  if (last !== null && !last.ok) return warning(id, `${url} was not told: ${last.detail}${waiting}`, fix);
-  return ok(id, `${url} is told${last === null ? ', once there is something to tell' : ''}`);
+  if (last !== null && !last.ok) return warning(id, `${url} was not notified: ${last.detail}${waiting}`, fix);
+  return ok(id, `${url} is notified${last === null ? '; no event so far' : ''}`);
 }
 
 function configurationFindings(status: Status): Finding[] {
@@ -73,13 +73,13 @@ function configurationFindings(status: Status): Finding[] {
       if (reason?.rule === 'outdated-config') outdated.set(node, reason.revision);
       else if (status.nodes[node]?.state === 'ready') current.add(node);
     }
-  const fix = (node: string) => `see whether its agent runs and reports: holdfast doctor, on ${node}`;
+  const fix = (node: string) => `check that its agent runs and reports: holdfast doctor, on ${node}`;
   const [first] = outdated.keys();
   if (first !== undefined && current.size === 0)
     return error(subject, `is not yet in force anywhere: ${listed(outdated)}`, fix(first));
   if (outdated.size > 0)
     return [...outdated].flatMap(([node, revision]) =>
-      warning(node, `works by revision ${revision}, not yet ${status.revision}`, fix(node)),
+      warning(node, `uses revision ${revision}, not yet ${status.revision}`, fix(node)),
     );
   return ok(
     subject,
@@ -88,7 +88,7 @@ function configurationFindings(status: Status): Finding[] {
 }
 
 function listed(revisions: ReadonlyMap<string, number>): string {
-  return [...revisions].map(([node, revision]) => `${node} works by ${revision}`).join(', ');
+  return [...revisions].map(([node, revision]) => `${node} uses ${revision}`).join(', ');
 }
 
 const CHECKS = { cluster: 'coordinator', node: 'nodes', group: 'groups' } as const;
@@ -120,7 +120,7 @@ function healthyGroup(name: string, group: GroupStatus, found: readonly StatusFi
   return ok(name, `is running; ${eligible.length < 2 ? others : `${eligible.join(', ')} could run it`}`);
 }
 
-/** A group that could run on two nodes at once. */
+/** Warns that a group could run on two nodes at once. */
 export function riskFinding(name: string, risk: Risk): Finding[] {
   const { what, fix } = riskText(risk);
   return sayer('groups').warning(name, what, fix);
@@ -132,15 +132,15 @@ const DRILL_EVERY_MS = 90 * 86_400_000;
 function drillFindings({ at, createdAt, lastDrill, groups }: Status): Finding[] {
   const { ok, warning } = sayer('coordinator');
   if (createdAt === undefined || Object.keys(groups).length === 0) return [];
-  const again = 'holdfast drill coordinator';
-  const isLong = Date.parse(at) - Date.parse(lastDrill?.at ?? createdAt) > DRILL_EVERY_MS;
-  if (isLong)
-    return warning('drill', 'no drill for 90 days: would everything go on if the coordinator were away?', again);
+  const command = 'holdfast drill coordinator';
+  const isOverdue = Date.parse(at) - Date.parse(lastDrill?.at ?? createdAt) > DRILL_EVERY_MS;
+  if (isOverdue)
+    return warning('drill', 'no drill for 90 days to show that the groups survive a coordinator outage', command);
   if (lastDrill === undefined) return [];
   const day = lastDrill.at.slice(0, 10);
   return lastDrill.passed
     ? ok('drill', `the last one, ${day}, has found nothing that an outage of the coordinator would stop`)
-    : warning('drill', `the last one, ${day}: ${lastDrill.detail}`, `repair that; then: ${again}`);
+    : warning('drill', `the last one, ${day}: ${lastDrill.detail}`, `repair that; then: ${command}`);
 }
 
 /** If leases expire on nodes that are up, the lease is too short for this network or these machines. */
@@ -152,13 +152,10 @@ function leaseFindings({ status, timing, events }: ClusterFacts): Finding[] {
     ({ at, kind }) => (kind === 'agent.lease-lost' || kind === 'agent.fuse-fired') && Date.parse(at) >= since,
   );
   if (lost.length === 0)
-    return ok(
-      'lease',
-      `of ${timing.leaseMs} ms; no agent that was up has let one run out within a day, as far as the newest events tell`,
-    );
+    return ok('lease', `of ${timing.leaseMs} ms; recent events show no expiry on a running node in the last 24 hours`);
   const counts = Map.groupBy(lost, ({ node }) => node ?? 'unknown');
   const nodes = [...counts].map(([node, all]) => `${node} ${all.length}×`).join(', ');
-  const longer = timing.leaseMs < 10_000 ? '; a longer lease forgives more: `lease: wan` in the document' : '';
-  const fix = `look at load and network of those nodes (holdfast events --since 24h)${longer}`;
-  return warning('lease', `of ${timing.leaseMs} ms ran out on nodes that were up within a day: ${nodes}`, fix);
+  const longer = timing.leaseMs < 10_000 ? '; a longer lease is more tolerant: `lease: wan` in the document' : '';
+  const fix = `check load and network of those nodes (holdfast events --since 24h)${longer}`;
+  return warning('lease', `of ${timing.leaseMs} ms expired on running nodes in the last 24 hours: ${nodes}`, fix);
 }

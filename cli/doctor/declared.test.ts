@@ -4,7 +4,7 @@ import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { toldRevision } from '../../schemas/wire/revisions.ts';
 import { fromNodeConfig } from './declared.ts';
 
-test('what the agent has saved is shown as people call it: groups by their names of today, and the revision of the document', () => {
+test('a saved configuration is shown with current group names and the document revision', () => {
   const group = { on: ['alice'], requiresUplink: false, fence: 'guard' as const, resources: [] };
   const { source, groups } = fromNodeConfig({
     revision: toldRevision(11, 1),

@@ -8,14 +8,14 @@ import { type NodeConfig, type NodeGroup, nodeGroups } from '../../schemas/wire/
 import { documentRevision } from '../../schemas/wire/revisions.ts';
 
 export interface Declared {
-  /** Where this comes from, for people: `revision 3`, or a file. */
+  /** The origin, for messages: `revision 3`, or a file name. */
   readonly source: string;
   readonly timing: LeaseTiming;
-  /** Those that this node may be asked to run. */
+  /** The groups that this node may be asked to run. */
   readonly groups: readonly NodeGroup[];
 }
 
-/** From the configuration of a node, which has groups by the names of their leases: here they have those of the document. */
+/** A node's configuration names groups by their leases. The result uses their names in the document. */
 export function fromNodeConfig({ revision, timing, groups }: NodeConfig): Declared {
   return {
     source: `revision ${documentRevision(revision)}`,

@@ -19,7 +19,7 @@ function configOf(written: Written = {}): DrbdConfig {
 }
 
 const peer = { host: 'n2', connection: 'Connected', role: 'Secondary', disk: 'UpToDate' };
-const sound: Omit<DrbdFacts, 'wanted'> = {
+const healthy: Omit<DrbdFacts, 'wanted'> = {
   config: configOf(),
   version: { text: '8.4.11', major: 8 },
   kernel: { freezes: true, copy: { disk: 'UpToDate', peers: [peer] } },
@@ -29,16 +29,16 @@ const sound: Omit<DrbdFacts, 'wanted'> = {
 const nine = { text: '9.2.14', major: 9 } as const;
 const ours9 = { 'auto-promote': 'no', 'on-suspended-primary-outdated': 'force-secondary' };
 
-const examine = (differs: Partial<DrbdFacts>) =>
-  drbdFindings([{ wanted: one, ...sound, ...differs }], LEASE_PROFILES.default);
+const diagnose = (differs: Partial<DrbdFacts>) =>
+  drbdFindings([{ wanted: one, ...healthy, ...differs }], LEASE_PROFILES.default);
 
-it('a sound configuration is one, of 8.4 and of 9', () => {
-  expectFindings(examine({}), [[/^ok web\/drbd-r0: r0 promotes nothing by itself/]]);
+it('a valid configuration passes on DRBD 8.4 and 9', () => {
+  expectFindings(diagnose({}), [[/^ok web\/drbd-r0: r0 is never promoted automatically/]]);
   const config = configOf({ disk: {}, net: { fencing: 'resource-and-stonith' }, options: ours9 });
-  expectFindings(examine({ version: nine, config }), [[/^ok/]]);
+  expectFindings(diagnose({ version: nine, config }), [[/^ok/]]);
 });
 
-it('each thing that is wrong, with what to do', () => {
+it('each configuration error is reported with its fix', () => {
   const table: readonly [what: string, differs: Partial<DrbdFacts>, said: RegExp, fix: RegExp][] = [
     [
       'no utils',
@@ -91,7 +91,7 @@ it('each thing that is wrong, with what to do', () => {
     [
       'not in force',
       { kernel: { freezes: false, copy: { disk: 'UpToDate', peers: [peer] } } },
-      /error.*does not work by the file/,
+      /error.*differs from its file/,
       /^drbdadm adjust r0$/,
     ],
     [
@@ -142,21 +142,21 @@ it('each thing that is wrong, with what to do', () => {
     ],
   ];
   for (const [what, differs, said, fix] of table) {
-    const found = examine(differs);
+    const found = diagnose(differs);
     assert.equal(found.length, 1, `${what}: ${JSON.stringify(found)}`);
     expectFindings(found, [[said, fix]]);
   }
 });
 
-it('handlers that are not ours', () => {
+it('foreign handlers are reported', () => {
   const handlers = { 'fence-peer': '/usr/lib/drbd/crm-fence-peer.9.sh' };
-  expectFindings(examine({ config: configOf({ handlers }) }), [
+  expectFindings(diagnose({ config: configOf({ handlers }) }), [
     [/error.*fence-peer of r0 is “\/usr\/lib\/drbd\/crm-fence-peer\.9\.sh”/, /holdfast-drbd fence-peer/],
     [/warning.*unfence-peer of r0 is not set/, /holdfast-drbd unfence-peer/],
   ]);
 });
 
-const told = (node: string, written: Written | string, more: Partial<Copy> = {}) => {
+const reported = (node: string, written: Written | string, more: Partial<Copy> = {}) => {
   const config = typeof written === 'string' ? written : configOf(written).digest;
   const copy: Copy = {
     group: 'db',
@@ -173,38 +173,42 @@ const told = (node: string, written: Written | string, more: Partial<Copy> = {})
   return { node, copy };
 };
 
-it('the two sides of one resource have to be configured alike, and the option that differs is named', () => {
+it('an option that differs between replicas is reported', () => {
   const alike = { options: { 'auto-promote': 'yes' }, net: { protocol: 'C' } };
-  assert.deepEqual(copyFindings([told('alice', {}), told('bob', alike)]), [], 'what is written out is the default');
+  assert.deepEqual(
+    copyFindings([reported('alice', {}), reported('bob', alike)]),
+    [],
+    'what is written out is the default',
+  );
   const handlers = { 'fence-peer': '/usr/lib/holdfast/holdfast-drbd fence-peer' };
   const table: readonly [other: Written, said: RegExp][] = [
-    [{ disk: { fencing: 'resource-only' } }, /^error r0: is not configured alike on alice and bob: fencing$/],
+    [{ disk: { fencing: 'resource-only' } }, /^error r0: is configured differently on alice and bob: fencing$/],
     [{ net: { fencing: 'resource-and-stonith' }, disk: {} }, /^$/],
     [{ net: { protocol: 'A' } }, /^error .*: protocol$/],
     [{ options: { 'auto-promote': 'no' } }, /^error .*: auto-promote$/],
     [{ handlers }, /^error .*: its `handlers`$/],
     [{ hosts: ['n1', 'n3'] }, /^error .*: its `on` sections \(names and addresses\)$/],
-    [{ net: { 'max-buffers': '8000' } }, /^warning .*: something in its `net`$/],
+    [{ net: { 'max-buffers': '8000' } }, /^warning .*: a setting in its `net`$/],
     [
       { net: { 'max-buffers': '8000', protocol: 'B' }, options: { quorum: 'off' } },
-      /^error .*: protocol, something in its `net`, something in its `options`$/,
+      /^error .*: protocol, a setting in its `net`, a setting in its `options`$/,
     ],
   ];
   for (const [other, said] of table)
     expectFindings(
-      copyFindings([told('alice', {}), told('bob', other)]),
+      copyFindings([reported('alice', {}), reported('bob', other)]),
       said.source === '^$' ? [] : [[said, /drbdadm dump r0 .* drbdadm adjust r0/]],
     );
   assert.deepEqual(
-    copyFindings([told('alice', {}), told('bob', '0123456789abcdef')]),
+    copyFindings([reported('alice', {}), reported('bob', '0123456789abcdef')]),
     [],
     'of an agent before this one',
   );
 });
 
-it('a copy that is not up or not connected is told with its node', () => {
+it('a replica that is down or disconnected is reported with its node', () => {
   const problem = 'StandAlone: DRBD does not try to connect to its peer: drbdadm connect r0, on both nodes';
-  expectFindings(copyFindings([told('alice', {}), told('bob', {}, { problem })]), [
-    [/^error bob: its copy of r0: StandAlone.*drbdadm connect r0/, /holdfast doctor, on bob/],
+  expectFindings(copyFindings([reported('alice', {}), reported('bob', {}, { problem })]), [
+    [/^error bob: its replica of r0: StandAlone.*drbdadm connect r0/, /holdfast doctor, on bob/],
   ]);
 });

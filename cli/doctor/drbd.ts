@@ -1,4 +1,4 @@
-/** Compares the DRBD copies that the nodes of a cluster report. */
+/** Compares the DRBD replicas that the nodes report. */
 import { type Finding, sayer } from '../../schemas/doctor.ts';
 import { type ConfigPart, type Copy, differingParts } from '../../schemas/wire/copies.ts';
 
@@ -8,24 +8,31 @@ const PART_TEXTS: Partial<Record<ConfigPart, string>> = {
   hosts: 'its `on` sections (names and addresses)',
   volumes: 'its volumes and their devices',
   handlers: 'its `handlers`',
-  net: 'something in its `net`',
-  disk: 'something in its `disk`',
-  options: 'something in its `options`',
+  net: 'a setting in its `net`',
+  disk: 'a setting in its `disk`',
+  options: 'a setting in its `options`',
 };
 
-/** Settings that must be the same on both sides: otherwise they do not connect, or promote, write or wait differently. */
-const GRAVE: ReadonlySet<ConfigPart> = new Set(['hosts', 'volumes', 'protocol', 'fencing', 'auto-promote', 'handlers']);
+/** Settings that must match, or the replicas do not connect, or promote, write or wait differently. */
+const MUST_MATCH: ReadonlySet<ConfigPart> = new Set([
+  'hosts',
+  'volumes',
+  'protocol',
+  'fencing',
+  'auto-promote',
+  'handlers',
+]);
 
-/** Checks for the cluster whether both sides have the same settings, are up and connected. */
+/** Checks that the replicas have the same settings, and are up and connected. */
 export function copyFindings(copies: readonly { readonly node: string; readonly copy: Copy }[]): Finding[] {
   const names = [...new Set(copies.map(({ copy }) => copy.name))];
-  const troubles = copies.flatMap(({ node, copy: { name, problem } }) =>
-    problem === undefined ? [] : error(node, `its copy of ${name}: ${problem}`, `holdfast doctor, on ${node}`),
+  const problems = copies.flatMap(({ node, copy: { name, problem } }) =>
+    problem === undefined ? [] : error(node, `its replica of ${name}: ${problem}`, `holdfast doctor, on ${node}`),
   );
-  return [...names.flatMap((name) => differences(name, copies)), ...troubles];
+  return [...names.flatMap((name) => differences(name, copies)), ...problems];
 }
 
-/** Compares each side with the first. */
+/** Compares each replica with the first. */
 function differences(name: string, copies: Parameters<typeof copyFindings>[0]): Finding[] {
   const [first, ...others] = copies.flatMap(({ node, copy: { name: of, config } }) =>
     of === name && config !== undefined ? [{ node, config }] : [],
@@ -35,10 +42,10 @@ function differences(name: string, copies: Parameters<typeof copyFindings>[0]): 
     if (config === first.config) return [];
     const parts = differingParts(first.config, config);
     if (parts === undefined) return [];
-    const say = parts.some((part) => GRAVE.has(part)) ? error : warning;
-    return say(
+    const report = parts.some((part) => MUST_MATCH.has(part)) ? error : warning;
+    return report(
       name,
-      `is not configured alike on ${first.node} and ${node}: ${parts.map((part) => PART_TEXTS[part] ?? part).join(', ')}`,
+      `is configured differently on ${first.node} and ${node}: ${parts.map((part) => PART_TEXTS[part] ?? part).join(', ')}`,
       `drbdadm dump ${name} shows both; make the files in /etc/drbd.d the same, then on each: drbdadm adjust ${name}`,
     );
   });

@@ -44,7 +44,7 @@ agent
   );
 });
 
-test('the summary counts what is wrong and what nobody knows', () => {
+test('the summary counts problems and unknown results', () => {
   assert.equal(summary(ok('a', 'b')), 'nothing is wrong (1 finding)');
   assert.equal(
     summary([...ok('a', 'b'), ...warning('a', 'b'), ...unknown('a', 'b')]),

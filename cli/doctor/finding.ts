@@ -5,7 +5,7 @@ export { type Check, type Finding, type Level, sayer } from '../../schemas/docto
 import { textOf } from '../../node-agent/system/index.ts';
 import { type Check, type Finding, type Level, sayer } from '../../schemas/doctor.ts';
 
-/** From the worst down. */
+/** In ascending severity. */
 const RANK = ['ok', 'unknown', 'warning', 'error'] as const satisfies readonly Level[];
 
 export function worst(findings: readonly Finding[]): Level {
@@ -16,11 +16,11 @@ export function worst(findings: readonly Finding[]): Level {
 const EXITS = { ok: 0, warning: 1, error: 2, unknown: 3 } as const;
 export const exitOf = (level: Level) => EXITS[level];
 
-/** When reading or judging throws, the finding is `unknown` with the reason. */
-export async function guarded(check: Check, subject: string, examine: () => Finding[] | Promise<Finding[]>) {
+/** Runs a check. If it throws, the finding is `unknown` with the reason. */
+export async function guarded(check: Check, subject: string, run: () => Finding[] | Promise<Finding[]>) {
   try {
-    return await examine();
+    return await run();
   } catch (error) {
-    return sayer(check).unknown(subject, `could not be looked at: ${textOf(error)}`);
+    return sayer(check).unknown(subject, `could not be checked: ${textOf(error)}`);
   }
 }

@@ -1,4 +1,4 @@
-/** Judgements of the machine, the agent, its guard, its state directory, and the way to the coordinator. */
+/** Findings about the machine, the agent, its guard, its state directory and the connection to the coordinator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Membership } from '../../node-agent/link/identity.ts';
@@ -41,7 +41,7 @@ const machineTable: readonly (readonly [string, Partial<MachineFacts>, string, E
     'kernel',
     [/^error .*only addresses/, /unified_cgroup_hierarchy/],
   ],
-  ['a clock that nobody can set', {}, 'time of day', [/^ok .*is not needed/]],
+  ['a monotonic clock', {}, 'time of day', [/^ok .*is not needed/]],
   ['a clock source of its own', {}, 'clock source', [/^ok clock source: tsc/]],
   [
     'a clock that counts interrupts',
@@ -63,7 +63,7 @@ const machineTable: readonly (readonly [string, Partial<MachineFacts>, string, E
     'virtual machine',
     [/^warning .*QEMU: paused.*no lease survives/, /node drain/],
   ],
-  ['a container', { container: 'lxc' }, 'container', [/^warning .*lxc: whoever freezes it/, /node drain/]],
+  ['a container', { container: 'lxc' }, 'container', [/^warning .*lxc: freezing it/, /node drain/]],
 ];
 for (const [what, differs, subject, expected] of machineTable)
   test(`the machine: ${what}`, () => {
@@ -71,7 +71,7 @@ for (const [what, differs, subject, expected] of machineTable)
     expectFindings(machineFindings({ ...machine, ...differs }).filter(about), [expected]);
   });
 
-test('chrony tamed, or not running, is not mentioned; of several settings the last counts', () => {
+test('chrony is not reported if it is rate-limited or not running; its last setting wins', () => {
   for (const chronySlewPpm of [undefined, 500])
     assert.ok(!machineFindings({ ...machine, chronySlewPpm }).some(({ subject }) => subject === 'chrony'));
   assert.equal(maxSlewPpm(['pool x\n# maxslewrate 1\nmaxslewrate 1000\n', 'MaxSlewRate 500']), 500);
@@ -98,21 +98,25 @@ const stopped: Partial<AgentProcessFacts> = { answers: false, pid: undefined, un
 const without = { ...supervision, load: 'not-found', file: '' };
 const agentTable: readonly (readonly [string, Partial<AgentProcessFacts>, ...Expected[]])[] = [
   ['as documented', {}, [/^ok agent: runs as holdfast\.service/]],
-  ['not running, with its unit', stopped, [/^error agent: none runs/, /^systemctl enable --now holdfast\.service$/]],
+  [
+    'not running, with its unit',
+    stopped,
+    [/^error agent: is not running/, /^systemctl enable --now holdfast\.service$/],
+  ],
   [
     'not running, without a unit',
     { ...stopped, supervision: without },
-    [/^error agent: none runs/, /^holdfast agent, or as a unit/],
+    [/^error agent: is not running/, /^holdfast agent, or as a unit/],
   ],
   [
     'running and silent',
     { answers: false },
-    [/^error agent: process 42 does not answer/, /^look at its log: journalctl -u holdfast\.service$/],
+    [/^error agent: process 42 does not answer/, /^check its log: journalctl -u holdfast\.service$/],
   ],
   [
     'running without a unit',
     { unit: undefined, supervision: without },
-    [/^warning agent: no unit/, /run it as holdfast\.service/],
+    [/^warning agent: does not run in a systemd unit/, /run it as holdfast\.service/],
   ],
   [
     'where systemd is not',
@@ -161,18 +165,18 @@ for (const [what, differs, ...expected] of agentTable)
 const guard: GuardFacts = { pid: 7, locked: true, realtime: true, spared: true, old: undefined };
 const guardTable: readonly (readonly [string, Partial<GuardFacts>, ...Expected[]])[] = [
   ['with all protections', {}, [/^ok guard/]],
-  ['that does not run', { pid: undefined }, [/^unknown guard: none runs/]],
+  ['that does not run', { pid: undefined }, [/^unknown guard: is not running/]],
   [
     'without any',
     { locked: false, realtime: false, spared: false },
     [/^warning .*not locked/, /CAP_IPC_LOCK/],
     [/^warning .*real-time/, /CAP_SYS_NICE/],
-    [/^warning .*memory runs out/, /CAP_SYS_RESOURCE/],
+    [/^warning .*OOM killer/, /CAP_SYS_RESOURCE/],
   ],
   [
     'from before an upgrade',
     { old: 'the group db has fired there' },
-    [/^warning .*another version.*db has fired/, /systemctl restart holdfast/],
+    [/^warning .*not the same version.*db has fired/, /systemctl restart holdfast/],
   ],
 ];
 for (const [what, differs, ...expected] of guardTable)
@@ -211,7 +215,7 @@ const stateTable: readonly (readonly [string, Partial<StateDirFacts>, ...Expecte
     { identityProblem: { message: '/n is damaged', fix: undefined } },
     [/^error .*damaged/, /node remove/],
   ],
-  ['in memory', { fileSystem: 'tmpfs' }, [/^error .*forgotten at a reboot/, /move it to a disk/]],
+  ['in memory', { fileSystem: 'tmpfs' }, [/^error .*lost on reboot/, /move it to a disk/]],
   ['that is read-only', { readOnly: true }, [/^error .*read-only/, /dmesg/]],
   ['with little space', { freeBytes: 20 << 20 }, [/^warning .*20 MiB/, /df -h/]],
   ['that is full', { freeBytes: 0 }, [/^error .*no epoch can be written/, /df -h/]],
@@ -228,28 +232,33 @@ const tripTable: readonly (readonly [
   keyof typeof LEASE_PROFILES,
   ...Expected[],
 ])[] = [
-  ['fast enough', [3.2, 4.1], 'default', [/^ok .*answers within 4\.1 ms; a renewal is repeated after 500 ms/]],
+  ['fast enough', [3.2, 4.1], 'default', [/^ok .*answers within 4\.1 ms; a renewal is retried after 500 ms/]],
   ['too slow for comfort', [180, 215], 'default', [/^warning .*up to 215 ms/, /lease: wan/]],
   [
     'too slow for the lease',
     [480],
     'default',
-    [/^error .*after the last repetition of a renewal 500 ms are left/, /lease: wan/],
+    [/^error .*after the last retry of a renewal 500 ms are left/, /lease: wan/],
   ],
   ['slow, with time enough', [480], 'wan', [/^ok/]],
   ['too slow for a short lease only', [100], 'fast', [/^warning/, /lease: wan/]],
-  ['near enough', [2], 'lan', [/^ok .*within 2\.0 ms; a renewal is repeated after 60 ms/]],
-  ['too far away', [30], 'lan', [/^warning .*and 15 ms to gather/, /lease: fast/]],
+  ['near enough', [2], 'lan', [/^ok .*within 2\.0 ms; a renewal is retried after 60 ms/]],
+  ['too far away', [30], 'lan', [/^warning .*and 15 ms to batch/, /lease: fast/]],
   [
     'not there',
     { unreachable: 'connect ECONNREFUSED' },
     'default',
     [
       /^error .*cannot be reached from here: connect ECONNREFUSED/,
-      /^look at .*curl https:\/\/ha\.example\.org\/healthz$/,
+      /^check .*curl https:\/\/ha\.example\.org\/healthz$/,
     ],
   ],
-  ['not well', { ill: 'the coordinator cannot write' }, 'default', [/^error .*cannot write/, /^look at the machine/]],
+  [
+    'not well',
+    { ill: 'the coordinator cannot write' },
+    'default',
+    [/^error .*cannot write/, /^check the coordinator’s machine/],
+  ],
   [
     'not trusted by the clock of this machine',
     { unreachable: 'its certificate is not valid yet by the clock of this machine, which says …', byClock: true },
@@ -275,7 +284,7 @@ for (const [is, ...expected] of membershipTable)
   test(`a node that is ${is} to its coordinator`, () =>
     expectFindings(membershipFindings(node, is === 'unknown' ? { is, why: 'away' } : { is }), expected));
 
-test('a coordinator is judged by its answer alone while no lease is known', () =>
+test('without a known lease the coordinator only has to respond', () =>
   expectFindings(coordinatorFindings({ url, trips: [900] }, undefined), [[/^ok .*answers within 900 ms/]]));
 
 const times = { advised: new Map<string, DeclaredTimes>(), withoutJournal: [] as Wanted<'mount'>[], dirtyBytes: 50e6 };
@@ -295,16 +304,16 @@ const nginx = 'ocf: { agent: "heartbeat:nginx" }';
 const shared =
   'mount: { device: /dev/sdb1, directory: /srv/www, fstype: ext4, disk: shared, acceptRisk: shared-disk-without-watchdog }';
 
-test('timing: the sum of the lease is shown where everything fits, whatever starts and stops may take', async () => {
+test('timing: the lease budget is shown if it fits, regardless of start and stop timeouts', async () => {
   const declared = declaredBy([
     `${nginx}\n        timeouts: { start: 10m, stop: 10m, monitor: 1m }\n        interval: 5s`,
   ]);
   expectFindings(await timingFindings(times, declared), [
-    [/^ok lease: renewal 1000 \+ 2 × 500 repeated \+ forced stop 1500 ms fit into 4000 ms/],
+    [/^ok lease: renewal 1000 \+ 2 × 500 retries \+ forced stop 1500 ms fit into 4000 ms/],
   ]);
 });
 
-test('timing: a time-out below what the agent asks for is named with the time it asks for', async () => {
+test('timing: a timeout below the agent’s advised value is reported with that value', async () => {
   const declared = declaredBy([`${nginx}\n        timeouts: { start: 5s, stop: 2m }`]);
   const advised = new Map([['web/nginx', { startMs: 60_000, stopMs: 60_000, monitorMs: 30_000 }]]);
   expectFindings(await timingFindings({ ...times, advised }, declared), [
@@ -315,7 +324,7 @@ test('timing: a time-out below what the agent asks for is named with the time it
   ]);
 });
 
-test('timing: what a disk cannot write during the forced stop matters on a shared disk alone', async () => {
+test('timing: writes that outlast the forced stop matter only on a shared disk', async () => {
   const much = { ...times, dirtyBytes: 4e9 };
   expectFindings(await timingFindings(much, declaredBy([shared])), [
     [/^warning web\/mount-srv-www: 4000 MB may be unwritten.*1500 ms/, /^sysctl -w vm\.dirty_bytes=300000000 /],

@@ -1,4 +1,4 @@
-/** `holdfast doctor` for a node and for a cluster. Functions named read… gather facts, and pure functions judge them. Every problem has a fix. */
+/** `holdfast doctor`. Functions named read… collect facts, and pure functions evaluate them. Each problem has a fix. */
 export type { Owner } from '../../node-agent/resources/index.ts';
 export { unleasedFindings } from './agent.ts';
 export { clusterFindings, riskFinding } from './cluster.ts';

@@ -1,4 +1,4 @@
-/** Checks the kernel, the clock, and whether the machine can be suspended from outside, as a virtual one or a container. */
+/** Checks the kernel, the clock, and whether the machine is a VM or container that its host can suspend. */
 
 import { release } from 'node:os';
 import { basename, join } from 'node:path';
@@ -22,22 +22,22 @@ export function readMachine() {
   return {
     /** `6.1.0-30-amd64` */
     kernel: release(),
-    /** Why groups cannot have cgroups, so that only addresses can be run; undefined where they can. */
+    /** Why cgroups are unavailable, in which case only addresses can run. */
     cgroupProblem: cgroup,
     clockSource: textAt(`${CLOCK_SOURCES}/current_clocksource`),
     clockSources: (textAt(`${CLOCK_SOURCES}/available_clocksource`) ?? '').split(' '),
-    /** How fast chronyd may let the clock run, parts per million; undefined while it does not run. */
+    /** The maximum slew rate of chronyd in parts per million. Undefined if it is not running. */
     chronySlewPpm: seenProcesses().some(({ argv }) => basename(argv[0] ?? '') === 'chronyd') ? chronySlew() : undefined,
-    /** The sign that this is a virtual machine. */
+    /** The evidence that this is a virtual machine. */
     virtual: virtualMachine(),
-    /** The sign that this is a container. */
+    /** The evidence that this is a container. */
     container: containerKind(),
   };
 }
 
 export type MachineFacts = ReturnType<typeof readMachine>;
 
-/** The last file that sets it counts. */
+/** The last file that sets `maxslewrate` wins. */
 function chronySlew(): number {
   const directory = '/etc/chrony/conf.d';
   const files = [
@@ -58,9 +58,9 @@ export function maxSlewPpm(texts: readonly string[]): number | undefined {
   return set.at(-1);
 }
 
-/** Since this version cgroup.kill ends a whole group in one step. */
+/** The first version with cgroup.kill, which kills a whole cgroup atomically. */
 const KERNEL = [5, 14] as const;
-/** Half of the rate error that the lease protocol tolerates (CLOCK_RATE_ERROR): the oscillator has one too. */
+/** Half of CLOCK_RATE_ERROR, which the lease protocol tolerates. The other half is for the oscillator. */
 const MAX_SLEW_PPM = 500;
 
 export function machineFindings(facts: MachineFacts): Finding[] {
@@ -74,7 +74,7 @@ function kernelFindings({ kernel, cgroupProblem }: MachineFacts): Finding[] {
   if (old)
     return error(
       `Linux ${kernel}`,
-      `is older than ${KERNEL.join('.')}: what a group runs could not be killed as one`,
+      `is older than ${KERNEL.join('.')}: the processes of a group cannot be killed atomically`,
       'boot a newer kernel (Debian 12 has 6.1)',
     );
   if (cgroupProblem !== undefined)
@@ -83,17 +83,17 @@ function kernelFindings({ kernel, cgroupProblem }: MachineFacts): Finding[] {
       `${cgroupProblem}: only addresses can be run here`,
       'boot with systemd.unified_cgroup_hierarchy=1; in a container, give it a writable cgroup; in a unit, Delegate=yes',
     );
-  return ok(`Linux ${kernel}`, 'has cgroup v2, and ends a group in one step');
+  return ok(`Linux ${kernel}`, 'has cgroup v2, and can kill a group atomically');
 }
 
 function* clockFindings({ clockSource, clockSources, chronySlewPpm }: MachineFacts): Generator<Finding, void> {
   const { ok, warning, unknown } = sayer('clock');
-  if (clockSource === undefined) yield* unknown('clock source', 'the kernel does not say which one it uses');
+  if (clockSource === undefined) yield* unknown('clock source', 'the kernel does not report which one it uses');
   else if (/jiffies/.test(clockSource))
     yield* warning(
       'clock source',
       `${clockSource} counts interrupts, and loses time whenever one is late; available are ${clockSources.join(', ')}`,
-      'look in dmesg for why better ones were given up (clocksource), and have the firmware or the host mended',
+      'check dmesg for why better ones were rejected (clocksource), and fix the firmware or the host',
     );
   else yield* ok('clock source', clockSource);
   if (chronySlewPpm !== undefined && chronySlewPpm > MAX_SLEW_PPM)
@@ -102,7 +102,7 @@ function* clockFindings({ clockSource, clockSources, chronySlewPpm }: MachineFac
       `may let the clock run ${(chronySlewPpm / 10_000).toFixed(1)} % fast or slow to correct the time (maxslewrate); leases allow for ${CLOCK_RATE_ERROR * 100} % in all`,
       `echo 'maxslewrate ${MAX_SLEW_PPM}' >/etc/chrony/conf.d/holdfast.conf && systemctl restart chrony`,
     );
-  yield* ok('time of day', 'is not needed: leases are measured by clocks that nobody can set');
+  yield* ok('time of day', 'is not needed: leases use monotonic clocks');
 }
 
 function* virtualFindings({ virtual, container }: MachineFacts): Generator<Finding, void> {
@@ -111,15 +111,14 @@ function* virtualFindings({ virtual, container }: MachineFacts): Generator<Findi
   if (virtual !== undefined)
     yield* warning(
       'virtual machine',
-      `${virtual}: paused, migrated live or restored from a snapshot, its clocks stand still, and no lease survives that, nor does a watchdog that counts by them`,
+      `${virtual}: paused, migrated live or restored from a snapshot, its clocks stand still, and no lease survives that, nor does a watchdog that uses them`,
       standby,
     );
   if (container !== undefined)
     yield* warning(
       'container',
-      `${container}: whoever freezes it (docker pause, a snapshot) stops agent and guard while other machines go on`,
+      `${container}: freezing it (docker pause, a snapshot) stops agent and guard while other machines keep running`,
       standby,
     );
-  if (virtual === undefined && container === undefined)
-    yield* ok('bare metal', 'nobody can stop its clocks from outside');
+  if (virtual === undefined && container === undefined) yield* ok('bare metal', 'no host can suspend its clocks');
 }

@@ -13,19 +13,19 @@ const declared = declaredBy([
 const findings = (name: ManagerFacts['name'], configuration: string, more: Partial<ManagerFacts> = {}) =>
   managerFindings([{ name, runs: true, atBoot: false, configuration, ...more }], declared);
 const levels = (...facts: Parameters<typeof findings>) => findings(...facts).map(({ level }) => level);
-const said = (...facts: Parameters<typeof findings>) => findings(...facts)[0]?.detail ?? '';
+const details = (...facts: Parameters<typeof findings>) => findings(...facts)[0]?.detail ?? '';
 
 const cib = '<nvpair id="a" name="ip" value="192.0.2.10"/><primitive id="sql" class="systemd" type="mariadb"/>';
 const maintenance = (value: string) => `${cib}<nvpair id="m" name="maintenance-mode" value="${value}"/>`;
 
 test('a Pacemaker that has the same resources is an error, and in maintenance a warning', () => {
-  match(said('Pacemaker', cib), /^runs, and its configuration also has 192\.0\.2\.10, mariadb\.service: both/);
+  match(details('Pacemaker', cib), /^runs, and its configuration also has 192\.0\.2\.10, mariadb\.service: both/);
   deepEqual(levels('Pacemaker', maintenance('false')), ['error']);
   deepEqual(levels('Pacemaker', maintenance('true')), ['warning']);
-  match(said('Pacemaker', cib, { runs: false, atBoot: true }), /^starts at boot, and/);
+  match(details('Pacemaker', cib, { runs: false, atBoot: true }), /^starts at boot, and/);
 });
 
-test('a manager with other resources may stay', () => {
+test('a manager with other resources is ok', () => {
   deepEqual(levels('Pacemaker', '<nvpair id="a" name="ip" value="192.0.2.100"/>'), ['ok']);
   deepEqual(levels('keepalived', 'vrrp_instance a {\n virtual_ipaddress {\n  ! 192.0.2.10\n  192.0.2.11/24 } }'), [
     'ok',
@@ -35,15 +35,18 @@ test('a manager with other resources may stay', () => {
 });
 
 test('the files of keepalived, Heartbeat and drbd-reactor are understood', () => {
-  match(said('keepalived', 'vrrp_instance a { virtual_ipaddress { 2001:db8::10/64 dev eth0 } }'), /has 2001:db8::10:/);
   match(
-    said('Heartbeat', 'alice IPaddr::192.0.2.10/24/eth0 drbddisk::r0 Filesystem::/dev/drbd0::/srv/mysql::ext4'),
+    details('keepalived', 'vrrp_instance a { virtual_ipaddress { 2001:db8::10/64 dev eth0 } }'),
+    /has 2001:db8::10:/,
+  );
+  match(
+    details('Heartbeat', 'alice IPaddr::192.0.2.10/24/eth0 drbddisk::r0 Filesystem::/dev/drbd0::/srv/mysql::ext4'),
     /has 192\.0\.2\.10, \/srv\/mysql, r0:/,
   );
-  match(said('drbd-reactor', '[promoter.resources.r0]\nstart = ["mariadb.service"]'), /has r0, mariadb\.service:/);
+  match(details('drbd-reactor', '[promoter.resources.r0]\nstart = ["mariadb.service"]'), /has r0, mariadb\.service:/);
 });
 
-test('a configuration that was not found is not called harmless', () => {
+test('a manager whose configuration is not found is unknown', () => {
   deepEqual(levels('keepalived', ''), ['unknown']);
   deepEqual(levels('keepalived', '', { runs: false, atBoot: true }), ['ok']);
 });

@@ -1,4 +1,4 @@
-/** Checks that no other cluster manager starts and stops what Holdfast is to run. */
+/** Checks that no other cluster manager controls the declared resources. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { namesIn, run, type SeenProcess, type Systemd, textAt } from '../../node-agent/system/index.ts';
@@ -30,7 +30,7 @@ export interface ManagerFacts {
   readonly name: Manager;
   readonly runs: boolean;
   readonly atBoot: boolean;
-  /** The text of its configuration; empty where it has none in the usual place. */
+  /** The manager's configuration text. Empty if it is not at the usual path. */
   readonly configuration: string;
 }
 
@@ -57,8 +57,8 @@ export async function readManagers(
 async function liveCib(): Promise<string | undefined> {
   if (!existsSync(CIBADMIN)) return undefined;
   const limits = { timeoutMs: CIBADMIN_MS, stdoutLimit: CIB_LIMIT };
-  const asked = await run([CIBADMIN, '--query', '--scope', 'configuration'], { env: { LC_ALL: 'C' }, ...limits });
-  return asked.code === 0 ? asked.stdout : undefined;
+  const result = await run([CIBADMIN, '--query', '--scope', 'configuration'], { env: { LC_ALL: 'C' }, ...limits });
+  return result.code === 0 ? result.stdout : undefined;
 }
 
 /** @param pattern a path, whose last part may be `*.ending`. */
@@ -73,9 +73,9 @@ const { ok, warning, error, unknown } = sayer('other-managers');
 export function managerFindings(facts: readonly ManagerFacts[], declared: Declared | undefined): Finding[] {
   return facts.flatMap(({ name, runs, atBoot, configuration }) => {
     const state = [...(runs ? ['runs'] : []), ...(atBoot ? ['starts at boot'] : [])].join(' and ');
-    if (declared === undefined) return unknown(name, `${state}; what Holdfast is to run here is not known yet`);
+    if (declared === undefined) return unknown(name, `${state}; the resources of this node are not known yet`);
     if (runs && configuration === '')
-      return unknown(name, `${state}; its configuration is not in the usual place, and was not looked at`);
+      return unknown(name, `${state}; its configuration is not in the usual place, and was not checked`);
     const shared = sharedWith(name, configuration, declared);
     if (shared.length === 0) return ok(name, `${state}; its configuration names nothing that Holdfast runs here`);
     const page = name === 'keepalived' ? 'docs/keepalived.md' : 'docs/pacemaker.md';
@@ -89,28 +89,28 @@ export function managerFindings(facts: readonly ManagerFacts[], declared: Declar
     return error(
       name,
       `${has}: both would start and stop them`,
-      `change over as ${page} says; to stop ${name} as it is would stop them too`,
+      `migrate as described in ${page}; simply stopping ${name} would stop them too`,
     );
   });
 }
 
-/** The cluster's property. A resource's own attribute is called `maintenance`. */
+/** Tests the cluster property, not the resource attribute `maintenance`. */
 function isInMaintenance(cib: string): boolean {
   return (cib.match(/<nvpair [^<>]*>/g) ?? []).some(
     (pair) => pair.includes(' name="maintenance-mode"') && / value="(true|on|yes|y|1)"/i.test(pair),
   );
 }
 
-/** Addresses, mount points, DRBD resources, units and agents of the document that stand in the configuration as whole words. */
+/** The declared addresses, mount points, DRBD resources, units and agents that the configuration has as whole words. */
 function sharedWith(manager: Manager, configuration: string, declared: Declared): string[] {
   const text = configuration.replaceAll(/^[ \t]*[#!].*$/gm, '');
   const words = new Set(text.split(/[\s"'=,[\]{}<>]+/));
-  // `IPaddr::192.0.2.10/24/eth0`; an address of IPv6 has two colons of its own
+  // `IPaddr::192.0.2.10/24/eth0`; an IPv6 address may contain `::` too
   for (const word of [...words])
     for (const part of [word, ...word.split('::'), word.slice(word.indexOf('::') + 2)])
       words.add(part).add(part.replace(/(?<=.)\/\d+(\/.*)?$/, ''));
   const addresses = wanted(declared, 'vip').map(({ resource }) => resource.address.replace(/\/\d+$/, ''));
-  // keepalived starts nothing else; and where it only balances load, its `virtual_server` names the address too
+  // keepalived manages only addresses. Without VRRP it is a load balancer, whose `virtual_server` also names them.
   if (manager === 'keepalived') return words.has('vrrp_instance') ? addresses.filter((one) => words.has(one)) : [];
   const names = [
     ...addresses,

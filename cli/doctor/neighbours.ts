@@ -1,6 +1,6 @@
 /**
- * Asks the neighbours on the LAN who has an address. The doctor starts a guard of its own for that, in a directory of its own: the node's guard
- * sends probes for its agent alone, and would kill the agent if another process took its place.
+ * Probes the LAN for holders of an address. This uses a temporary guard in a temporary directory: the node's guard
+ * probes only for its agent, and would kill the agent if another client replaced it.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,12 +9,12 @@ import { GuardClient } from '../../node-agent/guard/index.ts';
 import type { Asked, Question } from '../../node-agent/resources/index.ts';
 import { aborted, textOf } from '../../node-agent/system/index.ts';
 
-/** Longer than the start of an address listens, since no service waits for the doctor. */
+/** Longer than the probe before an address starts, because no service waits for the doctor. */
 const LISTEN_MS = 500;
-/** A guard without leases ends at once. */
+/** A guard without leases exits at once. */
 const END_MS = 2_000;
 
-/** @returns for each question, in order, the answer or why there is none. */
+/** @returns the result of each probe, in order, or why it could not be sent. */
 export async function askNeighbours(guardPath: string, questions: readonly Question[]): Promise<Asked[]> {
   if (questions.length === 0) return [];
   const directory = await mkdtemp(join(tmpdir(), 'holdfast-doctor-'));
@@ -24,8 +24,8 @@ export async function askNeighbours(guardPath: string, questions: readonly Quest
     try {
       const { pid } = await guard.hello();
       const answers: Asked[] = [];
-      // one after the other, because the guard takes only a few at once
-      for (const question of questions) answers.push(await ask(guard, question));
+      // sequential, because the guard limits concurrent probes
+      for (const question of questions) answers.push(await probe(guard, question));
       process.kill(pid, 'SIGTERM');
       await Promise.race([ended.promise, aborted(AbortSignal.timeout(END_MS))]);
       return answers;
@@ -39,6 +39,6 @@ export async function askNeighbours(guardPath: string, questions: readonly Quest
   }
 }
 
-function ask(guard: GuardClient, { interface: name, address }: Question): Promise<Asked> {
+function probe(guard: GuardClient, { interface: name, address }: Question): Promise<Asked> {
   return guard.probe(name, address, LISTEN_MS).catch((error: unknown) => ({ notAsked: textOf(error) }));
 }

@@ -1,4 +1,4 @@
-/** Judgements of virtual addresses, and of the settings that they depend on. */
+/** Findings about virtual addresses and the settings that they depend on. */
 import { test } from 'node:test';
 import type { Owner } from '../../node-agent/resources/index.ts';
 import {
@@ -60,24 +60,24 @@ const table: readonly (readonly [string, NetworkFacts, Partial<AddressFacts>, Re
     /^ok .*02:aa.* answers.*while bob runs the group/,
   ],
   [
-    'taken, and nobody knows by whom',
+    'taken by an unknown host',
     eth0,
     { asked: stranger, owner: unclear },
-    /^unknown .*cannot be told: the coordinator was not asked/,
+    /^unknown .*is unknown: the coordinator was not asked/,
     /--token-file/,
   ],
   ['taken by another interface of this machine', eth0, { asked: { taken: true, mac: '02:00:00:00:00:01' } }, /^ok/],
   ['here, by right', here, {}, /^ok .*is on eth0 here, and nobody else/],
   [
-    'here, and at a stranger’s too',
+    'here, and on a foreign host too',
     here,
     { asked: stranger },
     /^error .*answers for it too/,
     /ip address delete 192\.0\.2\.10/,
   ],
-  ['not asked for', eth0, { asked: { notAsked: 'no guard' } }, /^unknown .*was not asked: no guard/],
+  ['not probed', eth0, { asked: { notAsked: 'no guard' } }, /^unknown .*no conflict probe .* was sent: no guard/],
   [
-    'run by another node that cannot be heard',
+    'run by another node that does not answer',
     eth0,
     { owner: bob },
     /^warning .*bob runs the group, yet nobody answers/,
@@ -88,7 +88,7 @@ const table: readonly (readonly [string, NetworkFacts, Partial<AddressFacts>, Re
     'configured for good',
     network(link('eth0', own, address('192.0.2.10', 24))),
     {},
-    /^error .*configured on eth0 for good/,
+    /^error .*configured on eth0 permanently/,
     /^if it is its own, name another address in the document; if another cluster manager has left it for the group: ip address change 192\.0\.2\.10\/24 dev eth0 metric 7480 .*; otherwise: ip address delete 192\.0\.2\.10\/24 dev eth0$/,
   ],
   [
@@ -139,7 +139,7 @@ for (const [what, facts, differs, text, fix] of table)
       fix === undefined ? [text] : [text, fix],
     ]));
 
-test('a file of the network configuration that names the address is a warning beside the answer', () => {
+test('a network configuration file that names the address adds a warning', () => {
   const named = [{ path: '/etc/network/interfaces', line: 7 }];
   expectFindings(addressFindings(eth0, [{ wanted: vip, asked: free, owner: nobody, named }]), [
     [/^ok/],
@@ -165,7 +165,7 @@ const settingTable: readonly (readonly [
     /^sysctl -w net\.ipv4\.conf\.all\.arp_ignore=0 && printf/,
   ],
   [
-    'arp_ignore=1 and 2, which answer for what is on the interface',
+    'arp_ignore=1 and 2, which answer for addresses of the interface',
     vip,
     eth0,
     { 'all.arp_ignore': 1, 'eth0.arp_ignore': 2 },
@@ -176,7 +176,7 @@ const settingTable: readonly (readonly [
     vip,
     eth0,
     { 'all.drop_gratuitous_arp': 1, 'eth0.drop_gratuitous_arp': 1 },
-    /^warning .*old place of 192\.0\.2\.10/,
+    /^warning .*previous owner of 192\.0\.2\.10/,
     /all\.drop_gratuitous_arp=0 net\.ipv4\.conf\.eth0\.drop_gratuitous_arp=0 && printf/,
   ],
   [

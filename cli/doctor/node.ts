@@ -1,4 +1,4 @@
-/** Checks one machine: reads the facts of each subject and has them judged. Where they cannot be read, that is the finding, and the other checks go on. */
+/** Checks one machine. A check whose facts cannot be read reports that, and the other checks continue. */
 
 import { existsSync } from 'node:fs';
 import { membership, type NodeFile } from '../../node-agent/link/index.ts';
@@ -30,14 +30,14 @@ interface NodeOptions {
   readonly stateDir: string;
   /** Undefined: this machine has not joined. */
   readonly joined: NodeFile | undefined;
-  /** What it is asked to run; undefined before the first configuration. */
+  /** The node's groups. Undefined before the first configuration. */
   readonly declared: Declared | undefined;
-  /** Something answers on the agent's socket. */
+  /** True if the agent's socket responds. */
   readonly agentAnswers: boolean;
-  /** For the checks of the LAN between nodes; undefined where this machine has not joined. */
+  /** Input of the peer checks. Undefined if this machine has not joined. */
   readonly peers: Pick<PeerQuestion, 'node' | 'listen' | 'agentSays' | 'exchanges' | 'told'> | undefined;
   readonly guardPath: string;
-  /** Why another build of the guard runs than the installed one. */
+  /** Why the running guard differs from the installed build. */
   readonly oldGuard?: string | undefined;
   readonly ownerOf: (group: string) => Owner;
 }
@@ -50,8 +50,8 @@ export async function examineNode(options: NodeOptions): Promise<Finding[]> {
     return [
       ...(options.declared === undefined
         ? nothingDeclared()
-        : await examineDeclared(options, options.declared, systemd)),
-      ...(options.joined === undefined ? [] : await examineAgent(options, options.joined, systemd, seen)),
+        : await diagnoseResources(options, options.declared, systemd)),
+      ...(options.joined === undefined ? [] : await diagnoseAgent(options, options.joined, systemd, seen)),
       ...(await guarded('other-managers', 'cluster managers', async () =>
         managerFindings(await readManagers(seen, systemd), options.declared),
       )),
@@ -68,12 +68,12 @@ export async function examineNode(options: NodeOptions): Promise<Finding[]> {
 function nothingDeclared(): Finding[] {
   return sayer('configuration').unknown(
     'this node',
-    'has no configuration yet, so what it is to run is not known and was not looked at',
+    'has no configuration yet, so its resources were not checked',
     'start its agent, which fetches it, or give the document: holdfast doctor --document FILE',
   );
 }
 
-async function examineDeclared(options: NodeOptions, declared: Declared, systemd: Systemd | undefined) {
+async function diagnoseResources(options: NodeOptions, declared: Declared, systemd: Systemd | undefined) {
   let policy: Policy | undefined;
   return [
     ...(await guarded('policy', 'policy.yaml', async () => {
@@ -92,7 +92,7 @@ async function examineDeclared(options: NodeOptions, declared: Declared, systemd
   ];
 }
 
-/** No finding where there are no webhooks. */
+/** Reports nothing if there is no notify.yaml. */
 async function notifyFindings(stateDir: string): Promise<Finding[]> {
   const path = notifyPath(stateDir);
   const { ok, error } = sayer('notify');
@@ -100,10 +100,10 @@ async function notifyFindings(stateDir: string): Promise<Finding[]> {
     const notify = await readNotify(stateDir);
     return notify === undefined
       ? []
-      : ok(path, `${new URL(notify.url).host} is told what the coordinator does not hear`);
+      : ok(path, `${new URL(notify.url).host} is notified while the coordinator is unreachable`);
   } catch (problem) {
     if (!(problem instanceof PolicyError)) throw problem;
-    return error(path, problem.problem, `mend ${path}; until then this node tells nobody by itself`);
+    return error(path, problem.problem, `fix ${path}; until then this node sends no notifications of its own`);
   }
 }
 
@@ -122,7 +122,7 @@ async function readPolicy({ stateDir, joined: file, declared }: NodeOptions): Pr
   }
 }
 
-async function examineAgent(
+async function diagnoseAgent(
   options: NodeOptions,
   joined: NodeFile,
   systemd: Systemd | undefined,
@@ -132,11 +132,11 @@ async function examineAgent(
   const runsServices = declared !== undefined && wanted(declared, 'service').length > 0;
   const agentPid = agentProcess(stateDir, seen)?.pid;
   const agent = async () => ({ stateDir, answers, runsServices, ...(await readAgentProcess(agentPid, systemd)) });
-  const left = membershipFindings(joined, await membership(stateDir));
-  // a node that was removed is told nothing of the others
-  const peers = left.length === 0 ? options.peers : undefined;
+  const membershipErrors = membershipFindings(joined, await membership(stateDir));
+  // a removed node receives no peer list
+  const peers = membershipErrors.length === 0 ? options.peers : undefined;
   return [
-    ...left,
+    ...membershipErrors,
     ...(await guarded('coordinator', joined.url, async () =>
       coordinatorFindings(await readCoordinator(joined.url), declared?.timing),
     )),

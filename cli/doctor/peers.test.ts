@@ -1,4 +1,4 @@
-/** Judgements of the exchange between nodes, and what is read for them. */
+/** Findings about the promise exchange between nodes, and the facts behind them. */
 import assert from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ import { declaredBy, expectFindings } from './testing/findings.ts';
 type Expected = readonly [RegExp, RegExp?];
 
 const here = declaredBy(['vip: 192.0.2.10/24']);
-const sound: PeerFacts = {
+const healthy: PeerFacts = {
   node: 'alice',
   stateDir: '/var/lib/holdfast',
   listen: { port: 7480 },
@@ -29,7 +29,7 @@ const sound: PeerFacts = {
 const listens: Expected = [/^ok UDP port 7480: the agent listens there, at every address/];
 
 const table: readonly (readonly [string, Partial<PeerFacts>, ...Expected[]])[] = [
-  ['as it should be', {}, listens, [/^ok bob: was heard 0\.4 s ago/]],
+  ['as it should be', {}, listens, [/^ok bob: last contact 0\.4 s ago/]],
   [
     'at one address',
     { listen: { address: '192.0.2.1', port: 7481 } },
@@ -48,7 +48,7 @@ const table: readonly (readonly [string, Partial<PeerFacts>, ...Expected[]])[] =
   [
     'with a port that another program has',
     { port: { taken: 'dnsmasq (812)' } },
-    [/^error UDP port 7480: dnsmasq \(812\) has it.*stops when the coordinator is away/, /"lan": \{"port": 7481\} in/],
+    [/^error UDP port 7480: dnsmasq \(812\) uses it.*stop if the coordinator is down/, /"lan": \{"port": 7481\} in/],
     [/^ok bob/],
   ],
   [
@@ -61,7 +61,7 @@ const table: readonly (readonly [string, Partial<PeerFacts>, ...Expected[]])[] =
     'of an agent that does not run',
     { port: 'free', agentRuns: false, heardMs: undefined },
     [/^ok UDP port 7480: is free for the agent/],
-    [/^unknown peers: the agent does not run/],
+    [/^unknown peers: the agent is not running/],
   ],
   [
     'that the coordinator does not know of',
@@ -74,51 +74,51 @@ const table: readonly (readonly [string, Partial<PeerFacts>, ...Expected[]])[] =
     'without any peer known yet',
     { known: undefined },
     listens,
-    [/^warning peers: the agent has not been told of any/, /reaches it/],
+    [/^warning peers: the agent has received no peer list/, /reaches the coordinator/],
   ],
   [
-    'with a node that has not told where it listens',
+    'with a node that has not reported its endpoint',
     { known: new Map() },
     listens,
-    [/^warning bob: has told nobody where it listens/, /^on bob: holdfast doctor/],
+    [/^warning bob: has not reported its endpoint/, /^on bob: holdfast doctor/],
   ],
   [
     'with a node that is silent',
     { heardMs: { bob: 33_000 } },
     listens,
     [
-      /^warning bob: was heard 33\.0 s ago: an outage of the coordinator would stop web$/,
-      /^let UDP through .*\(bob: 192\.0\.2\.2, UDP port 7480\).*`lan` in node\.json/,
+      /^warning bob: last contact 33\.0 s ago: an outage of the coordinator would stop web$/,
+      /^allow UDP .*\(bob: 192\.0\.2\.2, UDP port 7480\).*`lan` in node\.json/,
     ],
   ],
   [
-    'with a node that was never heard',
+    'with a node that never made contact',
     { heardMs: { bob: null } },
     listens,
-    [/^warning bob: was not heard since the agent started/, /^let UDP through/],
+    [/^warning bob: no contact since the agent started/, /^allow UDP/],
   ],
   [
     'with a node that nothing is exchanged with',
     { heardMs: { bob: null }, exchanges: new Map() },
     listens,
-    [/^ok bob: nothing is exchanged with it now/],
+    [/^ok bob: no promises are exchanged with it now/],
   ],
-  ['of an agent that does not tell', { heardMs: undefined }, listens, [/^unknown bob/]],
+  ['of an agent that reports no contacts', { heardMs: undefined }, listens, [/^unknown bob/]],
 ];
 for (const [what, differs, ...expected] of table)
-  test(`an exchange ${what}`, () => expectFindings(peerFindings({ ...sound, ...differs }, here), expected));
+  test(`an exchange ${what}`, () => expectFindings(peerFindings({ ...healthy, ...differs }, here), expected));
 
 test('where no group may run elsewhere, or all require the uplink, no promise is needed', () => {
   const [group] = here.groups;
   assert.ok(group);
   const of = (differs: Partial<typeof group>): Declared => ({ ...here, groups: [{ ...group, ...differs }] });
   for (const declared of [of({ on: ['alice'] }), of({ requiresUplink: true })])
-    expectFindings(peerFindings({ ...sound, port: 'free' }, declared), [
+    expectFindings(peerFindings({ ...healthy, port: 'free' }, declared), [
       [/^ok peers: no group here needs the promise/],
     ]);
 });
 
-test('sockets of the kernel are read, and known to be in the way', { skip: endianness() !== 'LE' }, () => {
+test('UDP sockets are parsed and port conflicts detected', { skip: endianness() !== 'LE' }, () => {
   const heading =
     '   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops';
   const line = (address: string) =>
@@ -139,7 +139,7 @@ test('sockets of the kernel are read, and known to be in the way', { skip: endia
     assert.equal(collides(found, listen), expected, JSON.stringify([found, listen]));
 });
 
-test('who has a port is found out, and where peers listen is read from the disk', async () => {
+test('the holder of a port is identified, and peer endpoints are read from disk', async () => {
   const stateDir = await mkdtemp(join(tmpdir(), 'holdfast-peers-test-'));
   const socket = createSocket('udp4');
   socket.bind(0, '127.0.0.1');

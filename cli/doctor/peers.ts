@@ -1,4 +1,4 @@
-/** Checks that the agents can exchange promises on the LAN (protocol.md O2, P1), so that services go on without the coordinator. */
+/** Checks that agents can exchange promises (protocol.md O2, P1), so that groups survive a coordinator outage. */
 
 import { readdirSync, readlinkSync } from 'node:fs';
 import { isIP, isIPv6, SocketAddress } from 'node:net';
@@ -9,7 +9,7 @@ import { type SeenProcess, textAt, tolerating } from '../../node-agent/system/in
 import type { Declared } from './declared.ts';
 import { type Finding, sayer } from './finding.ts';
 
-/** Where the agent is to listen; no address: every one. */
+/** The agent's configured listen address. Without `address` it listens on all addresses. */
 export interface ListenAt {
   readonly address?: string | undefined;
   readonly port: number;
@@ -19,29 +19,29 @@ export interface PeerFacts {
   readonly node: string;
   readonly stateDir: string;
   readonly listen: ListenAt;
-  /** The machine has the address; also where none is named. */
+  /** True if this machine has the listen address, or none is configured. */
   readonly addressHere: boolean;
-  /** What listens on the port: the agent, nothing, or another program with its process id. */
+  /** The holder of the port. `taken` names another program and its process id. */
   readonly port: 'agent' | 'free' | { readonly taken: string };
-  /** It answers on its socket. */
+  /** True if the agent's socket responds. */
   readonly agentRuns: boolean;
-  /** The nodes that the agent knows as peers, and where they listen; undefined: it has not been told of any. */
+  /** The agent's peers with their endpoints. Undefined if it has received no peer list. */
   readonly known: ReadonlyMap<string, string> | undefined;
-  /** By peer, how long ago the agent last heard it; null: not since it started. Undefined for an agent that does not report this. */
+  /** Time since the last contact, by peer. Null: none since the agent started. Undefined for an older agent. */
   readonly heardMs: Readonly<Record<string, number | null>> | undefined;
-  /** By node, the groups for which it exchanges promises with this one. */
+  /** By peer, the groups for which it exchanges promises with this node. */
   readonly exchanges: ReadonlyMap<string, readonly string[]>;
-  /** The coordinator knows where this node listens; undefined: it was not asked. */
+  /** True if the coordinator knows this node's endpoint. Undefined if it was not queried. */
   readonly told: boolean | undefined;
 }
 
 const { ok, warning, error, unknown } = sayer('peers');
 
-/** Agents ask each other about every second, also while the coordinator answers. */
-const HEARD_WITHIN_MS = 10_000;
-const AT_STAKE = 'what runs here stops when the coordinator is away for longer than a lease';
+/** Agents contact each other about every second, even while the coordinator is up. */
+const CONTACT_TIMEOUT_MS = 10_000;
+const IMPACT = 'groups on this node stop if the coordinator is down for longer than a lease';
 
-/** No finding for a machine whose groups run on no other node: they need no promises. */
+/** Groups that require the uplink or can run on no other node need no promises. */
 export function peerFindings(facts: PeerFacts, declared: Declared): Finding[] {
   const { node, agentRuns, known } = facts;
   const groups = declared.groups.filter(({ requiresUplink }) => !requiresUplink);
@@ -49,10 +49,10 @@ export function peerFindings(facts: PeerFacts, declared: Declared): Finding[] {
   if (others.length === 0) return ok('peers', 'no group here needs the promise of another node');
   const found = portFindings(facts);
   if (!agentRuns)
-    return [...found, ...unknown('peers', 'the agent does not run, so whether it hears the other nodes is not known')];
+    return [...found, ...unknown('peers', 'the agent is not running, so contact with the other nodes is not known')];
   if (known === undefined) {
-    const fix = 'the coordinator tells it with its first answer: see that the agent reaches it';
-    return [...found, ...warning('peers', `the agent has not been told of any: ${AT_STAKE}`, fix)];
+    const fix = 'check that the agent reaches the coordinator, which sends the list in its first reply';
+    return [...found, ...warning('peers', `the agent has received no peer list: ${IMPACT}`, fix)];
   }
   return [...found, ...others.flatMap((peer) => peerFinding(peer, facts, known))];
 }
@@ -64,28 +64,28 @@ function portFindings({ listen, addressHere, port, agentRuns, stateDir, told }: 
   if (!addressHere)
     return error(
       subject,
-      `is to be listened on at ${listen.address}, which this machine does not have: ${AT_STAKE}`,
+      `is configured for ${listen.address}, which this machine does not have: ${IMPACT}`,
       `give the machine that address, or correct \`lan\` in ${file}; then: ${restart}`,
     );
   if (typeof port === 'object')
     return error(
       subject,
-      `${port.taken} has it, so the agent cannot listen: ${AT_STAKE}`,
-      `end that program, or give the agent another port, "lan": {"port": ${listen.port + 1}} in ${file}; then: ${restart}`,
+      `${port.taken} uses it, so the agent cannot listen: ${IMPACT}`,
+      `stop that program, or give the agent another port, "lan": {"port": ${listen.port + 1}} in ${file}; then: ${restart}`,
     );
   if (port === 'free')
     return agentRuns
       ? error(
           subject,
-          `the agent does not listen there: ${AT_STAKE}`,
+          `the agent does not listen there: ${IMPACT}`,
           `journalctl -u holdfast says why; then: ${restart}`,
         )
       : ok(subject, 'is free for the agent');
   if (told === false)
     return warning(
       subject,
-      'the agent listens there, and the coordinator does not know it: nobody asks it for promises',
-      'see that the agent reaches the coordinator, and that both are of this version or newer',
+      'the agent listens there, and the coordinator does not know it: no peer asks it for promises',
+      'check that the agent reaches the coordinator, and that both are of this version or newer',
     );
   return ok(subject, `the agent listens there, at ${listen.address ?? 'every address'}`);
 }
@@ -96,26 +96,26 @@ function peerFinding(peer: string, { heardMs, exchanges }: PeerFacts, known: Rea
   if (where === undefined)
     return warning(
       peer,
-      'has told nobody where it listens, so it promises nothing',
+      'has not reported its endpoint, so it gives no promises',
       `on ${peer}: holdfast doctor; its agent has to run, be of this version or newer, and listen`,
     );
-  if (heardMs === undefined) return unknown(peer, 'the agent does not say when it was last heard');
+  if (heardMs === undefined) return unknown(peer, 'the agent does not report its last contact');
   const agoMs = heardMs[peer] ?? null;
-  const heard =
-    agoMs === null ? 'was not heard since the agent started' : `was heard ${(agoMs / 1_000).toFixed(1)} s ago`;
-  if (agoMs !== null && agoMs <= HEARD_WITHIN_MS) return ok(peer, heard);
-  if (groups.length === 0) return ok(peer, 'nothing is exchanged with it now');
+  const contact =
+    agoMs === null ? 'no contact since the agent started' : `last contact ${(agoMs / 1_000).toFixed(1)} s ago`;
+  if (agoMs !== null && agoMs <= CONTACT_TIMEOUT_MS) return ok(peer, contact);
+  if (groups.length === 0) return ok(peer, 'no promises are exchanged with it now');
   return warning(
     peer,
-    `${heard}: an outage of the coordinator would stop ${groups.join(', ')}`,
-    `let UDP through between the two nodes, both ways, to the port of each (${peer}: ${where}); where an address is not the one to use: \`lan\` in node.json there`,
+    `${contact}: an outage of the coordinator would stop ${groups.join(', ')}`,
+    `allow UDP in both directions between the ports of the two nodes (${peer}: ${where}); if an address is wrong, set \`lan\` in node.json there`,
   );
 }
 
 export interface PeerQuestion extends Pick<PeerFacts, 'node' | 'stateDir' | 'listen' | 'exchanges' | 'told'> {
   readonly agentPid: number | undefined;
   readonly seen: readonly SeenProcess[];
-  /** What the agent reports of its peers; undefined where it does not answer. */
+  /** The agent's report on its peers. Undefined if it does not respond. */
   readonly agentSays: Pick<PeerFacts, 'heardMs'> | undefined;
 }
 
@@ -124,28 +124,28 @@ export async function readPeers(question: PeerQuestion): Promise<PeerFacts> {
   const peers = await new StateFile(stateDir).peers();
   return {
     ...question,
-    addressHere: listen.address === undefined || isWildcard(listen.address) || isHere(listen.address),
+    addressHere: listen.address === undefined || isWildcard(listen.address) || isLocalAddress(listen.address),
     port: portHolder(question),
     agentRuns: agentSays !== undefined,
-    known: peers && new Map(peers.list.map(({ node: name, addresses, port }) => [name, placeText(addresses, port)])),
+    known: peers && new Map(peers.list.map(({ node: name, addresses, port }) => [name, endpointText(addresses, port)])),
     heardMs: agentSays?.heardMs,
   };
 }
 
-function placeText(addresses: readonly string[], port: number): string {
+function endpointText(addresses: readonly string[], port: number): string {
   return `${addresses.join(' or ') || 'no address'}, UDP port ${port}`;
 }
 
-function isHere(address: string): boolean {
+function isLocalAddress(address: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap((all) => all ?? []);
   return own.some((one) => canonical(one.address) === canonical(address));
 }
 
 function portHolder({ listen, agentPid, seen }: PeerQuestion): PeerFacts['port'] {
   const sockets = [...udpSockets(textAt('/proc/net/udp') ?? ''), ...udpSockets(textAt('/proc/net/udp6') ?? '')];
-  const inTheWay = sockets.filter((socket) => collides(socket, listen));
-  if (inTheWay.length === 0) return 'free';
-  const inodes = new Set(inTheWay.map(({ inode }) => inode));
+  const conflicts = sockets.filter((socket) => collides(socket, listen));
+  if (conflicts.length === 0) return 'free';
+  const inodes = new Set(conflicts.map(({ inode }) => inode));
   if (agentPid !== undefined && socketsOf(agentPid).some((inode) => inodes.has(inode))) return 'agent';
   const holder = seen.find(({ pid }) => socketsOf(pid).some((inode) => inodes.has(inode)));
   return { taken: holder === undefined ? 'another program' : `${basename(holder.argv[0] ?? '?')} (${holder.pid})` };
@@ -157,14 +157,14 @@ interface UdpSocket {
   readonly inode: string;
 }
 
-/** Whether this socket would keep the agent from opening its own. A socket without an address takes both families. */
+/** True if this socket would prevent the agent from binding. A wildcard socket takes both address families. */
 export function collides(socket: UdpSocket, { address, port }: ListenAt): boolean {
   if (socket.port !== port) return false;
   if (address === undefined || isWildcard(address) || isWildcard(socket.address)) return true;
   return canonical(socket.address) === canonical(address);
 }
 
-/** `/proc/net/udp`, `/proc/net/udp6`: addresses are 32-bit words in the byte order of the machine. Source: proc_pid_net(5). */
+/** Parses /proc/net/udp or udp6, where addresses are 32-bit words in host byte order. Source: proc_pid_net(5). */
 export function udpSockets(text: string): UdpSocket[] {
   return text.split('\n').flatMap((line) => {
     const fields = line.trim().split(/\s+/);
@@ -195,7 +195,7 @@ function isWildcard(address: string): boolean {
   return address === '0.0.0.0' || canonical(address) === '::';
 }
 
-/** @returns the one spelling by which addresses are compared; an IPv4 address in IPv6 form becomes IPv4. */
+/** Normalizes an address for comparison. An IPv4-mapped address becomes IPv4. */
 function canonical(address: string): string {
   const plain = isIPv6(address) ? new SocketAddress({ address, family: 'ipv6' }).address : address;
   const mapped = plain.startsWith('::ffff:') ? plain.slice(7) : plain;

@@ -26,14 +26,14 @@ test('each refused resource is named with the line that decided, and all share t
   ]);
 });
 
-test('what no policy can allow is for the document to change', () => {
+test('if no policy can allow a resource, the fix is to change the document', () => {
   const never = declaredBy([`ocf: { agent: "heartbeat:mysql", params: { ${'x'.repeat(256)}: a } }`]);
   expectFindings(policyFindings({ path, joined: true, policy: policyOf('') }, never), [
     [/^error web\/mysql/, /^no policy can allow this: change the document$/],
   ]);
 });
 
-test('a machine that has not joined is told the options of join instead', () => {
+test('on a machine that has not joined, the fix lists options of join', () => {
   const [first] = policyFindings({ path, joined: false, policy: policyOf('') }, declared);
   assert.equal(
     first?.fix,
@@ -41,13 +41,13 @@ test('a machine that has not joined is told the options of join instead', () => 
   );
 });
 
-test('a policy that cannot be used is one finding, with what keeps it from being used', () => {
+test('an unusable policy is one finding with the reason', () => {
   expectFindings(policyFindings({ path, joined: true, problem: 'line 3: unknown key servce' }, declared), [
     [/^error .*unknown key servce/, /until then this node runs nothing/],
   ]);
 });
 
-test('a mistake in the file is a warning while the last policy that could be read holds', () => {
+test('an error in the file is a warning while the last valid policy applies', () => {
   const mistake = new PolicyError(path, 'unknown key servise; did you mean service?', 4);
   const copy = '/var/lib/holdfast/policy.last.yaml';
   const rules = parsePolicy('allow:\n  service: [nginx.service]\n', copy);
@@ -55,13 +55,13 @@ test('a mistake in the file is a warning while the last policy that could be rea
   expectFindings(policyFindings({ path, joined: true, policy }, declaredBy(['service: nginx'])), [
     [
       /^warning .*policy\.yaml: line 4: unknown key servise; did you mean/,
-      /^mend .*policy\.yaml; until then .*last\.yaml holds/,
+      /^fix .*policy\.yaml; until then .*last\.yaml applies/,
     ],
     [/^ok .*policy\.last\.yaml: allows everything/],
   ]);
 });
 
-test('a need that this node may not look at is a warning, with the command that names the script', () => {
+test('a need that this node may not probe is a warning, with the command that names the script', () => {
   const web = declaredBy(['vip: 192.0.2.10/24']);
   const pace = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 2 };
   const needs = [needDeclaration.parse({ ...pace, kind: 'script', name: 'primary' })];

@@ -1,4 +1,4 @@
-/** Checks whether the node's policy allows the declared resources, and names the command that would allow a refused one. */
+/** Checks that the node's policy allows the declared resources. The fix is the command that allows them. */
 import { dirname } from 'node:path';
 import { allowCommand, type Policy, type PolicyError } from '../../node-agent/policy/index.ts';
 import { shellWord } from '../../node-agent/system/index.ts';
@@ -17,9 +17,9 @@ const { ok, warning, error } = sayer('policy');
 
 export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[] {
   const { path } = facts;
-  if ('problem' in facts) return error(path, facts.problem, `mend ${path}; until then this node runs nothing`);
+  if ('problem' in facts) return error(path, facts.problem, `fix ${path}; until then this node runs nothing`);
   const { policy } = facts;
-  const misread = policy.mistake === undefined ? [] : misreadFinding(path, policy, policy.mistake);
+  const fileErrors = policy.mistake === undefined ? [] : fileErrorFinding(path, policy, policy.mistake);
   const fix = fixOf(facts, optionsFor(policy, declared));
   const refused: Finding[] = [];
   for (const { name, resources } of declared.groups)
@@ -30,15 +30,15 @@ export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[
       const detail = facts.joined ? `${where}: ${verdict.reason}` : verdict.reason;
       refused.push(...error(`${name}/${resource.id}`, detail, policy.isAllowable(resource, resources) ? fix : NEVER));
     }
-  refused.push(...declared.groups.flatMap((group) => needsNotAsked(facts, policy, group)));
-  if (refused.length > 0) return [...misread, ...refused];
+  refused.push(...declared.groups.flatMap((group) => refusedNeeds(facts, policy, group)));
+  if (refused.length > 0) return [...fileErrors, ...refused];
   const isEmpty = declared.groups.every(({ resources }) => resources.length === 0);
   const detail = isEmpty ? 'nothing is declared for this node' : 'allows everything that is declared here';
-  return [...misread, ...ok(policy.path, detail)];
+  return [...fileErrors, ...ok(policy.path, detail)];
 }
 
-/** `needs` that this node may not look at, so that it never meets them. */
-function needsNotAsked(facts: PolicyFacts, policy: Policy, { name, needs = [], resources }: NodeGroup): Finding[] {
+/** Reports `needs` that the policy forbids this node to probe, so that it never meets them. */
+function refusedNeeds(facts: PolicyFacts, policy: Policy, { name, needs = [], resources }: NodeGroup): Finding[] {
   return needs.flatMap((need) => {
     const verdict = policy.checkCondition(need, resources);
     if (verdict.allowed) return [];
@@ -52,9 +52,9 @@ function optionsFor(policy: Policy, { groups }: Declared): string[] {
   return [...new Set(groups.flatMap(({ resources }) => policy.optionsNeeded(resources, resources)))];
 }
 
-function misreadFinding(path: string, { path: copy }: Policy, { line, problem }: PolicyError): Finding[] {
+function fileErrorFinding(path: string, { path: copy }: Policy, { line, problem }: PolicyError): Finding[] {
   const what = line === undefined ? problem : `line ${line}: ${problem}`;
-  return warning(path, what, `mend ${path}; until then ${copy} holds, the last policy that could be read`);
+  return warning(path, what, `fix ${path}; until then ${copy} applies, the last valid policy`);
 }
 
 const NEVER = 'no policy can allow this: change the document';

@@ -1,4 +1,4 @@
-/** Judgements of what the declared resources need: programs, units, file systems. */
+/** Findings about the prerequisites of resources: programs, units and file systems. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -70,7 +70,7 @@ const packageTable: readonly (readonly [string, PackageFacts, ...(readonly [RegE
     { ...installed, missingTools: new Set(['blkid', 'e2fsck', 'losetup']) },
     [/^error blkid/, /^apt-get install util-linux$/],
     [/^warning losetup: .*loop device/, /^apt-get install mount$/],
-    [/^warning e2fsck: .*could not be mended/, /^apt-get install e2fsprogs$/],
+    [/^warning e2fsck: .*could not be repaired/, /^apt-get install e2fsprogs$/],
   ],
   [
     'no tools, and no mount that needs them',
@@ -165,22 +165,22 @@ for (const [what, state, activators, text, fix] of unitTable)
       fix === undefined ? [text] : [text, fix],
     ]));
 
-test('units: one that another service asks for is told, and not refused', () => {
+test('units: a unit that another service wants is reported but not refused', () => {
   const facts = { wanted: service, state: unitState(unit), activators: [], pullers: ['app.service'] };
   expectFindings(unitFindings([facts]), [
     [/^warning .*started by app\.service, which starts at boot/, /systemctl edit --full app\.service$/],
   ]);
 });
 
-test('units: without systemd nothing is claimed', () =>
+test('units: without systemd the result is unknown', () =>
   expectFindings(
     unitFindings([
       { wanted: service, state: { unreadable: 'systemd does not run here' }, activators: [], pullers: [] },
     ]),
-    [[/^unknown web\/nginx: nginx\.service was not looked at: systemd does not run here/]],
+    [[/^unknown web\/nginx: nginx\.service was not checked: systemd does not run here/]],
   ));
 
-const sound: MountFacts = {
+const healthy: MountFacts = {
   wanted: mount,
   device: { is: 'device', number: '8:17', path: '/dev/sdb1' },
   content: { type: 'ext4' },
@@ -266,7 +266,7 @@ const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly 
     [/^error .*srv-www\.mount is started at boot by multi-user\.target/, /^systemctl disable srv-www\.mount$/],
   ],
   [
-    'the unit that systemd makes of what is mounted',
+    'the unit that systemd generates for an active mount',
     {
       elsewhere: undefined,
       units: new Map([['srv-www.mount', { ...origin, file: '', active: 'active', wantedBy: ['local-fs.target'] }]]),
@@ -278,20 +278,20 @@ const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly 
     { units: new Map([['srv-www.automount', { ...origin, active: 'active' }]]) },
     [/^error .*at the first access/, /^systemctl disable --now srv-www\.automount$/],
   ],
-  ['units that could not be asked for', { units: { unreadable: 'no answer' } }, [/^unknown .*no answer/]],
+  ['units that could not be queried', { units: { unreadable: 'no answer' } }, [/^unknown .*no answer/]],
 ];
 for (const [what, differs, ...expected] of mountTable)
-  test(`mounts: ${what}`, () => expectFindings(mountFindings([{ ...sound, ...differs }]), expected));
+  test(`mounts: ${what}`, () => expectFindings(mountFindings([{ ...healthy, ...differs }]), expected));
 
-test('mounts: damage is a warning only where the document has it mounted all the same', () => {
+test('mounts: damage is only a warning if the document mounts the file system regardless', () => {
   const damaged = { clean: false, errors: true, journal: true };
-  expectFindings(mountFindings([{ ...sound, ext: damaged }]), [[/^ok/]]);
+  expectFindings(mountFindings([{ ...healthy, ext: damaged }]), [[/^ok/]]);
   const [never] = wanted(
     declaredBy(['mount: { device: /dev/sdb1, directory: /srv/www, fstype: ext4, fsck: never }']),
     'mount',
   );
   assert.ok(never !== undefined);
-  expectFindings(mountFindings([{ ...sound, wanted: never, ext: damaged }]), [
+  expectFindings(mountFindings([{ ...healthy, wanted: never, ext: damaged }]), [
     [/^warning .*not clean/, /e2fsck -p \/dev\/sdb1$/],
   ]);
 });

@@ -7,7 +7,7 @@ import { ALL_KINDS } from '../../schemas/resources/index.ts';
 import { type Declared, wanted } from './declared.ts';
 import { guarded } from './finding.ts';
 
-/** The first sections in their order, each with the subject of the finding when it throws. */
+/** The leading sections in order, each with the subject to report if its check throws. */
 const SECTIONS = new Map<Check, string>([
   ['packages', 'programs'],
   ['units', 'systemd'],
@@ -34,7 +34,7 @@ export async function runDiagnoses(diagnoses: readonly Diagnosis[], timing: Leas
     found.push(...sayer('packages').ok('programs', 'everything that the declared resources execute is installed'));
   // starts, planned stops and monitors need not fit into the lease, which is renewed meanwhile
   const { renewMs, retries, retryMs, stopMs, leaseMs } = timing;
-  const sum = `renewal ${renewMs} + ${retries} × ${retryMs} repeated + forced stop ${stopMs} ms fit into ${leaseMs} ms`;
+  const sum = `renewal ${renewMs} + ${retries} × ${retryMs} retries + forced stop ${stopMs} ms fit into ${leaseMs} ms`;
   if (section('timing').length === 0) found.push(...sayer('timing').ok('lease', sum));
   return [...new Set([...SECTIONS.keys(), ...found.map(({ check }) => check)])].flatMap(section);
 }

@@ -23,14 +23,9 @@ const table: readonly Row[] = [
     'none where one was chosen',
     { chosen: 'watchdog' },
     plain,
-    [/^error none: .*\/dev\/watchdog: it does not start/, /modprobe softdog/],
+    [/^error none: .*cannot start with \/dev\/watchdog/, /modprobe softdog/],
   ],
-  [
-    'one that nobody uses',
-    { devices: [softdog] },
-    plain,
-    [/^ok watchdog1: Software Watchdog, 1 to 65535 s; not used$/],
-  ],
+  ['an unused device', { devices: [softdog] }, plain, [/^ok watchdog1: Software Watchdog, 1 to 65535 s; not used$/]],
   [
     'one that is too slow',
     { devices: [iTCO] },
@@ -63,7 +58,7 @@ const table: readonly Row[] = [
     [/^error watchdog1: .*in use by systemd \(process 1\)/, /RuntimeWatchdogSec=off/],
   ],
   [
-    'one that somebody has, unused here',
+    'an unselected device that another process holds',
     { devices: [softdog], holder: { name: 'sbd', pid: 70 } },
     plain,
     [/^ok watchdog1: .*in use by sbd/],
@@ -75,7 +70,7 @@ const table: readonly Row[] = [
     [/cannot be stopped once armed \(nowayout\)/],
   ],
   [
-    'one whose driver tells nothing',
+    'a device whose driver reports no details',
     { devices: [{ ...softdog, leastS: undefined, mostS: undefined }] },
     plain,
     [/^ok watchdog1: Software Watchdog, time-outs unknown/],
@@ -88,7 +83,7 @@ const table: readonly Row[] = [
       device: '/dev/watchdog1',
     },
     wan,
-    [/^error watchdog1: INTCAMT, .*; no watchdog for this: it raises an alarm/, /--watchdog; modprobe softdog/],
+    [/^error watchdog1: INTCAMT, .*; unsuitable: it raises an alarm/, /--watchdog; modprobe softdog/],
     [/^ok watchdog0/],
   ],
   [

@@ -1,4 +1,4 @@
-/** Checks the watchdog: whether there is one, what has it open, and whether it fits the lease and the demands of groups. */
+/** Checks that a watchdog exists, is free, and fits the lease and the groups' `fence`. */
 
 import { LOAD_SOFTDOG } from '../../node-agent/leases/index.ts';
 import { resetFile } from '../../node-agent/state/index.ts';
@@ -9,16 +9,16 @@ import { guardProcess, optionIn } from './agent.ts';
 import type { Declared } from './declared.ts';
 import { type Finding, sayer } from './finding.ts';
 
-/** The device is never opened: that alone would arm it. */
+/** Never opens the device, because that would arm it. */
 export function readWatchdogs(stateDir: string, seen: readonly SeenProcess[]) {
   const guard = guardProcess(stateDir, seen);
   const words = guard?.argv ?? (textAt(resetFile(stateDir)) ?? '').split(/[\s"]+/);
   const reset = optionIn(words, '--reset');
   return {
     devices: watchdogDevices(),
-    /** What has a watchdog open, other than the guard. */
+    /** The process, other than the guard, that has a watchdog open. */
     holder: watchdogProcess(guard?.pid),
-    /** With which the running guard was started; without one, as chosen at `join`. */
+    /** The reset method of the running guard or, if none runs, the one chosen at `join`. */
     chosen: (['watchdog', 'sysrq'] as const).find((one) => one === reset) ?? ('none' as const),
     device: optionIn(words, '--watchdog') ?? '/dev/watchdog',
   };
@@ -37,7 +37,7 @@ function deviceFindings(facts: WatchdogFacts, declared: Declared | undefined): F
   const { devices, chosen, device } = facts;
   if (devices.length === 0)
     return chosen === 'watchdog'
-      ? error('none', `there is none, and the guard is to use ${device}: it does not start`, LOAD_SOFTDOG)
+      ? error('none', `there is none, so the guard cannot start with ${device}`, LOAD_SOFTDOG)
       : ok('none', 'there is none; nothing here would reset this machine if it hung');
   return devices.flatMap((one) => deviceFinding(one, facts, declared));
 }
@@ -46,8 +46,8 @@ function deviceFinding(fact: WatchdogDevice, facts: WatchdogFacts, declared: Dec
   const { name, identity, leastS, mostS, noWayOut, flaw } = fact;
   const range = leastS === undefined || mostS === undefined ? 'time-outs unknown' : `${leastS} to ${mostS} s`;
   const stop = noWayOut ? ', cannot be stopped once armed (nowayout)' : '';
-  const what = `${identity}, ${range}${stop}`;
-  const mine =
+  const summary = `${identity}, ${range}${stop}`;
+  const isSelected =
     facts.chosen === 'watchdog' &&
     (facts.device === `/dev/${name}` || (facts.device === '/dev/watchdog' && name === 'watchdog0'));
   if (facts.holder !== undefined) {
@@ -55,23 +55,23 @@ function deviceFinding(fact: WatchdogDevice, facts: WatchdogFacts, declared: Dec
     const fix =
       facts.holder.name === 'systemd'
         ? 'RuntimeWatchdogSec=off in /etc/systemd/system.conf, and systemctl daemon-reexec'
-        : `end ${holder}, or give the guard another one: --watchdog`;
-    const detail = `${what}; in use by ${holder}`;
-    return mine ? error(name, detail, fix) : ok(name, detail);
+        : `stop ${holder}, or give the guard another one: --watchdog`;
+    const detail = `${summary}; in use by ${holder}`;
+    return isSelected ? error(name, detail, fix) : ok(name, detail);
   }
   if (flaw !== undefined)
-    return mine
-      ? error(name, `${what}; no watchdog for this: ${flaw}`, `give the guard another one: --watchdog; ${LOAD_SOFTDOG}`)
-      : ok(name, `${what}; not used, and no watchdog for this: ${flaw}`);
+    return isSelected
+      ? error(name, `${summary}; unsuitable: ${flaw}`, `give the guard another one: --watchdog; ${LOAD_SOFTDOG}`)
+      : ok(name, `${summary}; not used, and unsuitable: ${flaw}`);
   const problem =
     declared === undefined ? undefined : fencingProblem(declared.timing, { kind: 'watchdog', leastS, mostS });
-  if (mine && problem !== undefined)
-    return error(name, `${what}; ${problem}`, '`lease:` in the document, or --reset=none on this node');
-  if (mine) return ok(name, `${what}; the guard arms it with the first lease`);
-  return ok(name, `${what}; not used${problem === undefined ? '' : `, and too slow for this lease: ${problem}`}`);
+  if (isSelected && problem !== undefined)
+    return error(name, `${summary}; ${problem}`, '`lease:` in the document, or --reset=none on this node');
+  if (isSelected) return ok(name, `${summary}; the guard arms it with the first lease`);
+  return ok(name, `${summary}; not used${problem === undefined ? '' : `, and too slow for this lease: ${problem}`}`);
 }
 
-/** Groups that demand a watchdog, on a node that has none. */
+/** Reports groups that require a watchdog on a node that uses none. */
 function demandFindings({ chosen }: WatchdogFacts, declared: Declared | undefined): Finding[] {
   if (chosen === 'watchdog') return [];
   return (declared?.groups ?? [])

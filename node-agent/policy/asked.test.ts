@@ -1,4 +1,4 @@
-/** What a check or a need may ask, and which command a name stands for. */
+/** The policy for probe targets and scripts. */
 import { deepEqual, equal, match, throws } from 'node:assert/strict';
 import { test } from 'node:test';
 import { type BareDeclaration, type Condition, declare } from '../../schemas/resources/index.ts';
@@ -16,28 +16,28 @@ const group: readonly BareDeclaration[] = [
   { type: 'ocf', agent: 'heartbeat:IPaddr2', params: { ip: '192.0.2.11' } },
 ];
 const policyOf = (text: string) => new Policy(parsePolicy(text, 'policy.yaml'), { vip: ['192.0.2.0/24'] });
-const says = (text: string, condition: Condition) => {
+const verdictText = (text: string, condition: Condition) => {
   const verdict = policyOf(text).checkCondition(condition, group);
   return verdict.allowed ? 'yes' : `${verdict.line ?? '-'}: ${verdict.reason}`;
 };
 
-test('without the list every port and path of loopback and of the group’s addresses may be asked, and nothing else', () => {
+test('by default only loopback and the group’s addresses may be probed, on any port and path', () => {
   for (const asked of [
     'http://127.0.0.1/healthz?a=b',
     'https://localhost:8443/',
     'http://[::1]:81/x',
     'http://192.0.2.10/',
   ])
-    equal(says('', http(asked)), 'yes', asked);
-  equal(says('', tcp('127.0.0.2', 3306)), 'yes');
-  equal(says('', tcp('192.0.2.11', 3306)), 'yes');
+    equal(verdictText('', http(asked)), 'yes', asked);
+  equal(verdictText('', tcp('127.0.0.2', 3306)), 'yes');
+  equal(verdictText('', tcp('192.0.2.11', 3306)), 'yes');
   equal(
-    says('allow:\n  service: nginx\n', http('http://192.0.2.1:8080/a?key=secret')),
+    verdictText('allow:\n  service: nginx\n', http('http://192.0.2.1:8080/a?key=secret')),
     '-: the check of http://192.0.2.1:8080/a is not allowed on this node: check allows localhost, vip (no check in the policy: every port and path of localhost and of the addresses of the group)',
   );
 });
 
-test('what no document can say is refused, whatever the list has: its texts would go to sockets and command lines', () => {
+test('a condition that no document can declare is refused regardless of the list', () => {
   const all = 'allow:\n  check: ["http://*:*/*", "https://*:*/*", "tcp://*:*", localhost, vip]\n';
   const bad: readonly Condition[] = [
     ...['http://127.example.org/', 'http://u:p@127.0.0.1/', 'ftp://127.0.0.1/', 'http://example.org/'].map(http),
@@ -49,7 +49,7 @@ test('what no document can say is refused, whatever the list has: its texts woul
     { kind: 'service', unit: '../x', ...PACE },
     { kind: 'interface', name: 'a b', ...PACE },
   ];
-  for (const condition of bad) match(says(all, condition), /^-: check: /, JSON.stringify(condition));
+  for (const condition of bad) match(verdictText(all, condition), /^-: check: /, JSON.stringify(condition));
   const good: readonly Condition[] = [
     {
       ...http('https://[2001:db8::1]:8443/a?b=c'),
@@ -62,7 +62,7 @@ test('what no document can say is refused, whatever the list has: its texts woul
     { kind: 'service', unit: 'app@a-b.service', ...PACE },
     { kind: 'interface', name: 'eth0.5', ...PACE },
   ];
-  for (const condition of good) equal(says(all, condition), 'yes');
+  for (const condition of good) equal(verdictText(all, condition), 'yes');
 });
 
 test('the list may allow less, or more', () => {
@@ -82,26 +82,27 @@ test('the list may allow less, or more', () => {
     [tcp('2001:db8::1', 22), true],
     [tcp('127.0.0.1', 22), false],
   ];
-  for (const [condition, allowed] of asked) equal(says(text, condition) === 'yes', allowed, JSON.stringify(condition));
+  for (const [condition, allowed] of asked)
+    equal(verdictText(text, condition) === 'yes', allowed, JSON.stringify(condition));
   match(
-    says(text, tcp('127.0.0.1', 22)),
+    verdictText(text, tcp('127.0.0.1', 22)),
     /^2: the check of tcp:\/\/127\.0\.0\.1:22 is not allowed on this node: check allows http/,
   );
 });
 
-test('what is no place to ask is refused with its line', () => {
+test('an invalid probe target is refused with its line', () => {
   for (const entry of ['http://example.org/', 'tcp://127.0.0.1', 'ftp://127.0.0.1/', 'http://u:p@127.0.0.1/', 'all'])
     throws(
       () => parsePolicy(`allow:\n  check: [localhost, "${entry}"]\n`, 'policy.yaml'),
-      /policy\.yaml:2: .* is nothing that can be asked/,
+      /policy\.yaml:2: .* is not a probe target/,
     );
 });
 
 test('a document names a script, and the policy has its command; a missing one is refused with the command that allows it', () => {
   const text = 'scripts:\n  primary: "/usr/local/sbin/primary --quiet"\nallow: {}\n';
   deepEqual(policyOf(text).script('primary'), { command: '/usr/local/sbin/primary --quiet' });
-  equal(says(text, { ...script, name: 'primary' }), 'yes');
-  equal(says(text, script), '2: there is no script replication on this node: its policy names primary');
+  equal(verdictText(text, { ...script, name: 'primary' }), 'yes');
+  equal(verdictText(text, script), '2: there is no script replication on this node: its policy names primary');
   const nginx = { ...declare({ type: 'service', unit: 'nginx.service' }), check: script };
   deepEqual(policyOf(text).optionsNeeded([nginx]), ['service=nginx.service', 'script=replication=COMMAND']);
   deepEqual(policyOf(`${text.replace('{}', '{ service: nginx }')}`).optionsNeeded([nginx]), [
@@ -111,7 +112,7 @@ test('a document names a script, and the policy has its command; a missing one i
   deepEqual(policyOf('allow: { service: nginx }').optionsNeeded([elsewhere], group), ['check=http://192.0.2.1/x']);
 });
 
-test('a script has a name of the document’s kind, and a command', () => {
+test('a script needs a valid name and a command', () => {
   throws(() => parsePolicy('scripts:\n  a b: true\n', 'p'), /p:2: "a b" cannot be the name of a script/);
   throws(() => parsePolicy('scripts:\n  a:\n', 'p'), /p:2: a has no command/);
   throws(() => parsePolicy('scripts: [a]\n', 'p'), PolicyError);
@@ -135,7 +136,7 @@ test('policy allow adds a script, or gives it another command, and leaves the re
   throws(() => adding(text, 'script=a'), /write script=NAME=COMMAND/);
 });
 
-test('a place that is allowed besides takes nothing away of what may be asked without the list', () => {
+test('allowing another probe target keeps the defaults', () => {
   const list = 'check: [localhost, vip, "http://192.0.2.1/"]';
   match(
     renderPolicy(['check=http://192.0.2.1/', 'script=a=b']),

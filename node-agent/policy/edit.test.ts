@@ -57,7 +57,7 @@ describe('an addition leaves the rest of the text as it is', () => {
       equal(adding(after, option), after, 'and once is enough');
     });
 
-  test('also what join writes, where each list stands below its explanation', () => {
+  test('in a file written by join, a new list goes below its comment', () => {
     let text = renderPolicy([]);
     for (const option of ['service=nginx', 'ocf=heartbeat:nginx:port=80', 'mount=/srv/*', 'service=redis'])
       text = adding(text, option);
@@ -74,7 +74,7 @@ describe('an addition leaves the rest of the text as it is', () => {
   });
 });
 
-test('what a list allows by being left out goes on to be allowed', () => {
+test('a new list keeps its defaults', () => {
   const text = adding('allow:\n  service: nginx\n', 'vip=198.51.100.0/24', ['192.0.2.0/24']);
   equal(
     parsePolicy(text, 'p')
@@ -85,12 +85,12 @@ test('what a list allows by being left out goes on to be allowed', () => {
   equal(adding('allow: { vip: [] }', 'vip=198.51.100.7', ['192.0.2.0/24']), 'allow: { vip: ["198.51.100.7"] }');
 });
 
-test('a file with a mistake is not edited, and what cannot be placed is told', () => {
+test('an invalid file is not edited, and an entry that cannot be inserted is reported', () => {
   throws(() => adding('alow: {}\n', 'service=nginx'), /policy\.yaml:1: unknown key alow/);
   throws(() => adding('allow: &a\n  mount: &b [/srv/a]\n  service: *b\n', 'service=nginx'), PolicyError);
 });
 
-test('two parameters in one option are refused, with how to write them; a value that looks so stands in quotation marks', () => {
+test('two parameters in one option are refused with a fix; a value that resembles two must be quoted', () => {
   const refused = readAllowed('ocf=heartbeat:nginx:port=80,configfile=/x');
   match(
     'problem' in refused ? refused.problem : '',

@@ -1,4 +1,4 @@
-/** Adds entries to the text of a policy and keeps everything else as the administrator wrote it: comments, order, and the style of each list. */
+/** Adds entries to a policy file, preserving its comments, order and list styles. */
 import { isMap, isScalar, isSeq, type Node, type Pair, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml';
 import { parseAgentName } from '../resources/index.ts';
 import { isNothing, PolicyError, type PolicyRules, parsePolicy, rulesIn } from './file.ts';
@@ -6,13 +6,13 @@ import type { Allowed } from './option.ts';
 import { scalar } from './text.ts';
 import { LISTS } from './types.ts';
 
-/** What stands behind the last key: entries of a list, or one value that replaces another. */
+/** The value under the last key: entries to append to a list, or a replacement scalar. */
 type Values = readonly string[] | string;
 
 /**
- * @param defaults what the list allows while the file does not have it, and is to go on allowing.
- * @returns the same text where the policy says so already.
- * @throws {PolicyError} where the text is wrong, or written so that nothing can be added to it.
+ * @param defaults the entries that an absent list allows. They are written out when the list is created.
+ * @returns the unchanged text if it already has the entry.
+ * @throws {PolicyError} if the text is invalid or cannot be edited safely.
  */
 export function withAllowed(text: string, allowed: Allowed, path: string, defaults: readonly string[] = []): string {
   const before = parsePolicy(text, path);
@@ -28,7 +28,7 @@ export function withAllowed(text: string, allowed: Allowed, path: string, defaul
   if (edited === undefined || after === undefined || !listsAll(after, expected))
     throw new PolicyError(
       path,
-      `nothing can be added to it as it is written; put this below \`${steps[0]}:\`: ${flow(steps.slice(1), values)}`,
+      `cannot be edited automatically; put this below \`${steps[0]}:\`: ${flow(steps.slice(1), values)}`,
     );
   return edited;
 }
@@ -92,17 +92,21 @@ function addTo(text: string, node: unknown, steps: readonly string[], values: Va
   const key = pair.key as Node;
   if (node.flow === true || key.range === undefined || key.range === null) return undefined;
   const indent = ' '.repeat(key.range[0] - lineStart(text, key.range[0]) + 2);
-  return insert(text, placeBelow(text, lineEnd(text, key.range[0]), rest[0]), `\n${indent}${flow(rest, values)}`);
+  return insert(
+    text,
+    offsetAfterExample(text, lineEnd(text, key.range[0]), rest[0]),
+    `\n${indent}${flow(rest, values)}`,
+  );
 }
 
 function block([top, ...rest]: readonly string[], values: Values): string {
   return `${top}:\n  ${flow(rest, values)}\n`;
 }
 
-/** By the comment that explains the key, as \`join\` writes them. */
-function placeBelow(text: string, otherwise: number, key = ''): number {
+/** The offset after the commented example that `join` writes for the key, or `fallback`. */
+function offsetAfterExample(text: string, fallback: number, key = ''): number {
   const example = new RegExp(`^ *# ${key}: .*$`, 'm').exec(text);
-  return example === null ? otherwise : example.index + example[0].length;
+  return example === null ? fallback : example.index + example[0].length;
 }
 
 function isKey(key: unknown, step: string): boolean {
@@ -122,10 +126,10 @@ function addKey(text: string, map: YAMLMap, steps: readonly string[], values: Va
   if (end === undefined) return undefined;
   if (map.flow === true) return insert(text, end, `, ${flow(steps, values)}`);
   const indent = ' '.repeat(start - lineStart(text, start));
-  return insert(text, placeBelow(text, lineEnd(text, end), steps[0]), `\n${indent}${flow(steps, values)}`);
+  return insert(text, offsetAfterExample(text, lineEnd(text, end), steps[0]), `\n${indent}${flow(steps, values)}`);
 }
 
-/** Where the last word of it ends; what the library calls the end of a block may be the next line. */
+/** The end of the last token. The library's own end of a block may be on the next line. */
 function endOf(part: unknown): number | undefined {
   if (isSeq(part) || isMap(part)) return part.flow === true ? part.range?.[1] : endOf(part.items.at(-1));
   if (isScalar(part)) return part.range?.[1];
@@ -152,7 +156,7 @@ function replaceScalar(text: string, node: unknown, value: string): string | und
   return `${text.slice(0, node.range[0])}${JSON.stringify(value)}${text.slice(node.range[1])}`;
 }
 
-/** One value without a list around it. */
+/** Turns a single value into a list and appends to it. */
 function addToScalar(text: string, node: unknown, values: readonly string[]): string | undefined {
   if (!isScalar(node) || !node.range) return undefined;
   const [from, to] = node.range;

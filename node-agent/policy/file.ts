@@ -33,20 +33,20 @@ export interface AgentEntry {
   readonly params: ReadonlyMap<string, { readonly line: number; readonly values: readonly Entry[] }>;
 }
 
-/** The content of the file. For a list that it leaves out the default holds. */
+/** The parsed policy. An absent list has its defaults. */
 export interface PolicyRules {
   /** Whether the file has the key `allow`. */
   readonly isSaid: boolean;
   readonly lists: Readonly<Partial<Record<ListName, readonly Entry[]>>>;
   /** By `provider:type`. */
   readonly agents: ReadonlyMap<string, AgentEntry>;
-  /** Command lines by the names that a document may give. */
+  /** Command lines by script name. */
   readonly scripts: ReadonlyMap<string, Entry>;
-  /** False: no other node may lead this one to another coordinator. */
+  /** If false, peers may not redirect this node to another coordinator. */
   readonly followsCoordinator?: boolean;
 }
 
-/** The file cannot be used until an administrator mends it. */
+/** The file is unusable until an administrator fixes it. */
 export class PolicyError extends Error {
   readonly line: number | undefined;
   /** Without path and line. */
@@ -63,7 +63,7 @@ export class PolicyError extends Error {
 const MAX_POLICY_BYTES = 256 * 1024;
 
 /** With an alias, an addition in one place would silently allow more in another. */
-export const NO_ALIAS = 'aliases are not read here; write out what it stands for';
+export const NO_ALIAS = 'aliases are not supported here; write out the value';
 
 /**
  * Reads the file if only root (or the user that runs this) can have written it.
@@ -80,7 +80,7 @@ export async function readPolicyFile(path: string): Promise<string | undefined> 
   );
   if (file === undefined) return undefined;
   const foreign = (why: string) => new PolicyError(path, `refused: ${why}`);
-  // of the open file, so that nobody can replace it before it is read
+  // stat the open file, so that it cannot be replaced between check and read
   const found = await file.stat();
   if (!found.isFile()) throw new PolicyError(path, 'is not a regular file');
   for (const [what, stats] of [[path, found] as const, [dirname(path), await stat(dirname(path))] as const]) {
@@ -95,10 +95,10 @@ export async function readPolicyFile(path: string): Promise<string | undefined> 
   return withPlainLines(read.text);
 }
 
-/** Whether a key has nothing behind it. */
+/** True if a key has no value. */
 export const isNothing = (node: unknown): boolean => node === null || (isScalar(node) && node.value === null);
 
-/** @returns undefined for a text with a mistake. */
+/** @returns undefined if the text is invalid. */
 export function rulesIn(text: string, path: string): PolicyRules | undefined {
   try {
     return parsePolicy(text, path);
@@ -124,7 +124,7 @@ export function unknownKeyText(key: string, known: readonly string[], separator 
 }
 
 function yamlProblem({ code, message }: YAMLParseError): string {
-  return code === 'DUPLICATE_KEY' ? 'this key is there already; put what it holds below the first one' : message;
+  return code === 'DUPLICATE_KEY' ? 'duplicate key; merge its entries into the first one' : message;
 }
 
 /**
@@ -138,7 +138,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
     throw new PolicyError(path, problem, lineOf(node));
   };
 
-  /** A scalar as it is written, so that `1` or `true` in a parameter's values means just these characters. */
+  /** The source text of a scalar, so that `1` or `true` among a parameter's values matches literally. */
   const textOf = (node: unknown): string => {
     if (isAlias(node)) return fail(NO_ALIAS, node);
     if (!isScalar(node) || node.value === null) return fail('a single value was expected', node);
@@ -148,7 +148,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   const listOf = (node: unknown): Entry[] => (isSeq(node) ? node.items.map(entryOf) : [entryOf(node)]);
   const mapOf = (node: unknown, what: string): YAMLMap =>
     isMap(node) ? node : fail(isAlias(node) ? NO_ALIAS : `${what} must be a map of names to values`, node);
-  const only = (pair: Pair, known: readonly string[]): string => {
+  const knownKey = (pair: Pair, known: readonly string[]): string => {
     const key = plainValue(textOf(pair.key));
     if (known.includes(key)) return key;
     return fail(unknownKeyText(key, known), pair.key);
@@ -184,7 +184,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   let isSaid = false;
   let followsCoordinator = true;
   for (const top of mapOf(document.contents, 'the policy').items) {
-    const key = only(top, ['allow', 'scripts', 'followCoordinator']);
+    const key = knownKey(top, ['allow', 'scripts', 'followCoordinator']);
     if (key === 'followCoordinator') {
       const value = plainValue(textOf(top.value));
       if (value !== 'true' && value !== 'false') fail('followCoordinator is true or false', top.value);
@@ -204,7 +204,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
     isSaid = true;
     if (isNothing(top.value)) continue;
     for (const pair of mapOf(top.value, 'allow').items) {
-      const key = only(pair, [...LISTS, 'ocf']);
+      const key = knownKey(pair, [...LISTS, 'ocf']);
       const list = LISTS.find((name) => name === key);
       if (list === undefined) {
         if (isNothing(pair.value)) continue;
@@ -212,7 +212,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
         continue;
       }
       if (isNothing(pair.value))
-        return fail(`${list} has nothing in it; write \`${list}: []\` to allow none, or leave it out`, pair.key);
+        return fail(`${list} is empty; write \`${list}: []\` to allow none, or leave it out`, pair.key);
       const entries = listOf(pair.value).map((entry) => ({ ...entry, value: plainValue(entry.value) }));
       for (const entry of entries) {
         const problem = LIST_TYPES[list].entryProblem(entry.value);
@@ -224,7 +224,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   return { isSaid, lists, agents, scripts, ...(followsCoordinator ? {} : { followsCoordinator }) };
 }
 
-/** @returns why there can be no such script. */
+/** @returns why the name or the command is invalid. */
 export function scriptProblem(name: string, command: string): string | undefined {
   if (!nameSchema.safeParse(name).success)
     return `${JSON.stringify(name)} cannot be the name of a script: lower-case letters, digits, and . _ - between them`;

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { parsePolicy } from './file.ts';
 import { mayFollowCoordinator } from './in-force.ts';
 
-test('other nodes may lead this one to another coordinator, unless its policy forbids it', async (t) => {
+test('peers may redirect a node to another coordinator unless its policy forbids it', async (t) => {
   const stateDir = mkdtempSync(join(tmpdir(), 'hf-policy-'));
   t.after(() => rmSync(stateDir, { recursive: true }));
   equal(await mayFollowCoordinator(stateDir), true, 'there is no policy');

@@ -1,6 +1,6 @@
 /**
- * Which text of the policy a node uses. If policy.yaml has a mistake, is missing, half written, or could have been written by others, the last readable
- * policy stays in force, from a copy beside it. So only a file without mistakes can forbid what runs.
+ * Selects the policy in force. If policy.yaml is invalid, missing, truncated or writable by others, the last valid
+ * policy applies, from a copy beside it. Only a valid file can therefore forbid a running resource.
  */
 import { unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -12,38 +12,38 @@ export interface PolicyInForce {
   readonly rules: PolicyRules;
   /** The file that has these rules. */
   readonly path: string;
-  /** Text of that file; undefined: there is no file, and the defaults hold. */
+  /** The text of that file. Undefined if there is no file and the defaults apply. */
   readonly text: string | undefined;
   /** Why policy.yaml itself is not in force. */
   readonly mistake?: PolicyError;
 }
 
 const DEFAULTS: PolicyRules = { isSaid: false, lists: {}, agents: new Map(), scripts: new Map() };
-/** A file that a full disk or a broken transfer cuts off ends at a multiple of this. */
+/** A file truncated by a full disk or a broken transfer ends at a multiple of this size. */
 const BLOCK_BYTES = 4_096;
 
-/** Where the agent keeps the last policy that could be read. */
+/** The path of the agent's copy of the last valid policy. */
 export const copyOf = (path: string): string => join(dirname(path), 'policy.last.yaml');
 
 /**
- * @param remembered the text that the agent has read last, which may be newer than the copy.
- * @throws {PolicyError} when the file cannot be used and there is no earlier one: then nothing may run.
+ * @param remembered the text that the agent read last, which may be newer than the copy.
+ * @throws {PolicyError} if the file is unusable and there is no earlier policy. Nothing may run then.
  */
 export async function policyInForce(path: string, remembered?: string): Promise<PolicyInForce> {
   const last = remembered === undefined ? await readCopy(path) : parsed(remembered, copyOf(path));
   try {
     const text = await readPolicyFile(path);
     const rules = text === undefined ? DEFAULTS : parsePolicy(text, path);
-    const doubt = last === undefined ? undefined : doubtAbout(text, rules, last.text);
-    if (doubt === undefined) return { rules, path, text };
-    throw new PolicyError(path, doubt);
+    const damage = last === undefined ? undefined : suspectedDamage(text, rules, last.text);
+    if (damage === undefined) return { rules, path, text };
+    throw new PolicyError(path, damage);
   } catch (error) {
     if (!(error instanceof PolicyError) || last === undefined) throw error;
     return { ...last, path: copyOf(path), mistake: error };
   }
 }
 
-/** Whether other nodes may lead this one to another coordinator. Where nothing may run, they may not. */
+/** True if peers may redirect this node to another coordinator. False without a usable policy. */
 export async function mayFollowCoordinator(stateDir: string): Promise<boolean> {
   try {
     return (await policyInForce(identityFiles(stateDir).policy)).rules.followsCoordinator !== false;
@@ -68,15 +68,13 @@ export async function keepCopy(path: string, text: string): Promise<void> {
   }
 }
 
-/** @returns why a readable file is most likely not what its administrator means. */
-function doubtAbout(text: string | undefined, rules: PolicyRules, before: string): string | undefined {
-  if (text === undefined)
-    return 'is not there; write it anew, with `allow: {}` alone in it if nothing but the defaults is to be allowed';
-  if (!rules.isSaid)
-    return 'does not say what is allowed; write `allow: {}` if nothing but the defaults is to be allowed';
-  const isPart = before.length > text.length && before.startsWith(text);
-  if (text.endsWith('\n') || (!isPart && Buffer.byteLength(text) % BLOCK_BYTES !== 0)) return undefined;
-  return 'ends in the middle of a line, as a file does that was not written to its end; if this is all of it, end the last line';
+/** @returns why the file appears to be deleted, emptied or truncated by accident. */
+function suspectedDamage(text: string | undefined, rules: PolicyRules, before: string): string | undefined {
+  if (text === undefined) return 'is missing; recreate it, with just `allow: {}` to allow only the defaults';
+  if (!rules.isSaid) return 'has no `allow` key; write `allow: {}` to allow only the defaults';
+  const isPrefix = before.length > text.length && before.startsWith(text);
+  if (text.endsWith('\n') || (!isPrefix && Buffer.byteLength(text) % BLOCK_BYTES !== 0)) return undefined;
+  return 'ends in the middle of a line and may be truncated; if it is complete, add a final newline';
 }
 
 async function readCopy(path: string) {
@@ -84,7 +82,7 @@ async function readCopy(path: string) {
     const text = await readPolicyFile(copyOf(path));
     return text === undefined ? undefined : parsed(text, copyOf(path));
   } catch (error) {
-    // none that can be trusted
+    // the copy cannot be trusted
     if (error instanceof PolicyError) return undefined;
     throw error;
   }

@@ -1,4 +1,4 @@
-/** Whatever becomes of policy.yaml by mistake, what runs here goes on; what its administrator takes away is taken away. */
+/** Accidental damage to policy.yaml revokes no permission. A deliberate removal does. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import {
   chmodSync,
@@ -58,19 +58,19 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const mistakes: [what: string, change: () => void, told: RegExp, resource: string][] = [
+const damage: [what: string, change: () => void, told: RegExp, resource: string][] = [
   ['a key that is misspelt', () => write(GOOD.replace('vip', 'vpi')), /unknown key vpi; did you mean vip\?/, 'line-3'],
   ['a tab for an indent', () => write('allow:\n\tservice: [nginx.service]\n'), /tab/i, 'line-2'],
-  ['an empty file, which an editor is about to write', () => write(''), /does not say what is allowed/, 'file'],
-  ['the first comment of it', () => write('# two services\n'), /does not say what is allowed/, 'file'],
-  ['a part of it that can be read', () => write(GOOD.slice(0, -20)), /was not written to its end/, 'file'],
+  ['an empty file, which an editor is about to write', () => write(''), /has no `allow` key/, 'file'],
+  ['the first comment of it', () => write('# two services\n'), /has no `allow` key/, 'file'],
+  ['a part of it that can be read', () => write(GOOD.slice(0, -20)), /may be truncated/, 'file'],
   [
     'an edited file that a full disk has cut off',
     () => write(CUT_OFF.padStart(4_096, '#')),
-    /was not written to its end/,
+    /may be truncated/,
     'file',
   ],
-  ['no file', () => rmSync(join(dir, 'policy.yaml')), /is not there/, 'file'],
+  ['no file', () => rmSync(join(dir, 'policy.yaml')), /is missing/, 'file'],
   [
     'a link in its place',
     () => {
@@ -83,8 +83,8 @@ const mistakes: [what: string, change: () => void, told: RegExp, resource: strin
   ['zeros after a power cut', () => write(new Uint8Array(200)), /./, 'line-1'],
 ];
 
-describe('a mistake takes nothing away', () => {
-  for (const [what, change, told, resource] of mistakes)
+describe('an error in the file revokes no permission', () => {
+  for (const [what, change, told, resource] of damage)
     test(what, async () => {
       write(GOOD);
       const keeper = newKeeper();
@@ -96,7 +96,7 @@ describe('a mistake takes nothing away', () => {
         const [notice, ...more] = one.notice(['web']);
         deepEqual([notice?.group, notice?.resource, more], ['policy.yaml', resource, []]);
         match(notice?.reason ?? '', told);
-        match(notice?.reason ?? '', /the last policy that could be read holds/);
+        match(notice?.reason ?? '', /the last valid policy applies/);
       }
       equal(said.length, 2, 'each says it once');
       write(GOOD);
@@ -105,7 +105,7 @@ describe('a mistake takes nothing away', () => {
     });
 });
 
-test('what is taken out of a list is taken away, also after a mistake that follows', async () => {
+test('a removed entry stays revoked after a later error in the file', async () => {
   write(GOOD);
   const keeper = newKeeper();
   ok(await allows(keeper));
@@ -119,7 +119,7 @@ test('what is taken out of a list is taken away, also after a mistake that follo
   equal((await keeper.load([])).policy?.check(OWN).allowed, true, 'the defaults');
 });
 
-test('what others could have written counts for nothing, and takes nothing away; a copy that they can write is none', async () => {
+test('a policy or copy that others can write is ignored', async () => {
   write(GOOD);
   const keeper = newKeeper();
   ok(await allows(keeper));
@@ -127,20 +127,20 @@ test('what others could have written counts for nothing, and takes nothing away;
   chmodSync(join(dir, 'policy.yaml'), 0o664);
   for (const one of [keeper, newKeeper()]) {
     ok(await allows(one));
-    match(one.notice([])[0]?.reason ?? '', /can be written by group or others; chmod go-w .*the last policy/);
+    match(one.notice([])[0]?.reason ?? '', /can be written by group or others; chmod go-w .*the last valid policy/);
   }
   write('alow:\n');
   chmodSync(join(dir, 'policy.last.yaml'), 0o666);
   match((await newKeeper().load([])).problem ?? '', /unknown key alow/);
 });
 
-test('a first policy that is wrong allows nothing; without any, the defaults hold', async () => {
+test('an invalid first policy allows nothing; without a policy the defaults apply', async () => {
   deepEqual((await newKeeper().load([])).policy?.check(OWN), { allowed: true });
   write('alow:\n');
   match((await newKeeper().load([])).problem ?? '', /policy\.yaml:1: unknown key alow/);
 });
 
-test('an agent that starts on a full disk leaves a copy that says the same', async () => {
+test('an agent that starts on a full disk keeps an identical copy', async () => {
   write(GOOD);
   await newKeeper().load([]);
   mkdirSync(join(dir, '.policy.last.yaml.new'));
@@ -149,12 +149,12 @@ test('an agent that starts on a full disk leaves a copy that says the same', asy
   equal(readFileSync(join(dir, 'policy.last.yaml'), 'utf8'), GOOD);
 });
 
-test('where the copy cannot be written, no older one is left, and it is written with the next look', async () => {
+test('a failed write deletes the older copy, and the next load retries it', async () => {
   write(GOOD);
   const keeper = newKeeper();
   await keeper.load([]);
   const copy = join(dir, 'policy.last.yaml');
-  // nothing can be written where a directory is in the way
+  // a directory at this path makes the write fail
   mkdirSync(join(dir, '.policy.last.yaml.new'));
   const narrower = GOOD.replace('    - mariadb.service\n', '');
   write(narrower);
@@ -166,7 +166,7 @@ test('where the copy cannot be written, no older one is left, and it is written 
   equal(readFileSync(copy, 'utf8'), narrower);
 });
 
-test('what the machine allows by itself holds on when it cannot be asked', async () => {
+test('defaults stay in force when they cannot be read again', async () => {
   write('allow: {}\n');
   let fails = false;
   const keeper = newKeeper(async () => {

@@ -1,4 +1,4 @@
-/** The policy of a running agent: read again whenever it may have changed, copied to disk, and reported if its file has a mistake. */
+/** The policy of a running agent: reloads it, keeps a copy on disk, and reports errors in the file. */
 
 import { POLICY_FILE } from '../../messages/refusals.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
@@ -22,13 +22,13 @@ export class PolicyKeeper {
   readonly #path: string;
   /** The text that was read last, and whether the copy on disk has it. */
   #text: string | undefined;
-  #isKept = false;
+  #isSaved = false;
   #known: NodeDefaults = {};
   /** The last subnets of each interface: many network daemons remove the addresses while the cable is out. */
   #subnets: ReadonlyMap<string, readonly string[]> = new Map();
-  #mistake: PolicyError | undefined;
-  #said = '';
-  /** Read last; undefined: nothing may run. */
+  #fileError: PolicyError | undefined;
+  #lastWarning = '';
+  /** The policy loaded last. If undefined, nothing may run. */
   #newest: Policy | undefined;
 
   constructor(options: PolicyKeeperOptions) {
@@ -41,23 +41,23 @@ export class PolicyKeeper {
     try {
       const policy = await Policy.load(this.#path, await this.#defaults(groups), this.#text);
       this.#newest = policy;
-      this.#mistake = policy.mistake;
-      if (policy.mistake !== undefined) this.#say(`${policy.mistake.message}; ${HOLDS}`);
+      this.#fileError = policy.mistake;
+      if (policy.mistake !== undefined) this.#warnOnce(`${policy.mistake.message}; ${FALLBACK_NOTE}`);
       else {
-        this.#said = '';
-        await this.#keep(policy.text);
+        this.#lastWarning = '';
+        await this.#saveCopy(policy.text);
       }
       return { policy };
     } catch (error) {
       this.#newest = undefined;
-      this.#mistake = undefined;
+      this.#fileError = undefined;
       const problem = error instanceof PolicyError ? error.message : `the policy cannot be read: ${textOf(error)}`;
-      this.#say(problem);
+      this.#warnOnce(problem);
       return { problem };
     }
   }
 
-  /** What the name of a script means at this moment: the file is read again whenever it changes. */
+  /** Resolves a script name in the policy loaded last. */
   script(name: string): Script {
     return (
       this.#newest?.script(name) ?? { problem: `there is no script ${name}: the policy of this node cannot be read` }
@@ -65,22 +65,22 @@ export class PolicyKeeper {
   }
 
   /**
-   * The mistake in the file, as a refusal of a group that does not exist, so that no real group is refused.
-   * @param groups names of real groups.
+   * Reports an error in the file as the refusal of a pseudo-group, so that no real group is refused.
+   * @param groups the names of the real groups.
    */
   notice(groups: readonly string[]): Refusal[] {
-    if (this.#mistake === undefined) return [];
-    const { line, problem } = this.#mistake;
+    if (this.#fileError === undefined) return [];
+    const { line, problem } = this.#fileError;
     return [
       {
         group: groups.includes(POLICY_FILE) ? `${POLICY_FILE}.file` : POLICY_FILE,
         resource: line === undefined ? 'file' : `line-${line}`,
-        reason: `${problem}; ${HOLDS}`,
+        reason: `${problem}; ${FALLBACK_NOTE}`,
       },
     ];
   }
 
-  /** Reads the defaults from the machine; what cannot be read stays as it was. */
+  /** Reads the defaults from the machine. A list that cannot be read keeps its previous entries. */
   async #defaults(groups: readonly NodeGroup[]): Promise<NodeDefaults> {
     const { addresses, log } = this.#options;
     for (const list of listsUsedBy(groups))
@@ -89,7 +89,7 @@ export class PolicyKeeper {
           list === 'vip' ? this.#subnetsOf(await addresses.read()) : await LIST_TYPES[list].defaults?.read();
         this.#known = { ...this.#known, [list]: entries };
       } catch (error) {
-        log.warn(`what is allowed without being listed could not be read anew: ${textOf(error)}`);
+        log.warn(`could not refresh the policy defaults: ${textOf(error)}`);
       }
     return this.#known;
   }
@@ -104,23 +104,23 @@ export class PolicyKeeper {
     return [...new Set([...this.#subnets.values()].flat())];
   }
 
-  async #keep(text: string | undefined): Promise<void> {
-    if (text === undefined || (text === this.#text && this.#isKept)) return;
+  async #saveCopy(text: string | undefined): Promise<void> {
+    if (text === undefined || (text === this.#text && this.#isSaved)) return;
     this.#text = text;
-    this.#isKept = false;
+    this.#isSaved = false;
     try {
       await keepCopy(this.#path, text);
-      this.#isKept = true;
+      this.#isSaved = true;
     } catch (error) {
       this.#options.onStateNotWritable(error);
     }
   }
 
-  /** Logs a text once, until it changes. */
-  #say(text: string): void {
-    if (text !== this.#said) this.#options.log.warn(text);
-    this.#said = text;
+  /** Logs a warning unless it repeats the previous one. */
+  #warnOnce(text: string): void {
+    if (text !== this.#lastWarning) this.#options.log.warn(text);
+    this.#lastWarning = text;
   }
 }
 
-const HOLDS = 'until that is mended, the last policy that could be read holds';
+const FALLBACK_NOTE = 'until that is fixed, the last valid policy applies';

@@ -1,4 +1,4 @@
-/** The files of this machine's administrator: what may run here, and where the node sends events by itself. */
+/** The node's local configuration: the resources that it may run, and the target of its own notifications. */
 
 export { PolicyError } from './file.ts';
 export { mayFollowCoordinator, policyInForce } from './in-force.ts';

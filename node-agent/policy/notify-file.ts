@@ -1,4 +1,4 @@
-/** `STATE_DIR/notify.yaml`: where this node sends events by itself while the coordinator cannot be reached. Only the node's administrator writes it. */
+/** `STATE_DIR/notify.yaml`, written by the administrator: the node's own webhook for coordinator outages. */
 import { join } from 'node:path';
 import { isScalar, visit } from 'yaml';
 import * as z from 'zod';
@@ -6,9 +6,9 @@ import { plainValue, slipOfPair } from '../../schemas/text.ts';
 import { NO_ALIAS, PolicyError, readPolicyFile, readYaml, unknownKeyText } from './file.ts';
 
 const fileSchema = z.strictObject({
-  /** Http as well: it is the administrator of this machine who names it. */
+  /** Plain HTTP is allowed, because the local administrator chooses the URL. */
   url: z.url({ protocol: /^https?$/, error: 'an http or https URL' }),
-  /** Of Standard Webhooks; left out, nothing is signed. */
+  /** A Standard Webhooks secret. If absent, requests are not signed. */
   secret: z
     .string()
     .regex(
@@ -24,8 +24,8 @@ export type Notify = z.infer<typeof fileSchema>;
 export const notifyPath = (stateDir: string): string => join(stateDir, 'notify.yaml');
 
 /**
- * @returns undefined without such a file: then this node sends nothing by itself.
- * @throws {PolicyError} what is wrong with it.
+ * @returns undefined if there is no file. The node then sends no notifications.
+ * @throws {PolicyError} if the file is invalid.
  */
 export async function readNotify(stateDir: string): Promise<Notify | undefined> {
   const path = notifyPath(stateDir);

@@ -1,4 +1,4 @@
-/** Reads one entry of the policy from an option of the command line: `vip=192.0.2.0/24`, `ocf=heartbeat:nginx:port=80`. */
+/** Parses a policy entry given on the command line: `vip=192.0.2.0/24`, `ocf=heartbeat:nginx:port=80`. */
 import { nearest } from '../../schemas/spelling.ts';
 import { isParameterName, type ListName, parseAgentName, patternProblem } from '../resources/index.ts';
 import { DEFAULT_STATE_DIR } from '../state/index.ts';
@@ -14,11 +14,11 @@ export type Allowed =
 /** The start of another parameter inside a value. */
 const NEXT_PARAMETER = /,([A-Za-z_][A-Za-z0-9_]*)=/;
 
-/** The value of a parameter, quoted if part of it looks like another parameter or if it begins and ends with quotation marks itself. */
+/** Quotes a parameter value that seems to contain another parameter, or is itself enclosed in quotes. */
 export const parameterWord = (value: string): string =>
   NEXT_PARAMETER.test(value) || /^".*"$/s.test(value) ? `"${value}"` : value;
 
-/** The command that allows all this on a node that has joined. */
+/** The command that adds these options to the policy of a joined node. */
 export function allowCommand(options: readonly string[], stateDir: string): string {
   const where = stateDir === DEFAULT_STATE_DIR ? [] : ['--state-dir', stateDir];
   return ['holdfast policy allow', ...[...where, ...options].map(shellWord)].join(' ');

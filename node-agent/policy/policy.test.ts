@@ -42,7 +42,7 @@ const mount = (directory: string, device = '/dev/drbd0', fstype = 'ext4', option
   type: 'mount',
   device,
   directory,
-  // also what no message could bring
+  // includes values that the wire schema would reject
   fstype: fstype as 'ext4',
   fsck: 'auto',
   disk: 'local',
@@ -154,7 +154,7 @@ const refused: readonly (readonly [BareDeclaration, RegExp])[] = [
   [vip('192.0.2.10/$(id)'), /not an address/],
   [vip('192.0.2.10/+24'), /not an address/],
   // Units.
-  // The name that is judged is the one that systemd is told.
+  // The policy checks the name that is sent to systemd.
   [unit('mariadb'), /not allowed/],
   [unit('app@one'), /not allowed/],
   [unit('*.service'), /not allowed/],
@@ -281,11 +281,11 @@ const broken: readonly (readonly [string, number, RegExp])[] = [
   ['allow:\n  ocf:\n    heartbeat:nginx:\n      a: ["/x/**"]', 4, /list each level/],
   ['allow:\n  ocf:\n    heartbeat:nginx: {}\n    ocf:heartbeat:nginx: {}', 4, /listed twice/],
   ['allow:\n  ocf:\n    heartbeat:nginx: { a: { b: c } }', 3, /single value/],
-  ['allow:\n  vip: []\n  vip: []', 3, /this key is there already/],
+  ['allow:\n  vip: []\n  vip: []', 3, /duplicate key/],
   ['allow:\n  vip: [\n', 3, /./],
   ['- allow', 1, /must be a map/],
-  ['allow:\n  service: &a [nginx]\n  mount: *a', 3, /aliases are not read here/],
-  ['allow:\n  ocf:\n    heartbeat:nginx: &a {}\n    heartbeat:apache: *a', 4, /aliases are not read here/],
+  ['allow:\n  service: &a [nginx]\n  mount: *a', 3, /aliases are not supported here/],
+  ['allow:\n  ocf:\n    heartbeat:nginx: &a {}\n    heartbeat:apache: *a', 4, /aliases are not supported here/],
 ];
 
 for (const [text, line, reason] of broken)
@@ -329,7 +329,7 @@ test('a file of another user is refused', { skip: notRoot }, async () => {
   await assert.rejects(Policy.load(join(directory, 'policy.yaml'), defaults), /belongs to uid 65534; chown root/);
 });
 
-test('join writes a commented policy that allows what it was told, and that can be read back', () => {
+test('join writes a commented, valid policy that allows its options', () => {
   const text = renderPolicy([
     'vip=192.0.2.0/24',
     'service=mariadb.service',
@@ -356,7 +356,7 @@ test('join writes a commented policy that allows what it was told, and that can 
   assert.ok(!empty.check(unit('mariadb.service')).allowed);
 });
 
-test('a written policy names the kinds that there are, and takes DRBD resources by name', () => {
+test('a written policy lists all resource types and accepts DRBD resources by name', () => {
   const text = renderPolicy(['drbd=r0', 'mount=/srv/*']);
   for (const kind of ['vip', 'drbd', 'mount', 'service', 'ocf'])
     assert.match(text, new RegExp(`^  (# )?${kind}:`, 'm'));
@@ -365,7 +365,7 @@ test('a written policy names the kinds that there are, and takes DRBD resources 
   assert.ok(!read.check({ type: 'drbd', resource: 'own' }).allowed, 'what is written takes the place of the default');
 });
 
-test('an --allow that cannot be taken is named, with what would be right', () => {
+test('an invalid --allow is reported with the correct form', () => {
   const table: Record<string, RegExp> = {
     'srvice=a': /--allow srvice=a: unknown key srvice; did you mean service\?/,
     nothing: /write one of vip=…/,
@@ -401,7 +401,7 @@ test('the options that a configuration needs allow it, and no more than that', (
   assert.deepEqual(policy.optionsNeeded([vip('192.0.2.10/24'), unit('nginx.service')]), []);
 });
 
-test('what no policy can allow needs no option', () => {
+test('no option is suggested for a resource that no policy can allow', () => {
   const long = 'x'.repeat(1_100);
   const never = [
     ...[mount('/srv/a', '/tmp/x'), unit('*.service'), vip('127.0.0.1/8'), nginx({ configfile: 'a\nb' })],

@@ -28,19 +28,19 @@ export type Verdict =
   | { readonly allowed: true; readonly line?: number }
   | { readonly allowed: false; readonly reason: string; readonly line?: number };
 
-/** A resource with what is asked about it. */
+/** A resource with its health check. */
 export type Checked = BareDeclaration & { readonly check?: Check | undefined };
 
-/** The command line of a script, for /bin/sh; or why there is none. */
+/** The command line of a script for /bin/sh, or why there is none. */
 export type Script = { readonly command: string } | { readonly problem: string };
 
-/** What the administrator of this node allows it to run, whatever the coordinator asks for. A declaration is checked before anything else is done with it. */
+/** The resources that the administrator allows on this node. Checked before any other use of a declaration. */
 export class Policy {
   /** The file whose lines the verdicts name. */
   readonly path: string;
   /** Text of that file. */
   readonly text: string | undefined;
-  /** Why the last readable policy is in force instead of policy.yaml. */
+  /** Why the last valid policy is in force instead of policy.yaml. */
   readonly mistake: PolicyError | undefined;
   readonly #rules: PolicyRules;
   readonly #defaults: NodeDefaults;
@@ -59,9 +59,9 @@ export class Policy {
   }
 
   /**
-   * Reads the policy of a node; without any, the defaults hold.
+   * Loads the policy of a node. Without a file, the defaults apply.
    * @param remembered the text that was read last.
-   * @throws {PolicyError} when nothing may be run.
+   * @throws {PolicyError} if nothing may run.
    */
   static async load(path: string, defaults: NodeDefaults, remembered?: string): Promise<Policy> {
     const { rules, path: from, ...read } = await policyInForce(path, remembered);
@@ -75,12 +75,12 @@ export class Policy {
     return this.#checkAll(resourceType(type).permissions(declaration));
   }
 
-  /** The same, and whether it may look at the resource's `check`. @param group all resources of its group, whose addresses a check may ask. */
+  /** Checks the resource and its `check`. @param group all resources of its group, whose addresses may be probed. */
   checkWhole(declaration: Checked, group: readonly BareDeclaration[]): Verdict {
     const verdict = this.check(declaration);
     if (!verdict.allowed || declaration.check === undefined) return verdict;
-    const looked = this.checkCondition(declaration.check, group);
-    return looked.allowed ? verdict : looked;
+    const checkVerdict = this.checkCondition(declaration.check, group);
+    return checkVerdict.allowed ? verdict : checkVerdict;
   }
 
   /** Whether this node may probe the condition. */
@@ -90,7 +90,7 @@ export class Policy {
     return this.#checkAll(conditionPermissions(condition, group));
   }
 
-  /** What a document means by the name of a script. */
+  /** Resolves a script name from a document. */
   script(name: string): Script {
     const { scripts } = this.#rules;
     const entry = scripts.get(name);
@@ -127,7 +127,7 @@ export class Policy {
     return refuse(`${found.problem}${source}`, listed?.[0]?.line);
   }
 
-  /** The narrowest options of `holdfast policy allow` that allow these declarations. Empty if all are allowed or no policy could allow the others. */
+  /** The narrowest `holdfast policy allow` options for the declarations that are refused and could be allowed. */
   optionsNeeded(declarations: readonly Checked[], group: readonly BareDeclaration[] = []): string[] {
     const text = new PolicyText();
     for (const declaration of declarations)
@@ -139,7 +139,7 @@ export class Policy {
     return text.options();
   }
 
-  /** The same for conditions that this node is to look at for a group. */
+  /** The `holdfast policy allow` options that this node needs to probe these conditions. */
   optionsToLookAt(conditions: readonly Condition[], group: readonly BareDeclaration[]): string[] {
     const text = new PolicyText();
     for (const one of conditions) if (!this.checkCondition(one, group).allowed) text.addCondition(one);

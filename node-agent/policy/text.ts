@@ -40,7 +40,7 @@ export class PolicyText {
     return this.addPermissions(resourceType(declaration.type).permissions(declaration));
   }
 
-  /** The same for a check or a need. */
+  /** Like `addDeclaration`, for a check or a need. */
   addCondition(condition: Condition): string | undefined {
     return this.addPermissions(conditionPermissions(condition, []));
   }
@@ -77,7 +77,7 @@ export class PolicyText {
     return parsePolicy(['allow:', ...this.lines(), ...this.scriptLines()].join('\n'), 'policy.yaml');
   }
 
-  /** What `--allow` of `join` and `holdfast policy allow` take. */
+  /** The entries as arguments of `join --allow` and `holdfast policy allow`. */
   options(): string[] {
     const lists = [...this.#lists].flatMap(([list, values]) => [...values].map((value) => `${list}=${value}`));
     const agents = [...this.#agents].flatMap(([agent, params]) => {
@@ -89,7 +89,7 @@ export class PolicyText {
     return [...lists, ...agents, ...[...this.#scripts].map(([name, command]) => `script=${name}=${command}`)];
   }
 
-  /** The YAML of `scripts`, beside `allow`. Empty: there are none. */
+  /** The YAML of the top-level key `scripts`. Empty if there are no scripts. */
   scriptLines(): string[] {
     if (this.#scripts.size === 0) return [];
     return [
@@ -118,10 +118,10 @@ export class PolicyText {
 const addValue = <Key>(map: Map<Key, Set<string>>, key: Key, value: string) =>
   map.set(key, (map.get(key) ?? new Set<string>()).add(value));
 
-/** Stands where only the administrator knows what to write. */
+/** A placeholder that the administrator must replace. */
 const COMMAND = 'COMMAND';
 
-/** A string in YAML, quoted unless every reader takes it for a plain word. */
+/** A YAML string, quoted unless every parser reads it as plain text. */
 export function scalar(value: string): string {
   const word = /^[A-Za-z][A-Za-z0-9_.-]*$/.test(value) && !/^(?:true|false|null|yes|no|on|off|y|n)$/i.test(value);
   return word ? value : JSON.stringify(value);
@@ -131,14 +131,14 @@ type Described = Pick<AllowList, 'meaning' | 'example' | 'defaults'>;
 
 const OCF: Described = {
   meaning:
-    'OCF agents, with the values that each parameter may take. A parameter that is not listed is refused: some run what they are given as root.',
+    'OCF agents, with the values that each parameter may take. A parameter that is not listed is refused: some agents run parameter values as root.',
   example: 'ocf: { "heartbeat:nginx": { configfile: ["/etc/nginx/*"] } }',
 };
 
 /**
- * The policy file that `holdfast join` writes from its `--allow` options (`vip=192.0.2.0/24`, `service=mariadb.service`,
- * `ocf=heartbeat:nginx:configfile=/etc/nginx/*`), commented for the administrator who edits it next.
- * @throws {PolicyError} naming the option that cannot be taken.
+ * The commented policy file that `holdfast join` writes from its `--allow` options (`vip=192.0.2.0/24`,
+ * `service=mariadb.service`, `ocf=heartbeat:nginx:configfile=/etc/nginx/*`).
+ * @throws {PolicyError} naming the invalid option.
  */
 export function renderPolicy(allow: readonly string[]): string {
   const text = new PolicyText();
@@ -153,13 +153,13 @@ export function renderPolicy(allow: readonly string[]): string {
   const body = ([...LISTS, 'ocf'] as const).flatMap((list) => {
     const { meaning, example, defaults }: Described = list === 'ocf' ? OCF : LIST_TYPES[list];
     const lines = text.linesOf(list);
-    const leftOut = defaults === undefined ? '' : ` Left out: ${defaults.are}.`;
-    return [`  # ${meaning}${leftOut}`, ...(lines.length === 0 ? [`  # ${example}`] : lines)];
+    const defaultNote = defaults === undefined ? '' : ` Default: ${defaults.are}.`;
+    return [`  # ${meaning}${defaultNote}`, ...(lines.length === 0 ? [`  # ${example}`] : lines)];
   });
   const scripts = text.scriptLines();
   return [
     '# What Holdfast may run on this node. Whatever the coordinator asks for, nothing else is executed.',
-    '# Only root may write this file. What the present configuration would need and is not allowed here: holdfast doctor.',
+    '# Only root may write this file. holdfast doctor lists the entries that the current configuration still needs.',
     'allow:',
     ...body,
     '# Commands that the document may name, as `check: { script: replication }`. /bin/sh runs them, as root.',

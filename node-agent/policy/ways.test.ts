@@ -1,4 +1,4 @@
-/** Which routes and rules may come with an address. */
+/** The policy for routes and rules of an address. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { type DeclarationOf, declare } from '../../schemas/resources/index.ts';
@@ -18,7 +18,7 @@ const uplink = vip({ routes: [{ to: 'default', via: '192.0.2.1' }] });
 const half = vip({ routes: [{ to: '128.0.0.0/1', via: '192.0.2.1', table: 'main' }] });
 const others = vip({ rules: [{ from: '10.0.0.0/8', table: 100 }] });
 
-test('a node allows by itself what has the address as its source, but not another default route for the host', () => {
+test('the defaults allow source routing for the address, but not another default route for the host', () => {
   deepEqual(
     [own, uplink, half, others].map((one) => byDefault.check(one).allowed),
     [true, false, false, false],
@@ -30,7 +30,7 @@ test('a node allows by itself what has the address as its source, but not anothe
   );
 });
 
-test('what no document can say is refused, whatever the list has: its words go to the command line of ip', () => {
+test('a route or rule that no document can declare is refused regardless of the list', () => {
   const all = policy('allow:\n  route: [own, default, rules]\n');
   const routes = [
     { to: 'default\nnetns exec x sh' },
@@ -56,7 +56,7 @@ test('what no document can say is refused, whatever the list has: its words go t
   equal(all.check(whole).allowed, true);
 });
 
-test('an administrator allows more or nothing, and is told the option', () => {
+test('the list may allow more or nothing, and a refusal names the option', () => {
   deepEqual(byDefault.optionsNeeded([own, uplink, others]), ['route=default', 'route=rules']);
   const all = policy('allow:\n  route: [own, default, rules]\n');
   deepEqual(

@@ -1,4 +1,4 @@
-/** Several addresses written as one resource, their interfaces by node, and what belongs to them. */
+/** Address lists, per-node interfaces, routes and rules. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_RESOURCES_PER_GROUP } from '../limits.ts';
@@ -16,7 +16,7 @@ function declared(resource: string) {
   return read.config.groups.web?.resources.map(({ times: _times, policy: _policy, ...rest }) => rest) ?? [];
 }
 
-function mistakes(resource: string): string[] {
+function errorsOf(resource: string): string[] {
   const read = written(resource);
   ok(!read.ok);
   return read.errors.map(({ path, detail, suggestion }) =>
@@ -28,7 +28,7 @@ function mistakes(resource: string): string[] {
   );
 }
 
-test('a list of addresses declares what single ones do, which every agent understands', () => {
+test('a list of addresses expands to single declarations, which every agent supports', () => {
   const single = declared('{ vip: 192.0.2.10/24 }, { vip: "2001:db8::10/64" }');
   deepEqual(declared('{ vip: [192.0.2.10/24, "2001:db8::10/64"] }'), single);
   deepEqual(declared('{ vip: { address: [192.0.2.10/24, "2001:db8::10/64"] } }'), single);
@@ -38,18 +38,18 @@ test('a list of addresses declares what single ones do, which every agent unders
   );
 });
 
-test('a mistake in a list is told at its address', () => {
-  deepEqual(mistakes('{ vip: [192.0.2.10/24, 192.0.2.10/24, 192.0.2.11] }'), [
-    'vip[1] the address 192.0.2.10 is already that of groups.web.resources[0]',
+test('an error in a list is reported at its address', () => {
+  deepEqual(errorsOf('{ vip: [192.0.2.10/24, 192.0.2.10/24, 192.0.2.11] }'), [
+    'vip[1] the address 192.0.2.10 is already used by groups.web.resources[0]',
     'vip[2] 192.0.2.11 has no prefix length; write that of its subnet → 192.0.2.11/24',
   ]);
   const many = Array.from({ length: MAX_RESOURCES_PER_GROUP }, (_, n) => `192.0.2.${n + 1}/24`).join(', ');
   equal(declared(`{ vip: [${many}] }`).length, MAX_RESOURCES_PER_GROUP);
-  const [more = ''] = mistakes(`{ service: nginx }, { vip: [${many}] }`);
+  const [more = ''] = errorsOf(`{ service: nginx }, { vip: [${many}] }`);
   ok(more.includes(`${MAX_RESOURCES_PER_GROUP + 1} resources, each address counted`), more);
 });
 
-test('each node is told its own interface, as one that the document names for all', () => {
+test('each node is sent only its own interface name', () => {
   const read = written('{ vip: { address: 192.0.2.10/24, interface: { alice: eth0, bob: enp1s0 } } }');
   ok(read.ok);
   const interfaceOn = (node: string) => {
@@ -63,7 +63,7 @@ test('each node is told its own interface, as one that the document names for al
       ['enp1s0', false],
     ],
   );
-  deepEqual(mistakes('{ vip: { address: 192.0.2.10/24, interface: { alice: eth0, carol: eth1 } } }'), [
+  deepEqual(errorsOf('{ vip: { address: 192.0.2.10/24, interface: { alice: eth0, carol: eth1 } } }'), [
     'vip.interface it names no interface for bob, where the group may run too',
     'vip.interface.carol the group does not run on `carol`; its nodes: alice, bob',
   ]);
@@ -124,7 +124,7 @@ test('routes and rules may be written as `ip` prints them, and as keepalived has
   });
 });
 
-test('a need may name an interface for each node, which is told its own', () => {
+test('a need may name an interface per node, and each node is sent its own', () => {
   const withNeed = (need: string) =>
     parseDocument(
       `cluster: c\nnodes: [alice, bob]\ngroups:\n  web:\n    needs: [${need}]\n    resources: [{ vip: 192.0.2.10/24 }]\n`,
@@ -145,18 +145,14 @@ test('a need may name an interface for each node, which is told its own', () => 
     wrong.errors.map(({ path, detail, suggestion = '' }) => [path, detail, suggestion]),
     [
       ['groups.web.needs[0].interface', 'it names no interface for bob, where the group may run too', ''],
-      [
-        'groups.web.needs[1].ping',
-        'fe80::1 means something else on every link; name the interface behind it',
-        'fe80::1%eth0',
-      ],
+      ['groups.web.needs[1].ping', 'fe80::1 is link-local; append the interface', 'fe80::1%eth0'],
     ],
   );
 });
 
-test('what is not understood of a route or a rule is refused, with what can be written', () => {
+test('an invalid route or rule is refused with the accepted syntax', () => {
   const of = (key: string, text: string) =>
-    mistakes(`{ vip: { address: 192.0.2.10/24, ${key}: "${text}" } }`).map((line) => line.replace(`vip.${key} `, ''));
+    errorsOf(`{ vip: { address: 192.0.2.10/24, ${key}: "${text}" } }`).map((line) => line.replace(`vip.${key} `, ''));
   const known = 'known are `to`, `via`, `dev`, `src`, `table`, `metric`';
   deepEqual(
     [
@@ -178,14 +174,14 @@ test('what is not understood of a route or a rule is refused, with what can be w
       'write the route alone, without the command → default via 192.0.2.1',
       `“reboot” is not understood here; ${known}`,
       `“mtu” is not understood here; ${known}`,
-      '`onlink` is about a gateway: name one with `via`',
-      'a route of the type blackhole needs no address; the host can have it by itself',
+      '`onlink` needs a gateway: name one with `via`',
+      'a route of the type blackhole needs no address; configure it statically on the host',
       '10.0.0.1/8 is an address in the network 10.0.0.0/8',
-      'its source can only be the address that it comes and goes with: 192.0.2.10',
-      'it is a route of IPv6, and no address of this resource is',
-      '“via 192.0.2.1” does not say where it leads: begin with `default` or a network',
-      'the table local is the kernel’s own',
-      '“from 192.0.2.10” names no table; a rule says where to look: `… table 100`',
+      'its source must be an address of this resource: 192.0.2.10',
+      'this resource has no IPv6 address for the route',
+      '“via 192.0.2.1” has no destination: begin with `default` or a network',
+      'the table local is reserved for the kernel',
+      '“from 192.0.2.10” names no table; add one: `… table 100`',
       '“not” is not understood here; known are `from`, `to`, `iif`, `oif`, `fwmark`, `priority`, `table`',
       '“service-network-of-the-house” is too long for a rule, which takes names of up to 15 characters',
     ],

@@ -1,6 +1,6 @@
 /**
- * The rules of a document that reach across its fields, and the step from the document to the configuration that the product
- * uses. Works on whatever parts of a document are well formed, so that one reading finds every problem.
+ * Validates the rules that span several fields, and builds the `Config`. Works on the well-formed parts of a document,
+ * so that one pass finds every error.
  */
 import type { ProblemError } from '../api/api.ts';
 import { formatDuration } from '../duration.ts';
@@ -30,7 +30,7 @@ import { checkResources, scriptsOf, type Taken } from './resources.ts';
 import { checkRules } from './rules.ts';
 import type { Source } from './source.ts';
 
-/** A resource is compared with every one before it. */
+/** Kept small, because each resource is compared with all earlier ones. */
 const GROUPS_PER_PART = 10;
 
 export interface Checked {
@@ -42,8 +42,8 @@ export interface Checked {
 export function* check(parts: Parts, source: Source): InParts<Checked> {
   const errors: ProblemError[] = [];
   const report: Report = {
-    atValue: (path, ...said) => void errors.push(problem(path, source.valueAt(path), ...said)),
-    atKey: (path, ...said) => void errors.push(problem(path, source.keyAt(path), ...said)),
+    atValue: (path, ...message) => void errors.push(problem(path, source.valueAt(path), ...message)),
+    atKey: (path, ...message) => void errors.push(problem(path, source.keyAt(path), ...message)),
   };
   checkNodes(parts, report);
   const timing = checkLease(parts.lease, report);
@@ -95,17 +95,17 @@ function needsOf(
     const path = ['groups', name, 'needs', index];
     const found =
       need &&
-      readNeed(need, (part, ...said) => report.atValue(part === '' ? path : [...path, part].flat(), ...said), on);
+      readNeed(need, (part, ...message) => report.atValue(part === '' ? path : [...path, part].flat(), ...message), on);
     if (found?.kind === 'service' && resources.some((one) => one.type === 'service' && one.unit === found.unit))
       report.atValue(
         [...path, found.kind],
-        'this group starts it: no other node could ever meet this; leave it out here, or among the `resources` if it runs on every node',
+        'this group starts the unit, so no other node could ever meet this need; remove the need, or the resource if the unit runs on every node',
       );
-    const asked = found && addressAsked(found);
-    if (found !== undefined && asked !== undefined && own.has(asked))
+    const probed = found && addressAsked(found);
+    if (found !== undefined && probed !== undefined && own.has(probed))
       report.atValue(
         [...path, found.kind],
-        `${asked} is an address of this group: only the node that runs it has it, so no other could ever meet this; ask 127.0.0.1, or make it the \`check\` of a resource`,
+        `${probed} is an address of this group, so only its owner could ever meet this need; probe 127.0.0.1, or make it the \`check\` of a resource`,
       );
     return found;
   });
@@ -124,7 +124,7 @@ function checkNodes({ nodes = [], labels }: Parts, report: Report): void {
 function checkUnique(items: readonly (string | undefined)[], path: readonly string[], report: Report): void {
   items.forEach((item, index) => {
     if (item !== undefined && items.indexOf(item) !== index)
-      report.atValue([...path, index], `\`${item}\` stands twice in ${path.at(-1)}`);
+      report.atValue([...path, index], `\`${item}\` appears twice in ${path.at(-1)}`);
   });
 }
 
@@ -160,12 +160,12 @@ function checkOn(group: PartsOfGroup, nodes: readonly string[], report: Report):
     if (node === undefined) return;
     if (!nodes.includes(node))
       report.atValue(path, `there is no node \`${node}\`; nodes: ${nodes.join(', ')}`, nearest(node, nodes));
-    else if (group.on?.indexOf(node) !== index) report.atValue(path, `\`${node}\` stands twice in \`on\``);
+    else if (group.on?.indexOf(node) !== index) report.atValue(path, `\`${node}\` appears twice in \`on\``);
   });
 }
 
-/** Rules that choose a node, or say what has to end the group there. */
-const OF_ONE_NODE = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
+/** Placement and fencing rules, which apply only to a group with one owner. */
+const SINGLE_OWNER_RULES = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
 
 /**
  * Reports exclusive resources and placement rules in a group with `everywhere: true`.
@@ -186,7 +186,7 @@ function everywhereOf(
       `${what} belongs to one node at a time, and this group runs everywhere: put it into a group of its own with \`with: ${name}\``,
     );
   });
-  const used: string[] = OF_ONE_NODE.filter((word) => rules[word] !== undefined);
+  const used: string[] = SINGLE_OWNER_RULES.filter((key) => rules[key] !== undefined);
   if (needs.length > 0) used.push('needs');
   resources.forEach((resource, index) => {
     for (const { kind, risk } of acceptedRisks(resource))
@@ -196,10 +196,10 @@ function everywhereOf(
           'the group runs on several nodes on purpose (`everywhere`), so there is no risk to accept: leave it out',
         );
   });
-  for (const word of used)
+  for (const key of used)
     report.atKey(
-      ['groups', name, word],
-      `the group runs on each node of \`on\` (\`everywhere\`), so \`${word}\` decides nothing here; leave it out`,
+      ['groups', name, key],
+      `the group runs on each node of \`on\` (\`everywhere\`), so \`${key}\` has no effect here; leave it out`,
     );
   return { everywhere: true };
 }

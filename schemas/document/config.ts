@@ -1,10 +1,10 @@
 /**
- * The one document that configures a cluster: as people write it (`documentSchema`) and as the product uses it (`Config`).
- * `document.ts` turns the first into the second and finds every problem with its line.
+ * The document that configures a cluster, as written (`documentSchema`) and as used (`Config`). `document.ts` converts
+ * the first into the second and reports every error with its line.
  *
- * Every key of the document is described here and nowhere else: editors show these texts (docs/schema/config.v1.json), and
- * docs/reference/configuration.md is made of them. What holds when a key is left out stands as `default` where it is one value,
- * else in a sentence that begins with "Left out:".
+ * The descriptions here are the only source of the editor schema (docs/schema/config.v1.json) and of
+ * docs/reference/configuration.md. A default is given as `default` if it is one value, and otherwise in a sentence that
+ * begins with "Left out:".
  */
 import * as z from 'zod';
 import { DURATION_HINT, durationPattern, formatDuration, parseDuration } from '../duration.ts';
@@ -45,13 +45,13 @@ import { durationSchema } from '../resources/kind.ts';
 import { onStartSchema, onStopSchema } from '../resources/script.ts';
 import { type Fence, WRITTEN_FENCES } from '../wire/fencing.ts';
 
-/** What holds when a time is left out, for each kind of resource. */
-function otherwise(time: keyof OperationTimes, ofTheUnit?: string): string {
+/** Describes the default of a timeout or interval for each resource type. */
+function defaultsText(time: keyof OperationTimes, unitDefault?: string): string {
   // `promote` has the times of its instance
   const defaults = RESOURCE_KINDS.filter((type) => type !== 'promote').map((type) => {
     const own = formatDuration(kindOf(type).times[time]);
     if (type === 'ocf') return `ocf that of the agent’s meta-data, else ${own}`;
-    return `${type} ${type === 'service' ? (ofTheUnit ?? own) : own}`;
+    return `${type} ${type === 'service' ? (unitDefault ?? own) : own}`;
   });
   return `Left out: ${defaults.join(', ')}.`;
 }
@@ -61,14 +61,14 @@ const timeouts = z
     start: durationSchema
       .optional()
       .describe(
-        `How long a start may take. ${otherwise('startMs', 'as long as the unit’s TimeoutStartSec= allows, which may be for ever')}`,
+        `How long a start may take. ${defaultsText('startMs', 'as long as the unit’s TimeoutStartSec= allows, which may be unlimited')}`,
       ),
     stop: durationSchema
       .optional()
       .describe(
-        `How long a stop may take before it is forced. ${otherwise('stopMs', 'as long as the unit’s TimeoutStopSec= allows, which may be for ever')}`,
+        `How long a stop may take before it is forced. ${defaultsText('stopMs', 'as long as the unit’s TimeoutStopSec= allows, which may be unlimited')}`,
       ),
-    monitor: durationSchema.optional().describe(`How long a monitor may take. ${otherwise('monitorMs')}`),
+    monitor: durationSchema.optional().describe(`How long a monitor may take. ${defaultsText('monitorMs')}`),
     promote: durationSchema
       .optional()
       .describe(
@@ -81,34 +81,34 @@ const timeouts = z
       ),
   })
   .describe(
-    `How long its actions may take, each at most ${formatDuration(MAX_OPERATION_MS)}; one that takes longer is killed and has failed.`,
+    `Timeouts of the resource’s actions, each at most ${formatDuration(MAX_OPERATION_MS)}; an action that times out is killed and counts as failed.`,
   );
 
-/** The failure policy of a resource: one model for monitors, starts and whatever else fails. */
+/** The failure policy of a resource, shared by monitors, starts and all other failures. */
 const failurePolicy = {
   onFail: z.enum(ON_FAIL).optional().meta({
     description:
-      'What follows a failure. restart: in place, until `failures` is reached, then move; move: to another node at once; stop: stop the group and start it nowhere until a person cleans up; ignore: leave it, the group is degraded; hold: touch nothing until a person cleans up.',
+      'The reaction to a failure. restart: restart in place until `failures` is reached, then move; move: move to another node at once; stop: keep the group stopped until an operator cleans up; ignore: mark the group degraded; hold: take no action until an operator cleans up.',
     default: 'restart',
   }),
   failures: z
     .strictObject({
-      count: z.int().min(1).max(MAX_FAILURE_COUNT).describe('So many failures …'),
-      window: durationSchema.describe('… within so long a time.'),
+      count: z.int().min(1).max(MAX_FAILURE_COUNT).describe('The number of failures at which the group moves.'),
+      window: durationSchema.describe('The period in which failures are counted.'),
     })
     .optional()
     .describe(
-      `With \`onFail: restart\`: so many failures within the window and the group moves. Left out: ${FAILURE_COUNT} within ${formatDuration(FAILURE_WINDOW_MS)}.`,
+      `With \`onFail: restart\`: the group moves after this many failures within the window. Left out: ${FAILURE_COUNT} within ${formatDuration(FAILURE_WINDOW_MS)}.`,
     ),
   fall: inARow
     .optional()
-    .meta({ description: 'So many monitors in a row must fail before the resource has failed.', default: 1 }),
+    .meta({ description: 'Consecutive failed monitors before the resource counts as failed.', default: 1 }),
   rise: inARow.optional().meta({
-    description: 'So many monitors in a row must succeed before earlier failed ones are forgotten.',
+    description: 'Consecutive successful monitors that clear earlier failed ones.',
     default: 1,
   }),
   critical: z.boolean().optional().meta({
-    description: 'false: the group runs on without it, shown as degraded, while it is retried with a growing pause.',
+    description: 'false: the group keeps running without the resource, shown as degraded, and retries it with backoff.',
     default: true,
   }),
 };
@@ -118,19 +118,19 @@ export const resourceSchema = z.strictObject({
   id: nameSchema
     .optional()
     .describe(
-      'Name of the resource in status and events, unique in its group. Left out: made from what it is, such as vip-192.0.2.10, drbd-r0, mount-srv-mysql, mariadb or nginx.',
+      'Name of the resource in status and events, unique in its group. Left out: derived from the resource, such as vip-192.0.2.10, drbd-r0, mount-srv-mysql, mariadb or nginx.',
     ),
   check: checkSchema.optional(),
   timeouts: timeouts.optional(),
   interval: durationSchema
     .optional()
     .describe(
-      `Pause between two monitors, ${formatDuration(MIN_INTERVAL_MS)} to ${formatDuration(MAX_OPERATION_MS)}. What the kernel or systemd tell by themselves is seen without one. ${otherwise('monitorIntervalMs')}`,
+      `Monitor interval, ${formatDuration(MIN_INTERVAL_MS)} to ${formatDuration(MAX_OPERATION_MS)}. Events from the kernel or systemd are detected without a monitor. ${defaultsText('monitorIntervalMs')}`,
     ),
   ...failurePolicy,
 });
 
-/** `key=value`, as a node carries it. */
+/** A node label: `key=value`. */
 export const labelSchema = z
   .string()
   .max(2 * MAX_NAME_LENGTH + 1)
@@ -141,7 +141,7 @@ export const labelSchema = z
 
 const groupNames = z.union([nameSchema.transform((name) => [name]), z.array(nameSchema).max(MAX_GROUPS)]);
 
-/** A rule that names groups: one entry or a list, each a bare name or the mapping that says more. */
+/** A rule that names groups: one entry or a list, each a name or a mapping with options. */
 function entries<Mapping extends z.ZodObject>(mapping: Mapping) {
   return z.union([nameSchema, z.array(z.union([nameSchema, mapping])).max(MAX_GROUPS), mapping]);
 }
@@ -184,7 +184,7 @@ const groupKeys = z.strictObject({
   resources: z
     .array(resourceSchema)
     .describe(
-      `What it consists of, started in this order and stopped in reverse; each item is exactly one of ${namesText(KIND_KEYS)}. Left out: \`onStart\` alone, which the group then needs.`,
+      `The resources of the group, started in this order and stopped in reverse; each item is exactly one of ${namesText(KIND_KEYS)}. Left out: \`onStart\` alone, which the group then needs.`,
     )
     .min(1, 'a group needs at least one resource, or `onStart` in place of `resources`')
     .max(MAX_RESOURCES_PER_GROUP, `at most ${MAX_RESOURCES_PER_GROUP} resources`)
@@ -196,7 +196,7 @@ const groupKeys = z.strictObject({
     .max(MAX_NEEDS, `at most ${MAX_NEEDS} conditions`)
     .optional()
     .describe(
-      'Conditions that a node must meet before the group starts there, looked at on every node of `on` all the time. Its owner keeps it as long as no other node meets them. Left out: none.',
+      'Conditions that a node must meet before the group starts there, probed continuously on every node of `on`. The owner keeps the group as long as no other node meets them. Left out: none.',
     ),
   everywhere: z.boolean().optional().meta({
     description:
@@ -231,7 +231,7 @@ const groupKeys = z.strictObject({
     ),
   failback: durationSchema
     .optional()
-    .describe('Move back once a better node has been able to run it for so long. Left out: it stays put.'),
+    .describe('Move back once a better node has been able to run the group for this long. Left out: no failback.'),
   failover: z.enum(['automatic', 'manual']).optional().meta({
     description: 'manual: after a failure of its node or of the group only `holdfast move` starts it on another node.',
     default: 'automatic',
@@ -240,23 +240,23 @@ const groupKeys = z.strictObject({
     .enum(WRITTEN_FENCES)
     .optional()
     .describe(
-      'What has to end it on a node that cannot let go of it. guard: the guard of the node is enough; watchdog: it starts only on nodes whose guard has a watchdog (`holdfast join --reset=watchdog`), which resets the machine when something of it is left; always: so, and the machine is reset whenever its lease ends without an orderly stop. Left out: guard, and watchdog where a mount has `disk: shared` without `acceptRisk`.',
+      'How a node that cannot release the group is fenced. guard: the node’s guard is enough; watchdog: the group starts only on nodes whose guard has a watchdog (`holdfast join --reset=watchdog`), which resets the machine if a resource remains; always: like watchdog, and the machine is also reset whenever the lease ends without an orderly stop. Left out: guard, or watchdog if a mount has `disk: shared` without `acceptRisk`.',
     ),
   requires: z
     .literal('uplink')
     .optional()
     .describe(
-      'uplink: stop the group when its node loses the coordinator, although the other nodes promise to keep out; for what is of no use without the uplink. Left out: it goes on while the other voters promise to keep out.',
+      'uplink: stop the group when its node loses the coordinator, even if the other nodes promise not to start it; for services that are useless without the uplink. Left out: the group keeps running on the promises of the other voters.',
     ),
 });
 
-/** A provider moves an address by a call: such a group is a script alone. */
+/** A group may consist of `onStart` alone, such as an API call that moves a provider's address. */
 export const groupSchema = groupKeys.superRefine(({ resources, onStart }, context) => {
   if (resources === undefined && onStart === undefined)
     context.addIssue({ code: 'invalid_type', expected: 'array', path: ['resources'] });
 });
 
-/** Nodes by name, or as a mapping from name to what is special about each. */
+/** A list of node names, or a mapping from name to attributes. */
 const nodesSchema = z.union([
   z.array(nameSchema).min(1, 'name at least one node').max(MAX_NODES, `at most ${MAX_NODES} nodes`),
   z
@@ -286,7 +286,7 @@ export const documentSchema = z
   .strictObject({
     cluster: nameSchema.describe('The name of the cluster that this document is for.'),
     nodes: nodesSchema.describe(
-      'Its machines, by the names with which they join, before or after they are named here: a list of names, or a mapping from each name to what is special about it (`alice: { labels: [disk=ssd] }`).',
+      'The nodes, by the names under which they join, before or after they are listed here: a list of names, or a mapping from name to attributes (`alice: { labels: [disk=ssd] }`).',
     ),
     lease: z
       .union([
@@ -296,13 +296,13 @@ export const documentSchema = z
             `How long a lease lasts, ${formatDuration(MIN_LEASE_MS)} to ${formatDuration(MAX_LEASE_MS)}. A lost node is replaced soon after that.`,
           ),
           renew: durationSchema.describe(
-            `Pause between renewals, at least ${formatDuration(MIN_RENEW_MS)}. Must leave room in \`ttl\` for two repetitions and the forced stop; what does not fit is refused with the sum.`,
+            `Renewal interval, at least ${formatDuration(MIN_RENEW_MS)}. Must leave room in \`ttl\` for two retries and the forced stop; otherwise the error shows the sum.`,
           ),
         }),
       ])
       .optional()
       .meta({
-        description: `Timing of the leases, and with it of takeovers: a profile (${profiles}), or times of one’s own. The shorter, the more it costs: \`lan\` takes 3 % of a core on each machine and 8 syncs a second of the coordinator’s disk, \`default\` 0.5 % and one. \`lan\` needs a coordinator in the same network. See safety.md.`,
+        description: `Timing of the leases, and with it of takeovers: a profile (${profiles}), or custom times. Shorter leases cost more: \`lan\` takes 3 % of a core on each machine and 8 syncs a second of the coordinator’s disk, \`default\` 0.5 % and one. \`lan\` needs a coordinator in the same network. See safety.md.`,
         default: DEFAULT_PROFILE,
       }),
     outage: z
@@ -318,12 +318,12 @@ export const documentSchema = z
           }),
       })
       .optional()
-      .describe('What the nodes do while the coordinator is away. Left out: the default of each key.'),
+      .describe('Behaviour of the nodes during a coordinator outage. Left out: the default of each key.'),
     groups: z
       .record(nameSchema, groupSchema)
       .default({})
       .describe(
-        `What the cluster runs: groups by their names, at most ${MAX_GROUPS}. A group lives together on one node: it is the unit of placement and of the lease. Left out: none.`,
+        `The resource groups by name, at most ${MAX_GROUPS}. The resources of a group run on one node: the group is the unit of placement and of the lease. Left out: none.`,
       ),
   })
   .describe('One Holdfast cluster');
@@ -333,9 +333,9 @@ export type Document = z.output<typeof documentSchema>;
 /** An entry of `after`. */
 export interface Order {
   readonly group: string;
-  /** It holds only while the other group is starting or about to start. */
+  /** The order applies only while the other group is starting or about to start. */
   readonly optional?: true;
-  /** Left out: it orders starts and stops. */
+  /** If absent, both starts and stops are ordered. */
   readonly only?: 'start' | 'stop';
 }
 
@@ -348,37 +348,37 @@ export interface Nearness {
 
 export interface GroupConfig {
   readonly name: string;
-  /** Where it may run, best first. */
+  /** The nodes that may run the group, best first. */
   readonly on: readonly string[];
   readonly resources: readonly ResourceDeclaration[];
-  /** Must be up before it starts, and stop after it. `ordersOf` gives these and `looselyAfter` as one list. */
+  /** Groups that start before this one and stop after it. `ordersOf` merges these with `looselyAfter`. */
   readonly after: readonly string[];
-  /** The entries of `after` that are optional or one-way. Left out: none. */
+  /** The entries of `after` that are optional or one-way, if any. */
   readonly looselyAfter?: readonly Order[];
-  /** It runs on their node. */
+  /** Colocation: the group runs on the node of these groups. */
   readonly with: readonly string[];
-  /** It never starts on their node. */
+  /** Anti-colocation: the group never starts on the node of these groups. */
   readonly apart: readonly string[];
-  /** Those of `apart` for which it leaves its node. Left out: none. */
+  /** The groups in `apart` that may preempt this one, if any. */
   readonly givesWayTo?: readonly string[];
-  /** The most important first. Left out: none. */
+  /** Soft affinities, the most important first. */
   readonly near?: readonly Nearness[];
   /** Names of nodes and labels, best first. */
   readonly prefer: readonly string[];
-  /** Null: it stays put. */
+  /** Null: no failback. */
   readonly failbackMs: number | null;
   readonly failover: 'automatic' | 'manual';
-  /** `uplink`: it does not outlive its owner's contact with the coordinator. Null: it may live on the promises of its voters. */
+  /** `uplink`: the group stops when its owner loses the coordinator. Null: it may run on the voters' promises. */
   readonly requires: 'uplink' | null;
-  /** `watchdog`: it starts only where one would reset the node. */
+  /** `watchdog`: the group starts only on nodes with a watchdog. */
   readonly fence: Fence;
-  /** `fence: always`: beside `watchdog`, the node is reset whenever a lease of it ends without an orderly stop. */
+  /** `fence: always`: the node is also reset whenever the group's lease ends without an orderly stop. */
   readonly resetAlways?: true;
-  /** What a node must meet before it starts there. Left out: nothing. */
+  /** Conditions that a node must meet before the group starts there. */
   readonly needs?: readonly Need[];
-  /** It runs on each node of `on`, without a lease. */
+  /** The group runs on each node of `on`, without a lease. */
   readonly everywhere?: true;
-  /** Resources, by their ids, of which is accepted that they may run twice. Left out: none. */
+  /** The ids of the resources with `acceptRisk: may-run-twice`, if any. */
   readonly mayRunTwice?: readonly string[];
 }
 
@@ -397,10 +397,10 @@ export const NO_RULES = {
 export interface Config {
   readonly cluster: string;
   readonly nodes: readonly string[];
-  /** Of each node that has any. */
+  /** By node. Nodes without labels are absent. */
   readonly labels: Readonly<Record<string, readonly string[]>>;
   readonly timing: LeaseTiming;
-  /** `outage.abstainAfter`. Null: never. Left out: `ABSTAIN_AFTER_MS`. */
+  /** `outage.abstainAfter`. Null: never. Default: `ABSTAIN_AFTER_MS`. */
   readonly abstainAfterMs?: number | null;
   readonly groups: Readonly<Record<string, GroupConfig>>;
 }

@@ -6,7 +6,7 @@ import { withGroups, withResource } from '../testing/document.ts';
 import { NO_RULES } from './config.ts';
 import { parseDocument } from './document.ts';
 
-describe('a document that is right', () => {
+describe('a valid document', () => {
   it('becomes a configuration with every default filled in', () => {
     const result = parseDocument(`cluster: shop
 nodes: [alice, bob, carol]
@@ -79,7 +79,7 @@ groups:
     assert.deepEqual(resource.params, { a: '0080', b: '1.10', c: '1e3', d: 'true', e: '0x10', f: 'no' });
   });
 
-  it('takes a mount on one line or as a mapping, and fills in what a careful operator would have chosen', () => {
+  it('accepts a mount on one line or as a mapping, and fills in safe defaults', () => {
     const result = parseDocument(
       withResource('mount: /dev/drbd0   /srv/MySQL ext4').concat(
         '      - mount: /dev/disk/by-id/wwn-0x5-part1 /srv/MySQL/log_2 xfs noatime,logbsize=32k\n',
@@ -142,7 +142,7 @@ groups:
     );
   });
 
-  it('takes every profile and a timing of its own', () => {
+  it('accepts every profile and a custom timing', () => {
     for (const profile of ['fast', 'default', 'wan'] as const) {
       const result = parseDocument(`cluster: shop\nnodes: [a]\nlease: ${profile}\n`);
       assert.ok(result.ok);

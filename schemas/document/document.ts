@@ -1,6 +1,6 @@
 /**
- * From the text of a configuration document to the configuration of a cluster, or to every problem that keeps it from being one,
- * each with its line, the reason and the nearest valid word. The coordinator and the command line both read documents through this.
+ * Parses a configuration document into a `Config`, or into errors with line, reason and suggestion. Used by both the
+ * coordinator and the command line.
  */
 import type { ProblemError } from '../api/api.ts';
 import { nameSchema } from '../names.ts';
@@ -15,42 +15,42 @@ import { isMapping, type Path, property, readSource, type Source } from './sourc
 
 type DocumentResult = { ok: true; config: Config } | { ok: false; errors: ProblemError[] };
 
-/** More than this helps nobody; the rest shows when these are mended. */
+/** Further errors appear once these are fixed. */
 const MAX_PROBLEMS = 100;
-/** So many are looked at, to find those that stand first: each takes a search for its place. */
-const MAX_LOOKED_AT = 500;
+/** How many errors are located before sorting by line. Each costs a search of the tree. */
+const MAX_LOCATED = 500;
 
 /**
- * Reads a document (YAML, or JSON as a subset of it). Never throws because of what the text holds.
- * @returns the configuration with every default filled in, or the problems in the order of their lines.
+ * Parses a YAML or JSON document. Never throws on bad input.
+ * @returns the configuration with every default filled in, or the errors in line order.
  */
 export function parseDocument(text: string): DocumentResult {
   return atOnce(parseInParts(text));
 }
 
-/** The same, for a coordinator. */
+/** Like `parseDocument`, but yields so that the coordinator stays responsive. */
 export function* parseInParts(text: string): InParts<DocumentResult> {
   const result = yield* parseAsWritten(text);
   const plain = result.ok ? text : withPlainStructure(text);
-  const meant = plain === text ? result : yield* parseAsWritten(plain);
-  return meant.ok ? meant : { ok: false, errors: withUnfilled(meant.errors, plain) };
+  const normalized = plain === text ? result : yield* parseAsWritten(plain);
+  return normalized.ok ? normalized : { ok: false, errors: withUnfilled(normalized.errors, plain) };
 }
 
-/** What a program should have put a value for: of Ansible, Helm, or a shell. */
+/** A template placeholder of Ansible, Helm or a shell. */
 const UNFILLED = /\{\{.*?\}\}|\{%.*?%\}|\$\{\w+\}/;
 
-/** A template that nobody has filled in is the cause of whatever else is wrong in its line. */
+/** Replaces all errors on a line that has a template placeholder with one error about the placeholder. */
 function withUnfilled(errors: readonly ProblemError[], text: string): ProblemError[] {
   const lines = text.split('\n');
-  const told = new Set<number>();
+  const reported = new Set<number>();
   return errors.flatMap((error) => {
     const line = error.line ?? 0;
     const [template] = UNFILLED.exec(lines[line - 1] ?? '') ?? [];
     if (template === undefined) return [error];
-    if (told.has(line)) return [];
-    told.add(line);
+    if (reported.has(line)) return [];
+    reported.add(line);
     const { suggestion, ...place } = error;
-    return [{ ...place, detail: `\`${template}\` was not filled in: send what the template makes, not the template` }];
+    return [{ ...place, detail: `\`${template}\` was not filled in: render the template first` }];
   });
 }
 
@@ -77,27 +77,27 @@ function firstProblems(issues: Parameters<typeof problemsOf>[0], source: Source)
   const found: ProblemError[] = [];
   for (const issue of issues) {
     found.push(...problemsOf([issue], source));
-    if (found.length >= MAX_LOOKED_AT) break;
+    if (found.length >= MAX_LOCATED) break;
   }
   return found;
 }
 
 function failed(errors: ProblemError[]): DocumentResult {
   const place = (error: ProblemError) => (error.line ?? 0) * 100_000 + (error.column ?? 0);
-  const told = new Set<string>();
-  // a slip in what several groups share is mended once
+  const reported = new Set<string>();
+  // report a typo in a shared anchor only once
   const isNew = (error: ProblemError) => {
     if (error.line === undefined || error.suggestion === undefined) return true;
-    const slip = `${place(error)} ${error.suggestion}`;
-    const isKnown = told.has(slip);
-    told.add(slip);
+    const key = `${place(error)} ${error.suggestion}`;
+    const isKnown = reported.has(key);
+    reported.add(key);
     return !isKnown;
   };
   const sorted = errors.toSorted((a, b) => place(a) - place(b));
   return { ok: false, errors: sorted.filter(isNew).slice(0, MAX_PROBLEMS) };
 }
 
-/** The parts of a document that are well formed, whatever the others are. */
+/** Extracts the well-formed parts of a possibly invalid document. */
 function partsOf(value: unknown): Parts {
   const shape = documentSchema.shape;
   const groups = property(value, 'groups');
@@ -147,7 +147,7 @@ function names(value: unknown): (string | undefined)[] | undefined {
   return Array.isArray(value) ? value.map((name) => nameSchema.safeParse(name).data) : undefined;
 }
 
-/** Numbers and booleans of OCF parameters as text, exactly as written: `port: 0080` and `version: 1.10` keep their digits. */
+/** Turns numeric and boolean OCF parameters into their source text, so that `0080` and `1.10` keep their digits. */
 function withParametersAsWritten(source: Source): unknown {
   const groups = property(source.value, 'groups');
   if (!isMapping(groups)) return source.value;
@@ -168,7 +168,7 @@ function withParametersAsWritten(source: Source): unknown {
   return source.value;
 }
 
-/** `__proto__` as a key, which validators skip, and problems inside a group whose name already is one. */
+/** Finds errors that zod skips: `__proto__` as a key, and errors inside a group with an invalid name. */
 function hiddenKeys(value: unknown, source: Source): ProblemError[] {
   const found: ProblemError[] = [];
   const walk = (part: unknown, path: Path) => {

@@ -7,7 +7,7 @@ const proxy = (resource: string, more = '') =>
   `  proxy:\n    everywhere: true\n${more}    resources:\n      - ${resource}\n`;
 const vip = (rules: string) => `  entry:\n${rules}    resources:\n      - vip: 192.0.2.10/24\n`;
 
-test('a group that runs everywhere, and an address with it', () => {
+test('an address may run with a group that runs everywhere', () => {
   const result = parseDocument(withGroups(`${proxy('service: haproxy')}${vip('    with: proxy\n    prefer: bob\n')}`));
   if (!result.ok) throw new Error(JSON.stringify(result.errors));
   const { proxy: everywhere, entry } = result.config.groups;
@@ -15,7 +15,7 @@ test('a group that runs everywhere, and an address with it', () => {
   deepEqual([entry?.everywhere, entry?.with, entry?.prefer], [undefined, ['proxy'], ['bob']]);
 });
 
-test('two groups with it may be kept apart, and one node is enough for it', () => {
+test('a group that runs everywhere may have one node, and followers that are kept apart', () => {
   const apart = vip('    with: proxy\n    apart: other\n');
   const other = '  other:\n    with: proxy\n    resources:\n      - vip: 192.0.2.11/24\n';
   equal(parseDocument(withGroups(`${proxy('service: haproxy')}${apart}${other}`)).ok, true);
@@ -52,7 +52,7 @@ testRefusals('what cannot run everywhere', {
   'a rule that chooses a node': [
     withGroups(proxy('service: haproxy', '    failback: 5m\n')),
     '6 groups.proxy.failback',
-    /`failback` decides nothing here; leave it out$/,
+    /`failback` has no effect here; leave it out$/,
   ],
   'a group that is kept apart from it': [
     withGroups(`${proxy('service: haproxy')}${vip('    apart: proxy\n')}`),

@@ -26,7 +26,7 @@ test('a shared disk demands a watchdog, unless the risk is accepted by name', ()
   }
 });
 
-test('`always` is a watchdog that also resets what the guard could have ended', () => {
+test('`always` requires a watchdog and resets even if the guard could stop the group', () => {
   const result = parseDocument(group('always', ', disk: shared'));
   const { fence, resetAlways } = (result.ok && result.config.groups.db) || {};
   deepEqual([fence, resetAlways], ['watchdog', true]);
@@ -38,7 +38,7 @@ const with_ = (fence: string, ...resources: string[]) =>
   );
 const TWICE = 'acceptRisk: may-run-twice';
 
-test('that a resource may run twice is accepted of each by name, and restarts nothing', () => {
+test('`may-run-twice` is accepted per resource and restarts nothing', () => {
   const result = parseDocument(
     with_(
       '',
@@ -94,7 +94,7 @@ testRefusals('fences and risks', {
     '6 groups.web.resources[0].ocf.acceptRisk',
     /heartbeat:MailTo leaves nothing behind .* leave `acceptRisk` out/,
   ],
-  'a risk that a reset takes away': [
+  'a risk that a reset rules out': [
     with_('always', `service: { unit: compose, ${TWICE} }`),
     '7 groups.web.resources[0].service.acceptRisk',
     /with `fence: always` .* no risk to accept: leave one of them out/,
@@ -114,7 +114,7 @@ testRefusals('fences and risks', {
     /shared disk of groups\.db\.resources\[0\]\.mount demands a watchdog.*leave `fence` out, or write `acceptRisk/,
     'watchdog',
   ],
-  'a risk that a watchdog takes away': [
+  'a risk that a watchdog rules out': [
     group('watchdog', `, disk: shared${RISK}`),
     '7 .mount.acceptRisk',
     /no risk to accept: leave one of them out/,

@@ -1,4 +1,4 @@
-/** What a group demands of the fuse of its nodes: by its own word, or because a disk of it is shared; and which risks it accepts instead. */
+/** The fencing that a group requires, explicitly or because of a shared disk, and the risks that it accepts. */
 import { RESOURCE_KINDS, type ResourceDeclaration, SHARED_DISK_RISK, TWICE_RISK } from '../resources/index.ts';
 import type { GroupConfig } from './config.ts';
 import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
@@ -21,7 +21,7 @@ export function fenceOf(
   if (shared !== -1 && fence === 'guard')
     report.atValue(
       path,
-      `the shared disk of ${sharedAt} demands a watchdog, which resets a node that cannot let go of it: leave \`fence\` out, or write \`acceptRisk: ${SHARED_DISK_RISK}\` at the mount`,
+      `the shared disk of ${sharedAt} demands a watchdog, which resets a node that cannot release it: leave \`fence\` out, or write \`acceptRisk: ${SHARED_DISK_RISK}\` at the mount`,
       'watchdog',
     );
   const mayRunTwice: string[] = [];
@@ -34,13 +34,13 @@ export function fenceOf(
     else if (risk === TWICE_RISK && fence === 'watchdog')
       report.atKey(
         at,
-        `the shared disk of ${sharedAt} has the group run only where a watchdog resets the node, so there is no risk to accept: leave it out`,
+        `the shared disk of ${sharedAt} restricts the group to nodes with a watchdog, so there is no risk to accept: leave it out`,
       );
     else if (risk === TWICE_RISK) mayRunTwice.push(...item.map(({ id }) => id));
   };
   resources.forEach((resource, index) => {
     const [accepted] = acceptedRisks(resource);
-    // that a disk which is not shared has no risk is reported by mount.ts
+    // mount.ts reports `acceptRisk` on a disk that is not shared
     if (accepted !== undefined && (accepted.risk !== SHARED_DISK_RISK || hasSharedDisk(resource)))
       accept(accepted.risk, [...pathOf(index), accepted.kind, 'acceptRisk'], declared[index]);
   });

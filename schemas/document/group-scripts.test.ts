@@ -31,7 +31,7 @@ test('a group without scripts has no such resource', () => {
   equal(groupOf().resources.length, 1);
 });
 
-test('a group may be a script alone, but not nothing at all', () => {
+test('a group may consist of a script alone, but may not be empty', () => {
   const written = (text: string) => parseDocument(`cluster: shop\nnodes: [alice]\ngroups:\n  entry:\n    ${text}\n`);
   const alone = written('onStart: assign');
   deepEqual(alone.ok && alone.config.groups.entry?.resources.map(({ id }) => id), ['scripts']);
@@ -41,7 +41,7 @@ test('a group may be a script alone, but not nothing at all', () => {
   ]);
 });
 
-test('what only `onStop` takes back could be on two nodes, unless a watchdog or the reader takes that risk', () => {
+test('a group with `onStop` may run twice, unless it has a watchdog or accepts the risk', () => {
   const risk = riskOf(groupOf('onStart: announce', 'onStop: withdraw'));
   match(
     risk === undefined ? '' : Object.values(riskText(risk)).join(' -> '),
@@ -52,7 +52,7 @@ test('what only `onStop` takes back could be on two nodes, unless a watchdog or 
   equal(riskOf(groupOf('onStop: { script: withdraw, acceptRisk: may-run-twice }')), undefined);
 });
 
-test('a risk that there is not, a command instead of a name, and a time that is none are refused at their places', () => {
+test('a needless `acceptRisk`, a command in place of a name and an invalid timeout are refused', () => {
   match(
     problemOf('fence: watchdog', 'onStop: { script: withdraw, acceptRisk: may-run-twice }'),
     /^groups\.web\.onStop\.acceptRisk: .*no risk to accept/,

@@ -1,10 +1,10 @@
 /**
- * Long work in parts, for whoever has something else to do in between: a coordinator, on whose one thread the leases of every cluster are
- * renewed. A part ends at each `yield`.
+ * A long computation that can be interrupted at each `yield`. The coordinator needs this because its single thread also
+ * renews the leases of every cluster.
  */
 export type InParts<T> = Generator<undefined, T>;
 
-/** Does it all at once. */
+/** Runs the computation to completion. */
 export function atOnce<T>(work: InParts<T>): T {
   for (;;) {
     const { done, value } = work.next();

@@ -1,6 +1,6 @@
 /**
- * What zod finds wrong with a document, in the words of someone who wrote it: where it stands, what was expected, which word was
- * probably meant. Knows nothing of single fields except through the schema itself.
+ * Translates zod issues into errors for the author of a document: position, expected value and suggestion. Most
+ * knowledge of individual fields comes from the schema.
  */
 import { stringify } from 'yaml';
 import * as z from 'zod';
@@ -15,31 +15,31 @@ import { pacemakerWord } from './pacemaker-words.ts';
 import { isMapping, type Path, type Position, pathText, type Source } from './source.ts';
 
 type Issue = z.core.$ZodIssue;
-/** The problem at the place that is looked at. */
-type Here = (detail: string, suggestion?: string) => ProblemError[];
+/** Creates an error at the current path. */
+type ErrorAt = (detail: string, suggestion?: string) => ProblemError[];
 
-/** Every issue as problems of the document, the issues of a union being those of the branch that the writer meant. */
+/** Converts issues to errors. For a union, reports the issues of the branch that the author intended. */
 export function problemsOf(issues: readonly Issue[], source: Source, base: Path = []): ProblemError[] {
   return issues.flatMap((issue) => problemsOfIssue(issue, [...base, ...issue.path], source));
 }
 
 function problemsOfIssue(issue: Issue, path: Path, source: Source): ProblemError[] {
   const value = valueAt(source.value, path);
-  const here: Here = (detail, suggestion) => [problem(path, source.valueAt(path), detail, suggestion)];
+  const here: ErrorAt = (detail, suggestion) => [problem(path, source.valueAt(path), detail, suggestion)];
   switch (issue.code) {
     case 'unrecognized_keys':
       return issue.keys.map((key) => unknownKey([...path, key], path, source));
     case 'invalid_key': {
       const [first] = issue.issues;
       const key = String(path.at(-1));
-      const detail = `“${key}” is no name here: ${first?.message ?? 'not allowed'}`;
+      const detail = `“${key}” is not a valid name: ${first?.message ?? 'not allowed'}`;
       return [problem(path, source.keyAt(path), detail, firstAcceptedKey(path.slice(0, -1), spellingsOf(key)))];
     }
     case 'invalid_union': {
       if (value === undefined) return [missing(path, source)];
       const forms = formsOf(issue.errors, path);
       if (value === null) return here(`\`${String(path.at(-1))}\` is empty; it must be ${forms}`);
-      const branch = meantBranch(issue.errors, value);
+      const branch = intendedBranch(issue.errors, value);
       if (branch !== undefined) return problemsOf(branch, source, path);
       const list = issue.errors.some(([first]) => first?.code === 'invalid_type' && first.expected === 'array');
       const fix = list && typeof value === 'string' ? listOf(value, path) : undefined;
@@ -54,7 +54,7 @@ function problemsOfIssue(issue: Issue, path: Path, source: Source): ProblemError
       return here(`must be ${choice}, not ${described(value)}`, nearest(String(value), words));
     }
     case 'too_big':
-      // also said of a text where a list belongs, which is told already
+      // zod also reports this for a string in place of a list, which already has a type error
       if (typeof value === 'string' && schemaAt(path) instanceof z.ZodArray) return [];
       if (typeof value === 'string') return here(`“${shortened(value)}”: at most ${issue.maximum} characters`);
       if (typeof value === 'number') return here(`must be at most ${issue.maximum}, not ${value}`);
@@ -78,57 +78,57 @@ export function problem(path: Path, position: Position, detail: string, suggesti
 }
 
 function missing(path: Path, source: Source): ProblemError {
-  const around = path.slice(0, -1);
-  const position = around.length === 0 ? { line: 1, column: 1 } : source.keyAt(around);
-  const where = around.length === 0 ? 'the document' : pathText(around);
+  const parent = path.slice(0, -1);
+  const position = parent.length === 0 ? { line: 1, column: 1 } : source.keyAt(parent);
+  const where = parent.length === 0 ? 'the document' : pathText(parent);
   return problem(path, position, `${where} has no \`${String(path.at(-1))}\`, which it needs`);
 }
 
-function unknownKey(path: Path, around: Path, source: Source): ProblemError {
+function unknownKey(path: Path, parent: Path, source: Source): ProblemError {
   const key = String(path.at(-1));
-  const known = knownKeys(around);
-  const where = around.length === 0 ? 'the document' : pathText(around);
+  const known = knownKeys(parent);
+  const where = parent.length === 0 ? 'the document' : pathText(parent);
   const here = (detail: string, suggestion?: string) => problem(path, source.keyAt(path), detail, suggestion);
-  const slip = slipOfPair(key, known);
-  if (slip !== undefined) return here(slip.detail, slip.suggestion);
-  const elsewhereCalled =
-    keepalivedWord(key, valueAt(source.value, path), around) ?? pacemakerWord(key, valueAt(source.value, path), around);
-  if (elsewhereCalled !== undefined) return here(elsewhereCalled);
+  const typo = slipOfPair(key, known);
+  if (typo !== undefined) return here(typo.detail, typo.suggestion);
+  const hint =
+    keepalivedWord(key, valueAt(source.value, path), parent) ?? pacemakerWord(key, valueAt(source.value, path), parent);
+  if (hint !== undefined) return here(hint);
   if (known.includes('resources') && RESOURCE_KINDS.some((kind) => kind === key))
     return here(`\`${key}\` is a resource: write it as an item of \`resources\`, as in \`- ${key}: …\``);
-  if (known.includes('resources') && knownKeys([...around, 'resources', 0]).includes(key))
+  if (known.includes('resources') && knownKeys([...parent, 'resources', 0]).includes(key))
     return here(`\`${key}\` belongs to a resource: beside its \`vip\`, \`drbd\`, \`mount\`, \`service\` or \`ocf\``);
-  const used = Object.keys((valueAt(source.value, around) ?? {}) as object);
-  const inside = homeBeside(key, around, used, source);
+  const used = Object.keys((valueAt(source.value, parent) ?? {}) as object);
+  const inside = siblingFor(key, parent, used, source);
   if (inside !== undefined) return here(`\`${key}\` belongs inside ${inside}`);
   const meant = nearest(
     key,
     known.filter((word) => !used.includes(word)),
   );
-  const elsewhere = meant === undefined ? homeAbove(key, around) : undefined;
+  const elsewhere = meant === undefined ? levelFor(key, parent) : undefined;
   if (elsewhere !== undefined) return here(`\`${key}\` belongs to ${elsewhere}`);
-  const open = known.find((word) => schemaAt([...around, word]) instanceof z.ZodRecord);
+  const open = known.find((word) => schemaAt([...parent, word]) instanceof z.ZodRecord);
   const own = meant === undefined && open !== undefined ? `; does it belong inside \`${open}\`?` : '';
   return here(`unknown key \`${key}\`; ${where} knows ${namesText(known)}${own}`, meant);
 }
 
-const homesIn = (key: string, around: Path) =>
-  knownKeys(around).filter((word) => knownKeys([...around, word]).includes(key));
+const keysAccepting = (key: string, parent: Path) =>
+  knownKeys(parent).filter((word) => knownKeys([...parent, word]).includes(key));
 
-/** The neighbour that takes the key: of several the one that is there. */
-function homeBeside(key: string, around: Path, used: readonly string[], source: Source): string | undefined {
-  const homes = homesIn(key, around);
+/** The sibling key under which `key` belongs. Among several, prefers one that is present. */
+function siblingFor(key: string, parent: Path, used: readonly string[], source: Source): string | undefined {
+  const homes = keysAccepting(key, parent);
   const present = homes.find((word) => used.includes(word));
-  if (present === undefined && homes.length === 1 && homeAbove(key, around) !== undefined) return undefined;
+  if (present === undefined && homes.length === 1 && levelFor(key, parent) !== undefined) return undefined;
   const home = homes.length === 1 ? homes[0] : present;
   if (home === undefined) return homes.length === 0 ? undefined : quoted(homes);
-  const isShort = typeof valueAt(source.value, [...around, home]) === 'string';
-  return `\`${home}\`${isShort ? `, written as ${typeWord('object', [...around, home])}` : ''}`;
+  const isShort = typeof valueAt(source.value, [...parent, home]) === 'string';
+  return `\`${home}\`${isShort ? `, written as ${typeName('object', [...parent, home])}` : ''}`;
 }
 
-/** What takes the key, where it stands at the document or a group, or too deep. */
-function homeAbove(key: string, around: Path): string | undefined {
-  const kinds = around.length > 2 ? [] : homesIn(key, ['groups', '', 'resources', 0]);
+/** Where `key` belongs if it is nested too high (in the document or a group) or too deep. */
+function levelFor(key: string, parent: Path): string | undefined {
+  const kinds = parent.length > 2 ? [] : keysAccepting(key, ['groups', '', 'resources', 0]);
   if (kinds.length > 0) return `a resource: inside its ${quoted(kinds)}`;
   return knownKeys(['groups', '']).includes(key) ? 'a group: beside its `resources`' : undefined;
 }
@@ -140,39 +140,39 @@ const quoted = (words: readonly string[]) => {
 
 const DURATION_PATTERN_HINT = 'a duration with its unit: 250ms, 5s, 2m or 1h';
 
-function wrongType(expected: string, path: Path, value: unknown, source: Source, here: Here): ProblemError[] {
+function wrongType(expected: string, path: Path, value: unknown, source: Source, here: ErrorAt): ProblemError[] {
   if (value === null)
-    return here(`\`${String(path.at(-1) ?? 'the document')}\` is empty; it must be ${typeWord(expected, path)}`);
+    return here(`\`${String(path.at(-1) ?? 'the document')}\` is empty; it must be ${typeName(expected, path)}`);
   if (expected === 'string' && isDuration(path)) {
     const fix = typeof value === 'number' && value > 0 ? `${value}s` : undefined;
     return here(`must be ${DURATION_PATTERN_HINT}, not ${described(value)}`, fix);
   }
   if (expected === 'string' && (typeof value === 'number' || typeof value === 'boolean')) {
     const written = source.writtenAt(path) ?? String(value);
-    if (path.at(-1) === 'tcp') return here('a port stands behind its address', `127.0.0.1:${written}`);
+    if (path.at(-1) === 'tcp') return here('write the address before the port', `127.0.0.1:${written}`);
     return here(`must be text, but YAML reads ${written} as ${described(value)}; quote it`, `"${written}"`);
   }
   if (expected === 'string' && path.length === 2 && path[0] === 'nodes' && typeof value === 'object')
     return here(
       'in a list a node is a bare name; to give nodes labels, write `nodes` without dashes: `alice: { labels: [disk=ssd] }`',
     );
-  if (expected === 'boolean') return here(`must be true or false, not ${described(value)}`, truth(value));
-  const slip = typeof value === 'string' ? slipOfPair(value, knownKeys(path)) : undefined;
-  if (slip !== undefined) return here(slip.detail, slip.suggestion);
+  if (expected === 'boolean') return here(`must be true or false, not ${described(value)}`, asBoolean(value));
+  const typo = typeof value === 'string' ? slipOfPair(value, knownKeys(path)) : undefined;
+  if (typo !== undefined) return here(typo.detail, typo.suggestion);
   if (expected === 'array' && path.at(-1) === 'resources' && isMapping(value))
     return here(...withoutDashes(value, path));
   const fix = expected === 'array' ? asList(value, path) : asMapping(value, path);
-  return here(`must be ${typeWord(expected, path)}, not ${described(value)}`, fix);
+  return here(`must be ${typeName(expected, path)}, not ${described(value)}`, fix);
 }
 
-/** YAML 1.1 had more words for it. */
-function truth(value: unknown): string | undefined {
+/** Suggests `true` or `false` for a YAML 1.1 boolean. */
+function asBoolean(value: unknown): string | undefined {
   const word = String(value).toLowerCase();
   if (['yes', 'on', 'y', 'true', '1'].includes(word)) return 'true';
   return ['no', 'off', 'n', 'false', '0'].includes(word) ? 'false' : undefined;
 }
 
-/** Resources written as one mapping. @returns what is wrong, and the list that was meant. */
+/** Handles resources written as one mapping. @returns the error and the intended list. */
 function withoutDashes(
   value: Readonly<Record<string, unknown>>,
   path: Path,
@@ -195,7 +195,7 @@ function withoutDashes(
 
 const inFlow = (value: unknown): string => stringify(value, { collectionStyle: 'flow', lineWidth: 0 }).trim();
 
-/** What was written without the brackets of a list, or as a mapping where labels are a list. */
+/** Suggests a list for items written without brackets, or as a mapping. */
 function asList(value: unknown, path: Path): string | undefined {
   if (typeof value === 'string') return listOf(value, path);
   if (!isMapping(value)) return undefined;
@@ -206,10 +206,10 @@ function asList(value: unknown, path: Path): string | undefined {
   ]);
 }
 
-/** Most likely a unit where a need belongs, and not the name of a `vrrp_script`. */
+/** A bare word in `needs` that is probably a unit rather than the name of a `vrrp_script`. */
 const UNIT = /^(?!chk|check)[a-z][\w@-]*(\.service)?$/;
 
-/** A value without its key, where only one key can have it. */
+/** Suggests a mapping for a bare value, if exactly one key accepts the value. */
 function asMapping(value: unknown, path: Path): string | undefined {
   if (typeof value !== 'string') return undefined;
   if (path.length === 4 && path[2] === 'needs' && UNIT.test(value)) return `{ service: ${value} }`;
@@ -224,8 +224,8 @@ function listOf(text: string, path: Path): string | undefined {
   return firstAccepted(path, pair === undefined ? spellings : [...spellings, `[{ ${pair} }]`]);
 }
 
-/** The branch of a union that fits the type of what was written; undefined if none does. */
-function meantBranch(branches: readonly (readonly Issue[])[], value: unknown): readonly Issue[] | undefined {
+/** The branch of a union that matches the type of the value, if any. */
+function intendedBranch(branches: readonly (readonly Issue[])[], value: unknown): readonly Issue[] | undefined {
   return branches.find((issues) =>
     issues.every((issue) => {
       if (issue.path.length > 0) return true;
@@ -242,7 +242,7 @@ function formsOf(branches: readonly (readonly Issue[])[], path: Path): string {
 
 function formOf(issue: Issue, path: Path): string {
   if (issue.code === 'invalid_value') return `one of ${issue.values.map(String).join(', ')}`;
-  return issue.code === 'invalid_type' ? typeWord(issue.expected, path) : issue.message;
+  return issue.code === 'invalid_type' ? typeName(issue.expected, path) : issue.message;
 }
 
 const TYPE_NAMES: Readonly<Record<string, string>> = {
@@ -255,7 +255,7 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
   boolean: 'true or false',
 };
 
-function typeWord(expected: string, path: Path): string {
+function typeName(expected: string, path: Path): string {
   const keys = expected === 'object' ? knownKeys(path) : [];
   return keys.length === 0 ? (TYPE_NAMES[expected] ?? expected) : `a mapping with ${namesText(keys)}`;
 }
@@ -268,7 +268,7 @@ function described(value: unknown): string {
   return typeof value === 'number' ? `the number ${value}` : `the word ${String(value)}`;
 }
 
-/** A longer one is no help on a terminal. */
+/** Longer suggestions are unreadable on a terminal. */
 const MAX_SUGGESTION = 200;
 const shortened = (text: string) => (text.length > 60 ? `${text.slice(0, 57)}…` : text);
 

@@ -1,23 +1,23 @@
-/** Words of keepalived that stand in documents of people who come from there, and how the same is written here. */
+/** Hints for keepalived keywords found in a document. */
 import { durationMeant } from '../duration.ts';
 import type { Path } from './source.ts';
 
 const ORDER = 'the order of `on` says which node is preferred';
 const NEEDS = 'write `needs: [{ service: haproxy }]`';
 const SCRIPT = 'write `needs: [{ script: probe }]`, and its command in the policy of each node';
-const STAYS = 'a group stays where it is by itself; leave it out';
+const STAYS = 'groups do not fail back by default; leave it out';
 const ADDRESS = 'write `resources: [{ vip: 192.0.2.10/24 }]`';
-const SCRIPTS = '`onStart` and `onStop` name scripts, and a webhook tells people';
+const SCRIPTS = '`onStart` and `onStop` name scripts, and a webhook sends notifications';
 const NOTHING = 'nothing is needed in its place; leave it out';
 
-const OF_DOCUMENTS: Readonly<Record<string, string>> = {
+const DOCUMENT_HINTS: Readonly<Record<string, string>> = {
   vrrp_instance: 'write `groups`, with its name and `resources: [{ vip: 192.0.2.10/24 }]`',
   vrrp_sync_group: 'write one group with all the addresses',
   vrrp_script: 'write `needs` in the group',
   global_defs: NOTHING,
   virtual_server: 'leave that to keepalived, without any `vrrp_instance`',
 };
-const OF_GROUPS: Readonly<Record<string, string>> = {
+const GROUP_HINTS: Readonly<Record<string, string>> = {
   state: ORDER,
   priority: ORDER,
   nopreempt: STAYS,
@@ -36,7 +36,7 @@ const OF_GROUPS: Readonly<Record<string, string>> = {
   notify_backup: SCRIPTS,
   notify_fault: SCRIPTS,
   notify_stop: SCRIPTS,
-  smtp_alert: 'write to people by `holdfast webhook`',
+  smtp_alert: 'send notifications with `holdfast webhook`',
   use_vmac: 'neighbours learn the MAC address of the new machine; leave it out',
   virtual_router_id: NOTHING,
   version: NOTHING,
@@ -48,34 +48,34 @@ const OF_GROUPS: Readonly<Record<string, string>> = {
   unicast_src_ip: NOTHING,
   mcast_src_ip: NOTHING,
 };
-const OF_CONDITIONS: Readonly<Record<string, string>> = {
+const CONDITION_HINTS: Readonly<Record<string, string>> = {
   weight: 'a node meets a need or does not; leave it out',
   process: 'write `service` with its unit',
   init_fail: NOTHING,
   user: 'a script runs as root; its command in the policy may use `runuser`',
 };
-const OF_ADDRESSES: Readonly<Record<string, string>> = {
+const ADDRESS_HINTS: Readonly<Record<string, string>> = {
   dev: 'write `interface`',
   brd: NOTHING,
   label: NOTHING,
   scope: NOTHING,
 };
 
-/** @returns how an unknown key of the mapping at `around` is written here, if it is one of keepalived's. */
-export function keepalivedWord(key: string, value: unknown, around: Path): string | undefined {
-  const isCondition = around[2] === 'needs' || around[4] === 'check';
-  if (isCondition && key === 'interval') return of(key, `write \`every: ${timeOf(value, '5s')}\``);
-  if (around.length === 2 && key === 'preempt' && value === false) return of(key, STAYS);
-  if (around.length === 2 && /^garp_/.test(key)) return of(key, NOTHING);
-  if (around.length === 2 && (key === 'preempt_delay' || key === 'preempt'))
-    return of(key, `write \`failback: ${timeOf(value, '1m')}\``);
-  if (around[2] === 'resources' && /^virtual_ipaddress/.test(key)) return of(key, 'write `vip`');
-  if (around[4] === 'vip' && Object.hasOwn(OF_ADDRESSES, key)) return of(key, OF_ADDRESSES[key] ?? '');
-  const words = isCondition ? OF_CONDITIONS : around.length === 0 ? OF_DOCUMENTS : OF_GROUPS;
-  return Object.hasOwn(words, key) ? of(key, words[key] ?? '') : undefined;
+/** @returns a hint if this unknown key of the mapping at `parent` is a keepalived keyword. */
+export function keepalivedWord(key: string, value: unknown, parent: Path): string | undefined {
+  const isCondition = parent[2] === 'needs' || parent[4] === 'check';
+  if (isCondition && key === 'interval') return hint(key, `write \`every: ${timeOf(value, '5s')}\``);
+  if (parent.length === 2 && key === 'preempt' && value === false) return hint(key, STAYS);
+  if (parent.length === 2 && /^garp_/.test(key)) return hint(key, NOTHING);
+  if (parent.length === 2 && (key === 'preempt_delay' || key === 'preempt'))
+    return hint(key, `write \`failback: ${timeOf(value, '1m')}\``);
+  if (parent[2] === 'resources' && /^virtual_ipaddress/.test(key)) return hint(key, 'write `vip`');
+  if (parent[4] === 'vip' && Object.hasOwn(ADDRESS_HINTS, key)) return hint(key, ADDRESS_HINTS[key] ?? '');
+  const hints = isCondition ? CONDITION_HINTS : parent.length === 0 ? DOCUMENT_HINTS : GROUP_HINTS;
+  return Object.hasOwn(hints, key) ? hint(key, hints[key] ?? '') : undefined;
 }
 
-/** What the scripts of most `vrrp_script` look at, and the need that does so by itself. */
+/** Common `vrrp_script` commands and their equivalent needs. */
 const COMMANDS: readonly (readonly [RegExp, (found: string, more: string) => string])[] = [
   [/^(?:\S*\/)?(?:killall -0|pidof|pgrep|systemctl is-active)(?: -\S+)* ([\w@.-]+)$/, (unit) => `service: ${unit}`],
   [/^<\/dev\/tcp\/([\d.]+)\/(\d+)$/, (address, port) => `tcp: ${address}:${port}`],
@@ -83,7 +83,7 @@ const COMMANDS: readonly (readonly [RegExp, (found: string, more: string) => str
   [/^(?:\S*\/)?ping .*?(\d+(?:\.\d+){3})$/, (address) => `ping: ${address}`],
 ];
 
-/** @returns how a command that stands in place of the name of a script is written as a need, if it is a well-known one. */
+/** @returns the equivalent need for a well-known command written in place of a script name. */
 export function needMeant(command: string): string | undefined {
   for (const [pattern, write] of COMMANDS) {
     const [, found, more = ''] = pattern.exec(command.trim()) ?? [];
@@ -92,7 +92,7 @@ export function needMeant(command: string): string | undefined {
   return undefined;
 }
 
-const of = (key: string, here: string) => `\`${key}\` is of keepalived: ${here}`;
+const hint = (key: string, advice: string) => `\`${key}\` is a keepalived keyword: ${advice}`;
 
 /** keepalived counts in seconds. */
 function timeOf(value: unknown, example: string): string {

@@ -1,4 +1,4 @@
-/** What the schema of the document says about the part of it that stands under a path. */
+/** Looks up the document schema by path. */
 import { parse } from 'yaml';
 import * as z from 'zod';
 import { durationMeant } from '../duration.ts';
@@ -44,12 +44,12 @@ function objectSchema(schema: Schema): z.ZodObject | undefined {
   return undefined;
 }
 
-/** @returns the first of several spellings that can stand under `path`. */
+/** @returns the first spelling that is valid at `path`. */
 export function firstAccepted(path: Path, spellings: readonly (string | undefined)[]): string | undefined {
   return firstFitting(schemaAt(path), spellings);
 }
 
-/** The same for a key of the mapping at `path`, whose keys are names. */
+/** @returns the first spelling that is a valid key of the record at `path`. */
 export function firstAcceptedKey(path: Path, spellings: readonly (string | undefined)[]): string | undefined {
   const schema = schemaAt(path);
   const options = schema instanceof z.ZodUnion ? schema.options : [schema];
@@ -69,8 +69,8 @@ function accepts(schema: z.core.$ZodType, text: string): boolean {
   }
 }
 
-/** Ways in which a word may have been meant that cannot stand where it does. */
+/** Candidate corrections for an invalid word. */
 export function spellingsOf(word: string): readonly (string | undefined)[] {
-  const small = word.replace(/^[^=]*/, (name) => name.toLowerCase());
-  return [small, durationMeant(word), `heartbeat:${word}`, small.replaceAll(/ +/g, '-'), small.replace(/[.,;]+$/, '')];
+  const lower = word.replace(/^[^=]*/, (name) => name.toLowerCase());
+  return [lower, durationMeant(word), `heartbeat:${word}`, lower.replaceAll(/ +/g, '-'), lower.replace(/[.,;]+$/, '')];
 }

@@ -1,4 +1,4 @@
-/** Documents as people and their tools write them: each means the same as its plain form, or is refused with the cause. */
+/** Variants from people and tools either parse like the plain form or are refused with the cause. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inside, testRefusals, values, withGroups, withResource } from '../testing/document.ts';
@@ -29,7 +29,7 @@ const changed = (...changes: readonly (readonly [from: string, to: string])[]) =
     return text.replace(from, to);
   }, PLAIN);
 
-describe('what several groups share may be merged, with the merge key of YAML 1.1', () => {
+describe('groups may share settings through the merge key of YAML 1.1', () => {
   const web = '  web: &web { on: [alice, bob], failover: manual, resources: [{ vip: 192.0.2.10/24 }] }';
   const mail = (merge: string) => `  mail:\n    ${merge}\n    resources: [{ vip: 192.0.2.11/24 }]`;
   const shown = (text: string) =>
@@ -41,12 +41,12 @@ describe('what several groups share may be merged, with the merge key of YAML 1.
   for (const merge of ['<<: *web', '!!merge <<: *web', '"<<": *web', '<<: [*web, { on: [bob] }]'])
     test(merge, () => deepEqual(shown(withGroups(`${web}\n${mail(merge)}`)), both));
 
-  test('from a key for just that, as in Compose files', () => {
+  test('from an extension key, as in Compose files', () => {
     const common = 'x-common: &common { on: [alice, bob], failover: manual }\n';
     deepEqual(shown(common + withGroups(mail('<<: *common'))), both.slice(1));
   });
 
-  test('a slip in it is told once', () => {
+  test('a typo in a shared mapping is reported once', () => {
     const shared = '  web: &web { on: [alcie], failovr: manual, resources: [{ vip: 192.0.2.10/24 }] }';
     const result = parseDocument(withGroups(`${shared}\n${mail('<<: *web')}`));
     deepEqual(result.ok || result.errors.map(({ path, suggestion }) => [path, suggestion]), [
@@ -55,7 +55,7 @@ describe('what several groups share may be merged, with the merge key of YAML 1.
     ]);
   });
 
-  test('where YAML 1.1 has read one `on`, what the group itself says still wins', () => {
+  test('a group’s own `on` wins even if YAML 1.1 rewrote one of the keys', () => {
     for (const text of [
       `${web.replace('on:', 'true:')}\n${mail('<<: *web\n    on: [bob]')}`,
       `${web}\n${mail('<<: *web\n    true: [bob]')}`,
@@ -70,7 +70,7 @@ describe('means the same as its plain form: a document', () => {
     'with a no-break space after a colon': changed(['cluster: ', 'cluster:\u00a0']),
     'indented by no-break spaces': changed(['    on', '\u00a0\u00a0\u00a0\u00a0on']),
     'with a no-break space before a comment': changed(['10/24', '10/24\u00a0# the shop']),
-    'with a mark of byte order in the middle, as `cat` makes it': changed(['groups', '\ufeffgroups']),
+    'with a byte order mark in the middle, as `cat` makes it': changed(['groups', '\ufeffgroups']),
     'with the line ends of old Macs': PLAIN.replaceAll('\n', '\r'),
     'between the fences of Markdown': `\`\`\`yaml\n${PLAIN}\`\`\`\n`,
     'with a comment as in JavaScript': `// the shop\n${PLAIN}`,
@@ -79,7 +79,7 @@ describe('means the same as its plain form: a document', () => {
     'in which YAML 1.1 has read `on`': changed(['on:', 'true:']),
     'in which YAML 1.1 has written false': changed(['false', 'no']),
     'with numbers in quotes, as templates fill them in': changed(['fall: 2', 'fall: "2"'], ['false', '"False"']),
-    'with `null` for what is left out, as Terraform writes it': changed(
+    'with `null` for absent keys, as Terraform writes it': changed(
       ['cluster: shop', 'cluster: shop\nlease: null'],
       ['    on:', '    after: null\n    fence: ~\n    on:'],
       ['vip: 192.0.2.10/24', 'vip: { address: 192.0.2.10/24, interface: null }\n        service: null'],
@@ -177,20 +177,20 @@ testRefusals('slips', {
   ]),
 });
 
-describe('of keepalived', () => {
+describe('keepalived keywords', () => {
   const after = (text: string) => `cluster: shop\nnodes: [alice, bob]\ngroups:\n  entry:\n${text}`;
   const address = '    resources: [{ vip: 192.0.2.10/24 }]\n';
   const words: Readonly<Record<string, RegExp>> = {
     '    priority: 100\n': /the order of `on`/,
     '    preempt_delay: 60\n': /`failback: 1m`/,
-    '    preempt: false\n': /stays where it is/,
+    '    preempt: false\n': /do not fail back/,
     '    garp_master_delay: 5\n': /leave it out/,
     '    track_bfd: [gateway]\n': /`needs: \[\{ script: probe }]`/,
     '    track_script: [chk_haproxy]\n': /`needs: \[\{ service: haproxy }]`/,
     '    track_interface: [eth1]\n': /`needs: \[\{ interface: eth1 }]`/,
   };
   for (const [written, says] of Object.entries(words))
-    test(`${written.trim()}: told how it is written here, which is accepted`, () => {
+    test(`${written.trim()}: the hint gives a valid equivalent`, () => {
       const result = parseDocument(after(written + address));
       const detail = result.ok ? '' : (result.errors[0]?.detail ?? '');
       match(detail, says);
@@ -198,7 +198,7 @@ describe('of keepalived', () => {
       configOf(after(right.join('') + address));
     });
 
-  test('needs without their list: what was meant is shown', () => {
+  test('needs written without a list get a suggestion', () => {
     const url = 'http://127.0.0.1/';
     const written = [url, `[${url}]`, `{ service: haproxy, http: "${url}" }`, 'haproxy', '[haproxy]', '[chk_haproxy]'];
     const shown = written.map((needs) => {
@@ -241,7 +241,7 @@ describe('of keepalived', () => {
     const line = '192.0.2.10/24 brd 192.0.2.255';
     deepEqual(suggested(line), ['192.0.2.10/24']);
     deepEqual(suggested(`${line} dev eth0 label eth0:1`), ['{ address: 192.0.2.10/24, interface: eth0 }']);
-    deepEqual(suggested('{ address: 192.0.2.10/24, dev: eth0 }'), ['`dev` is of keepalived: write `interface`']);
+    deepEqual(suggested('{ address: 192.0.2.10/24, dev: eth0 }'), ['`dev` is a keepalived keyword: write `interface`']);
   });
 
   test('a resource outside its list', () => {
@@ -254,17 +254,17 @@ describe('of keepalived', () => {
     deepEqual(result.ok || result.errors.map(({ suggestion }) => suggestion), ['127.0.0.1:80']);
   });
 
-  test('its times and weights in a need', () => {
+  test('intervals and weights in a need', () => {
     const result = parseDocument(after(`    needs: [{ tcp: "127.0.0.1:80", interval: 2, weight: -20 }]\n${address}`));
     const details = result.ok ? [] : result.errors.map(({ detail }) => detail);
     deepEqual(details, [
-      '`interval` is of keepalived: write `every: 2s`',
-      '`weight` is of keepalived: a node meets a need or does not; leave it out',
+      '`interval` is a keepalived keyword: write `every: 2s`',
+      '`weight` is a keepalived keyword: a node meets a need or does not; leave it out',
     ]);
   });
 });
 
-describe('of Pacemaker', () => {
+describe('Pacemaker keywords', () => {
   const words: Readonly<Record<string, RegExp>> = {
     'op: { start: { timeout: 60 }, monitor: { interval: 10s, timeout: 20s } }':
       /`timeouts: { start: 1m, monitor: 20s }` and `interval: 10s`/,
@@ -272,7 +272,7 @@ describe('of Pacemaker', () => {
     'meta: { migration-threshold: 3 }': /`failures: { count: 3, window: 10m }`/,
   };
   for (const [written, says] of Object.entries(words))
-    test(`${written}: told how it is written here, which is accepted`, () => {
+    test(`${written}: the hint gives a valid equivalent`, () => {
       const result = parseDocument(withResource(`ocf: { agent: heartbeat:nginx }\n${written}`));
       const detail = result.ok ? '' : (result.errors[0]?.detail ?? '');
       match(detail, says);

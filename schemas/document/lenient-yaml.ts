@@ -1,22 +1,22 @@
 /**
- * What in a document has one meaning and is written in another way: by people who copy from chats and web pages, and by tools that read and
- * write YAML 1.1. Applied to the tree that the reader makes of the text, so that each part keeps its place in it.
+ * Normalizes unambiguous variants from chats, web pages and YAML 1.1 tools. Works on the syntax tree, so that every
+ * node keeps its source position.
  */
 import { type Document, isMap, isPair, isScalar, isSeq, type Pair, type Scalar, YAMLMap, YAMLSeq } from 'yaml';
 import { hasOddBlanks, plainValue, withPlainBlanks } from '../text.ts';
 
-/** What a mapping of the document is; of a list, what each item is. */
-type Place = 'document' | 'nodes' | 'node' | 'groups' | 'group' | 'resource' | 'ocf' | 'failures' | 'other';
+/** The role of a mapping in the document, or of each item of a list. */
+type Role = 'document' | 'nodes' | 'node' | 'groups' | 'group' | 'resource' | 'ocf' | 'failures' | 'other';
 
-interface Inside {
-  /** What stands under a key; `*`: under every other one. */
-  readonly places?: Readonly<Record<string, Place>>;
-  /** Keys that mean the same left out and with nothing in them, as when all their lines are commented out. */
+interface Layout {
+  /** The role of the value under each key. `*` matches all other keys. */
+  readonly places?: Readonly<Record<string, Role>>;
+  /** Keys that may be empty, as when all their lines are commented out. */
   readonly maps?: readonly string[];
   readonly lists?: readonly string[];
 }
 
-const INSIDE: Readonly<Record<Place, Inside>> = {
+const LAYOUTS: Readonly<Record<Role, Layout>> = {
   document: { places: { nodes: 'nodes', groups: 'groups' }, maps: ['groups'] },
   nodes: { places: { '*': 'node' } },
   node: { lists: ['labels'] },
@@ -28,14 +28,13 @@ const INSIDE: Readonly<Record<Place, Inside>> = {
   other: {},
 };
 
-/** Quoted text, which stays as it is, and whatever looks like blanks. */
+/** Matches quoted text, which is kept, or a run of whitespace and invisible characters. */
 const QUOTED_OR_BLANK = /"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|[\s\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]+/g;
 
 /**
- * The text as YAML without what editors, chats and other formats put around it: plain blanks where blanks are part of the structure (at either end
- * of a line and beside the marks of YAML), the line ends of old Macs as such, comments in place of the fence of Markdown and of `//`, and merge keys
- * without the tag that `yq` and `yamlfmt` give them. For a document that is refused otherwise,
- * since a parameter may hold any of these. Every line stays where it is.
+ * Removes artifacts of editors, chats and other formats: unusual whitespace at line ends and beside YAML punctuation,
+ * CR line endings, Markdown fences, `//` comments, and the tag that `yq` and `yamlfmt` put on merge keys. Meant for a
+ * document that fails to parse as written, since a parameter may contain any of these. Preserves line numbers.
  */
 export function withPlainStructure(text: string): string {
   const lines = text.replaceAll(/\r(?!\n)/g, '\n');
@@ -57,70 +56,70 @@ export function takeAsMeant(document: Document): void {
   visit(document.contents, 'document');
 }
 
-function visit(node: unknown, place: Place): void {
-  if (isScalar(node)) takeText(node);
-  else if (isSeq(node)) for (const item of node.items) visit(item, place);
+function visit(node: unknown, role: Role): void {
+  if (isScalar(node)) normalizeText(node);
+  else if (isSeq(node)) for (const item of node.items) visit(item, role);
   else if (isMap(node)) {
-    const { places = {}, maps = [], lists = [] } = INSIDE[place];
-    if (!NAMED.includes(place)) node.items = node.items.filter(({ value }) => !isUnset(value));
+    const { places = {}, maps = [], lists = [] } = LAYOUTS[role];
+    if (!NAMED.includes(role)) node.items = node.items.filter(({ value }) => !isUnset(value));
     for (const pair of node.items) {
       if (!isPair(pair) || !isScalar(pair.key)) continue;
-      takeKey(pair.key, node, place);
+      normalizeKey(pair.key, node, role);
       const key = String(pair.key.value);
-      if (place === 'ocf' && key === 'params' && isMap(pair.value)) {
+      if (role === 'ocf' && key === 'params' && isMap(pair.value)) {
         pair.value.items = pair.value.items.filter(({ value }) => !isUnset(value));
-        for (const { value } of pair.value.items) takeParameter(value);
+        for (const { value } of pair.value.items) trimParameter(value);
         continue;
       }
-      if (maps.includes(key)) takeEmpty(pair, new YAMLMap());
-      else if (lists.includes(key)) takeEmpty(pair, new YAMLSeq());
-      if (isScalar(pair.value)) takeWord(pair.value, place, key);
+      if (maps.includes(key)) fillEmpty(pair, new YAMLMap());
+      else if (lists.includes(key)) fillEmpty(pair, new YAMLSeq());
+      if (isScalar(pair.value)) coerceScalar(pair.value, role, key);
       visit(pair.value, (Object.hasOwn(places, key) ? places[key] : places['*']) ?? 'other');
     }
   }
 }
 
-/** Their keys are names of the cluster, which are there with nothing said of them. */
-const NAMED: readonly Place[] = ['nodes', 'groups'];
+/** Mappings whose keys are names, which count even with a null value. */
+const NAMED: readonly Role[] = ['nodes', 'groups'];
 
-/** Programs write `null` for what is left out, as Terraform does for each optional attribute. Nothing at all may be something forgotten. */
+/** An explicit `null` means absent, as Terraform writes it. An empty value does not: it may be an oversight. */
 function isUnset(value: unknown): boolean {
   return isScalar(value) && value.value === null && (value.source ?? '') !== '';
 }
 
-/** Its text is the agent's business, but for the line end that block scalars, files and templates leave behind it. */
-function takeParameter(value: unknown): void {
+/** Strips only the trailing newline that block scalars, files and templates leave on an OCF parameter. */
+function trimParameter(value: unknown): void {
   if (isScalar(value) && typeof value.value === 'string') value.value = value.value.replace(/[\r\n]+$/, '');
 }
 
-function takeText(scalar: Scalar): void {
+function normalizeText(scalar: Scalar): void {
   if (typeof scalar.value === 'string') scalar.value = plainValue(scalar.value);
 }
 
-/** For YAML 1.1 the key `on` is the word true. */
-function takeKey(key: Scalar, map: YAMLMap, place: Place): void {
+/** Normalizes a key. YAML 1.1 tools rewrite the key `on` as `true`. */
+function normalizeKey(key: Scalar, map: YAMLMap, role: Role): void {
   const written = String(key.value);
-  const meant = place === 'group' && /^true$/i.test(written) ? 'on' : plainValue(written);
-  if (meant !== written && !map.has(meant)) key.value = meant;
+  const normalized = role === 'group' && /^true$/i.test(written) ? 'on' : plainValue(written);
+  if (normalized !== written && !map.has(normalized)) key.value = normalized;
 }
 
-function takeEmpty(pair: Pair, empty: YAMLMap | YAMLSeq): void {
+function fillEmpty(pair: Pair, empty: YAMLMap | YAMLSeq): void {
   if (!isScalar(pair.value) || pair.value.value !== null) return;
   empty.range = pair.value.range ?? null;
   pair.value = empty;
 }
 
-const WORDS = new Map([
+const BOOLEANS = new Map([
   ...['yes', 'on', 'true', 'y'].map((word) => [word, true] as const),
   ...['no', 'off', 'false', 'n'].map((word) => [word, false] as const),
 ]);
 
-/** Booleans of YAML 1.1, and numbers and booleans that a template has put in quotes. */
-function takeWord(scalar: Scalar, place: Place, key: string): void {
+/** Converts YAML 1.1 booleans, and numbers and booleans that a template has quoted. */
+function coerceScalar(scalar: Scalar, role: Role, key: string): void {
   const { value } = scalar;
   if (typeof value !== 'string') return;
-  if (place === 'resource' && key === 'critical') scalar.value = WORDS.get(value.toLowerCase()) ?? value;
+  if (role === 'resource' && key === 'critical') scalar.value = BOOLEANS.get(value.toLowerCase()) ?? value;
   const isNumber =
-    (place === 'resource' && (key === 'fall' || key === 'rise')) || (place === 'failures' && key === 'count');
+    (role === 'resource' && (key === 'fall' || key === 'rise')) || (role === 'failures' && key === 'count');
   if (isNumber && /^\d{1,9}$/.test(value)) scalar.value = Number(value);
 }

@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { inside, testRefusals } from '../testing/document.ts';
 import { parseDocument } from './document.ts';
 
-/** Each line of `groups` is `name: what stands beside its resources`; the first group stands on line 4. */
+/** `groups` maps each name to its rules. The first group is on line 4. */
 const withRules = (groups: Record<string, string>) => {
   const lines = Object.entries(groups).map(
     ([name, rules]) => `  ${name}: { ${rules === '' ? '' : `${rules}, `}resources: [{ service: ${name} }] }\n`,
@@ -21,9 +21,9 @@ testRefusals(
   '`near` that decides nothing',
   inside(withRules, {
     'a mistyped group': [{ db: '', web: 'near: bd' }, '5 groups.web.near', /no group `bd`/, 'db'],
-    'one group in both ways': [{ db: '', web: 'near: [db, { not: db }]' }, '5 groups.web.near[1].not', /stands twice/],
+    'one group in both ways': [{ db: '', web: 'near: [db, { not: db }]' }, '5 groups.web.near[1].not', /appears twice/],
     'of a group that runs with another': [{ db: '', log: '', web: 'with: db, near: log' }, '6', /write it at `db`/],
-    'of a group that runs everywhere': [{ db: '', web: 'everywhere: true, near: db' }, '5', /`near` decides nothing/],
+    'of a group that runs everywhere': [{ db: '', web: 'everywhere: true, near: db' }, '5', /`near` has no effect/],
     'of a group with one node': [{ db: '', web: 'on: [bob], near: db' }, '5', /can run on bob only/],
     'a group that follows this one': [{ db: 'with: web', web: 'near: db' }, '5', /`db` follows this group/],
     'a group that is kept apart': [{ db: 'apart: web', web: 'near: { not: db }' }, '5', /never share a node/],

@@ -1,4 +1,4 @@
-/** Words of Pacemaker that stand in documents of people who come from there, and how the same is written here. */
+/** Hints for Pacemaker keywords found in a document. */
 import { durationMeant } from '../duration.ts';
 import { type Path, property } from './source.ts';
 
@@ -6,8 +6,8 @@ const POLICY = 'write `failures: { count: 3, window: 10m }` and `onFail: restart
 const AGENT = 'write `agent: heartbeat:IPaddr2`, provider and type in one';
 const PARAMS = 'write `params`';
 
-/** Of a resource, or what stands inside its `ocf`. */
-const OF_RESOURCES: Readonly<Record<string, string>> = {
+/** Keywords in a resource or inside its `ocf`. */
+const RESOURCE_HINTS: Readonly<Record<string, string>> = {
   meta: POLICY,
   meta_attributes: POLICY,
   meta_attrs: POLICY,
@@ -21,21 +21,22 @@ const OF_RESOURCES: Readonly<Record<string, string>> = {
   provider: AGENT,
   type: AGENT,
 };
-const OF_GROUPS: Readonly<Record<string, string>> = {
-  'resource-stickiness': 'a group stays where it is by itself; `failback: 10m` moves it back',
+const GROUP_HINTS: Readonly<Record<string, string>> = {
+  'resource-stickiness': 'a group stays on its node by default; `failback: 10m` moves it back',
   'target-role': 'a group is stopped by `holdfast group stop`',
-  'is-managed': 'a group is left alone by `holdfast group pause`',
+  'is-managed': 'a group becomes unmanaged with `holdfast group pause`',
   order: 'write `after` in the group that waits',
   colocation: 'write `with` in the group that follows',
   location: 'write `on` or `prefer` in the group',
 };
 
-/** @returns how an unknown key of the mapping at `around` is written here, if it is one of Pacemaker's. */
-export function pacemakerWord(key: string, value: unknown, around: Path): string | undefined {
-  const ofResource = around.length > 2;
-  if (ofResource && (key === 'op' || key === 'operations')) return `\`${key}\` is of Pacemaker: ${timesOf(value)}`;
-  const words = ofResource ? OF_RESOURCES : OF_GROUPS;
-  return Object.hasOwn(words, key) ? `\`${key}\` is of Pacemaker: ${words[key]}` : undefined;
+/** @returns a hint if this unknown key of the mapping at `parent` is a Pacemaker keyword. */
+export function pacemakerWord(key: string, value: unknown, parent: Path): string | undefined {
+  const inResource = parent.length > 2;
+  if (inResource && (key === 'op' || key === 'operations'))
+    return `\`${key}\` is a Pacemaker keyword: ${timesOf(value)}`;
+  const hints = inResource ? RESOURCE_HINTS : GROUP_HINTS;
+  return Object.hasOwn(hints, key) ? `\`${key}\` is a Pacemaker keyword: ${hints[key]}` : undefined;
 }
 
 const ACTIONS = ['start', 'stop', 'monitor'] as const;

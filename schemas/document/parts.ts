@@ -1,4 +1,4 @@
-/** A document in parts, each of them as it was written or, where it is not well formed, left out: what the checks work on. */
+/** The input of the checks: the parts of a document as written, with malformed parts undefined. */
 import type * as z from 'zod';
 import type { documentSchema, groupSchema, resourceSchema } from './config.ts';
 import type { Path } from './source.ts';
@@ -12,7 +12,7 @@ type WrittenNeed = NonNullable<WrittenGroup['needs']>[number];
 /** The keys of a group other than its lists. */
 export type WrittenRules = Omit<WrittenGroup, 'on' | 'resources' | 'needs'>;
 
-/** A document, or as much of it as is well formed; undefined stands for a part that is not. */
+/** The well-formed parts of a document. */
 export interface Parts {
   readonly cluster: string | undefined;
   readonly nodes: readonly (string | undefined)[] | undefined;
@@ -23,14 +23,14 @@ export interface Parts {
 }
 export interface PartsOfGroup {
   readonly name: string;
-  /** Left out: every node. */
+  /** Undefined: every node. */
   readonly on: readonly (string | undefined)[] | undefined;
   readonly resources: readonly (WrittenResource | undefined)[];
   readonly needs: readonly (WrittenNeed | undefined)[];
-  /** A part that is not well formed is left out. */
+  /** A malformed rule is undefined. */
   readonly rules: WrittenRules;
 }
 
-type Say = (path: Path, detail: string, suggestion?: string) => undefined;
-/** Reports a problem, at the value that stands under the path or at its key. */
-export type Report = Readonly<Record<'atValue' | 'atKey', Say>>;
+type ReportAt = (path: Path, detail: string, suggestion?: string) => undefined;
+/** Reports an error at the value or at the key of a path. */
+export type Report = Readonly<Record<'atValue' | 'atKey', ReportAt>>;

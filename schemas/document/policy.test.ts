@@ -10,14 +10,14 @@ const notCritical = (onFail: string) =>
   [
     `critical: false\nonFail: ${onFail}`,
     '8 .onFail',
-    /`critical: false` lets the group run on without it.*it can be restart or ignore/,
+    /`critical: false` lets the group keep running without the resource.*it can be restart or ignore/,
     'restart',
   ] as const;
 const counted = (onFail: string) =>
   [
     `onFail: ${onFail}\nfailures: { count: 2, window: 1m }`,
     '8 .failures',
-    /how many restarts are enough; with `onFail: \w+` nothing is restarted/,
+    /limits the restarts; with `onFail: \w+` nothing is restarted/,
   ] as const;
 
 testRefusals(

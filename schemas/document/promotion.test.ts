@@ -25,7 +25,7 @@ testRefusals('what cannot be promoted', {
   'two groups that promote one': [
     withGroups(instances() + primary('', 'first') + primary()),
     `13 ${AT}`,
-    /promotion of pg is already that of groups.first/,
+    /promotion of pg is already used by groups.first/,
   ],
   'a node without an instance': [
     withGroups(instances(agent('true'), '    on: [bob]\n') + primary('    on: [bob, alice]\n')),

@@ -1,4 +1,4 @@
-/** `promotable` and `promote`: one group runs the instances on each of its nodes, and another one has the lease under which one of them is promoted. */
+/** `promotable` and `promote`: one group runs an instance on each node, another holds the lease for promoting one. */
 import { MAX_PROMOTABLE } from '../limits.ts';
 import { namesText } from '../phrases.ts';
 import type { DeclarationOf } from '../resources/index.ts';
@@ -20,8 +20,8 @@ export function promotedBy(group: Pick<GroupConfig, 'resources'> | undefined): s
 }
 
 /**
- * Reports what cannot work.
- * @returns the group with what `promote` implies: it runs `with` the instances, and without `on` on their nodes.
+ * Validates `promotable` and `promote`.
+ * @returns the group with the implied rules: it runs `with` the instances, and by default on their nodes.
  */
 export function withPromotion(part: PartsOfGroup, group: GroupConfig, groups: Groups, report: Report): GroupConfig {
   checkPromotable(part, report);
@@ -31,7 +31,7 @@ export function withPromotion(part: PartsOfGroup, group: GroupConfig, groups: Gr
   part.resources.forEach((resource, index) => {
     if (resource?.promote === undefined) return;
     const at = ['groups', part.name, 'resources', index, 'promote'];
-    // a group that runs everywhere is refused as for an address
+    // `everywhereOf` already rejects `promote` in a group that runs everywhere
     const instances = group.everywhere === true ? undefined : instancesOf(resource.promote, groups, at, report);
     if (instances === undefined) return;
     const { name, on } = instances;

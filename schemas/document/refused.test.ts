@@ -1,4 +1,4 @@
-/** Why documents are refused, with line, reason and nearest word; resources.test.ts and rules.test.ts have theirs. */
+/** Document errors with line, reason and suggestion. See also resources.test.ts and rules.test.ts. */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { inside, testRefusals, withGroups } from '../testing/document.ts';
@@ -12,7 +12,7 @@ testRefusals('syntax', {
   'comments only': ['# nothing\n', '1', /empty/],
   'text instead of a mapping': ['hello', '1', /must be a mapping with cluster, nodes/],
   'a list instead of a mapping': ['- a\n- b\n', '1', /must be a mapping.*not a list/],
-  'a key twice': ['cluster: shop\nnodes: [a]\ncluster: shap\n', '3:1', /stands twice/],
+  'a key twice': ['cluster: shop\nnodes: [a]\ncluster: shap\n', '3:1', /appears twice/],
   'a list that is not closed': ['cluster: shop\nnodes: [a,\n', '3', /not YAML/],
   'a tab as indentation': ['cluster: shop\nnodes:\n\t- a\n', '3', /tab.*use spaces/],
   'a list that is indented wrongly': ['cluster: shop\nnodes:\n  - a\n - b\n', '4:2', /indent each `-` of a list alike/],
@@ -48,12 +48,12 @@ testRefusals('syntax', {
   'a merge bomb': [
     `a0: &a0 { x: 1 }\n${Array.from({ length: 20 }, (_, i) => `a${i + 1}: &a${i + 1} { x: { <<: *a${i} }, y: { <<: *a${i} } }\n`).join('')}`,
     '14',
-    /^the aliases stand for more than 50000/,
+    /^the aliases expand to more than 50000/,
   ],
   'an alias bomb': [
     `a: &a [x,x,x,x,x,x,x,x,x]\n${[...'bcdefghi'].map((key, i) => `${key}: &${key} [${Array(9).fill(`*${'abcdefgh'[i]}`).join(',')}]`).join('\n')}`,
     '5',
-    /^the aliases stand for more than 50000/,
+    /^the aliases expand to more than 50000/,
   ],
   ...inside(withGroups, {
     'the same in the last line': [
@@ -62,11 +62,11 @@ testRefusals('syntax', {
       /^a space is missing after `\w+:`$/,
       'fence: watchdog',
     ],
-    'a merge of what has no anchor': ['  web: { <<: *all }\n', '4:14', /^the alias \*all has no anchor &all/],
+    'a merge of an alias without an anchor': ['  web: { <<: *all }\n', '4:14', /^the alias \*all has no anchor &all/],
     'two merges under a key each': [
       '  web: { <<: &a { on: [alice] }, <<: *a }\n',
       '4:34',
-      /^`<<` stands twice .*`<<: \[\*a, \*b\]`$/,
+      /^`<<` appears twice .*`<<: \[\*a, \*b\]`$/,
     ],
     'a merge of a list': ['  web: { on: &on [alice, bob], <<: *on }\n', '4:36', /^`<<` takes a mapping/],
   }),
@@ -83,7 +83,7 @@ const indentedWrongly: Readonly<Record<string, readonly [text: string, ...places
   ],
   'the last line, without an end': ['cluster: shop\nnodes:\n  - a\n - b', '4:2'],
   'two lists': ['groups:\n  a:\n    on:\n      - a\n     - b\n  db:\n    on:\n      - a\n     - b\n', '5:6', '9:6'],
-  'a list, and another mistake in it': ['nodes:\n  - a\n - b\n - ? [c]\n', '3:2', '4:6'],
+  'a list, and another error in it': ['nodes:\n  - a\n - b\n - ? [c]\n', '3:2', '4:6'],
   'a key more than the others': ['cluster: shop\n  nodes: [a]\n', '1:10'],
   'a key less than the others': ['groups:\n  db:\n    on: [a]\n   fence: reset\n', '4:1'],
 };
@@ -122,7 +122,7 @@ testRefusals('fields', {
     '2 nodes',
     /at most 16 nodes/,
   ],
-  'a node twice': ['cluster: shop\nnodes: [alice, bob, alice]\n', '2:21 nodes[2]', /`alice` stands twice in nodes/],
+  'a node twice': ['cluster: shop\nnodes: [alice, bob, alice]\n', '2:21 nodes[2]', /`alice` appears twice in nodes/],
   'a node named as every object’s own property': [
     'cluster: shop\nnodes: [constructor]\n',
     '2 nodes[0]',
@@ -146,14 +146,19 @@ testRefusals('fields', {
       /must be a list, not a mapping/,
       '[disk=ssd]',
     ],
-    'a label twice': ['alice: { labels: [disk=ssd, disk=ssd] }', '3 nodes.alice.labels[1]', /`disk=ssd` stands twice/],
+    'a label twice': ['alice: { labels: [disk=ssd, disk=ssd] }', '3 nodes.alice.labels[1]', /`disk=ssd` appears twice/],
     'a mistyped key of a node': [
       'alice: { lables: [disk=ssd] }',
       '3:12 nodes.alice.lables',
       /unknown key `lables`; nodes\.alice knows labels/,
       'labels',
     ],
-    'a node’s name in capitals, as a key': ['Alice:', '3 nodes.Alice', /“Alice” is no name here: lower-case/, 'alice'],
+    'a node’s name in capitals, as a key': [
+      'Alice:',
+      '3 nodes.Alice',
+      /“Alice” is not a valid name: lower-case/,
+      'alice',
+    ],
     'a label instead of a mapping': [
       'alice: disk=ssd',
       '3 nodes.alice',
@@ -218,7 +223,7 @@ testRefusals(
     'a node twice in `on`': [
       '  db:\n    on:\n      - alice\n      - alice\n    resources: [{ vip: 192.0.2.10/24 }]\n',
       '7 groups.db.on[1]',
-      /`alice` stands twice in `on`/,
+      /`alice` appears twice in `on`/,
     ],
     'an empty `on`': [
       '  db:\n    on: []\n    resources: [{ vip: 192.0.2.10/24 }]\n',
@@ -233,10 +238,10 @@ testRefusals(
       /unknown key `resuorces`/,
       'resources',
     ],
-    'a group name in capitals, with a mistake inside': [
+    'a group name in capitals, with an error inside': [
       '  DB:\n    resources: []\n',
       '4:3 groups.DB',
-      /“DB” is no name here: lower-case/,
+      /“DB” is not a valid name: lower-case/,
       'db',
     ],
     '201 groups': [
@@ -250,12 +255,12 @@ testRefusals(
     'the same address in two groups': [
       '  a: { resources: [{ vip: 192.0.2.10/24 }] }\n  b: { resources: [{ vip: 192.0.2.10/25 }] }\n',
       '5 groups.b.resources[0].vip',
-      /192\.0\.2\.10 is already that of groups\.a\.resources\[0\]/,
+      /192\.0\.2\.10 is already used by groups\.a\.resources\[0\]/,
     ],
     'the same address twice in another spelling': [
       '  a:\n    resources:\n      - vip: 2001:db8::10/64\n      - vip: { address: "2001:DB8:0:0::10/64" }\n',
       '7 groups.a.resources[1].vip.address',
-      /2001:db8::10 is already that of groups\.a\.resources\[0\]/,
+      /2001:db8::10 is already used by groups\.a\.resources\[0\]/,
     ],
   }),
 );

@@ -5,7 +5,7 @@ import type { WrittenRules } from './parts.ts';
 export type Direction = NonNullable<Order['only']>;
 type Entry = Order & Nearness & { readonly givesWay?: true };
 
-/** The entries of a rule in one form, in the order of the document. */
+/** The normalized entries of a rule, in document order. */
 export function writtenEntries(rules: WrittenRules, word: 'after' | 'with' | 'apart' | 'near'): Entry[] {
   return [rules[word] ?? []].flat().map((entry): Entry => {
     if (typeof entry === 'string') return { group: entry };
@@ -19,7 +19,7 @@ export function writtenEntries(rules: WrittenRules, word: 'after' | 'with' | 'ap
   });
 }
 
-/** A document without the optional forms gives the keys that every stored configuration has, and no others. */
+/** Omits unused optional keys, so that the result equals a stored configuration of the same document. */
 export function rulesOf(rules: WrittenRules): Omit<GroupConfig, 'name' | 'on' | 'resources' | 'fence'> {
   const names = (entries: readonly Entry[]) => entries.map(({ group }) => group);
   const isLoose = ({ optional, only }: Order) => optional === true || only !== undefined;
@@ -53,9 +53,9 @@ export function holdsFor({ only }: Order, direction: Direction): boolean {
 }
 
 /**
- * The entries of the group's `after` that order starts, or stops.
- * A group that runs everywhere may be optionally after one that needs it first, as a proxy after the address that runs with the proxy.
- * The two never start together, so that entry orders nothing.
+ * The entries of the group's `after` that order starts, or stops. A group that runs everywhere may be optionally after
+ * a group that depends on it, such as a proxy after the address that runs with the proxy. The two never start together,
+ * so that entry is skipped.
  */
 export function waitedFor(groups: Config['groups'], name: string, direction: Direction): Order[] {
   const group = groups[name];
@@ -65,7 +65,7 @@ export function waitedFor(groups: Config['groups'], name: string, direction: Dir
   return orders.filter((order) => order.optional !== true || !comesFirst(groups, order.group, direction).has(name));
 }
 
-/** The group and all that it follows over `with` and `after`, but for the optional entries of groups that run everywhere. */
+/** The group and its closure over `with` and `after`, ignoring optional entries of groups that run everywhere. */
 export function comesFirst(groups: Config['groups'], name: string, direction: Direction): Set<string> {
   const found = new Set([name]);
   for (const each of found) {

@@ -1,5 +1,5 @@
 /**
- * The resources of a group: what each of them is, its name, timeouts and failure policy, and that no two of the
+ * Reads the resources of a group with their ids, timeouts and failure policies, and checks that no two resources of the
  * document claim the same address, device, directory or unit.
  */
 
@@ -27,13 +27,13 @@ import { definedFields } from '../resources/kind.ts';
 import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
 import { type Path, pathText, property } from './source.ts';
 
-interface Place {
+interface Claim {
   readonly group: PropertyKey | undefined;
   readonly at: string;
 }
 
-/** What only one resource of the whole document may name, by what it is, and where it is named first. */
-export type Taken = Map<Thing['what'], Map<string, Place>>;
+/** The exclusive keys claimed so far, by type and name, each with its first use. */
+export type Taken = Map<Thing['what'], Map<string, Claim>>;
 
 /**
  * @param on the nodes that may run the group, if known.
@@ -52,7 +52,7 @@ export function checkResources(
     const path = [...pathOf(index), 'id'];
     const first = ids.get(resource.id);
     if (first === undefined) ids.set(resource.id, pathText(pathOf(index)));
-    else report.atValue(path, `the id \`${resource.id}\` is already that of ${first}`, freeId(resource.id, ids));
+    else report.atValue(path, `the id \`${resource.id}\` is already used by ${first}`, freeId(resource.id, ids));
   });
   const declarations = group.resources.map((resource, index) => {
     if (resource === undefined) return [];
@@ -62,7 +62,7 @@ export function checkResources(
     const all = declarationsOf(resource, path, taken, report, on);
     const check = checkOf(resource, path, report);
     return all.map((bare) => {
-      const own = all.length === 1 ? resource.id : idAmong(resource.id, defaultId(bare), [...path, 'id'], report);
+      const own = all.length === 1 ? resource.id : prefixedId(resource.id, defaultId(bare), [...path, 'id'], report);
       const id = own ?? freeId(defaultId(bare), ids);
       ids.set(id, pathText(path));
       return declare({ ...bare, id, times: timesOf(resource), policy: policyOf(resource), ...check });
@@ -77,27 +77,27 @@ export function checkResources(
   return declarations;
 }
 
-/** The name of one of several that were written as one: `front-192.0.2.10`. */
-function idAmong(id: string | undefined, own: string, at: Path, report: Report): string | undefined {
+/** The id of one address of a list: `front-192.0.2.10`. */
+function prefixedId(id: string | undefined, own: string, at: Path, report: Report): string | undefined {
   if (id === undefined) return undefined;
   const name = `${id}-${own.slice(own.indexOf('-') + 1)}`;
   if (name.length <= MAX_NAME_LENGTH) return name;
   return report.atValue(
     at,
-    `each address is called after it, and \`${name}\` is too long; at most ${MAX_NAME_LENGTH} characters`,
+    `the id prefixes the name of each address, and \`${name}\` is too long; at most ${MAX_NAME_LENGTH} characters`,
   );
 }
 
 function checkOf({ check }: WrittenResource, path: Path, report: Report): Pick<ResourceDeclaration, 'check'> {
   if (check === undefined) return {};
   const at = [...path, 'check'];
-  const problem: ProblemAt = (part, ...said) =>
-    report.atValue(part === '' || typeof check === 'string' ? at : [...at, part].flat(), ...said);
+  const problem: ProblemAt = (part, ...message) =>
+    report.atValue(part === '' || typeof check === 'string' ? at : [...at, part].flat(), ...message);
   const read = readCheck(check, problem);
   return read === undefined ? {} : { check: read };
 }
 
-/** Reads the one thing that the resource is, or several of a kind, and sees to it that nothing else of the document is the same. */
+/** Reads the declarations of one list item and claims their exclusive keys. */
 function declarationsOf(
   resource: WrittenResource,
   path: Path,
@@ -113,46 +113,46 @@ function declarationsOf(
   }
   if (second !== undefined) {
     const both = namesText(kinds);
-    report.atKey([...path, second], `one resource is one thing, not ${both}; make each its own list item`);
+    report.atKey([...path, second], `a resource has one type, not ${both}; make each its own list item`);
     return [];
   }
   const written = resource[kind];
   const problem: ProblemAt = (part, detail, suggestion) => {
-    // what is written without keys has only its value
+    // the short forms have no keys to point at
     const inside = typeof written === 'string' ? [] : Array.isArray(written) ? [part].flat().slice(1) : [part].flat();
     report.atValue([...path, kind, ...inside], detail, suggestion);
   };
   const read = [kindOf(kind).read(written, problem, on)].flat();
   return read.flatMap((declared, index) => {
     if (declared === undefined) return [];
-    for (const thing of thingsOf(declared)) {
-      const at = isListed(written, thing.part) ? [thing.part, index] : thing.part;
-      takeThing(thing, taken, path, (detail) => problem(at, detail));
+    for (const key of thingsOf(declared)) {
+      const at = isListed(written, key.part) ? [key.part, index] : key.part;
+      claimKey(key, taken, path, (detail) => problem(at, detail));
     }
     return [declared];
   });
 }
 
-/** Does the part stand there as a list? */
+/** True if the part is written as a list. */
 const isListed = (written: unknown, part: string) => Array.isArray(written) || Array.isArray(property(written, part));
 
-function takeThing({ what, name }: Thing, taken: Taken, path: Path, problem: (detail: string) => void): void {
-  // two agents may be told the same and do different work, as two of heartbeat:Delay
+function claimKey({ what, name }: Thing, taken: Taken, path: Path, problem: (detail: string) => void): void {
+  // two agents with equal parameters may do different work, such as two heartbeat:Delay
   if (what === 'agent') return;
-  const things = taken.get(what) ?? new Map<string, Place>();
-  taken.set(what, things);
-  const first = things.get(name);
-  if (first === undefined) things.set(name, { group: path[1], at: pathText(path) });
-  else problem(`the ${what} ${name} is already that of ${first.at}`);
-  if (what === 'directory') checkNesting(name, things, path[1], problem);
-  if (what === 'DRBD resource' && first === undefined && things.size === MAX_COPIES + 1)
+  const claims = taken.get(what) ?? new Map<string, Claim>();
+  taken.set(what, claims);
+  const first = claims.get(name);
+  if (first === undefined) claims.set(name, { group: path[1], at: pathText(path) });
+  else problem(`the ${what} ${name} is already used by ${first.at}`);
+  if (what === 'directory') checkNesting(name, claims, path[1], problem);
+  if (what === 'DRBD resource' && first === undefined && claims.size === MAX_COPIES + 1)
     problem(`at most ${MAX_COPIES} DRBD resources; put several volumes into one`);
 }
 
-/** A mount point below another one: only within one group, and after it. */
+/** A nested mount point must be in the same group as the outer one, and come after it. */
 function checkNesting(
   directory: string,
-  directories: ReadonlyMap<string, Place>,
+  directories: ReadonlyMap<string, Claim>,
   group: PropertyKey | undefined,
   problem: (detail: string) => void,
 ): void {
@@ -183,7 +183,7 @@ function checkTimes(resource: WrittenResource, path: Path, { atValue }: Report):
   checkRange([...path, 'failures', 'window'], resource.failures?.window, MIN_WINDOW_MS, atValue);
 }
 
-/** Words that contradict each other, or that would be read and then ignored. */
+/** Reports keys that contradict each other or would have no effect. */
 function checkPolicy(
   { onFail = DEFAULT_POLICY.onFail, failures, critical }: WrittenResource,
   path: Path,
@@ -193,19 +193,19 @@ function checkPolicy(
   if (critical === false && onFail !== 'restart' && onFail !== 'ignore')
     report.atValue(
       [...path, 'onFail'],
-      `\`critical: false\` lets the group run on without it, \`onFail: ${onFail}\` does not; with \`critical: false\` it can be restart or ignore`,
+      `\`critical: false\` lets the group keep running without the resource, \`onFail: ${onFail}\` does not; with \`critical: false\` it can be restart or ignore`,
       'restart',
     );
   if (failures === undefined) return;
   if (onFail !== 'restart')
     report.atKey(
       failuresPath,
-      `\`failures\` says how many restarts are enough; with \`onFail: ${onFail}\` nothing is restarted: leave it out`,
+      `\`failures\` limits the restarts; with \`onFail: ${onFail}\` nothing is restarted: leave it out`,
     );
   else if (critical === false)
     report.atKey(
       failuresPath,
-      '`failures` says when the group moves; with `critical: false` it never does, and the resource is tried again for ever: leave it out',
+      '`failures` says when the group moves; with `critical: false` it never does, and the resource is retried indefinitely: leave it out',
     );
 }
 
@@ -231,25 +231,25 @@ function policyOf({ onFail, failures, fall, rise, critical }: WrittenResource): 
   };
 }
 
-const WORDS = ['onStart', 'onStop'] as const;
+const SCRIPT_KEYS = ['onStart', 'onStop'] as const;
 
-/** `onStart` and `onStop` as the last resource of a group, after the `others`. @returns none, or one. */
+/** Declares `onStart` and `onStop`, if present, as one resource after the `others`. */
 export function scriptsOf(
   { name, rules: scripts }: PartsOfGroup,
   others: readonly ResourceDeclaration[],
   report: Report,
 ): ResourceDeclaration[] {
-  const [first] = WORDS.filter((word) => scripts[word] !== undefined);
+  const [first] = SCRIPT_KEYS.filter((key) => scripts[key] !== undefined);
   if (first === undefined) return [];
   const path = ['groups', name];
   if (others.length >= MAX_RESOURCES_PER_GROUP)
     report.atKey([...path, first], `it counts as a resource, and a group has at most ${MAX_RESOURCES_PER_GROUP}`);
-  const timeoutOf = (word: (typeof WORDS)[number]) => {
-    const written = scripts[word];
+  const timeoutOf = (key: (typeof SCRIPT_KEYS)[number]) => {
+    const written = scripts[key];
     const ms = typeof written === 'object' ? written.timeout : undefined;
     if (ms !== undefined && (ms === 0 || ms > MAX_OPERATION_MS))
       report.atValue(
-        [...path, word, 'timeout'],
+        [...path, key, 'timeout'],
         `must be more than 0s and at most ${formatDuration(MAX_OPERATION_MS)}, not ${formatDuration(ms)}`,
       );
     return ms;

@@ -6,7 +6,7 @@ import type { GroupConfig } from './config.ts';
 import { parseDocument } from './document.ts';
 import { riskOf } from './risk.ts';
 
-/** The group of a document, as people write it. */
+/** Parses a group from its YAML lines. */
 function group(lines: string): GroupConfig {
   const result = parseDocument(withGroups(`  web:\n${lines}`));
   if (!result.ok) throw new Error(JSON.stringify(result.errors));
@@ -19,69 +19,69 @@ const resources = (...written: string[]) => `    resources:\n${written.map((one)
 const ADDRESS = 'ocf: { agent: "heartbeat:IPaddr2", params: { ip: 192.0.2.10 } }\n        id: ip';
 const DISK = 'ocf: { agent: "heartbeat:Filesystem", params: { device: /dev/sdb1, fstype: ext4 } }\n        id: fs';
 const CONTAINER = 'ocf: { agent: "heartbeat:docker", params: { image: shop } }\n        id: app';
-const said = (one: GroupConfig, outside: readonly string[] = []) => {
+const warningOf = (one: GroupConfig, outside: readonly string[] = []) => {
   const risk = riskOf(one, new Set(outside));
   return risk === undefined ? undefined : Object.values(riskText(risk)).join(' -> ');
 };
 
-describe('a group may run twice when the guard leaves something of it behind', () => {
-  test('as users of Pacemaker write their first: one warning, with each resource, why, and the ways out', () => {
+describe('a group may run twice if the guard cannot remove one of its resources', () => {
+  test('a typical Pacemaker group gets one warning with each resource, its reason and the fixes', () => {
     equal(
-      said(group(resources(ADDRESS, DISK, 'ocf: { agent: "heartbeat:pgsql" }'))),
+      warningOf(group(resources(ADDRESS, DISK, 'ocf: { agent: "heartbeat:pgsql" }'))),
       'may run twice: when its node falls silent another one starts it, and the guard there cannot take away ip (the address stays), fs (the file system stays mounted)' +
         ' -> write `vip` for ip, `mount` for fs; or set `fence: watchdog` for the group and give its nodes a watchdog; or accept it by `acceptRisk: may-run-twice` inside each `ocf`',
     );
   });
 
-  test('a type that takes away some of it is no way out for the others, and says so', () => {
-    match(said(group(resources(ADDRESS, CONTAINER))) ?? '', / -> write `vip` for ip, which leaves app; or set /);
+  test('a fix by resource type names the resources that it does not cover', () => {
+    match(warningOf(group(resources(ADDRESS, CONTAINER))) ?? '', / -> write `vip` for ip, which leaves app; or set /);
     match(
-      said(group(resources(ADDRESS, CONTAINER, 'ocf: { agent: "heartbeat:ZFS" }'))) ?? '',
+      warningOf(group(resources(ADDRESS, CONTAINER, 'ocf: { agent: "heartbeat:ZFS" }'))) ?? '',
       /leaves 2 others; or set /,
     );
   });
 
-  test('as users of keepalived write it: no warning', () => {
-    equal(said(group(resources('vip: 192.0.2.10/24', 'service: haproxy'))), undefined);
+  test('a typical keepalived group gets no warning', () => {
+    equal(warningOf(group(resources('vip: 192.0.2.10/24', 'service: haproxy'))), undefined);
   });
 
-  test('as users of Docker write it: the agent is known, of a unit the node finds out', () => {
+  test('a Docker agent is a known risk; for a unit the node’s report decides', () => {
     match(
-      said(group(resources(CONTAINER))) ?? '',
+      warningOf(group(resources(CONTAINER))) ?? '',
       /app \(Docker runs the container\) -> set `fence: watchdog`.*inside `ocf`$/,
     );
     const compose = group(resources('service: compose'));
-    equal(said(compose), undefined);
-    match(said(compose, ['compose']) ?? '', /compose \(no process of its own runs it\) .*inside `service`$/);
+    equal(warningOf(compose), undefined);
+    match(warningOf(compose, ['compose']) ?? '', /compose \(no process of its own runs it\) .*inside `service`$/);
   });
 
-  test('the node tells it of unknown agents; for known ones its report does not count', () => {
+  test('the node’s report counts only for unknown agents', () => {
     const other = group(resources('ocf: { agent: "acme:thing" }'));
-    equal(said(other), undefined);
+    equal(warningOf(other), undefined);
     match(
-      said(other, ['thing']) ?? '',
+      warningOf(other, ['thing']) ?? '',
       /thing \(no process of its own runs it; if a unit of systemd does, write `service`; .* restart it once\)/,
     );
-    equal(said(group(resources('ocf: { agent: "heartbeat:Dummy" }')), ['dummy']), undefined);
-    equal(said(group(resources('ocf: { agent: "heartbeat:Filesystem", params: { fstype: nfs } }'))), undefined);
+    equal(warningOf(group(resources('ocf: { agent: "heartbeat:Dummy" }')), ['dummy']), undefined);
+    equal(warningOf(group(resources('ocf: { agent: "heartbeat:Filesystem", params: { fstype: nfs } }'))), undefined);
   });
 
-  test('not where a watchdog resets its node, nor where it runs on one node alone', () => {
-    for (const way of ['fence: watchdog', 'fence: always', 'on: [alice]'])
-      equal(said(group(`    ${way}\n${resources(CONTAINER)}`)), undefined, way);
+  test('there is no risk with a watchdog or a single node', () => {
+    for (const rule of ['fence: watchdog', 'fence: always', 'on: [alice]'])
+      equal(warningOf(group(`    ${rule}\n${resources(CONTAINER)}`)), undefined, rule);
   });
 
-  test('of which the document accepts some, the others are named', () => {
+  test('only resources without `acceptRisk` are listed', () => {
     const accepted = CONTAINER.replace('params', 'acceptRisk: may-run-twice, params');
-    equal(said(group(resources(accepted))), undefined);
+    equal(warningOf(group(resources(accepted))), undefined);
     deepEqual(
       riskOf(group(resources(accepted, ADDRESS)))?.resources.map(({ id }) => id),
       ['ip'],
     );
   });
 
-  test('many are counted, not listed', () => {
+  test('a long list of resources is truncated with a count', () => {
     const many = Array.from({ length: 9 }, (_, index) => CONTAINER.replace('id: app', `id: app${index}`));
-    match(said(group(resources(...many))) ?? '', /app3 \(Docker runs the container\) and 5 more ->/);
+    match(warningOf(group(resources(...many))) ?? '', /app3 \(Docker runs the container\) and 5 more ->/);
   });
 });

@@ -6,7 +6,7 @@ import { NO_RULES } from './config.ts';
 import { parseDocument } from './document.ts';
 
 const nodes = 'nodes:\n  alice: { labels: [disk=ssd, room=a] }\n  bob: { labels: [disk=hdd] }\n  carol:\n';
-/** Each line of `groups` is `name: what stands beside its resources`; the first group stands on line 7. */
+/** `groups` maps each name to its rules. The first group is on line 7. */
 const withRules = (groups: Record<string, string>) => {
   const lines = Object.entries(groups).map(
     ([name, rules], index) =>
@@ -26,7 +26,7 @@ testRefusals(
     ],
     'a mistyped group without a list': [{ db: '', web: 'with: bd' }, '8:16 groups.web.with', /no group `bd`/, 'db'],
     'the group itself': [{ web: 'apart: [web]' }, '7 groups.web.apart[0]', /`web` is this group itself/],
-    'a group twice': [{ db: '', web: 'after: [db, db]' }, '8 groups.web.after[1]', /`db` stands twice in `after`/],
+    'a group twice': [{ db: '', web: 'after: [db, db]' }, '8 groups.web.after[1]', /`db` appears twice in `after`/],
     'the only group, after another': [{ web: 'after: db' }, '7', /no group `db`; there is no other group/],
     'a rule left empty': [{ web: 'after: ' }, '7', /`after` is empty; it must be text, a list or a mapping with group/],
     'more groups than anybody can oversee': [
@@ -49,12 +49,12 @@ testRefusals(
       '8 groups.web.after',
       /for ever: web after db after web$/,
     ],
-    'a circle of after and with': [
+    'a cycle of after and with': [
       { web: 'after: db', db: 'with: cache', cache: 'after: [web]' },
       '9 groups.cache.after[0]',
       /for ever: cache after web after db with cache$/,
     ],
-    'a circle that others lead to, told without them': [
+    'a cycle, reported without the groups that lead to it': [
       { first: 'after: web', web: 'after: db', db: 'after: cache', cache: 'after: web' },
       '10',
       /for ever: cache after web after db after cache$/,
@@ -65,7 +65,7 @@ testRefusals(
 testRefusals(
   'rules between groups: places',
   inside(withRules, {
-    'two leaders that are kept apart, told where it begins': [
+    'two leaders that are kept apart, reported at the first follower': [
       { db: 'apart: log', log: 'on: [bob]', app: 'with: [db, log]', web: 'with: app' },
       '9 groups.app.with',
       /node of db and log, which are kept apart \(`apart` of db\)$/,
@@ -90,7 +90,7 @@ testRefusals(
       '8 groups.web.apart',
       /`web` and `db` can never be apart, they run on one node: web with db$/,
     ],
-    'with and apart of one pair, said by both sides': [
+    'with and apart of one pair, declared by both sides': [
       { db: 'apart: web', web: 'with: db' },
       '7 groups.db.apart',
       /run on one node: web with db$/,
@@ -110,7 +110,7 @@ testRefusals(
       '8 groups.web.apart',
       /can run on alice only: one of them would wait for ever/,
     ],
-    'apart of two that have one node only because of what they run with': [
+    'apart of two that have one node only because of their leaders': [
       { db: 'on: [alice]', web: 'with: db', batch: 'on: [alice], apart: web' },
       '9',
       /`batch` and `web` can run on alice only/,
@@ -127,7 +127,7 @@ testRefusals(
       /`alcie` is neither a node of this group’s `on` list \(bob\) nor a label/,
     ],
     'a mistyped preferred node': [{ web: 'prefer: [bbo]' }, '7', /`bbo` is neither/, 'bob'],
-    'a preference twice': [{ web: 'prefer: [bob, bob]' }, '7 groups.web.prefer[1]', /`bob` stands twice/],
+    'a preference twice': [{ web: 'prefer: [bob, bob]' }, '7 groups.web.prefer[1]', /`bob` appears twice/],
     'a label that is none': [{ web: 'prefer: [Disk=ssd]' }, '7', /“Disk=ssd” is not a label/, 'disk=ssd'],
     'failback where only a person may move it': [
       { web: 'failback: 10m, failover: manual' },
@@ -137,13 +137,13 @@ testRefusals(
     'failback at once': [{ web: 'failback: 0s' }, '7', /must be from 1s to 24h, not 0s/],
     'failback without a unit': [{ web: 'failback: 10' }, '7', /a duration with its unit/, '10s'],
     'a mistyped failover': [{ web: 'failover: manaul' }, '7', /one of automatic or manual/, 'manual'],
-    'a mistyped word for what it requires': [
+    'a mistyped value of requires': [
       { web: 'requires: uplnik' },
       '7 groups.web.requires',
       /must be uplink, not “uplnik”/,
       'uplink',
     ],
-    'what it requires left empty': [{ web: 'requires: ' }, '7', /must be uplink, not empty/],
+    'an empty requires': [{ web: 'requires: ' }, '7', /must be uplink, not empty/],
     'a preference of a group that another decides over': [
       { db: '', web: 'with: db, prefer: bob' },
       '8 groups.web.prefer',
@@ -153,7 +153,7 @@ testRefusals(
 );
 
 testRefusals(
-  'rules between groups: entries that say more',
+  'rules between groups: entries with options',
   inside(withRules, {
     'a mistyped group in a mapping': [
       { db: '', web: 'after: { group: bd, optional: true }' },
@@ -177,14 +177,14 @@ testRefusals(
     'one direction twice': [
       { db: '', web: 'after: [db, { group: db, only: stop }]' },
       '8 groups.web.after[1].group',
-      /stands twice/,
+      /appears twice/,
     ],
-    'a circle of optional entries': [
+    'a cycle of optional entries': [
       { db: 'after: { group: web, optional: true }', web: 'after: [{ group: db, optional: true }]' },
       '8 groups.web.after[0]',
       /for ever: web after db after web$/,
     ],
-    'a circle of stops': [
+    'a cycle of stops': [
       { db: 'after: { group: web, only: stop }', web: 'with: db' },
       '8',
       /for ever when they stop: web with db after web$/,
@@ -225,7 +225,7 @@ describe('rules between groups', () => {
     );
   });
 
-  it('are taken with one name or a list, and in any order of the groups', () => {
+  it('accept one name or a list, with the groups in any order', () => {
     const result = parseDocument(
       withRules({
         web: 'after: db, with: [cache], apart: batch',
@@ -243,14 +243,14 @@ describe('rules between groups', () => {
     assert.deepEqual(result.config.timing, LEASE_PROFILES.default);
   });
 
-  it('a group may require the uplink; left out, it may outlive an outage of the coordinator', () => {
+  it('a group may require the uplink; by default it may survive a coordinator outage', () => {
     const result = parseDocument(withRules({ web: 'requires: uplink, failover: manual', db: '' }));
     assert.ok(result.ok, JSON.stringify(result));
     const { web, db } = result.config.groups;
     assert.deepEqual([web?.requires, db?.requires], ['uplink', null]);
   });
 
-  it('of two hundred groups in one chain are read at once, and the one circle among them is found', () => {
+  it('are checked quickly in a chain of two hundred groups, and its cycle is found', () => {
     const chain = (last: string) =>
       withRules(
         Object.fromEntries(
@@ -264,7 +264,7 @@ describe('rules between groups', () => {
     assert.match(circle.errors[0]?.detail ?? '', /^these wait for each other for ever: g1 after g0 after g199 after/);
   });
 
-  it('a mistyped name hides no other mistake of the rules', () => {
+  it('a mistyped name hides no other error in the rules', () => {
     const result = parseDocument(withRules({ db: 'after: [wbe, web]', web: 'after: db' }));
     assert.ok(!result.ok);
     assert.deepEqual(

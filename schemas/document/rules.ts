@@ -1,6 +1,6 @@
 /**
- * The rules between groups (`after`, `with`, `apart`, `near`) and for their place (`prefer`, `failback`, `failover`): whatever can never
- * work is refused here, so that what is in force can be trusted to make sense.
+ * Validates the rules between groups (`after`, `with`, `apart`, `near`) and for placement (`prefer`, `failback`,
+ * `failover`). Unsatisfiable rules are rejected here, so that placement can trust the configuration.
  */
 import { MAX_PREFERENCES, MAX_RELATED_GROUPS } from '../limits.ts';
 import { namesText } from '../phrases.ts';
@@ -14,7 +14,7 @@ import { type Path, property, type Source } from './source.ts';
 const RELATIONS = ['after', 'with', 'apart', 'near'] as const;
 type Relation = (typeof RELATIONS)[number];
 const MIN_FAILBACK_MS = 1_000;
-/** More names than this help nobody who mistyped one. */
+/** The most group names listed after a typo. */
 const NAMES_SHOWN = 12;
 
 interface Context {
@@ -24,23 +24,23 @@ interface Context {
   readonly report: Report;
 }
 
-/** @param groups as far as they are well formed, with the defaults filled in. */
+/** @param groups the well-formed parts of each group, with defaults filled in. */
 export function checkRules(parts: Parts, groups: Context['groups'], source: Source, report: Report): void {
   const written = new Map(parts.groups.map(({ name, rules }) => [name, rules]));
   const context: Context = { groups, written, source, report };
   for (const part of parts.groups) {
     for (const relation of RELATIONS) checkNames(part, relation, context);
-    checkPlace(part, parts, context);
+    checkPlacement(part, parts, context);
   }
-  // what follows walks from group to group, and would say again of every walk what is wrong with a name
-  const sound = new Map([...groups].map(([name, group]) => [name, withKnownNames(group, groups)]));
-  const among: Context = { ...context, groups: sound };
-  if (checkCycles(among)) return;
-  checkTogether(among);
-  checkApart(among);
-  checkTogetherWithApart(among);
-  checkGivingWay(among);
-  checkNear(among);
+  // drop invalid names, or each of the following graph walks would report them again
+  const valid = new Map([...groups].map(([name, group]) => [name, withKnownNames(group, groups)]));
+  const validContext: Context = { ...context, groups: valid };
+  if (checkCycles(validContext)) return;
+  checkTogether(validContext);
+  checkApart(validContext);
+  checkTogetherWithApart(validContext);
+  checkPreemptionCycles(validContext);
+  checkNear(validContext);
 }
 
 function withKnownNames(group: GroupConfig, groups: Context['groups']): GroupConfig {
@@ -57,18 +57,18 @@ function withKnownNames(group: GroupConfig, groups: Context['groups']): GroupCon
   };
 }
 
-/** Where an entry of a rule of the group stands; one entry may stand without a list. */
-function placeOf({ name }: { name: string }, word: string, index: number, source: Source): Path {
-  const path = ['groups', name, word];
+/** The path of an entry of a rule. A single entry may be written without a list. */
+function entryPath({ name }: { name: string }, key: string, index: number, source: Source): Path {
+  const path = ['groups', name, key];
   return Array.isArray(path.reduce<unknown>(property, source.value)) ? [...path, index] : path;
 }
 
-function placeOfName(name: string, relation: Relation, other: string, { written, source }: Context): Path {
+function namePath(name: string, relation: Relation, other: string, { written, source }: Context): Path {
   const index = writtenEntries(written.get(name) ?? {}, relation).findIndex(({ group }) => group === other);
-  return placeOf({ name }, relation, Math.max(index, 0), source);
+  return entryPath({ name }, relation, Math.max(index, 0), source);
 }
 
-/** A group may stand twice in `after`: once for starts and once for stops. */
+/** A group may appear twice in `after`: once for starts and once for stops. */
 function overlap(one: Order, other: Order): boolean {
   return one.group === other.group && (one.only === undefined || holdsFor(other, one.only));
 }
@@ -80,7 +80,7 @@ function checkNames(part: PartsOfGroup, relation: Relation, { groups, source, re
     report.atValue(path, `${names.length} groups; \`${relation}\` takes at most ${MAX_RELATED_GROUPS}`);
   names.forEach((entry, index) => {
     const other = entry.group;
-    const place = placeOf(part, relation, index, source);
+    const place = entryPath(part, relation, index, source);
     // at the name itself, which a suggestion replaces
     const at = source.writtenAt(place) === undefined ? [...place, entry.not === true ? 'not' : 'group'] : place;
     const others = [...groups.keys()].filter((name) => name !== part.name);
@@ -94,7 +94,7 @@ function checkNames(part: PartsOfGroup, relation: Relation, { groups, source, re
         `\`${other}\` runs on each of its nodes (\`everywhere\`); keep this group off them by its \`on\``,
       );
     else if (names.findIndex((each) => overlap(each, entry)) !== index)
-      report.atValue(at, `\`${other}\` stands twice in \`${relation}\``);
+      report.atValue(at, `\`${other}\` appears twice in \`${relation}\``);
   });
 }
 
@@ -105,21 +105,28 @@ function known(others: readonly string[]): string {
 }
 
 /** `prefer`, `failback` and `failover` of one group. */
-function checkPlace(part: PartsOfGroup, { nodes, labels }: Pick<Parts, 'labels' | 'nodes'>, context: Context): void {
+function checkPlacement(
+  part: PartsOfGroup,
+  { nodes, labels }: Pick<Parts, 'labels' | 'nodes'>,
+  context: Context,
+): void {
   const { report } = context;
   const { rules } = part;
-  const path = (word: string) => ['groups', part.name, word];
+  const path = (key: string) => ['groups', part.name, key];
   const failback = path('failback');
   checkRange(failback, rules.failback, MIN_FAILBACK_MS, report.atValue);
   if (rules.failback !== undefined && rules.failover === 'manual')
-    report.atKey(failback, '`failback` moves the group by itself, `failover: manual` forbids that; keep one of them');
-  // one that runs everywhere leaves a choice
+    report.atKey(
+      failback,
+      '`failback` moves the group automatically, `failover: manual` forbids that; keep one of them',
+    );
+  // a leader that runs everywhere still leaves a choice of nodes
   const leader = rules.with?.find((name) => context.groups.get(name)?.everywhere !== true);
-  for (const word of ['failback', 'prefer', 'near'] as const)
-    if (leader !== undefined && rules[word] !== undefined)
+  for (const key of ['failback', 'prefer', 'near'] as const)
+    if (leader !== undefined && rules[key] !== undefined)
       report.atKey(
-        path(word),
-        `it runs where \`${leader}\` runs (\`with\`), so \`${word}\` decides nothing here; write it at \`${leader}\``,
+        path(key),
+        `it runs where \`${leader}\` runs (\`with\`), so \`${key}\` has no effect here; write it at \`${leader}\``,
       );
   if (nodes !== undefined) checkPrefer(part, labels, context);
 }
@@ -135,58 +142,58 @@ function checkPrefer(part: PartsOfGroup, labels: Parts['labels'], { groups, sour
       `${entries.length} entries; \`prefer\` takes at most ${MAX_PREFERENCES}: the order of \`on\` ranks the others`,
     );
   entries.forEach((entry, index) => {
-    const at = placeOf(part, 'prefer', index, source);
-    const say = (detail: string, suggestion?: string) => report.atValue(at, detail, suggestion);
-    if (entries.indexOf(entry) !== index) say(`\`${entry}\` stands twice in \`prefer\``);
+    const at = entryPath(part, 'prefer', index, source);
+    const reject = (detail: string, suggestion?: string) => report.atValue(at, detail, suggestion);
+    if (entries.indexOf(entry) !== index) reject(`\`${entry}\` appears twice in \`prefer\``);
     else if (!entry.includes('=') && !on.includes(entry))
-      say(
+      reject(
         `\`${entry}\` is neither a node of this group’s \`on\` list (${on.join(', ')}) nor a label (key=value)`,
         nearest(entry, [...on, ...carried]),
       );
     else if (entry.includes('=') && !labelSchema.safeParse(entry).success)
-      say(`“${entry}” is not a label: key=value, the key in lower-case letters`, nearest(entry, carried));
+      reject(`“${entry}” is not a label: key=value, the key in lower-case letters`, nearest(entry, carried));
     else if (entry.includes('=') && !carried.includes(entry))
-      say(
+      reject(
         `no node of this group’s \`on\` list carries the label \`${entry}\`; ${carried.length === 0 ? 'they carry none' : `they carry ${carried.join(', ')}`}`,
         nearest(entry, carried),
       );
   });
 }
 
-/** A group must not, over others, wait for itself, neither to start nor to stop. @returns whether any does. */
+/** Reports cycles in the start or stop order. @returns true if there is one. */
 function checkCycles(context: Context): boolean {
   const { groups, report } = context;
   const byName = Object.fromEntries(groups);
   return (['start', 'stop'] as const).some((direction) => {
-    const circles = findCircles(groups.keys(), (name) => [
+    const cycles = findCycles(groups.keys(), (name) => [
       ...waitedFor(byName, name, direction).map(({ group }) => ({ relation: 'after' as const, to: group })),
       ...(groups.get(name)?.with ?? []).map((to) => ({ relation: 'with' as const, to })),
     ]);
-    for (const circle of circles) {
-      const [{ from, relation, to }] = circle;
-      const chain = [from, ...circle.map((step) => `${step.relation} ${step.to}`)].join(' ');
+    for (const cycle of cycles) {
+      const [{ from, relation, to }] = cycle;
+      const chain = [from, ...cycle.map((step) => `${step.relation} ${step.to}`)].join(' ');
       const when = direction === 'stop' ? ' when they stop' : '';
-      report.atValue(placeOfName(from, relation, to, context), `these wait for each other for ever${when}: ${chain}`);
+      report.atValue(namePath(from, relation, to, context), `these wait for each other for ever${when}: ${chain}`);
     }
-    return circles.length > 0;
+    return cycles.length > 0;
   });
 }
 
-/** Of groups that give way to each other in a circle, each would drive out the next. */
-function checkGivingWay(context: Context): void {
+/** Reports cycles of `givesWay`, in which each group would preempt the next. */
+function checkPreemptionCycles(context: Context): void {
   const { groups, report } = context;
   const steps = (name: string) => [
     ...(groups.get(name)?.givesWayTo ?? []).map((to) => ({ to, yields: true })),
     ...(groups.get(name)?.with ?? []).map((to) => ({ to, yields: false })),
   ];
-  for (const circle of findCircles(groups.keys(), steps)) {
-    const [first, ...more] = circle.filter(({ yields }) => yields);
-    // with one step alone the two can never be apart, which is told already
+  for (const cycle of findCycles(groups.keys(), steps)) {
+    const [first, ...more] = cycle.filter(({ yields }) => yields);
+    // with a single `givesWay` the groups can never be apart, which `checkApart` reports
     if (first === undefined || more.length === 0) continue;
-    const chain = circle.map(({ from, yields, to }) => `${from} ${yields ? 'gives way to' : 'runs with'} ${to}`);
+    const chain = cycle.map(({ from, yields, to }) => `${from} ${yields ? 'gives way to' : 'runs with'} ${to}`);
     report.atValue(
-      placeOfName(first.from, 'apart', first.to, context),
-      `these give way to each other (${chain.join(', ')}); leave \`givesWay\` out at the one that is to keep its node`,
+      namePath(first.from, 'apart', first.to, context),
+      `these give way to each other (${chain.join(', ')}); remove \`givesWay\` from the group that should keep its node`,
     );
   }
 }
@@ -195,33 +202,33 @@ function checkNear(context: Context): void {
   for (const group of context.groups.values())
     for (const entry of group.near ?? []) {
       const problem = neverNear(group, entry, context.groups);
-      if (problem !== undefined) context.report.atValue(placeOfName(group.name, 'near', entry.group, context), problem);
+      if (problem !== undefined) context.report.atValue(namePath(group.name, 'near', entry.group, context), problem);
     }
 }
 
-/** @returns why this entry of `near` can never decide anything. */
+/** @returns why this entry of `near` can have no effect. */
 function neverNear(group: GroupConfig, { group: other, not }: Nearness, groups: Context['groups']): string | undefined {
   const { name } = group;
-  // told of the whole key already
+  // already reported for the whole key
   if (group.everywhere === true || leadersOf(name, groups).size > 1) return undefined;
-  const nothing = (why: string) => `${why}, so \`near\` decides nothing here; leave it out`;
+  const noEffect = (why: string) => `${why}, so \`near\` has no effect here; leave it out`;
   const chain = leadersOf(other, groups).get(name);
-  if (chain !== undefined) return nothing(`\`${other}\` follows this group (${chain})`);
-  if (group.with.includes(other)) return nothing(`it runs only where \`${other}\` runs (\`with\`)`);
+  if (chain !== undefined) return noEffect(`\`${other}\` follows this group (${chain})`);
+  if (group.with.includes(other)) return noEffect(`it runs only where \`${other}\` runs (\`with\`)`);
   if (group.apart.includes(other) || groups.get(other)?.apart.includes(name) === true)
-    return nothing(`\`${name}\` and \`${other}\` never share a node (\`apart\`)`);
+    return noEffect(`\`${name}\` and \`${other}\` never share a node (\`apart\`)`);
   const [mine, theirs] = [sharedNodes(name, groups), sharedNodes(other, groups)];
-  if (mine.length === 1) return nothing(`it can run on ${mine[0]} only`);
+  if (mine.length === 1) return noEffect(`it can run on ${mine[0]} only`);
   if (mine.length > 0 && theirs.length > 0 && !mine.some((node) => theirs.includes(node)))
-    return nothing(`\`${name}\` and \`${other}\` have no node in common`);
-  // without `failback` the other one comes only when it needs a node, as a primary goes to its replica
+    return noEffect(`\`${name}\` and \`${other}\` have no node in common`);
+  // without `failback` the other group moves here only when it needs a node, as a primary fails over to its replica
   const { near = [], failbackMs = null } = groups.get(other) ?? {};
   return not === true && failbackMs !== null && near.some((entry) => entry.group === name && entry.not !== true)
     ? `it avoids \`${other}\`, which seeks it (\`near\` and \`failback\` of ${other}); leave one of these out`
     : undefined;
 }
 
-/** The group and whatever decides over its node, each with the words that lead there: `web with app with db`. */
+/** The group and all groups that determine its node, each with the chain that leads to it: `web with app with db`. */
 function leadersOf(name: string, groups: Context['groups']): Map<string, string> {
   const found = new Map([[name, name]]);
   for (const [group, chain] of found)
@@ -230,13 +237,13 @@ function leadersOf(name: string, groups: Context['groups']): Map<string, string>
   return found;
 }
 
-/** Groups that run everywhere and that one of these runs with: they have no node, but are on some alone. */
+/** The `everywhere` groups that these groups run with. They restrict the nodes without selecting one. */
 function companionsOf(names: readonly string[], groups: Context['groups']): string[] {
   const leaders = new Set(names.flatMap((name) => groups.get(name)?.with ?? []));
   return [...leaders].filter((leader) => groups.get(leader)?.everywhere === true);
 }
 
-/** Nodes on which the group and everything it runs with may be. */
+/** The nodes allowed for the group and for all groups that it runs with. */
 function sharedNodes(name: string, groups: Context['groups']): string[] {
   const together = [...leadersOf(name, groups).keys()];
   const lists = [...together, ...companionsOf(together, groups)].map((group) => groups.get(group)?.on ?? []);
@@ -246,7 +253,7 @@ function sharedNodes(name: string, groups: Context['groups']): string[] {
 function checkTogether({ groups, report }: Context): void {
   for (const group of groups.values()) {
     if (group.with.length === 0 || group.on.length === 0 || sharedNodes(group.name, groups).length > 0) continue;
-    // one above it that has no place either is the mistake to mend
+    // if a leader has no node either, report only the leader
     if (group.with.some((leader) => sharedNodes(leader, groups).length === 0)) continue;
     const together = [...leadersOf(group.name, groups).keys()];
     const leaders = [...together.slice(1), ...companionsOf(together, groups)];
@@ -258,9 +265,9 @@ function checkTogether({ groups, report }: Context): void {
   }
 }
 
-/** What runs with two that are kept apart runs nowhere. */
+/** Reports a group that runs with two groups that are kept apart. */
 function checkTogetherWithApart({ groups, report }: Context): void {
-  const torn = (name: string) => {
+  const conflictOf = (name: string) => {
     const together = [...leadersOf(name, groups).keys()].slice(1);
     for (const one of together)
       for (const other of groups.get(one)?.apart ?? [])
@@ -268,9 +275,9 @@ function checkTogetherWithApart({ groups, report }: Context): void {
     return undefined;
   };
   for (const group of groups.values()) {
-    const pair = torn(group.name);
-    // one above it that is torn as well is the mistake to mend
-    if (pair === undefined || group.with.some((leader) => torn(leader) !== undefined)) continue;
+    const pair = conflictOf(group.name);
+    // if a leader has such a conflict too, report only the leader
+    if (pair === undefined || group.with.some((leader) => conflictOf(leader) !== undefined)) continue;
     report.atKey(
       ['groups', group.name, 'with'],
       `it has to run on the node of ${namesText(pair)}, which are kept apart (\`apart\` of ${pair[0]})`,
@@ -280,14 +287,14 @@ function checkTogetherWithApart({ groups, report }: Context): void {
 
 function checkApart(context: Context): void {
   const { groups, report } = context;
-  const told = new Set<string>();
+  const reported = new Set<string>();
   for (const group of groups.values())
     for (const other of group.apart) {
       const pair = [group.name, other].sort().join(' ');
-      if (told.has(pair)) continue;
-      told.add(pair);
+      if (reported.has(pair)) continue;
+      reported.add(pair);
       const problem = neverApart(group.name, other, groups);
-      if (problem !== undefined) report.atValue(placeOfName(group.name, 'apart', other, context), problem);
+      if (problem !== undefined) report.atValue(namePath(group.name, 'apart', other, context), problem);
     }
 }
 
@@ -306,25 +313,25 @@ function neverApart(group: string, other: string, groups: Context['groups']): st
   return `\`${group}\` and \`${other}\` can run on ${only} only: one of them would wait for ever; give one of them another node in \`on\``;
 }
 
-type Circle<Step> = readonly [Step & { from: string }, ...(Step & { from: string })[]];
+type Cycle<Step> = readonly [Step & { from: string }, ...(Step & { from: string })[]];
 
-/** @returns each circle that a depth-first walk meets, beginning with the step that closes it. */
-function findCircles<Step extends { readonly to: string }>(
+/** @returns each cycle that a depth-first search finds, beginning with the step that closes it. */
+function findCycles<Step extends { readonly to: string }>(
   names: Iterable<string>,
   stepsFrom: (name: string) => readonly Step[],
-): Circle<Step>[] {
+): Cycle<Step>[] {
   const state = new Map<string, 'open' | 'done'>();
-  const circles: Circle<Step>[] = [];
-  const visit = (name: string, way: readonly (Step & { from: string })[]): void => {
+  const cycles: Cycle<Step>[] = [];
+  const visit = (name: string, trail: readonly (Step & { from: string })[]): void => {
     state.set(name, 'open');
     for (const step of stepsFrom(name)) {
       const taken = { ...step, from: name };
-      if (state.get(step.to) === undefined) visit(step.to, [...way, taken]);
+      if (state.get(step.to) === undefined) visit(step.to, [...trail, taken]);
       else if (state.get(step.to) === 'open')
-        circles.push([taken, ...way.slice(way.findIndex(({ from }) => from === step.to))]);
+        cycles.push([taken, ...trail.slice(trail.findIndex(({ from }) => from === step.to))]);
     }
     state.set(name, 'done');
   };
   for (const name of names) if (state.get(name) === undefined) visit(name, []);
-  return circles;
+  return cycles;
 }

@@ -1,4 +1,4 @@
-/** Documents that would take quadratic time are refused early, with what is too much. */
+/** Documents that would take quadratic time are refused early, naming the exceeded limit. */
 import { equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from 'yaml';
@@ -10,12 +10,12 @@ const many = (count: number, line: (n: number) => string) => Array.from({ length
 const head = 'cluster: shop\nnodes: [alice]\n';
 
 const cases: readonly (readonly [what: string, document: string, line: number | undefined, says: RegExp])[] = [
-  ['20,000 keys', head + many(20_000, (n) => `k${n}: 1\n`), 1, /a mapping of 20002 entries; none has more than 250/],
+  ['20,000 keys', head + many(20_000, (n) => `k${n}: 1\n`), 1, /a mapping of 20002 entries; the limit is 250/],
   [
     '6,000 resources of one group',
     `${head}groups:\n  web:\n    resources:\n${'      - vip: 192.0.2.10/24\n'.repeat(6_000)}`,
     6,
-    /a list of 6000 entries; none has more than 250/,
+    /a list of 6000 entries; the limit is 250/,
   ],
   ['brackets that open nothing', `cluster: ${']'.repeat(200_000)}`, undefined, /has 200000 lines, commas and brackets/],
   ['lists without commas', '[]'.repeat(100_000), undefined, /lines, commas and brackets; at most 25000 are read/],
@@ -23,14 +23,14 @@ const cases: readonly (readonly [what: string, document: string, line: number | 
   ['flow lists in each other', `cluster: ${'['.repeat(101)}${']'.repeat(101)}`, undefined, /nested too deeply/],
   ['mappings in each other', `cluster: ${'{a: '.repeat(101)}`, undefined, /nested too deeply/],
   ['lists in each other in one line', `cluster:\n ${'- '.repeat(50_000)}a`, undefined, /nested too deeply/],
-  ['what stands inside itself', `${head}groups: &a { web: *a }\n`, 3, /the alias \*a stands inside what it names/],
+  ['an alias inside its own anchor', `${head}groups: &a { web: *a }\n`, 3, /the alias \*a is inside its own anchor/],
   [
     'aliases in each other',
     many(200, (n) => (n === 0 ? 'a0: &a0 [1]\n' : `a${n}: &a${n} [*a${n - 1}]\n`)),
     102,
-    /with what the aliases stand for, the document is nested too deeply/,
+    /with its aliases expanded, the document is nested too deeply/,
   ],
-  ['a key that stands twice', `${head}cluster: shop\n`, 3, /this key stands twice/],
+  ['a key that appears twice', `${head}cluster: shop\n`, 3, /this key appears twice/],
 ];
 for (const [what, document, line, says] of cases)
   test(`${what}: refused at once`, () => {
@@ -44,7 +44,7 @@ for (const [what, document, line, says] of cases)
     ok(took < 5_000, `${took} ms`);
   });
 
-test('of a mistake in every line the first are told, without looking for the place of each', () => {
+test('with an error on every line, only the first errors are located and reported', () => {
   const document = `${head}groups:\n${many(100, (g) => `  g${g}: {${many(200, (n) => `k${n}: 1, `)}}\n`)}`;
   let result = parseDocument('');
   const took = cpuMs(() => {
@@ -55,7 +55,7 @@ test('of a mistake in every line the first are told, without looking for the pla
   ok(took < 10_000, `${took} ms`);
 });
 
-test('what every part of a large cluster shares may be merged, and is found at once', () => {
+test('merge keys throughout a large cluster are expanded quickly', () => {
   const group = (g: number) =>
     `  g${g}:\n    on: *all\n    resources:\n${many(8, (n) => `      - { <<: *often, service: s${g}x${n} }\n`)}`;
   const shared =
@@ -69,7 +69,7 @@ test('what every part of a large cluster shares may be merged, and is found at o
   ok(took < 5_000, `${took} ms`);
 });
 
-test('the largest cluster that there may be is not too large', () => {
+test('the largest allowed cluster fits the size limits', () => {
   const group = (g: number) =>
     `  g${g}:\n    resources:\n${many(MAX_RESOURCES_PER_GROUP, (n) => `      - service: s${g}x${n}\n`)}`;
   const result = parseDocument(`${head}groups:\n${many(MAX_GROUPS, group)}`);

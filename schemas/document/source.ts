@@ -1,6 +1,6 @@
 /**
- * The text of a configuration document as a plain value, and where in the text each part of that value stands. YAML 1.2 (JSON is
- * a subset of it), narrowed to what a configuration needs: one document, text keys, no tags, a bounded number of aliases.
+ * Parses the text of a document into a plain value with source positions. Accepts a subset of YAML 1.2, including JSON:
+ * one document, string keys, no tags, and bounded alias expansion.
  */
 import {
   Composer,
@@ -33,7 +33,7 @@ export interface Position {
 
 export interface Source {
   readonly value: unknown;
-  /** Of what stands under `path`; for something that is missing, of the nearest part around it. */
+  /** The position of the value at `path` or, if it is missing, of its nearest ancestor. */
   readonly valueAt: (path: Path) => Position;
   readonly keyAt: (path: Path) => Position;
   /** A scalar exactly as it was written, before YAML made a number of it. */
@@ -44,17 +44,17 @@ export function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** @returns undefined also for what is no mapping. */
+/** @returns undefined if the key is absent or the value is not a mapping. */
 export function property(value: unknown, key: string): unknown {
   return isMapping(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
-/** No document needs what is deeper or has more entries; it would take a time that grows with their square. */
+/** No valid document exceeds these limits, and parsing time grows quadratically with both. */
 const MAX_DEPTH = 100;
 const MAX_ENTRIES = 250;
 /**
- * Lines, commas and brackets, each of which costs the reader the same, well formed or not: a few hundred milliseconds of them at most, in
- * which a coordinator on a machine of one's own answers nobody. The largest cluster has a third as many lines.
+ * Limits lines, commas and brackets, which cost the parser the same whether valid or not. This many block a self-hosted
+ * coordinator for a few hundred milliseconds at most. The largest cluster has a third as many lines.
  */
 const MAX_MARKS = 25_000;
 /** `- - - …`: one level each. */
@@ -88,13 +88,13 @@ export function* readSource(text: string): InParts<Reading> {
     const { line, col } = lines.linePos(offset);
     return { line, column: col };
   };
-  const syntax = withoutConsequences([...document.errors, ...document.warnings], text)
+  const syntax = withoutFollowUps([...document.errors, ...document.warnings], text)
     .map(({ code, message, offset }) => ({
       path: '',
       ...at(offset),
-      ...(slipOfKey(code, text, offset) ?? { detail: explained(code, message) }),
+      ...(keyTypo(code, text, offset) ?? { detail: explained(code, message) }),
     }))
-    // the reader may object to one slip twice
+    // the parser may report one error twice
     .filter(({ line, detail }, index, all) => {
       const before = all[index - 1];
       return before?.line !== line || before?.detail !== detail;
@@ -104,19 +104,19 @@ export function* readSource(text: string): InParts<Reading> {
     return refused({ line: 1, column: 1, detail: 'the document must be YAML 1.2; leave the %YAML line out' });
   const structure = structureProblems(document, at);
   if (structure.length > 0) return { ok: false, errors: structure };
-  const unplaced = placeAliases(document, MAX_DEPTH);
-  if (unplaced !== undefined) return refused({ ...positionOf(unplaced.node, at), detail: unplaced.detail });
+  const aliasError = placeAliases(document, MAX_DEPTH);
+  if (aliasError !== undefined) return refused({ ...positionOf(aliasError.node, at), detail: aliasError.detail });
   takeAsMeant(document);
   return { ok: true, source: located(document, withoutExtensions(document.toJS()), at) };
 }
 
-/** Keys that begin with `x-` are for the writer, as in Compose files: most hold what is merged elsewhere. */
+/** Drops top-level `x-` keys. As in Compose files, they usually hold anchors. */
 function withoutExtensions(value: unknown): unknown {
   if (!isMapping(value)) return value;
   return Object.fromEntries(Object.entries(value).filter(([key]) => !key.startsWith('x-')));
 }
 
-/** Nothing that reads the text further has to fear its depth: to find out there costs a second, during which nobody renews a lease. */
+/** A cheap test before parsing. The parser would take a second to find out, during which no lease is renewed. */
 function isNestedTooDeeply(text: string): boolean {
   let depth = 0;
   for (const [bracket] of text.matchAll(/[[\]{}]/g)) {
@@ -126,7 +126,7 @@ function isNestedTooDeeply(text: string): boolean {
   return COMPACT_NESTING.test(text);
 }
 
-/** What the rest takes for granted: no mapping has a key twice, and nothing has more entries than anybody needs. */
+/** Reports duplicate keys and oversized collections, which later steps assume to be absent. */
 function structureProblems(document: Document.Parsed, at: (offset: number) => Position): ProblemError[] {
   const problems: ProblemError[] = [];
   const report = (node: unknown, detail: string) => {
@@ -136,7 +136,7 @@ function structureProblems(document: Document.Parsed, at: (offset: number) => Po
     if (!isMap(node) && !isSeq(node)) return;
     const { length } = node.items;
     if (length > MAX_ENTRIES)
-      report(node, `${isMap(node) ? 'a mapping' : 'a list'} of ${length} entries; none has more than ${MAX_ENTRIES}`);
+      report(node, `${isMap(node) ? 'a mapping' : 'a list'} of ${length} entries; the limit is ${MAX_ENTRIES}`);
     if (isMap(node)) keysOf(node);
     for (const item of node.items) walk(isPair(item) ? item.value : item);
   };
@@ -148,8 +148,8 @@ function structureProblems(document: Document.Parsed, at: (offset: number) => Po
         report(
           key,
           name === MERGE
-            ? '`<<` stands twice in the same mapping; write both as one list: `<<: [*a, *b]`'
-            : 'this key stands twice in the same mapping; keep one of them',
+            ? '`<<` appears twice in the same mapping; write both as one list: `<<: [*a, *b]`'
+            : 'this key appears twice in the same mapping; keep one of them',
         );
       seen.add(name);
     }
@@ -163,17 +163,18 @@ function refused(problem: Omit<ProblemError, 'path'>): Reading {
 }
 
 /**
- * The reader takes what is indented wrongly for a key, and then finds more wrong with that key. Of a list it says so where the line before ends.
+ * Drops follow-up errors: the parser takes a misindented block for a key, and then finds more errors in that key. Also
+ * moves the error for a misindented list from the end of the previous line to the list.
  */
-function withoutConsequences(errors: readonly YAMLError[], text: string) {
-  const told = new Set<number>();
+function withoutFollowUps(errors: readonly YAMLError[], text: string) {
+  const reported = new Set<number>();
   return errors.flatMap(({ code, message, pos: [offset] }) => {
-    if (told.has(offset)) return [];
+    if (reported.has(offset)) return [];
     if (code !== 'BLOCK_AS_IMPLICIT_KEY') return [{ code, message, offset }];
     UP_TO_A_LIST.lastIndex = offset;
     const [between] = UP_TO_A_LIST.exec(text) ?? [];
     const start = offset + (between?.length ?? 0);
-    told.add(start);
+    reported.add(start);
     return [{ code: between === undefined ? code : 'MISPLACED_LIST', message, offset: start }];
   });
 }
@@ -181,14 +182,14 @@ function withoutConsequences(errors: readonly YAMLError[], text: string) {
 /** Blanks and comments. */
 const UP_TO_A_LIST = /(?:\s|#[^\n]*\n)*(?=-\s)/y;
 
-/** What the reader says when it finds no key where one has to be. */
+/** The parser's error codes for a missing key. */
 const NO_KEY = new Set(['MULTILINE_IMPLICIT_KEY', 'BLOCK_AS_IMPLICIT_KEY', 'MISSING_CHAR']);
 
-/** A line with an option is shorter; there may be an error for every few characters of a document. */
+/** Bounds the text scanned per error, because a document may have an error every few characters. */
 const LINE_LENGTH = 120;
 
-/** What is wrong with a key of which only the punctuation is, so that YAML takes the line for text; undefined: something else is wrong. */
-function slipOfKey(code: string, text: string, offset: number): { detail: string; suggestion?: string } | undefined {
+/** Detects a key with wrong punctuation, which makes YAML read the line as text. */
+function keyTypo(code: string, text: string, offset: number): { detail: string; suggestion?: string } | undefined {
   if (!NO_KEY.has(code)) return undefined;
   const preceding = text.slice(Math.max(0, offset - LINE_LENGTH), offset);
   const before = preceding.slice(preceding.lastIndexOf('\n') + 1);
@@ -205,7 +206,7 @@ const EXPLANATIONS: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'a tab cannot indent YAML; use spaces',
   NON_STRING_KEY: 'a key must be plain text',
   TAG_RESOLVE_FAILED: 'tags (`!…`) are not used here; leave it out',
-  MISPLACED_LIST: 'this list stands at a wrong depth: indent each `-` of a list alike, and no less than its key',
+  MISPLACED_LIST: 'this list is wrongly indented: indent each `-` of a list alike, and no less than its key',
 };
 
 /** Turns an error of the YAML parser into a message with a fix. */
@@ -275,20 +276,20 @@ export function pathText(path: Path): string {
   return text;
 }
 
-// YAML's reader in parts: most of its time goes into the pieces of the text, and those it can be given one by one.
+// Incremental parsing: most of the time goes into the tokens, which the parser accepts one at a time.
 
-/** Words, blanks and line ends of a text that are read in one part: 1 to 3 ms of them. */
-const PIECES_PER_PART = 1_000;
+/** Tokens parsed between two yields: 1 to 3 ms of work. */
+const TOKENS_PER_PART = 1_000;
 
 const OPTIONS = {
   prettyErrors: false,
   stringKeys: true,
   resolveKnownTags: false,
-  // it compares each key with every other one: see structureProblem in document/source.ts
+  // the library's check is quadratic; `structureProblems` replaces it
   uniqueKeys: false,
 } as const;
 
-/** What `parseDocument` of the library returns, its errors in it. @throws RangeError for what is nested too deeply. */
+/** An incremental version of the library's `parseDocument`. @throws RangeError if the nesting is too deep. */
 function* yamlInParts(text: string, lines: LineCounter): InParts<Document.Parsed> {
   const tokens: CST.Token[] = [];
   const parser = new Parser(lines.addNewLine);
@@ -296,7 +297,7 @@ function* yamlInParts(text: string, lines: LineCounter): InParts<Document.Parsed
   let pieces = 0;
   for (const piece of new Lexer().lex(text)) {
     tokens.push(...parser.next(piece));
-    if (++pieces % PIECES_PER_PART === 0) yield;
+    if (++pieces % TOKENS_PER_PART === 0) yield;
   }
   tokens.push(...parser.end());
   yield;
@@ -310,11 +311,11 @@ function* yamlInParts(text: string, lines: LineCounter): InParts<Document.Parsed
   return document;
 }
 
-/** Nothing but comments between two `---`, as Helm leaves it of a template that makes nothing. */
+/** True for a document of comments only, as Helm emits for an empty template. */
 const isBlank = ({ contents, errors }: Document.Parsed): boolean =>
   errors.length === 0 && (contents === null || (isScalar(contents) && contents.value === null));
 
-/** A text that is no YAML has an error for every few characters, and most of its time would go into saying where in this program each was made. */
+/** Disables stack traces, which dominate the time to parse a text with an error every few characters. */
 function withoutStacks<T>(work: () => T): T {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;

@@ -1,9 +1,9 @@
-/** Documents that a program has wrapped once more on their way. */
+/** Unwraps documents that a client has wrapped in JSON. */
 
 /**
- * The document in a text that is one JSON string, as generated clients send it, or what `GET config` answers. Neither can be a document itself,
- * which is a mapping with `cluster`.
- * @returns any other text as it is.
+ * Extracts the document from a JSON string, as generated clients send it, or from a `GET config` response. Neither can
+ * be mistaken for a document, which is a mapping with `cluster`.
+ * @returns any other text unchanged.
  */
 export function unwrappedDocument(text: string): string {
   if (!/^\s*["{]/.test(text)) return text;

@@ -1,7 +1,7 @@
 /**
- * What stands for something else in a document, put in its place: aliases, and the merge key of YAML 1.1 (`<<: *defaults`), by which a mapping takes
- * what it does not say itself from another one. YAML 1.2 dropped that; people who come from Compose files write it all the same, and it has one
- * meaning only. Done here for both, as the library looks through the whole document for each alias: seconds in which a coordinator answers nobody.
+ * Expands aliases and merge keys (`<<: *defaults`). YAML 1.2 dropped merge keys, but they are unambiguous and common in
+ * Compose files. The library's own expansion scans the whole document for each alias, which would block the coordinator
+ * for seconds.
  */
 import {
   type Alias,
@@ -22,45 +22,45 @@ import { plainValue } from '../text.ts';
 
 export const MERGE = '<<';
 
-/** Keys and values, about as many as a document may have itself: a few lines that repeat each other would stand for millions. */
-const MAX_REPEATED = 50_000;
+/** Limits expanded keys and values to about the size of a document: a few nested aliases could expand to millions. */
+const MAX_EXPANDED = 50_000;
 
-/** What stands in the way, and where. */
-interface NotPlaced {
+/** Why an alias or merge cannot be expanded, and where. */
+interface AliasError {
   readonly node: unknown;
   readonly detail: string;
 }
 
-/** @returns the first that cannot be put in its place. */
-export function placeAliases(document: Document, maxDepth: number): NotPlaced | undefined {
-  const places = new Places(maxDepth);
-  places.fill(document.contents);
-  return places.problem;
+/** Expands the document in place. @returns the first error. */
+export function placeAliases(document: Document, maxDepth: number): AliasError | undefined {
+  const expander = new Expander(maxDepth);
+  expander.fill(document.contents);
+  return expander.problem;
 }
 
-/** An anchor stands before its aliases, so whatever is repeated is complete by then. */
-class Places {
-  problem: NotPlaced | undefined;
+/** An anchor precedes its aliases, so its node is already expanded when an alias refers to it. */
+class Expander {
+  problem: AliasError | undefined;
   readonly #maxDepth: number;
   readonly #anchors = new Map<string, Node>();
-  /** What the walk is inside of. */
-  readonly #around = new Set<unknown>();
-  #left = MAX_REPEATED;
+  /** The ancestors of the current node. */
+  readonly #ancestors = new Set<unknown>();
+  #budget = MAX_EXPANDED;
 
   constructor(maxDepth: number) {
     this.#maxDepth = maxDepth;
   }
 
-  /** @returns what is to stand in the place of this. */
+  /** @returns the node with its aliases expanded. */
   fill(node: unknown): unknown {
     if (this.problem !== undefined) return node;
     if (isAlias(node)) {
-      const named = this.#named(node);
-      return named !== undefined && this.#affords(named, node) ? repeated(named, node) : node;
+      const named = this.#resolve(node);
+      return named !== undefined && this.#charge(named, node) ? copyAt(named, node) : node;
     }
     if (!isNode(node)) return node;
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, node);
-    this.#around.add(node);
+    this.#ancestors.add(node);
     if (isSeq(node)) node.items = node.items.map((item) => this.fill(item));
     if (isMap(node)) {
       for (const pair of node.items) {
@@ -69,15 +69,15 @@ class Places {
       }
       if (node.items.some(isMerge)) this.#merge(node);
     }
-    this.#around.delete(node);
+    this.#ancestors.delete(node);
     return node;
   }
 
-  #named(alias: Alias): Node | undefined {
+  #resolve(alias: Alias): Node | undefined {
     const { source } = alias;
     const named = this.#anchors.get(source);
     if (named === undefined) this.#refuse(alias, `the alias *${source} has no anchor &${source} before it`);
-    else if (this.#around.has(named)) this.#refuse(alias, `the alias *${source} stands inside what it names`);
+    else if (this.#ancestors.has(named)) this.#refuse(alias, `the alias *${source} is inside its own anchor`);
     else return named;
     return undefined;
   }
@@ -86,9 +86,9 @@ class Places {
     const own = map.items.filter((pair) => !isMerge(pair));
     const names = new Set(own.map(nameOf));
     for (const { value } of map.items.filter(isMerge)) {
-      // of several, the first that says something wins
+      // the first merged mapping that has a key wins
       for (const one of isSeq(value) ? value.items : [value]) {
-        const source = isAlias(one) ? this.#named(one) : this.fill(one);
+        const source = isAlias(one) ? this.#resolve(one) : this.fill(one);
         if (this.problem !== undefined) return;
         if (!isMap(source)) {
           this.#refuse(one, '`<<` takes a mapping by its alias, as in `<<: *defaults`, or a list of such');
@@ -97,7 +97,7 @@ class Places {
         for (const pair of source.items) {
           if (names.has(nameOf(pair))) continue;
           names.add(nameOf(pair));
-          if (!this.#affords(pair, one)) return;
+          if (!this.#charge(pair, one)) return;
           own.push(pair);
         }
       }
@@ -105,13 +105,13 @@ class Places {
     map.items = own;
   }
 
-  /** Counts no further than there is room for. */
-  #affords(part: unknown, at: unknown, depth = 0): boolean {
-    if (depth > this.#maxDepth) this.#refuse(at, 'with what the aliases stand for, the document is nested too deeply');
-    else if (--this.#left < 0)
-      this.#refuse(at, `the aliases stand for more than ${MAX_REPEATED} keys and values; write them out`);
-    else if (isPair(part)) return this.#affords(part.value, at, depth);
-    else return !(isMap(part) || isSeq(part)) || part.items.every((item) => this.#affords(item, at, depth + 1));
+  /** Charges the subtree to the expansion budget, and stops as soon as that is exhausted. */
+  #charge(part: unknown, at: unknown, depth = 0): boolean {
+    if (depth > this.#maxDepth) this.#refuse(at, 'with its aliases expanded, the document is nested too deeply');
+    else if (--this.#budget < 0)
+      this.#refuse(at, `the aliases expand to more than ${MAX_EXPANDED} keys and values; write them out`);
+    else if (isPair(part)) return this.#charge(part.value, at, depth);
+    else return !(isMap(part) || isSeq(part)) || part.items.every((item) => this.#charge(item, at, depth + 1));
     return false;
   }
 
@@ -120,17 +120,17 @@ class Places {
   }
 }
 
-/** The same once more, where the alias stands. */
-function repeated(node: Node, { range }: Alias): Node {
+/** A shallow copy of the node with the position of the alias. */
+function copyAt(node: Node, { range }: Alias): Node {
   if (isScalar(node)) return Object.assign(new Scalar(node.value), { source: node.source, type: node.type, range });
   if (isMap(node)) return Object.assign(new YAMLMap(), { items: node.items, range });
   return isSeq(node) ? Object.assign(new YAMLSeq(), { items: node.items, range }) : node;
 }
 
-/** In quotes as well, as some versions of `yq` write it: nothing has a key of that name. */
+/** Also accepts a quoted `<<`, as some versions of `yq` write it. No real key has that name. */
 const isMerge = ({ key }: Pair): boolean => isScalar(key) && key.value === MERGE;
 
-/** As it is meant: a mapping's own `on` also takes the place of a merged one that YAML 1.1 has made `true` of. */
+/** The normalized key, so that a mapping's own `on` overrides a merged one that YAML 1.1 rewrote as `true`. */
 function nameOf({ key }: Pair): string {
   const name = isScalar(key) ? plainValue(String(key.value)) : '';
   return /^true$/i.test(name) ? 'on' : name;

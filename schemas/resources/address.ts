@@ -1,4 +1,4 @@
-/** Which addresses a host can hold as a virtual IP. Used on `address/prefix` as it stands in the document. */
+/** Validates a virtual IP, written as `address/prefix`. */
 import ipaddr from 'ipaddr.js';
 import { type Refused, refused } from './kind.ts';
 
@@ -16,7 +16,7 @@ const REFUSED_RANGES: Readonly<Record<string, string>> = {
   multicast: 'is a multicast address; a virtual IP must be unicast',
   loopback: 'is a loopback address, which no other machine can reach',
   linkLocal: 'is a link-local address, which means something else on every link',
-  ipv4Mapped: 'is an IPv4 address in IPv6 clothing; write it as IPv4',
+  ipv4Mapped: 'is an IPv4-mapped IPv6 address; write it as IPv4',
   rfc6145: 'is an address of a translator, not one a host can hold',
   rfc6052: 'is an address of a translator, not one a host can hold',
   teredo: 'is an address of a tunnel, not one a host can hold',
@@ -68,7 +68,7 @@ function prefixOfMask(text: string): number | undefined {
   return ipaddr.IPv4.parse(text).prefixLengthFromSubnetMask() ?? undefined;
 }
 
-/** `0.0.0.255`, as access lists of routers have it, is 24. */
+/** The wildcard mask `0.0.0.255` of a router ACL is 24. */
 function prefixOfWildcard(text: string): number | undefined {
   if (!ipaddr.IPv4.isValidFourPartDecimal(text)) return undefined;
   const inverted = text.split('.').map((part) => 255 - Number(part));

@@ -1,20 +1,20 @@
-/** What any resource may say beside what it is: its name, how long its actions may take, and what follows when it fails. */
+/** The fields that all resource types share: id, timeouts, failure policy and check. */
 import * as z from 'zod';
 import { FAILURE_COUNT, FAILURE_WINDOW_MS, MAX_OPERATION_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { checkDeclaration } from './conditions.ts';
 
-/** What follows when a resource has failed. */
+/** The possible reactions to a resource failure. */
 export const ON_FAIL = ['restart', 'move', 'stop', 'ignore', 'hold'] as const;
 
 const operationMs = z.int().positive().max(MAX_OPERATION_MS).optional();
-/** Those that the document gives; the others are of the type, the unit or the agent. */
+/** The times set in the document. The others come from the type, the unit or the OCF agent. */
 const timesSchema = z.strictObject({
   startMs: operationMs,
   stopMs: operationMs,
   monitorMs: operationMs,
   monitorIntervalMs: operationMs,
-  /** Only of a promotable OCF agent. */
+  /** Only for a promotable OCF agent. */
   promoteMs: operationMs,
   demoteMs: operationMs,
 });
@@ -39,10 +39,10 @@ export const DEFAULT_POLICY: FailurePolicy = {
   critical: true,
 };
 
-/** The group is not served without it. */
+/** True if the group cannot serve without the resource. */
 export const isNeeded = ({ critical, onFail }: FailurePolicy): boolean => critical && onFail !== 'ignore';
 
-/** `policy` is absent from what was stored before it existed. `check`: only agents that know it are told (`CHECKS`). */
+/** Old stored records have no `policy`. `check` is sent only to agents with the capability `CHECKS`. */
 export const common = {
   id: nameSchema,
   times: timesSchema,

@@ -1,6 +1,6 @@
 /**
- * What a node looks at again and again: the `check` of a resource (does it answer?) and the `needs` of a group (may it run here?). A document names
- * what is looked at, never a command: that of a `script` stands in the node's own policy.
+ * Conditions that a node probes periodically: the `check` of a resource and the `needs` of a group. A document names a
+ * target, never a command. The command of a `script` is in the node's policy.
  */
 import ipaddr from 'ipaddr.js';
 import * as z from 'zod';
@@ -14,104 +14,102 @@ import { readUnitName } from './unit-name.ts';
 export const inARow = z.int().min(1).max(MAX_MONITORS_IN_A_ROW);
 const ms = z.int().nonnegative().max(MAX_OPERATION_MS);
 
-const paceSchema = {
+const timingFields = {
   everyMs: ms.min(MIN_INTERVAL_MS),
   timeoutMs: ms.positive(),
-  /** So many looks in a row change the verdict to bad, and to good. */
+  /** Consecutive probes needed to become unhealthy (`fall`) and healthy (`rise`). */
   fall: inARow,
   rise: inARow,
 };
 
-/** An HTTP request to this machine. A redirect is an answer like any other, and is not followed. */
+/** An HTTP request to this machine. Redirects are not followed. */
 const httpTarget = {
   kind: z.literal('http'),
   /** `http:` or `https:`, with an IP address or `localhost`, without credentials. */
   url: z.string().refine((text) => URL.canParse(text), 'no URL'),
-  /** Name for the Host header and TLS. Left out: that of the URL. */
+  /** The name for the Host header and TLS. Default: the host of the URL. */
   host: z.string().optional(),
-  /** Ranges of status codes that count as well, both ends included. */
+  /** Inclusive ranges of healthy status codes. */
   status: z.array(z.tuple([z.int(), z.int()])),
   /** Text that the body has to contain. */
   contains: z.string().optional(),
 };
 /** `address`: an IP address or `localhost`. */
 const tcpTarget = { kind: z.literal('tcp'), address: z.string(), port: z.int().min(1).max(65_535) };
-/** A name of the node's own policy. */
+/** `name`: a script in the node's policy. */
 const scriptTarget = { kind: z.literal('script'), name: nameSchema };
 
-/** Only one node at a time meets it, by its nature. Left out: any number may. */
-const ofLeader = { leader: z.literal(true).optional() };
+/** Marks a leader-only condition, which only one node at a time can meet. */
+const leaderOnly = { leader: z.literal(true).optional() };
 
 export const checkDeclaration = z.discriminatedUnion('kind', [
-  z.strictObject({ ...httpTarget, ...paceSchema, graceMs: ms }),
-  z.strictObject({ ...tcpTarget, ...paceSchema, graceMs: ms }),
-  z.strictObject({ ...scriptTarget, ...paceSchema, graceMs: ms }),
+  z.strictObject({ ...httpTarget, ...timingFields, graceMs: ms }),
+  z.strictObject({ ...tcpTarget, ...timingFields, graceMs: ms }),
+  z.strictObject({ ...scriptTarget, ...timingFields, graceMs: ms }),
 ]);
-/** `graceMs`: how long after a start failures do not count, unless it has been well before. */
+/** `graceMs`: failures are ignored for this long after a start, or until the first success. */
 export type Check = z.infer<typeof checkDeclaration>;
 
 export const needDeclaration = z.discriminatedUnion('kind', [
-  z.strictObject({ ...httpTarget, ...paceSchema, ...ofLeader }),
-  z.strictObject({ ...tcpTarget, ...paceSchema, ...ofLeader }),
-  z.strictObject({ ...scriptTarget, ...paceSchema, ...ofLeader }),
+  z.strictObject({ ...httpTarget, ...timingFields, ...leaderOnly }),
+  z.strictObject({ ...tcpTarget, ...timingFields, ...leaderOnly }),
+  z.strictObject({ ...scriptTarget, ...timingFields, ...leaderOnly }),
   /** Full name of a unit that has to be active, whoever started it. */
-  z.strictObject({ kind: z.literal('service'), unit: z.string(), ...paceSchema, ...ofLeader }),
-  z.strictObject({ kind: z.literal('ping'), address: z.string(), ...paceSchema, ...ofLeader }),
-  /** By its name or an alternative one; it needs a carrier. `names`: by node, where the document has one for each; agents are told theirs as `name` (`needOn`). */
+  z.strictObject({ kind: z.literal('service'), unit: z.string(), ...timingFields, ...leaderOnly }),
+  z.strictObject({ kind: z.literal('ping'), address: z.string(), ...timingFields, ...leaderOnly }),
+  /** A link that must have a carrier, by name or altname. `needOn` resolves the per-node `names` to `name`. */
   z.strictObject({
     kind: z.literal('interface'),
     name: z.string(),
     names: z.record(nameSchema, z.string()).optional(),
-    ...paceSchema,
-    ...ofLeader,
+    ...timingFields,
+    ...leaderOnly,
   }),
 ]);
 export type Need = z.infer<typeof needDeclaration>;
-/** Whatever can be looked at. */
+/** Any condition that can be probed. */
 export type Condition = Need | Check;
 
-const paceWords = (defaults: typeof CHECK_PACE, fallToo = '') => ({
-  every: durationSchema
-    .optional()
-    .describe(`From one look to the next. Left out: ${formatDuration(defaults.everyMs)}.`),
+const timingKeys = (defaults: typeof CHECK_PACE, fallNote = '') => ({
+  every: durationSchema.optional().describe(`Probe interval. Left out: ${formatDuration(defaults.everyMs)}.`),
   timeout: durationSchema
     .optional()
-    .describe(`How long a look may take; after that it has failed. Left out: ${formatDuration(defaults.timeoutMs)}.`),
+    .describe(`A probe fails after this time. Left out: ${formatDuration(defaults.timeoutMs)}.`),
   fall: inARow
     .optional()
-    .meta({ description: `So many looks in a row must fail before it counts.${fallToo}`, default: defaults.fall }),
+    .meta({ description: `Consecutive failed probes to become unhealthy.${fallNote}`, default: defaults.fall }),
   rise: inARow
     .optional()
-    .meta({ description: 'So many looks in a row must succeed before it is well again.', default: defaults.rise }),
+    .meta({ description: 'Consecutive successful probes to become healthy again.', default: defaults.rise }),
 });
 
-const answerWords = {
+const responseKeys = {
   status: z
     .union([z.int(), line('the status')])
     .optional()
     .describe(
-      'Of `http`: the status codes that count as well, such as `200-299` or `200, 401`. A redirect is not followed. Left out: 200-399.',
+      'For `http`: the status codes that count as healthy, such as `200-299` or `200, 401`. A redirect is not followed. Left out: 200-399.',
     ),
   contains: line('the text')
     .optional()
-    .describe('Of `http`: text that the first 64 KiB of the answer must contain. Left out: any answer will do.'),
+    .describe('For `http`: text that the first 64 KiB of the response must contain. Left out: any body.'),
   host: line('the host')
     .optional()
-    .describe('Of `http`: name of the web site that is asked for. Left out: the address in the URL.'),
+    .describe('For `http`: the virtual host to request. Left out: the address in the URL.'),
 };
 
 /** One of the keys of which a condition has exactly one. */
 const targetKey = <Schema extends z.ZodType>(schema: Schema, meaning: string) =>
-  schema.optional().describe(`${meaning} Left out: another key says what is looked at.`);
+  schema.optional().describe(`${meaning} Left out: another key names the probe target.`);
 
 const http = targetKey(
   line('the URL'),
   'An `http://` or `https://` URL of this machine. Its host is an address of the node or of the group, or `localhost`.',
 );
-const tcp = targetKey(line('the address'), '`address:port` of this machine that must take a connection.');
+const tcp = targetKey(line('the address'), '`address:port` of this machine that must accept a connection.');
 const script = targetKey(
   scriptNameSchema,
-  'Name of a command in the `scripts` of the node’s policy; well if it ends with 0. The command itself never stands in a document.',
+  'Name of a command in the `scripts` of the node’s policy; healthy if it exits with 0. The command itself never appears in a document.',
 );
 
 export const checkSchema = z
@@ -121,17 +119,17 @@ export const checkSchema = z
       http,
       tcp,
       script,
-      ...paceWords(CHECK_PACE),
+      ...timingKeys(CHECK_PACE),
       grace: durationSchema
         .optional()
         .describe(
-          `After a start, failures count only when it has been well once, or after this time. Left out: ${formatDuration(CHECK_PACE.graceMs)}.`,
+          `After a start, failures count only after the first success, or after this time. Left out: ${formatDuration(CHECK_PACE.graceMs)}.`,
         ),
-      ...answerWords,
+      ...responseKeys,
     }),
   ])
   .describe(
-    'Whether it works, not only runs: looked at on its node for as long as it is up. When it fails, the resource has failed, and `onFail` says what follows. Left out: it is well as long as it runs.',
+    'A health check, probed on the node while the resource is up. If it fails, the resource has failed and `onFail` applies. Left out: the resource is healthy as long as it runs.',
   );
 
 export const needSchema = z.strictObject({
@@ -146,11 +144,11 @@ export const needSchema = z.strictObject({
   script,
   leader: z.boolean().optional().meta({
     description:
-      'Only one node at a time meets it, such as the leader of a database: that the others do not is no warning.',
+      'true: only one node at a time meets the condition, such as the leader of a database, so the other nodes raise no warning.',
     default: false,
   }),
-  ...paceWords(NEED_PACE, ' With `service` and `interface`, which tell of a change themselves, 1 if left out.'),
-  ...answerWords,
+  ...timingKeys(NEED_PACE, ' The default is 1 for `service` and `interface`, which are event-driven.'),
+  ...responseKeys,
 });
 
 type WrittenCheck = z.output<typeof checkSchema>;
@@ -160,29 +158,29 @@ type Written = WrittenNeed & Pick<Exclude<WrittenCheck, string>, 'grace'>;
 const CHECK_KINDS = ['http', 'tcp', 'script'] as const;
 const NEED_KINDS = ['service', 'http', 'tcp', 'ping', 'interface', 'script'] as const;
 
-/** @returns what the key `check` declares; undefined when something is wrong with it, which is reported. */
+/** Reads a `check` and reports its errors. @returns undefined if its target is invalid. */
 export function readCheck(written: WrittenCheck, problem: ProblemAt): Check | undefined {
   const long = typeof written === 'string' ? longForm(written) : written;
   const target = readTarget(long, CHECK_KINDS, problem);
   if (target === undefined || target.kind === 'service' || target.kind === 'ping' || target.kind === 'interface')
     return undefined;
-  const pace = readPace(long, CHECK_PACE, problem);
-  return { ...target, ...pace, graceMs: long.grace ?? CHECK_PACE.graceMs };
+  const timing = readTiming(long, CHECK_PACE, problem);
+  return { ...target, ...timing, graceMs: long.grace ?? CHECK_PACE.graceMs };
 }
 
-/** The same for an item of `needs`. @param on the nodes of its group, where they are known. */
+/** Like `readCheck`, for an item of `needs`. @param on the nodes of the group, if known. */
 export function readNeed(written: WrittenNeed, problem: ProblemAt, on?: readonly string[]): Need | undefined {
   const target = readTarget(written, NEED_KINDS, problem, on);
   if (target === undefined) return undefined;
-  const tellsItself = target.kind === 'service' || target.kind === 'interface';
+  const isEventDriven = target.kind === 'service' || target.kind === 'interface';
   return {
     ...target,
-    ...readPace(written, tellsItself ? { ...NEED_PACE, fall: 1 } : NEED_PACE, problem),
+    ...readTiming(written, isEventDriven ? { ...NEED_PACE, fall: 1 } : NEED_PACE, problem),
     ...(written.leader === true ? { leader: true } : {}),
   };
 }
 
-/** The need as this node is told it. */
+/** The need as it is sent to this node. */
 export function needOn(need: Need, node: string): Need {
   if (need.kind !== 'interface' || need.names === undefined) return need;
   const { names, ...rest } = need;
@@ -200,7 +198,7 @@ export function checkRange<At>(at: At, ms: number | undefined, minMs: number, re
   report(at, `must be ${range}, not ${formatDuration(ms)}`);
 }
 
-function readPace({ every, timeout, fall, rise }: Written, defaults: typeof CHECK_PACE, problem: ProblemAt) {
+function readTiming({ every, timeout, fall, rise }: Written, defaults: typeof CHECK_PACE, problem: ProblemAt) {
   checkRange('every', every, MIN_INTERVAL_MS, problem);
   checkRange('timeout', timeout, 1, problem);
   return {
@@ -212,7 +210,7 @@ function readPace({ every, timeout, fall, rise }: Written, defaults: typeof CHEC
 }
 
 type Target = {
-  readonly [Kind in Need['kind']]: Omit<Extract<Need, { kind: Kind }>, keyof typeof paceSchema | 'leader'>;
+  readonly [Kind in Need['kind']]: Omit<Extract<Need, { kind: Kind }>, keyof typeof timingFields | 'leader'>;
 }[Need['kind']];
 
 function readTarget(
@@ -222,12 +220,12 @@ function readTarget(
   on?: readonly string[],
 ): Target | undefined {
   const [kind, second] = kinds.filter((one) => written[one] !== undefined);
-  if (kind === undefined) return problem('', `it names nothing to look at; it needs one of ${kinds.join(', ')}`);
+  if (kind === undefined) return problem('', `no probe target; it needs one of ${kinds.join(', ')}`);
   if (second !== undefined)
-    return problem(second, `one condition looks at one thing, not at \`${kind}\` and \`${second}\`; make two of it`);
-  for (const word of ['status', 'contains', 'host'] as const)
-    if (written[word] !== undefined && kind !== 'http')
-      return problem(word, `\`${word}\` is about the answer to \`http\`; with \`${kind}\` leave it out`);
+    return problem(second, `a condition has one target, not \`${kind}\` and \`${second}\`; split it in two`);
+  for (const key of ['status', 'contains', 'host'] as const)
+    if (written[key] !== undefined && kind !== 'http')
+      return problem(key, `\`${key}\` applies only to \`http\`; with \`${kind}\` leave it out`);
   switch (kind) {
     case 'http':
       return readHttp(written, problem);
@@ -242,7 +240,7 @@ function readTarget(
     case 'ping': {
       const address = plainAddress(written.ping ?? '');
       if (address !== undefined && /^fe80:[^%]*$/.test(address)) {
-        const detail = `${address} means something else on every link; name the interface behind it`;
+        const detail = `${address} is link-local; append the interface`;
         return problem(kind, detail, `${address}%eth0`);
       }
       if (address !== undefined) return { kind, address };
@@ -250,9 +248,9 @@ function readTarget(
     }
     case 'interface': {
       let isWrong = false;
-      const wrong: ProblemAt = (...said) => {
+      const wrong: ProblemAt = (...message) => {
         isWrong = true;
-        problem(...said);
+        problem(...message);
       };
       const { interface: name = '' } = written;
       if (typeof name === 'string') checkInterface(name, kind, wrong);
@@ -266,8 +264,8 @@ function readTarget(
 }
 
 /**
- * Whoever acts on a condition that came over the network asks this first: its texts go to sockets, requests and command lines.
- * @returns why no document can have declared it.
+ * Must be called before probing a condition from the network, whose strings reach sockets, requests and commands.
+ * @returns why no valid document can have declared the condition.
  */
 export function conditionDanger(condition: Condition): string | undefined {
   let danger: string | undefined;
@@ -275,7 +273,7 @@ export function conditionDanger(condition: Condition): string | undefined {
     danger ??= detail;
   });
   if (target === undefined) return danger;
-  return hasAll(condition, target) ? undefined : `${JSON.stringify(condition)} is not how a document is read`;
+  return hasAll(condition, target) ? undefined : `${JSON.stringify(condition)} cannot come from a valid document`;
 }
 
 function writtenOf(condition: Condition): Written {
@@ -299,7 +297,7 @@ function writtenOf(condition: Condition): Written {
   }
 }
 
-/** In the kernel's spelling; undefined: it is none that one host can have. */
+/** Normalizes a unicast address to the kernel's notation. Undefined for any other text. */
 function plainAddress(text: string): string | undefined {
   const [, bare = '', zone] =
     /^([^%]*)(%[A-Za-z0-9_][A-Za-z0-9_.-]{0,14})?$/.exec(text.replace(/^\[(.*)\]$/, '$1')) ?? [];
@@ -310,38 +308,40 @@ function plainAddress(text: string): string | undefined {
   return isSingle ? `${address.toString()}${zone ?? ''}` : undefined;
 }
 
-/** A host that is looked at: an address, or `localhost`. */
+/** The host of a probe: an address, or `localhost`. */
 function hostOf(text: string): string | undefined {
   return text.toLowerCase() === 'localhost' ? 'localhost' : plainAddress(text);
 }
 
 function readHttp({ http: written = '', host, status, contains }: Written, problem: ProblemAt): Target | undefined {
-  const say = (detail: string, suggestion?: string) => problem('http', detail, suggestion);
+  const reject = (detail: string, suggestion?: string) => problem('http', detail, suggestion);
   const text = written.trim();
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || (url.protocol !== 'http:' && url.protocol !== 'https:')) {
     const withScheme = `http://${text.startsWith('/') ? '127.0.0.1' : ''}${text}`;
-    const meant = !/^[a-z]+:\/\/|\s/i.test(text) && URL.canParse(withScheme) ? withScheme : undefined;
-    return say(
-      `“${text}” is no URL that can be checked: http://…, https://… or tcp://address:port; a command is a \`script\` of the node’s policy`,
-      meant,
+    const suggestion = !/^[a-z]+:\/\/|\s/i.test(text) && URL.canParse(withScheme) ? withScheme : undefined;
+    return reject(
+      `“${text}” is not a URL that can be checked: http://…, https://… or tcp://address:port; a command is a \`script\` of the node’s policy`,
+      suggestion,
     );
   }
   if (url.username !== '' || url.password !== '')
-    return say('a document is read by many, so a URL in it has no password; use a `script` of the node’s policy');
+    return reject(
+      'a document is not secret, so a URL must not contain a password; use a `script` of the node’s policy',
+    );
   const address = hostOf(url.hostname);
   if (address === undefined) {
     const local = new URL(url);
     local.hostname = '127.0.0.1';
-    return say(
-      `“${url.hostname}” is a name; a check asks this machine by its address. For the site of that name: \`{ http: "${local.href}", host: ${url.hostname} }\``,
+    return reject(
+      `“${url.hostname}” is a name; a check probes this machine by its address. For the site of that name: \`{ http: "${local.href}", host: ${url.hostname} }\``,
     );
   }
   if (host !== undefined && !/^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?(:\d+)?$/.test(host))
     return problem('host', `“${host}” is not the name of a web site, such as www.example.org`);
   const codes = status === undefined ? [[200, 399] as [number, number]] : readStatus(String(status));
   if (codes === undefined)
-    return problem('status', `“${status}” is no range of status codes; write 200-299, or 200, 401`);
+    return problem('status', `“${status}” is not a range of status codes; write 200-299, or 200, 401`);
   url.hash = '';
   return { kind: 'http', url: url.href, status: codes, ...definedFields({ host, contains }) };
 }
@@ -360,20 +360,20 @@ function readTcp(written: string, problem: ProblemAt): Target | undefined {
   const number = Number(port);
   if (address !== undefined && number >= 1 && number <= 65_535) return { kind: 'tcp', address, port: number };
   const [, alone] = /^:?(\d{1,5})$/.exec(written.trim()) ?? [];
-  const meant = alone === undefined ? undefined : `127.0.0.1:${alone}`;
-  return problem('tcp', `“${written}” is no address with a port, such as 127.0.0.1:3306`, meant);
+  const suggestion = alone === undefined ? undefined : `127.0.0.1:${alone}`;
+  return problem('tcp', `“${written}” is not an address with a port, such as 127.0.0.1:3306`, suggestion);
 }
 
 const endpointText = ({ address, port }: Extract<Target, { kind: 'tcp' }>) =>
   `${address.includes(':') ? `[${address}]` : address}:${port}`;
 
-/** The address that is asked for an answer, without brackets; undefined: none is. */
+/** The address that the condition probes, if any, without brackets. */
 export function addressAsked(condition: Condition): string | undefined {
   if (condition.kind === 'http') return new URL(condition.url).hostname.replace(/^\[(.*)\]$/, '$1');
   return condition.kind === 'tcp' || condition.kind === 'ping' ? condition.address : undefined;
 }
 
-/** What people call a condition. Without the query of a URL, where a secret may stand. */
+/** Names a condition, without the query of a URL, which may hold a secret. Also a key on the wire: never reword it. */
 export function conditionText(condition: Condition): string {
   switch (condition.kind) {
     case 'http': {

@@ -1,6 +1,6 @@
 /**
- * A node acts on a condition, a route or a rule only if a document could have said it (`conditionDanger`, `routeDanger`, `ruleDanger`): so whatever is read
- * of a document has to pass.
+ * A node rejects a condition, route or rule that no document can declare (`conditionDanger`, `routeDanger`,
+ * `ruleDanger`), so every value parsed from a document must pass these checks.
  */
 import { equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
@@ -38,7 +38,7 @@ const target = fc.oneof(
   fc.record({ interface: some('eth0', 'br-lan', 'eth0:1', 'ü', 'a b', 'wan"1', '..') }),
 );
 
-test('whatever a document says is looked at passes for it on its node', () => {
+test('every condition parsed from a document passes the node’s validation', () => {
   let read = 0;
   const check = fc.property(target, (written) => {
     const need = readNeed(written, () => undefined);
@@ -81,7 +81,7 @@ const rule = fc
   )
   .map(([words, where]) => `${words} table ${where}`);
 
-test('whatever a document says of routes and rules passes for it on its node', () => {
+test('every route and rule parsed from a document passes the node’s validation', () => {
   const read = { routes: 0, rules: 0 };
   const check = fc.property(route, rule, (one, other) => {
     const [found, asked] = [readRoute(one, IPS), readRule(other, IPS)];

@@ -16,7 +16,7 @@ export const drbdSchema = z
     }),
   ])
   .describe(
-    'A DRBD resource: Primary on the node that has the group, Secondary and connected on the others. Its configuration stays in /etc/drbd.d on each node. A node whose copy misses writes is not granted the group.',
+    'A DRBD resource: Primary on the node that has the group, Secondary and connected on the others. Its configuration stays in /etc/drbd.d on each node. A node whose replica misses writes is not granted the group.',
   );
 
 const drbdDeclaration = z.strictObject({ type: z.literal('drbd'), ...common, resource: z.string() });
@@ -32,10 +32,10 @@ export const drbd: Kind<typeof drbdSchema, typeof drbdDeclaration> = {
   exclusive: () => 'a DRBD resource',
   endings: [
     {
-      proof: 'DRBD says that it is not Primary',
+      proof: 'DRBD reports that it is not Primary',
       by: 'the guard, which demotes it when its file system is gone',
       needs: 'a DRBD module that answers, and with 8.4 a Primary that is not frozen',
-      stuck: 'mend the disk, or reset the machine',
+      stuck: 'repair the disk, or reset the machine',
     },
   ],
   remainder: () => 'nothing',

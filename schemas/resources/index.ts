@@ -1,4 +1,4 @@
-/** The types of resources, as documents and the coordinator know them. For a new one see node-agent/resources/resource.ts. */
+/** The resource types as documents and the coordinator see them. To add one, see node-agent/resources/resource.ts. */
 import * as z from 'zod';
 import { type common, DEFAULT_POLICY } from './common.ts';
 import { drbd } from './drbd.ts';
@@ -21,7 +21,7 @@ export { type Route, type Rule, routeDanger, routeText, ruleDanger, ruleText } f
 
 /** The types that are keys of a resource in the document. A new type is added here. */
 const WRITTEN = { vip, drbd, mount, service, ocf, promote };
-/** `script` stands for two keys of the group (`onStart`, `onStop`), and not among its resources. */
+/** `script` is declared by `onStart` and `onStop` of a group, not by an item of `resources`. */
 const KINDS = { ...WRITTEN, script: scripts };
 
 export type WrittenKind = keyof typeof WRITTEN;
@@ -43,12 +43,12 @@ export type ResourceDeclaration = z.infer<typeof declarationSchema>;
 export type DeclarationOf<Type extends ResourceKind> = Extract<ResourceDeclaration, { type: Type }>;
 type Common = Pick<ResourceDeclaration, keyof typeof common>;
 export type BareOf<Type extends ResourceKind> = Omit<DeclarationOf<Type>, keyof Common>;
-/** What is to run, without its name in the group, its times and its failure policy. */
+/** A declaration without the common fields: id, times, failure policy and check. */
 export type BareDeclaration = { readonly [Type in ResourceKind]: BareOf<Type> }[ResourceKind];
 
 export const kindOf = (type: ResourceKind): Kind<z.ZodType, z.ZodType, BareDeclaration> => KINDS[type];
 
-/** The declaration as this node is told it. */
+/** The declaration as it is sent to this node. */
 export function onNode(declared: ResourceDeclaration, node: string): ResourceDeclaration {
   if (declared.type !== 'vip' || declared.interfaces === undefined) return declared;
   const { interfaces, ...rest } = declared;
@@ -56,38 +56,38 @@ export function onNode(declared: ResourceDeclaration, node: string): ResourceDec
   return name === undefined ? rest : { ...rest, interface: name };
 }
 
-/** A name made from what it is: `vip-192.0.2.10`, `drbd-r0`, `mount-srv-mysql`, `nginx`, `app-1`. */
+/** An id derived from the declaration: `vip-192.0.2.10`, `drbd-r0`, `mount-srv-mysql`, `nginx`, `app-1`. */
 export function defaultId(declaration: BareDeclaration): string {
   return kindOf(declaration.type).defaultId(declaration);
 }
 
-/** What identifies it, in whatever group and under whatever name it stands. */
+/** The exclusive keys that identify the resource, regardless of its group and id. */
 export function thingsOf(declaration: BareDeclaration): readonly Thing[] {
   return kindOf(declaration.type).things(declaration);
 }
 
-/** The same as words: a lease covers them, and agents tell them. */
+/** The exclusive keys as strings, which leases store and agents report. */
 export function thingNames(declaration: BareDeclaration): string[] {
   return thingsOf(declaration).map(({ what, name }) => `${what} ${name}`);
 }
 
-/** True if it can pass to another group of its node while it runs. */
+/** True if the resource can change to another group on its node while it runs. */
 export function canBePassed({ type }: BareDeclaration): boolean {
   return kindOf(type).isBoundToGroup !== true;
 }
 
-/** Where clients find it, without prefix lengths. */
+/** The addresses at which clients reach the resource, without prefix lengths. */
 export function addressesOf(declaration: BareDeclaration): readonly string[] {
   return kindOf(declaration.type).addresses?.(declaration) ?? [];
 }
 
-/** The key by which the document declares it; of the scripts of a group, which are one resource, the first of two. */
+/** The document key that declares the resource. For a group's scripts: `onStart` if present, else `onStop`. */
 export function keyOf(declaration: BareDeclaration): WrittenKind | keyof WrittenScripts {
   if (declaration.type !== 'script') return declaration.type;
   return declaration.onStart === undefined ? 'onStop' : 'onStart';
 }
 
-/** By what identifies them, the id of the resource that has each. */
+/** Resource ids by exclusive key. */
 export type Things = Readonly<Record<string, string>>;
 
 export function thingsIn(resources: readonly (BareDeclaration & Pick<Common, 'id'>)[]): Things {
@@ -98,27 +98,27 @@ export function endingsOf(type: ResourceKind): readonly Ending[] {
   return KINDS[type].endings;
 }
 
-/** What a changed document has to restart with it. */
+/** Determines which resources restart together when the document changes. */
 export function dependenceOf(declaration: BareDeclaration): Dependence | undefined {
   return kindOf(declaration.type).dependence?.(declaration);
 }
 
-/** What of it no two nodes may have, so that it needs a lease; undefined: it may run on several. */
+/** Describes why the resource needs a lease: `an address`. Undefined if it may run on several nodes. */
 export function belongsToOne(resource: ResourceDeclaration): string | undefined {
   return kindOf(resource.type).exclusive(resource);
 }
 
-/** What the guard would leave behind of it. `unknown`: the node finds out when it sees it run. */
+/** The state that the guard cannot remove. `unknown`: the node finds out when the resource runs. */
 export function remainderOf(declaration: BareDeclaration): Remainder | 'nothing' | 'unknown' {
   return kindOf(declaration.type).remainder(declaration);
 }
 
-/** A whole declaration, with the defaults for what is left out. */
+/** Completes a declaration with the defaults of the common fields. */
 export function declare<Declared extends BareDeclaration & Partial<Common>>(declared: Declared): Declared & Common {
   return { id: defaultId(declared), times: {}, policy: DEFAULT_POLICY, ...declared };
 }
 
-/** The abilities that an agent of this version reports for its types of resources. */
+/** The capabilities that an agent of this version reports for its resource types. */
 export const RESOURCE_ABILITIES = [
   ...new Set(ALL_KINDS.flatMap((type) => KINDS[type].capabilities).map(({ name }) => name)),
 ];

@@ -11,7 +11,7 @@ export function checkInterface(name: string, part: Parameters<ProblemAt>[0], pro
     problem(part, `“${name}” is not the name of a network interface; \`ip -br link\` lists them`);
 }
 
-/** @param on the nodes that may run it; undefined: that is not known. */
+/** @param on the nodes that may run the group, if known. */
 export function checkInterfaces(
   interfaces: Readonly<Record<string, string>>,
   on: readonly string[] | undefined,

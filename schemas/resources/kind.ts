@@ -1,6 +1,6 @@
 /**
- * What the document and the coordinator must know of a type of resource: `Kind`, one file for each type beside this one. What else a new type
- * needs is listed in node-agent/resources/resource.ts.
+ * `Kind` describes a resource type to the document parser and the coordinator. Each type has a file in this folder.
+ * node-agent/resources/resource.ts lists the other parts of a new type.
  */
 import * as z from 'zod';
 import { DURATION_HINT, durationPattern, parseDuration } from '../duration.ts';
@@ -23,52 +23,52 @@ export const durationSchema = z
   .transform((text) => parseDuration(text) ?? 0);
 
 /**
- * Something in the world that only one node may have at a time, whatever the resource or the group is called that has it. `what` and `name`
- * together identify it.
+ * Identifies, by `what` and `name`, an object that only one node may hold at a time, such as an address. Independent of
+ * the names of its resource and group.
  */
 export interface Thing {
   /** `address`, `directory`, `unit` … Stored in leases, so it never changes. */
   readonly what: string;
   readonly name: string;
-  /** Key of the document's value that names it. */
+  /** The key inside the resource at which a conflict is reported. */
   readonly part: string;
 }
 
-/** How a resource ends: a row of the table in docs/safety.md, which is made of these. */
+/** How a resource is stopped and fenced. The table in docs/safety.md is generated from these. */
 export interface Ending {
-  /** For a type that ends in several ways, which resources of it are meant: `with processes`. */
+  /** The resources that this row covers, if the type has several rows: `with processes`. */
   readonly of?: string;
-  /** What shows that nothing of it is left on a node. */
+  /** The evidence that the resource is fully stopped on a node. */
   readonly proof: string;
-  /** Who takes it away when its node has lost the lease, and the agent does not stop it in time. */
+  /** The component that removes the resource if the lease is lost and the agent does not stop it in time. */
   readonly by: string;
-  /** What that needs. */
+  /** The preconditions of that removal. */
   readonly needs: string;
-  /** What a person does where the proof cannot come any more. */
+  /** The operator's remedy if the stop can no longer be confirmed. */
   readonly stuck: string;
 }
 
-/** What the guard does with a resource that is no process, address, file system or DRBD role. */
+/** Fencing of a resource that is not a process, address, file system or DRBD role. */
 export const BY_RESET = {
-  by: 'nobody but its own stop; a watchdog resets the node',
+  by: 'only its own stop; otherwise a watchdog resets the node',
   needs: '`fence: watchdog` or `always`',
 };
 
-/** Something of a resource that the guard cannot take away. */
+/** State of a resource that the guard cannot remove. */
 export interface Remainder {
   /** In a few words: `Docker runs the container`. */
   readonly why: string;
-  /** The type of resource that does the same and can be taken away, where there is one. */
+  /** An equivalent resource type that the guard can remove, if any. */
   readonly instead?: 'vip' | 'mount' | 'drbd' | 'service';
 }
 
 /**
- * What a changed document has to restart with a resource. `independent`: it needs no other resource of its group, and none needs it. `leaf`: it may
- * need those before it, and none needs it. Left out: those after it may need it.
+ * Determines which resources restart together when the document changes. `independent`: no dependencies in either
+ * direction. `leaf`: may depend on earlier resources, and has no dependents. Absent: later resources may depend on it.
  */
 export type Dependence = 'independent' | 'leaf';
 
-/** The name by which a document accepts that the guard leaves something of a resource behind, and another node starts it all the same. */
+/** The `acceptRisk` value that lets another node start a resource that the guard could not remove. */
 export const TWICE_RISK = 'may-run-twice';
 export const twiceRiskSchema = (meaning: string) =>
   z.literal(TWICE_RISK).optional().describe(`${meaning} Left out: no risk is accepted, and a warning stays.`);
@@ -76,18 +76,18 @@ export const twiceRiskSchema = (meaning: string) =>
 /** Reports an error in a value of the document. @param part the key or path inside that value. */
 export type ProblemAt = (part: string | readonly (string | number)[], detail: string, suggestion?: string) => undefined;
 
-/** What an agent must report among its `abilities` before it is sent a type or key that the first release lacks. */
+/** An agent must report this among its `abilities` before it is sent a type or key that the first release lacks. */
 export type Capability = {
   readonly name: string;
   /** The keys of the declaration that it covers. Absent: the whole type. */
   readonly keys?: readonly string[];
-  /** What is not sent to an agent without it: an agent rejects the whole configuration over one unknown key. */
+  /** The part withheld from an agent without the capability: one unknown key makes it reject the configuration. */
   readonly omit: 'keys' | 'resource';
   /** Completes "its agent knows …". Absent: such an agent may run the resource without the keys. */
   readonly refusal?: string;
 } & ({ readonly omit: 'keys' } | { readonly refusal: string });
 
-/** What a type declares, without the keys that all types share (common.ts). */
+/** A declaration without the fields that all types share (common.ts). */
 export type Bare<Declaration extends z.ZodType> = Omit<z.infer<Declaration>, 'id' | 'times' | 'policy' | 'check'>;
 
 /** One type of resource. */
@@ -100,27 +100,27 @@ export interface Kind<Schema extends z.ZodType, Declaration extends z.ZodType, D
   readonly times: OperationTimes;
   readonly capabilities: readonly Capability[];
   /**
-   * @param on the nodes that may run it; undefined: that is not known.
-   * @returns undefined when something is wrong, which is reported; a list where one resource of the document stands for several.
+   * @param on the nodes that may run the group, if known.
+   * @returns undefined after reporting an error, or a list if one item declares several resources.
    */
   read(
     written: z.output<Schema>,
     problem: ProblemAt,
     on: readonly string[] | undefined,
   ): Declared | undefined | readonly (Declared | undefined)[];
-  /** A name that says what it is and fits everywhere. */
+  /** A descriptive id that is a valid name. */
   defaultId(declared: Declared): string;
-  /** What identifies it. */
+  /** The exclusive keys that identify the resource. */
   things(declared: Declared): readonly Thing[];
-  /** Where clients find it, without prefix lengths. Left out: no resource of this type has an address. */
+  /** The addresses at which clients reach the resource, without prefix lengths. Absent if the type has none. */
   addresses?(declared: Declared): readonly string[];
   readonly endings: readonly Ending[];
-  /** What only one node may have, so that it needs a lease: `an address`. Undefined: it may run everywhere. */
+  /** Describes why the resource needs a lease: `an address`. Undefined if it may run everywhere. */
   exclusive(declared: Declared): string | undefined;
   /** Its processes stay in the cgroup of the group that started them, so it cannot change groups while it runs. */
   readonly isBoundToGroup?: true;
   dependence?(declared: Declared): Dependence | undefined;
-  /** What the guard would leave behind. `unknown`: the node finds out when it sees it run (`outside` in its report). */
+  /** The state that the guard cannot remove. `unknown`: the node finds out at run time and reports `outside`. */
   remainder(declared: Declared): Remainder | 'nothing' | 'unknown';
 }
 
@@ -133,17 +133,17 @@ export interface Refused {
 
 export const refused = (detail: string, suggestion?: string): Refused => ({ ok: false, detail, suggestion });
 
-/** Whether every field of `fields` stands in `whole`, with the same value. */
+/** True if `whole` has every field of `fields` with the same value. */
 export const hasAll = (whole: object, fields: object): boolean =>
   Object.entries(fields).every(([key, value]) => JSON.stringify(Reflect.get(whole, key)) === JSON.stringify(value));
 
-/** Makes a name of a text, or takes `otherwise` where nothing of it is left. */
-export function nameFrom(text: string, otherwise: string): string {
+/** Derives a valid name from a text, or returns `fallback`. */
+export function nameFrom(text: string, fallback: string): string {
   const name = text
     .toLowerCase()
     .slice(0, MAX_NAME_LENGTH - 4)
     .replaceAll(/^[^a-z0-9]+|[^a-z0-9]+$/g, '');
-  return nameSchema.safeParse(name).success ? name : otherwise;
+  return nameSchema.safeParse(name).success ? name : fallback;
 }
 
 /** The fields whose value is not undefined, in their order: a declaration has no key without a value. */

@@ -1,7 +1,7 @@
-/** Which file systems may be mounted where. Used on a `mount` as it stands in the document; the node's policy narrows it further. */
+/** Validates the fields of a `mount`. The node's policy restricts them further. */
 import { nearest } from '../spelling.ts';
 
-/** File systems whose device number is that of their block device: what is in use can be told for certain. */
+/** File systems whose device number is that of their block device, so that their use can be detected reliably. */
 export const MOUNT_FILE_SYSTEMS = ['ext4', 'ext3', 'ext2', 'xfs', 'f2fs', 'vfat', 'exfat'] as const;
 
 interface MountFields {
@@ -17,7 +17,7 @@ interface MountProblem {
   readonly suggestion?: string;
 }
 
-/** `UUID=…` and its kind, as fstab(5) has it and blkid prints it, by the path that udev gives the same device. */
+/** Converts a tag of fstab(5) or blkid, such as `UUID=…`, to its udev path. */
 export function devicePath(written: string): string {
   const [, tag, , value] = /^(UUID|LABEL|PARTUUID|PARTLABEL|ID)=(["']?)([^"']+)\2$/.exec(written) ?? [];
   return tag === undefined ? written : `/dev/disk/by-${tag.toLowerCase()}/${value}`;
@@ -27,7 +27,7 @@ export function devicePath(written: string): string {
 export const mountLine = ({ device, directory, fstype, options }: MountFields): string =>
   [device, directory, fstype, ...(options === undefined ? [] : [options])].join(' ');
 
-/** Takes such a line apart. @returns the fields, or what is wrong with the line as a whole. */
+/** The inverse of `mountLine`. @returns the fields, or an error for the whole line. */
 export function readMountLine(text: string): MountFields | { readonly detail: string; readonly suggestion?: string } {
   const [device, directory, fstype, options, ...more] = text.trim().split(/\s+/);
   const form = '`device directory fstype [options]`, for example `/dev/drbd0 /srv/mysql ext4`';
@@ -41,7 +41,7 @@ export function readMountLine(text: string): MountFields | { readonly detail: st
   };
 }
 
-/** @returns everything that is wrong with a mount, each with the part that it is about. */
+/** @returns all errors of a mount, each with its field. */
 export function mountProblems(mount: MountFields): MountProblem[] {
   const found: (MountProblem | undefined)[] = [
     deviceProblem(mount.device),
@@ -52,12 +52,12 @@ export function mountProblems(mount: MountFields): MountProblem[] {
   return found.filter((problem) => problem !== undefined);
 }
 
-/** Is one mount point below the other? */
+/** True if `directory` is strictly below `above`. */
 export function isBelow(directory: string, above: string): boolean {
   return directory.startsWith(`${above}/`);
 }
 
-/** Letters that need no quoting anywhere, and no way up: what a node's policy takes. */
+/** Like the node's policy, accepts only absolute paths without `.`, `..` or characters that need quoting. */
 function pathProblem(path: string): string | undefined {
   if (!path.startsWith('/')) return 'is not an absolute path';
   const bad = /[^A-Za-z0-9_./:@%+=,-]/.exec(path);
@@ -68,13 +68,13 @@ function pathProblem(path: string): string | undefined {
   return undefined;
 }
 
-/** The guard takes a mount point in one line of its protocol. */
+/** A mount point must fit into one line of the guard's protocol. */
 const MAX_PATH_LENGTH = 255;
 
-/** Without doubled slashes and one at the end. */
+/** Removes repeated and trailing slashes. */
 export const plainPath = (path: string) => path.replaceAll(/\/{2,}/g, '/').replace(/(?<=.)\/$/, '');
 
-/** No block devices: anybody may put a file there, or the path leads elsewhere. The node's policy relies on this. */
+/** Paths in /dev that are world-writable or lead to no block device. The node's policy relies on this. */
 export const NO_DEVICES = /^\/dev\/(?:shm|fd|mqueue|pts|std(?:in|out|err)|core|char|hugepages|net)(?:\/|$)/;
 
 function deviceProblem(device: string): MountProblem | undefined {
@@ -82,11 +82,11 @@ function deviceProblem(device: string): MountProblem | undefined {
   const path = pathProblem(device);
   if (path !== undefined) return problem(`the device “${device}” ${path}`);
   if (!device.startsWith('/dev/') || NO_DEVICES.test(device))
-    return problem(`“${device}” is no block device: devices are only taken from /dev`);
+    return problem(`“${device}” is not a block device below /dev`);
   return undefined;
 }
 
-/** Directories of the system itself: what is mounted over one of them hides it from everything that runs. */
+/** System directories, which a mount would hide from all processes. */
 const SYSTEM = /^\/(?:bin|boot|dev|etc|lib|lib32|lib64|libx32|proc|run|sbin|sys)(?:\/|$)/;
 const SYSTEM_ITSELF = new Set(
   '/ /root /tmp /usr /var /var/cache /var/lib /var/local /var/lock /var/log /var/run /var/spool /var/tmp'.split(' '),
@@ -99,18 +99,18 @@ function directoryProblem(directory: string): MountProblem | undefined {
   if (SYSTEM.test(directory) || SYSTEM_ITSELF.has(directory) || SYSTEM_BELOW.test(directory))
     return {
       part: 'directory',
-      detail: `${directory} is a directory of the system; mount below /srv, /mnt, /home, /opt or a directory of /var/lib`,
+      detail: `${directory} is a system directory; mount below /srv, /mnt, /home, /opt or a directory of /var/lib`,
     };
   return undefined;
 }
 
 /** Why a well-known file system is not among those that can be mounted. */
 const NOT_MOUNTED: Readonly<Record<string, string>> = {
-  btrfs: 'its device number is not that of its disk, so whether it is in use could not be told',
-  bcachefs: 'its device number is not that of its disk, so whether it is in use could not be told',
+  btrfs: 'its device number is not that of its disk, so its use cannot be detected',
+  bcachefs: 'its device number is not that of its disk, so its use cannot be detected',
   zfs: 'it is not mounted from a block device',
-  gfs2: 'it is mounted on all nodes at once, which is no work for a lease',
-  ocfs2: 'it is mounted on all nodes at once, which is no work for a lease',
+  gfs2: 'it is mounted on all nodes at once, so it needs no lease',
+  ocfs2: 'it is mounted on all nodes at once, so it needs no lease',
   nfs: 'it is not mounted from a block device',
   nfs4: 'it is not mounted from a block device',
   cifs: 'it is not mounted from a block device',
@@ -122,12 +122,12 @@ function typeProblem(fstype: string): MountProblem | undefined {
   const near = why === undefined ? nearest(fstype, MOUNT_FILE_SYSTEMS) : undefined;
   return {
     part: 'fstype',
-    detail: `file system “${fstype}” cannot be run${why === undefined ? '' : `: ${why}`}; known are ${MOUNT_FILE_SYSTEMS.join(', ')}`,
+    detail: `file system “${fstype}” is not supported${why === undefined ? '' : `: ${why}`}; known are ${MOUNT_FILE_SYSTEMS.join(', ')}`,
     ...(near === undefined ? {} : { suggestion: near }),
   };
 }
 
-/** They mount something else than was asked for, run a helper program, or change who may unmount. */
+/** Options that change the mount source, run a helper program, or change who may unmount. */
 const REFUSED_OPTIONS = new Set(
   'bind rbind move remount loop offset sizelimit helper uhelper shared rshared slave rslave private rprivate unbindable user users owner group'.split(
     ' ',
@@ -143,7 +143,7 @@ export function optionsProblem(options: string): MountProblem | undefined {
       return problem(`“${option}” is not a mount option; write them as in /etc/fstab: noatime,commit=5`);
     if (REFUSED_OPTIONS.has(name) || /^x-/i.test(name))
       return problem(
-        `the mount option \`${option}\` is not taken: it would mount something else, or let others unmount`,
+        `the mount option \`${option}\` is not allowed: it would mount something else, or let others unmount`,
       );
   }
   return undefined;

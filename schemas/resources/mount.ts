@@ -4,7 +4,7 @@ import { common } from './common.ts';
 import { type Kind, line } from './kind.ts';
 import { devicePath, MOUNT_FILE_SYSTEMS, mountLine, mountProblems, plainPath, readMountLine } from './mount-fields.ts';
 
-/** `auto`: what is not clean and cannot be mended by the kernel at the mount is checked first, as at boot (`e2fsck -p`). */
+/** `auto`: as at boot, run `e2fsck -p` first if the file system is unclean and the kernel cannot recover it. */
 export const FSCK_POLICIES = ['auto', 'never'] as const;
 export const SHARED_DISK_RISK = 'shared-disk-without-watchdog';
 const DEFAULTS = { fsck: 'auto', disk: 'local' } as const;
@@ -16,14 +16,14 @@ const mountSchema = z
       device: line('the device').describe(
         'A block device by any name below /dev; names are compared by device number.',
       ),
-      directory: line('the directory').describe('The mount point; made where it is missing.'),
+      directory: line('the directory').describe('The mount point; created if missing.'),
       fstype: line('the file system').describe(`One of ${MOUNT_FILE_SYSTEMS.join(', ')}.`),
       options: line('the options')
         .optional()
         .describe('As in /etc/fstab: noatime,commit=5. Left out: the defaults of the file system.'),
       fsck: z.enum(FSCK_POLICIES).optional().meta({
         description:
-          'auto: checked before the mount, as at boot, when it is not clean and the kernel cannot mend it; never: not at all.',
+          'auto: checked before the mount, as at boot, when it is not clean and the kernel cannot recover it; never: not at all.',
         default: DEFAULTS.fsck,
       }),
       disk: z.enum(['local', 'shared']).optional().meta({
@@ -35,7 +35,7 @@ const mountSchema = z
         .literal(SHARED_DISK_RISK)
         .optional()
         .describe(
-          'Taken with `disk: shared` only: the group may run on nodes without a watchdog, which would reset a node that cannot let go of the disk. Left out: no risk is accepted, and the group demands a watchdog.',
+          'Valid with `disk: shared` only: the group may run on nodes without a watchdog, which would reset a node that cannot release the disk. Left out: no risk is accepted, and the group demands a watchdog.',
         ),
     }),
   ])
@@ -69,7 +69,7 @@ export const mount: Kind<typeof mountSchema, typeof mountDeclaration> = {
     const plain = { ...fields, device, directory };
     const problems = mountProblems(plain);
     for (const { part, detail, suggestion } of problems) {
-      // of a line the whole is one value, so the whole is suggested
+      // the short form is one value, so suggest the whole line
       const line = suggestion === undefined ? undefined : mountLine({ ...plain, [part]: suggestion });
       problem(part, detail, typeof written === 'string' ? line : suggestion);
     }
@@ -98,11 +98,11 @@ export const mount: Kind<typeof mountSchema, typeof mountDeclaration> = {
   endings: [
     {
       proof: 'no process sees it mounted',
-      by: 'the guard, which kills who uses it and unmounts it',
-      needs: 'a disk that takes what was not written yet; with `disk: shared` a watchdog',
-      stuck: 'mend the disk, or reset the machine',
+      by: 'the guard, which kills the processes that use it and unmounts it',
+      needs: 'a disk that accepts the pending writes; with `disk: shared` a watchdog',
+      stuck: 'repair the disk, or reset the machine',
     },
   ],
-  // a shared disk demands a watchdog by itself (document/fence.ts)
+  // a shared disk already requires a watchdog (document/fence.ts)
   remainder: () => 'nothing',
 };

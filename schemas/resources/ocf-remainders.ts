@@ -1,14 +1,14 @@
 /**
- * What well-known OCF agents leave behind when only the processes of their control group are killed. Of an agent that is not listed the node
- * finds out: one that runs daemons of its own leaves nothing.
+ * The state that well-known OCF agents leave behind when their cgroup is killed. For other agents the node finds out at
+ * run time: an agent that runs its own daemons leaves nothing.
  */
 import type { Remainder } from './kind.ts';
 
-const container = (who: string): Remainder => ({ why: `${who} runs the container` });
+const container = (runtime: string): Remainder => ({ why: `${runtime} runs the container` });
 const machine: Remainder = { why: 'the hypervisor runs the virtual machine' };
 const address: Remainder = { why: 'the address stays', instead: 'vip' };
 const role: Remainder = { why: 'the resource stays up, and may be Primary', instead: 'drbd' };
-const target: Remainder = { why: 'the kernel goes on serving it' };
+const target: Remainder = { why: 'the kernel keeps serving it' };
 const array: Remainder = { why: 'the array stays assembled' };
 const volumes: Remainder = { why: 'the volume group stays active' };
 
@@ -26,7 +26,7 @@ export const OCF_REMAINDERS: Readonly<Record<string, Remainder>> = {
   'heartbeat:mdraid': array,
   'heartbeat:crypt': { why: 'the encrypted device stays open' },
   'heartbeat:exportfs': { why: 'the export stays' },
-  'heartbeat:nfsserver': { why: 'the kernel goes on serving NFS' },
+  'heartbeat:nfsserver': { why: 'the kernel keeps serving NFS' },
   'heartbeat:iSCSITarget': target,
   'heartbeat:iSCSILogicalUnit': target,
   'heartbeat:nvmet-subsystem': target,
@@ -41,7 +41,7 @@ export const OCF_REMAINDERS: Readonly<Record<string, Remainder>> = {
   'heartbeat:vmware': machine,
 };
 
-/** They set up nothing, or what every node may have at once. */
+/** Agents that create no state, or only state that all nodes may have at once. */
 const HARMLESS = new Set(
   `heartbeat:Delay heartbeat:Dummy heartbeat:Stateful heartbeat:MailTo heartbeat:SendArp
   heartbeat:Route heartbeat:IPsrcaddr heartbeat:portblock heartbeat:symlink heartbeat:SysInfo
@@ -49,13 +49,13 @@ const HARMLESS = new Set(
   pacemaker:Dummy pacemaker:Stateful pacemaker:SysInfo pacemaker:ping`.split(/\s+/),
 );
 
-/** Of these several nodes may have one mounted at a time. */
+/** File systems that several nodes may mount at once. */
 const SHARED_FILE_SYSTEMS = new Set(
   'nfs nfs4 cifs smbfs ceph glusterfs lustre gfs gfs2 ocfs2 tmpfs overlay none'.split(' '),
 );
 
-/** What of these belongs to one node at a time, however they are stopped. */
-const OF_ONE_NODE: ReadonlyMap<Remainder, string> = new Map([
+/** Remainders that are exclusive to one node, with their descriptions. */
+const EXCLUSIVE: ReadonlyMap<Remainder, string> = new Map([
   [address, 'an address'],
   [role, 'a DRBD resource'],
   [array, 'a disk'],
@@ -64,11 +64,11 @@ const OF_ONE_NODE: ReadonlyMap<Remainder, string> = new Map([
 ]);
 const DISKS = new Set(['heartbeat:Filesystem', 'heartbeat:ZFS', 'heartbeat:crypt']);
 
-/** @returns what the agent has that only one node may have at a time; undefined: nothing, or nobody knows. */
+/** Describes the exclusive resource that the agent manages. Undefined if there is none or the agent is unknown. */
 export function ofOneNode(agent: string, params: Readonly<Record<string, string>>): string | undefined {
   const remainder = remainderOf(agent, params);
   if (remainder === 'nothing' || remainder === 'unknown') return undefined;
-  return DISKS.has(agent) ? 'a disk' : OF_ONE_NODE.get(remainder);
+  return DISKS.has(agent) ? 'a disk' : EXCLUSIVE.get(remainder);
 }
 
 export function remainderOf(
@@ -76,7 +76,7 @@ export function remainderOf(
   params: Readonly<Record<string, string>>,
 ): Remainder | 'nothing' | 'unknown' {
   if (HARMLESS.has(agent)) return 'nothing';
-  // a server of Lustre mounts a disk, a client the server
+  // a Lustre server mounts a disk, and a client mounts the server
   const isLustreTarget = params.fstype === 'lustre' && !params.device?.includes(':/');
   if (agent === 'heartbeat:Filesystem' && !isLustreTarget && SHARED_FILE_SYSTEMS.has(params.fstype ?? ''))
     return 'nothing';

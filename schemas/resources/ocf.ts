@@ -39,7 +39,7 @@ const ocfSchema = z
         'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (replicated.md). Left out: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
       ),
     acceptRisk: twiceRiskSchema(
-      'For an agent whose resource is no process of its own (a container, a volume group, an address): another node may start it although the silent one still has it.',
+      'For an agent whose resource is not a process (a container, a volume group, an address): another node may start it while a lost node still has it.',
     ),
   })
   .describe('A resource run by an OCF agent (1.0 or 1.1), as Pacemaker runs them.');
@@ -53,7 +53,7 @@ const ocfDeclaration = z.strictObject({
   replicationScript: nameSchema.optional(),
 });
 
-/** By their names, agents that add addresses. */
+/** Matches the names of agents that add addresses. */
 const ADDRESSES = /:(IPaddr2?|IPv6addr)$/;
 
 /** By agent, the parameter with the address at which clients find the group: on a network, or in a cloud. */
@@ -73,7 +73,7 @@ const CLIENT_ADDRESSES: Readonly<Record<string, string>> = {
   'heartbeat:openstack-virtual-ip': 'ip',
 };
 
-/** The agent probes the replication state of promotable instances, and reports how their promotions end (replication.ts). */
+/** The agent probes the replication state of promotable instances and reports promotion results (replication.ts). */
 export const PROBES_REPLICATION = 'probes-replication';
 
 export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
@@ -85,7 +85,7 @@ export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
     { name: PROBES_REPLICATION, keys: ['replicationScript'], omit: 'keys' },
   ],
   read({ agent: written, params = {}, promotable = false, replicationScript, acceptRisk }, problem) {
-    // Pacemaker writes the standard before it: ocf:heartbeat:nginx
+    // Pacemaker prefixes the class: ocf:heartbeat:nginx
     const agent = written.replace(/^ocf::?(?=[^:]+:)/, '');
     if (acceptRisk !== undefined && remainderOf(agent, params) === 'nothing')
       problem('acceptRisk', `${agent} leaves nothing behind that two nodes may not have: leave \`acceptRisk\` out`);
@@ -102,7 +102,7 @@ export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
     };
   },
   defaultId: ({ agent }) => nameFrom(agent.slice(agent.indexOf(':') + 1), 'ocf'),
-  /** Two of a document may be alike: whether that makes sense only the agent knows. */
+  /** Two resources may have the same key: only the agent knows whether they conflict. */
   things({ agent, params }) {
     const sorted = Object.entries(params).toSorted(([a], [b]) => (a < b ? -1 : 1));
     return [
@@ -119,16 +119,16 @@ export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
   endings: [
     {
       of: 'with processes',
-      proof: 'its `stop` succeeded and no process is left; or they were killed, and its monitor says "not running"',
+      proof: 'its `stop` succeeded and no process is left; or they were killed, and its monitor reports "not running"',
       by: 'the guard, which kills them',
       needs: 'processes that can be killed',
       stuck: 'reset the machine',
     },
     {
       of: 'without processes (container, pool, export)',
-      proof: 'its monitor says "not running" after a `stop`; "not installed" (5) is no proof',
+      proof: 'its monitor reports "not running" after a `stop`; "not installed" (5) is no proof',
       ...BY_RESET,
-      stuck: 'mend the agent or install its software again; the next `stop` and monitor find it gone',
+      stuck: 'repair the agent or reinstall its software; the next `stop` and monitor find it gone',
     },
   ],
   remainder: ({ agent, params }) => remainderOf(agent, params),

@@ -1,4 +1,4 @@
-/** `promote: GROUP`: the instance of a promotable OCF agent is promoted on the node that has the lease, and demoted when the group stops. */
+/** `promote: GROUP` promotes the instance of an OCF agent on the lease holder, and demotes it when the group stops. */
 import * as z from 'zod';
 import { OPERATION_TIMES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
@@ -9,7 +9,7 @@ const promoteSchema = nameSchema.describe(
   'A group that runs everywhere and has an `ocf` with `promotable: true`. Its instance is promoted on the node that runs this group, and demoted when this group stops. See replicated.md.',
 );
 
-/** `group`: the one that runs the instances, by its name in the document. */
+/** `group`: the document name of the group that runs the instances. */
 const promoteDeclaration = z.strictObject({ type: z.literal('promote'), ...common, group: nameSchema });
 
 /** The agent runs promotable OCF agents, and `promote`. */
@@ -30,7 +30,7 @@ export const promote: Kind<typeof promoteSchema, typeof promoteDeclaration> = {
   isBoundToGroup: true,
   endings: [
     {
-      proof: 'its `demote` succeeded and its monitor no longer says "promoted"; or its processes were killed',
+      proof: 'its `demote` succeeded and its monitor no longer reports "promoted"; or its processes were killed',
       by: 'the guard, which kills the instance',
       needs: 'processes that can be killed',
       stuck: 'reset the machine',

@@ -1,6 +1,6 @@
 /**
- * `onStart` and `onStop` of a group: commands by name, which stand in the policy of each node. Together they are one resource, the last of the group, so
- * they follow its order, its failures and its moves like any other.
+ * `onStart` and `onStop` of a group name commands in each node's policy. Together they form the group's last resource,
+ * so that ordering, failure handling and moves apply to them as to any other.
  */
 import * as z from 'zod';
 import { formatDuration } from '../duration.ts';
@@ -13,7 +13,7 @@ const script = scriptNameSchema.describe('Its name in the `scripts` of the nodeâ
 const timeout = (limitMs: number) =>
   durationSchema
     .optional()
-    .describe(`After so long it is ended, and has failed. Left out: ${formatDuration(limitMs)}.`);
+    .describe(`The script is killed and fails after this time. Left out: ${formatDuration(limitMs)}.`);
 const nameAlone = scriptNameSchema.describe('name of a script');
 
 export const onStartSchema = z
@@ -29,12 +29,12 @@ export const onStopSchema = z
       script,
       timeout: timeout(OPERATION_TIMES.script.stopMs),
       acceptRisk: twiceRiskSchema(
-        'Accept that it does not run on a node that loses its lease or its power, so that what it takes back stays there while another node has the group.',
+        'Accept that the script does not run on a node that loses its lease or its power, so that the state it would undo remains there while another node has the group.',
       ),
     }),
   ])
   .describe(
-    'The same, run before the first resource is stopped. If it fails, that is told, and the group stops all the same. Left out: none.',
+    'Like `onStart`, but run before the first resource is stopped. A failure is reported, and the group stops anyway. Left out: none.',
   );
 
 const scriptSchema = z.object({ onStart: onStartSchema.optional(), onStop: onStopSchema.optional() });
@@ -50,7 +50,7 @@ const scriptDeclaration = z.strictObject({
 
 const nameOf = (written: WrittenScripts['onStart']) => (typeof written === 'object' ? written.script : written);
 
-/** What the two keys of a group declare. */
+/** The declaration for a group's `onStart` and `onStop`. */
 export function readScripts(written: WrittenScripts): Bare<typeof scriptDeclaration> {
   return { type: 'script', ...definedFields({ onStart: nameOf(written.onStart), onStop: nameOf(written.onStop) }) };
 }
@@ -71,7 +71,7 @@ export const scripts: Kind<typeof scriptSchema, typeof scriptDeclaration> = {
   isBoundToGroup: true,
   endings: [
     {
-      proof: 'the script has ended, whether well or not',
+      proof: 'the script has exited, with any status',
       ...BY_RESET,
       stuck: 'undo by hand what `onStart` did',
     },
@@ -80,7 +80,7 @@ export const scripts: Kind<typeof scriptSchema, typeof scriptDeclaration> = {
     onStop === undefined ? 'nothing' : { why: `\`onStop: ${onStop}\` does not run when the lease is lost` },
 };
 
-/** Names of the scripts that it runs. */
+/** The names of the scripts that the resource runs. */
 export function scriptNames({ onStart, onStop }: Pick<Bare<typeof scriptDeclaration>, 'onStart' | 'onStop'>): string[] {
   return [...new Set([onStart, onStop])].filter((name) => name !== undefined);
 }

@@ -10,7 +10,7 @@ const serviceSchema = z
     z.strictObject({
       unit: line('the unit').describe('Its name; .service may be left out: mariadb, app@1.service.'),
       acceptRisk: twiceRiskSchema(
-        'For a unit that leaves something behind which is no process of its own, such as a oneshot unit: another node may start it although the silent one still has it.',
+        'For a unit that leaves state other than processes behind, such as a oneshot unit: another node may start it while a lost node still has it.',
       ),
     }),
   ])
@@ -37,16 +37,16 @@ export const service: Kind<typeof serviceSchema, typeof serviceDeclaration> = {
   endings: [
     {
       of: 'with processes',
-      proof: 'systemd calls the unit down, and no process is left',
+      proof: 'systemd reports the unit down, and no process is left',
       by: 'the guard, which kills them',
       needs: 'processes that can be killed',
       stuck: 'reset the machine',
     },
     {
       of: 'with `RemainAfterExit=yes`, `ExecStop=` and no process',
-      proof: 'systemd calls it down, and every `ExecStop=` ended well',
+      proof: 'systemd reports the unit down, and every `ExecStop=` succeeded',
       ...BY_RESET,
-      stuck: 'see to it that it is gone, then `systemctl reset-failed UNIT`',
+      stuck: 'remove its state by hand, then `systemctl reset-failed UNIT`',
     },
   ],
   remainder: () => 'unknown',

@@ -9,10 +9,10 @@ const MAX_UNIT_LENGTH = 255;
 const OTHER_TYPES = /\.(socket|device|mount|automount|swap|target|path|timer|slice|scope|snapshot)$/;
 const SERVICE = /^[A-Za-z0-9_][A-Za-z0-9:_.\\-]*(?:@[A-Za-z0-9:_.\\-]+)?\.service$/;
 
-/** As Pacemaker writes whose service it is; scripts of SysV are units as well. */
+/** Pacemaker's class prefix. SysV scripts are units too. */
 const CLASS = /^(?:systemd|service|lsb):(?=.)/;
 
-/** @returns the full name (`mariadb` is `mariadb.service`, `app@1` is `app@1.service`), or why it is not that of a service. */
+/** @returns the full unit name (`app@1` is `app@1.service`), or why the text does not name a service. */
 export function readUnitName(written: string): UnitVerdict {
   const text = written.replace(CLASS, '');
   const other = OTHER_TYPES.exec(text);

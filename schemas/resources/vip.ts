@@ -10,7 +10,7 @@ import { type Read, readRoute, readRule, routeDeclaration, ruleDeclaration } fro
 
 const addressLine = line('the address').describe('`address/prefix`');
 const several = z.array(addressLine).min(1, 'name at least one address').max(MAX_RESOURCES_PER_GROUP);
-const wayLine = (what: string) => {
+const routingLines = (what: string) => {
   const one = line(what);
   return z.union([one.transform((text) => [text]), z.array(one).max(MAX_WAYS, `at most ${MAX_WAYS}`)]).optional();
 };
@@ -18,12 +18,12 @@ const wayLine = (what: string) => {
 const vipSchema = z
   .union([
     addressLine,
-    several.describe('Several addresses, which come and go together.'),
+    several.describe('Several addresses, which are added and removed together.'),
     z.strictObject({
       address: z
         .union([addressLine, several])
         .describe(
-          '`address/prefix`, IPv4 or IPv6, with the prefix length of its subnet; or a list, whose addresses come and go together.',
+          '`address/prefix`, IPv4 or IPv6, with the prefix length of its subnet; or a list, whose addresses are added and removed together.',
         ),
       interface: interfaceSchema
         .optional()
@@ -33,18 +33,18 @@ const vipSchema = z
       patience: durationSchema
         .optional()
         .describe(
-          `How long the link of the interface may be away before the group is given up. Left out: ${formatDuration(LINK_PATIENCE_MS)}. \`0s\`: not at all.`,
+          `Grace period for a link that is down, after which the node releases the group. Left out: ${formatDuration(LINK_PATIENCE_MS)}. \`0s\`: no grace period.`,
         ),
-      route: wayLine('the route').describe(
-        'Routes that come and go with the address, in the words of `ip route`: `default via 192.0.2.1 table 100`. Known are `via`, `dev`, `table`, `metric` and `onlink`; their source is the address. Left out: none.',
+      route: routingLines('the route').describe(
+        'Routes that are added and removed with the address, in the syntax of `ip route`: `default via 192.0.2.1 table 100`. Known are `via`, `dev`, `table`, `metric` and `onlink`; their source is the address. Left out: none.',
       ),
-      rule: wayLine('the rule').describe(
-        'Rules that come and go with the address, in the words of `ip rule`: `table 100`, which is for what comes from the address, or `to 198.51.100.0/24 table 100`. Known are `from`, `to`, `iif`, `oif`, `fwmark`, `priority` and `table`. Left out: none.',
+      rule: routingLines('the rule').describe(
+        'Rules that are added and removed with the address, in the syntax of `ip rule`: `table 100`, which matches traffic from the address, or `to 198.51.100.0/24 table 100`. Known are `from`, `to`, `iif`, `oif`, `fwmark`, `priority` and `table`. Left out: none.',
       ),
     }),
   ])
   .describe(
-    'A virtual IP, or several. Added as /32 or /128, with a route to its subnet where the interface has no other address of that, looked after, and announced for as long as it is owned. An address that a stranger answers for is not taken.',
+    'One or several virtual IPs. Each is added as /32 or /128, with a route to its subnet if the interface has no other address in it, and is monitored and announced while the node owns it. An address for which a foreign host answers is not added.',
   );
 
 const vipDeclaration = z.strictObject({
@@ -53,27 +53,27 @@ const vipDeclaration = z.strictObject({
   /** With its prefix length: `192.0.2.10/24`, `2001:db8::10/64`. */
   address: z.string(),
   interface: z.string().optional(),
-  /** Left out: `LINK_PATIENCE_MS`. Only agents that know it are told (`KNOWS_PATIENCE`). */
+  /** The grace period for a link that is down, sent only to agents that support it. The default is in limits.ts. */
   patienceMs: z.int().nonnegative().max(MAX_OPERATION_MS).optional(),
-  /** By node, where the document names one for each. Agents are told theirs as `interface` (`onNode`). */
+  /** Per-node interface names. `onNode` resolves them to `interface`. */
   interfaces: z.record(nameSchema, z.string()).optional(),
-  /** What comes and goes with it. Only agents that know them are told, and no others run it (`ROUTES`). */
+  /** Added and removed with the address. Only agents with the capability `ROUTES` may run such an address. */
   routes: z.array(routeDeclaration).max(MAX_WAYS).optional(),
   rules: z.array(ruleDeclaration).max(MAX_WAYS).optional(),
 });
 
 type Vip = Bare<typeof vipDeclaration>;
 
-/** An address as keepalived and `ip address` take it, with more words behind it. */
-const BESIDE = /^(\S+) +((?:dev|brd|broadcast|scope|label|noprefixroute|-?nodad|home|preferred_lft)\b.*)$/;
+/** An address followed by options of keepalived or `ip address`. */
+const WITH_OPTIONS = /^(\S+) +((?:dev|brd|broadcast|scope|label|noprefixroute|-?nodad|home|preferred_lft)\b.*)$/;
 
 function readAddress(address: string, isShort: boolean, problem: (detail: string, suggestion?: string) => undefined) {
-  const [, alone, more = ''] = BESIDE.exec(address) ?? [];
+  const [, alone, more = ''] = WITH_OPTIONS.exec(address) ?? [];
   const read = alone === undefined ? undefined : readVirtualAddress(alone);
   const bare = read?.ok === false ? read.suggestion : alone;
   if (bare !== undefined) {
     const [, device] = /(?:^|\s)dev +(\S+)/.exec(more) ?? [];
-    if (device === undefined) return problem(`“${address}”: only the address stands here`, bare);
+    if (device === undefined) return problem(`“${address}”: write only the address`, bare);
     const suggestion = isShort ? `{ address: ${bare}, interface: ${device} }` : bare;
     return problem(`“${address}”: the interface has a key of its own`, suggestion);
   }
@@ -81,21 +81,21 @@ function readAddress(address: string, isShort: boolean, problem: (detail: string
   return verdict.ok ? verdict.address : problem(verdict.detail, verdict.suggestion);
 }
 
-/** @returns what was read, by the address that it goes with. */
-function readWays<Fields>(
+/** @returns the parsed routes or rules, by the address that they belong to. */
+function readRouting<Fields>(
   written: readonly string[] | undefined,
   part: 'route' | 'rule',
   read: (text: string) => Read<Fields>,
   hasAddress: boolean,
   problem: ProblemAt,
 ): ReadonlyMap<string, Fields[]> {
-  const ways = new Map<string, Fields[]>();
+  const byAddress = new Map<string, Fields[]>();
   for (const [index, text] of hasAddress ? (written ?? []).entries() : []) {
-    const way = read(text);
-    if (way.ok) ways.set(way.source, [...(ways.get(way.source) ?? []), way.fields]);
-    else problem(written?.length === 1 ? part : [part, index], way.detail, way.suggestion);
+    const parsed = read(text);
+    if (parsed.ok) byAddress.set(parsed.source, [...(byAddress.get(parsed.source) ?? []), parsed.fields]);
+    else problem(written?.length === 1 ? part : [part, index], parsed.detail, parsed.suggestion);
   }
-  return ways;
+  return byAddress;
 }
 
 const ipOf = ({ address }: Vip) => address.slice(0, address.indexOf('/'));
@@ -103,9 +103,9 @@ const ipOf = ({ address }: Vip) => address.slice(0, address.indexOf('/'));
 type Written = z.output<typeof vipSchema>;
 type Long = Exclude<Written, string | readonly string[]>;
 
-/** The agent knows how long the link of an address may be away. */
+/** The agent supports `patience`, the grace period for a link that is down. */
 export const KNOWS_PATIENCE = 'knows-patience';
-/** The agent puts routes and rules beside addresses. */
+/** The agent supports routes and rules of an address. */
 export const ROUTES = 'routes';
 
 export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
@@ -120,16 +120,16 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
     const long: Long = typeof written === 'string' || Array.isArray(written) ? { address: written } : written;
     const { patience, interface: where } = long;
     if (patience !== undefined && patience > MAX_OPERATION_MS)
-      problem('patience', `an address without a link for more than ${formatDuration(MAX_OPERATION_MS)} serves nobody`);
+      problem('patience', `must be at most ${formatDuration(MAX_OPERATION_MS)}`);
     if (typeof where === 'string') checkInterface(where, 'interface', problem);
     else if (where !== undefined) checkInterfaces(where, on, problem);
     const addresses = [long.address].flat().map((address, index) => {
       const part = Array.isArray(long.address) ? ['address', index] : 'address';
-      return readAddress(address, typeof written === 'string', (...said) => problem(part, ...said));
+      return readAddress(address, typeof written === 'string', (...message) => problem(part, ...message));
     });
     const ips = addresses.flatMap((address) => (address === undefined ? [] : [address.ip]));
-    const routes = readWays(long.route, 'route', (text) => readRoute(text, ips), ips.length > 0, problem);
-    const rules = readWays(long.rule, 'rule', (text) => readRule(text, ips), ips.length > 0, problem);
+    const routes = readRouting(long.route, 'route', (text) => readRoute(text, ips), ips.length > 0, problem);
+    const rules = readRouting(long.rule, 'rule', (text) => readRule(text, ips), ips.length > 0, problem);
     return addresses.map((address) => {
       if (address === undefined) return undefined;
       const { ip, prefix } = address;
@@ -153,9 +153,9 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
   exclusive: () => 'an address',
   endings: [
     {
-      proof: 'no interface has the address, but for one that the host has by itself',
-      by: 'the guard; without one the address ends with its lifetime, which is that of the lease',
-      needs: 'a kernel that runs',
+      proof: 'no interface has the address, unless the host configures it statically',
+      by: 'the guard; without one the address expires with the lease',
+      needs: 'a running kernel',
       stuck: 'reset the machine',
     },
   ],

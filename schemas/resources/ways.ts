@@ -1,6 +1,6 @@
 /**
- * Routes and rules that go with an address, in the words of `ip route` and `ip rule`. They are read into fields: what is not understood is refused, and
- * nothing of the text reaches a command line.
+ * Parses the routes and rules of an address from the syntax of `ip route` and `ip rule` into fields. Unknown keywords
+ * are rejected, and no raw text reaches a command line.
  */
 import ipaddr from 'ipaddr.js';
 import * as z from 'zod';
@@ -13,12 +13,12 @@ export const routeDeclaration = z.strictObject({
   /** `default`, or a network as `198.51.100.0/24`. */
   to: z.string(),
   via: z.string().optional(),
-  /** Left out: the interface of the address. */
+  /** Default: the interface of the address. */
   dev: z.string().optional(),
-  /** Number or name. Left out: `main`. */
+  /** Number or name. Default: `main`. */
   table: table.optional(),
   metric: number.optional(),
-  /** The gateway is a neighbour, although no subnet says so. */
+  /** The gateway is on the link, although it is in none of the link's subnets. */
   onlink: z.literal(true).optional(),
 });
 export type Route = z.infer<typeof routeDeclaration>;
@@ -35,11 +35,11 @@ export const ruleDeclaration = z.strictObject({
 });
 export type Rule = z.infer<typeof ruleDeclaration>;
 
-/** `source`: the address that it goes with. */
+/** `source`: the address that the route or rule belongs to. */
 export type Read<Fields> = { readonly ok: true; readonly fields: Fields; readonly source: string } | Refused;
 
-/** What people write for a word. */
-const MEANT: Readonly<Record<string, string>> = {
+/** Accepted synonyms of keywords. */
+const ROUTE_SYNONYMS: Readonly<Record<string, string>> = {
   gw: 'via',
   gateway: 'via',
   interface: 'dev',
@@ -47,7 +47,7 @@ const MEANT: Readonly<Record<string, string>> = {
   preference: 'metric',
   source: 'src',
 };
-const RULE_MEANT: Readonly<Record<string, string>> = {
+const RULE_SYNONYMS: Readonly<Record<string, string>> = {
   lookup: 'table',
   pref: 'priority',
   prio: 'priority',
@@ -59,29 +59,32 @@ const RULE_MEANT: Readonly<Record<string, string>> = {
 };
 const OTHER_TYPES = /^(blackhole|unreachable|prohibit|throw|local|broadcast|multicast|nat|anycast)$/;
 
-/** What `ip` prints of a route or a rule beside what it was told, and finds by itself again. */
-const PRINTED_OF_ROUTE = /\s(?:proto\s+\S+|scope\s+(?:link|global)|pref\s+medium|linkdown)(?=\s|$)/g;
-const PRINTED_OF_RULE = /\sproto(?:col)?\s+\S+(?=\s|$)/g;
+/** Attributes that `ip` adds to its output. They are ignored on input. */
+const ROUTE_OUTPUT_ONLY = /\s(?:proto\s+\S+|scope\s+(?:link|global)|pref\s+medium|linkdown)(?=\s|$)/g;
+const RULE_OUTPUT_ONLY = /\sproto(?:col)?\s+\S+(?=\s|$)/g;
 
-/** Reads pairs of words; a word without a partner goes to `alone`. */
+/** Parses keyword-value pairs. A value without a keyword is assigned to `defaultKey`. */
 function pairsOf(
   written: string,
   known: readonly string[],
-  meant: Readonly<Record<string, string>>,
-  alone: string,
+  synonyms: Readonly<Record<string, string>>,
+  defaultKey: string,
 ): { readonly ok: true; readonly pairs: ReadonlyMap<string, string> } | Refused {
   const words = written.trim().split(/\s+/);
   const pairs = new Map<string, string>();
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
-    const key = known.includes(word) ? word : meant[word];
-    if (key === undefined && (alone === '' || pairs.has(alone) || /^[a-z]+$/.test(word.replace(/^default$/, '')))) {
+    const key = known.includes(word) ? word : synonyms[word];
+    if (
+      key === undefined &&
+      (defaultKey === '' || pairs.has(defaultKey) || /^[a-z]+$/.test(word.replace(/^default$/, '')))
+    ) {
       const list = known.map((one) => `\`${one}\``).join(', ');
       return refused(`“${word}” is not understood here; known are ${list}`);
     }
     const value = key === undefined ? word : words.shift();
-    if (value === undefined) return refused(`“${word}” has nothing behind it`);
-    if (pairs.has(key ?? alone)) return refused(`“${key ?? alone}” stands twice in “${written.trim()}”`);
-    pairs.set(key ?? alone, value);
+    if (value === undefined) return refused(`“${word}” needs a value`);
+    if (pairs.has(key ?? defaultKey)) return refused(`“${key ?? defaultKey}” appears twice in “${written.trim()}”`);
+    pairs.set(key ?? defaultKey, value);
   }
   return { ok: true, pairs };
 }
@@ -109,7 +112,7 @@ function addressOf(text: string): { readonly six: boolean; readonly name: string
 
 /** A table by number, or by its name on the node. */
 function tableOf(text: string): number | string | Refused {
-  if (/^(local|255|0|unspec|all)$/.test(text)) return refused(`the table ${text} is the kernel’s own`);
+  if (/^(local|255|0|unspec|all)$/.test(text)) return refused(`the table ${text} is reserved for the kernel`);
   if (/^\d+$/.test(text))
     return Number(text) <= 0xffff_ffff ? Number(text) : refused(`there is no table ${text}: the last is 4294967295`);
   return /^[A-Za-z_][A-Za-z0-9_.-]*$/.test(text) ? text : refused(`“${text}” cannot be the name of a table`);
@@ -118,37 +121,37 @@ function tableOf(text: string): number | string | Refused {
 function numberOf(what: string, text: string): number | Refused {
   return /^\d{1,10}$/.test(text) && Number(text) <= 0xffff_ffff
     ? Number(text)
-    : refused(`“${text}” is no ${what}: a whole number from 0 to 4294967295`);
+    : refused(`“${text}” is not a ${what}: a whole number from 0 to 4294967295`);
 }
 
-/** Of an interface. Routes take longer alternative names as well. */
+/** The longest interface name in a rule. Routes also accept longer alternative names. */
 const MAX_NAME_IN_RULE = 15;
 const isInterface = (name: string) => /^[A-Za-z0-9_][A-Za-z0-9_.@-]*$/.test(name) && name.length < 128;
 
-/** @param families of what was read, as whether it is IPv6; empty: either will do. */
+/** @param families the address families in use, true for IPv6. An empty set matches both. */
 const fits = (ip: string, families: ReadonlySet<boolean>) => families.size === 0 || families.has(ip.includes(':'));
 
 const isRefused = <Value>(value: Value | Refused): value is Refused =>
   typeof value === 'object' && value !== null && 'ok' in value;
 
 /**
- * Reads `default via 192.0.2.1 table 100`.
- * @param ips the addresses of the resource. It goes with that of `src`, else with the first of its family.
+ * Parses `default via 192.0.2.1 table 100`.
+ * @param ips the addresses of the resource. The route belongs to its `src`, or else to the first of its family.
  */
 export function readRoute(written: string, ips: readonly string[]): Read<Route> {
   const bare = written.trim().replace(/^(ip +(-[46] +)?)?route +(add +)?/, '');
   if (bare !== written.trim()) return refused(`write the route alone, without the command`, bare);
   const [type = ''] = bare.split(/\s/);
   if (OTHER_TYPES.test(type))
-    return refused(`a route of the type ${type} needs no address; the host can have it by itself`);
+    return refused(`a route of the type ${type} needs no address; configure it statically on the host`);
   if (/(^|\s)(nexthop|or)\s/.test(bare)) return refused('a route has one gateway here; make a list of several routes');
-  const plain = bare.replaceAll(PRINTED_OF_ROUTE, '').replace(/(\svia\s+fe80:\S*)%(\S+)/i, '$1 dev $2');
-  const told = plain.replace(/\sonlink(?=\s|$)/, '');
-  const read = pairsOf(told, ['to', 'via', 'dev', 'src', 'table', 'metric'], MEANT, 'to');
+  const plain = bare.replaceAll(ROUTE_OUTPUT_ONLY, '').replace(/(\svia\s+fe80:\S*)%(\S+)/i, '$1 dev $2');
+  const withoutOnlink = plain.replace(/\sonlink(?=\s|$)/, '');
+  const read = pairsOf(withoutOnlink, ['to', 'via', 'dev', 'src', 'table', 'metric'], ROUTE_SYNONYMS, 'to');
   if (!read.ok) return read;
   const { to, via, dev, src, table: inTable, metric } = Object.fromEntries(read.pairs);
-  if (to === undefined) return refused(`“${bare}” does not say where it leads: begin with \`default\` or a network`);
-  if (told !== plain && via === undefined) return refused('`onlink` is about a gateway: name one with `via`');
+  if (to === undefined) return refused(`“${bare}” has no destination: begin with \`default\` or a network`);
+  if (withoutOnlink !== plain && via === undefined) return refused('`onlink` needs a gateway: name one with `via`');
   const gateway = via === undefined ? undefined : addressOf(via);
   if (isRefused(gateway)) return gateway;
   const target = to === 'default' ? undefined : networkOf(to);
@@ -161,8 +164,8 @@ export function readRoute(written: string, ips: readonly string[]): Read<Route> 
   if (source === undefined)
     return refused(
       from === undefined
-        ? `it is a route of ${families.has(true) ? 'IPv6' : 'IPv4'}, and no address of this resource is`
-        : `its source can only be the address that it comes and goes with: ${ips.join(', ')}`,
+        ? `this resource has no ${families.has(true) ? 'IPv6' : 'IPv4'} address for the route`
+        : `its source must be an address of this resource: ${ips.join(', ')}`,
     );
   if (dev !== undefined && !isInterface(dev)) return refused(`“${dev}” is not the name of a network interface`);
   const where = inTable === undefined ? undefined : tableOf(inTable);
@@ -175,20 +178,20 @@ export function readRoute(written: string, ips: readonly string[]): Read<Route> 
     fields: {
       to: target?.name ?? 'default',
       ...definedFields({ via: gateway?.name, dev, table: where, metric: cost }),
-      ...(told === plain ? {} : { onlink: true }),
+      ...(withoutOnlink === plain ? {} : { onlink: true }),
     },
   };
 }
 
-/** Reads `from 192.0.2.10 table 100`. Without a condition: for what comes from the address. */
+/** Parses `from 192.0.2.10 table 100`. A rule without a selector matches traffic from the address. */
 export function readRule(written: string, ips: readonly string[]): Read<Rule> {
   const bare = written.trim().replace(/^(ip +(-[46] +)?)?rule +(add +)?/, '');
   if (bare !== written.trim()) return refused(`write the rule alone, without the command`, bare);
-  const plain = bare.replaceAll(PRINTED_OF_RULE, '').replace(/^(\d+):\s+(.*)$/, '$2 priority $1');
-  const read = pairsOf(plain, ['from', 'to', 'iif', 'oif', 'fwmark', 'priority', 'table'], RULE_MEANT, '');
+  const plain = bare.replaceAll(RULE_OUTPUT_ONLY, '').replace(/^(\d+):\s+(.*)$/, '$2 priority $1');
+  const read = pairsOf(plain, ['from', 'to', 'iif', 'oif', 'fwmark', 'priority', 'table'], RULE_SYNONYMS, '');
   if (!read.ok) return read;
   const { from, to, iif, oif, fwmark, priority, table: inTable } = Object.fromEntries(read.pairs);
-  if (inTable === undefined) return refused(`“${bare}” names no table; a rule says where to look: \`… table 100\``);
+  if (inTable === undefined) return refused(`“${bare}” names no table; add one: \`… table 100\``);
   const where = tableOf(inTable);
   if (isRefused(where)) return where;
   const [source, target] = [from, to].map((text) =>
@@ -201,7 +204,7 @@ export function readRule(written: string, ips: readonly string[]): Read<Rule> {
   if (families.size > 1) return refused(`“${bare}” mixes IPv4 and IPv6`);
   const own = ips.find((ip) => ip === source?.name) ?? ips.find((ip) => fits(ip, families));
   if (own === undefined)
-    return refused(`it is a rule of ${families.has(true) ? 'IPv6' : 'IPv4'}, and no address of this resource is`);
+    return refused(`this resource has no ${families.has(true) ? 'IPv6' : 'IPv4'} address for the rule`);
   for (const name of [iif, oif]) {
     if (name === undefined) continue;
     if (!isInterface(name)) return refused(`“${name}” is not the name of a network interface`);
@@ -209,7 +212,7 @@ export function readRule(written: string, ips: readonly string[]): Read<Rule> {
       return refused(`“${name}” is too long for a rule, which takes names of up to ${MAX_NAME_IN_RULE} characters`);
   }
   if (fwmark !== undefined && !/^(0x[0-9a-f]{1,8}|\d{1,10})(\/(0x[0-9a-f]{1,8}|\d{1,10}))?$/i.test(fwmark))
-    return refused(`“${fwmark}” is no mark of packets, such as 0x1 or 0x1/0xff`);
+    return refused(`“${fwmark}” is not a packet mark, such as 0x1 or 0x1/0xff`);
   const order = priority === undefined ? undefined : numberOf('priority', priority);
   if (isRefused(order)) return order;
   const hasCondition = [from, to, iif, oif, fwmark].some((one) => one !== undefined);
@@ -226,15 +229,15 @@ export function readRule(written: string, ips: readonly string[]): Read<Rule> {
 }
 
 /**
- * Whoever acts on a route that came over the network asks this first: its texts go to command lines.
- * @param ip the address that it goes with.
- * @returns why no document can have declared it.
+ * Must be called before applying a route from the network, whose strings reach command lines.
+ * @param ip the address that the route belongs to.
+ * @returns why no valid document can have declared the route.
  */
 export function routeDanger(route: Route, ip: string): string | undefined {
   return dangerOf(route, readRoute(routeText(route), [ip]));
 }
 
-/** The same of a rule. */
+/** Like `routeDanger`, for a rule. */
 export function ruleDanger(rule: Rule, ip: string): string | undefined {
   return dangerOf(rule, readRule(ruleText({ from: 'all', ...rule }), [ip]));
 }
@@ -242,7 +245,7 @@ export function ruleDanger(rule: Rule, ip: string): string | undefined {
 function dangerOf<Fields extends Route | Rule>(declared: Fields, read: Read<Fields>): string | undefined {
   if (!read.ok) return read.detail;
   const isSame = hasAll(declared, read.fields) && hasAll(read.fields, declared);
-  return isSame ? undefined : `${JSON.stringify(declared)} is not how a document is read`;
+  return isSame ? undefined : `${JSON.stringify(declared)} cannot come from a valid document`;
 }
 
 /** As `ip route` writes it. */

@@ -1,10 +1,10 @@
-/** What the tests of the judgements share. Nothing of it is in the agent. */
+/** Shared helpers for the doctor's tests. */
 import assert from 'node:assert/strict';
 import { parseDocument } from '../../../schemas/document/document.ts';
 import { type Declared, fromDocument } from '../declared.ts';
 import type { Finding } from '../finding.ts';
 
-/** What alice is asked to run by a document with these resources in group `web`. */
+/** The declarations for alice from a document with these resources in group `web`. */
 export function declaredBy(resources: readonly string[], lease = 'default'): Declared {
   const lines = resources.map((resource) => `      - ${resource}`).join('\n');
   const parsed = parseDocument(

@@ -7,14 +7,14 @@ import type { LeaseTiming } from '../../../schemas/limits.ts';
 import * as can from '../../../schemas/wire/abilities.ts';
 
 export interface UpgradeFacts {
-  /** Of this executable. */
+  /** The release of this executable. */
   readonly command: Release;
   readonly status: Status;
-  /** Undefined: the coordinator is too old to tell them. */
+  /** Undefined if the coordinator is too old to report versions. */
   readonly versions: Versions | undefined;
-  /** Where the coordinator runs; undefined: it does not say. */
+  /** The coordinator's platform, if it reports one. */
   readonly platform: Versions['coordinator']['platform'] | undefined;
-  /** Of the document in force; undefined before the first. */
+  /** The timing of the current document. Undefined before the first `apply`. */
   readonly timing: LeaseTiming | undefined;
 }
 
@@ -22,23 +22,23 @@ export interface Part {
   readonly kind: 'command' | 'standby' | 'coordinator' | 'agent' | 'guard';
   /** The node, or the host of a standby. */
   readonly name: string | null;
-  /** Null: it does not say. */
+  /** Null if the part reports no version. */
   readonly version: string | null;
   /** Compared with the newest part. */
   readonly state: 'current' | 'older' | 'unknown';
   /** Why it is older or unknown. */
   readonly detail: string | null;
-  /** Abilities that it lacks. */
+  /** Missing capabilities. */
   readonly lacks: readonly string[];
 }
 
-const AGENT_ABILITIES = abilitiesWith({ resets: false, passes: false, rests: false }, false);
-const ALL_ABILITIES = abilitiesWith({ resets: true, passes: true, rests: true }, false);
-const GUARD_ABILITIES = ALL_ABILITIES.filter((ability) => !AGENT_ABILITIES.includes(ability));
+const AGENT_CAPABILITIES = abilitiesWith({ resets: false, passes: false, rests: false }, false);
+const ALL_CAPABILITIES = abilitiesWith({ resets: true, passes: true, rests: true }, false);
+const GUARD_CAPABILITIES = ALL_CAPABILITIES.filter((ability) => !AGENT_CAPABILITIES.includes(ability));
 
-/** What users miss while a node lacks an ability. */
+/** The feature that depends on each capability. */
 const FEATURES: Readonly<Record<string, string>> = {
-  [can.ABSTAINS]: 'outliving a lost node while the coordinator is away',
+  [can.ABSTAINS]: 'surviving the loss of a node during a coordinator outage',
   [can.DELAYS_ABSTENTION]: '`outage.abstainAfter`',
   [can.RELEASES_ON_REQUEST]: 'releasing a removed group after a restart of the agent',
   [can.KEEPS_SPARE]: '`coordinator adopt`',
@@ -48,22 +48,22 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.PROMOTES]: '`promotable` and `promote`',
   [can.PROBES_REPLICATION]: 'probes of a database’s replication',
   [can.RUNS_SCRIPTS]: '`onStart` and `onStop`',
-  [can.ROUTES]: 'routes and rules beside an address',
+  [can.ROUTES]: 'routes and rules of an address',
   [can.SHORT_LEASES]: '`lease: lan`',
   [can.RESTARTS]: '`group restart`',
   [can.DRILLS]: '`drill coordinator`',
-  [can.EXAMINES]: 'examining a document before it is applied',
+  [can.EXAMINES]: 'preflight checks before a document is applied',
   [can.RESTARTS_FEWEST]: 'restarting only what a document changes',
   [can.DEFERS_STARTS]: 'obeying `after` when a document takes a disk out of a running group',
-  [can.KNOWS_PATIENCE]: 'waiting for a link that is down for a moment',
+  [can.KNOWS_PATIENCE]: 'a grace period for a link that is down',
   [can.RESETS_ALWAYS]: '`fence: always`',
   [can.PASSES_THINGS]: 'moving a resource to another group without a stop',
-  [can.RESTS_PAUSED]: 'a paused group outliving a cut from the coordinator',
+  [can.RESTS_PAUSED]: 'a paused group surviving loss of contact with the coordinator',
 };
 
 export const featureOf = (ability: string): string => FEATURES[ability] ?? ability;
 
-/** As semantic versions: 0.9.0 < 0.10.0-rc.1 < 0.10.0. */
+/** Compares semantic versions: 0.9.0 < 0.10.0-rc.1 < 0.10.0. */
 function byVersion(a: string, b: string): number {
   const split = (version: string) => /^([^-+]*)(?:-([^+]*))?/.exec(version)?.slice(1) ?? [];
   const [[coreA = '', preA], [coreB = '', preB]] = [split(a), split(b)];
@@ -92,28 +92,28 @@ function agentsIn({ nodes }: Status) {
   );
 }
 
-/** In the order in which they are upgraded. */
+/** Lists the parts in upgrade order. */
 export function partsOf(facts: UpgradeFacts): Part[] {
   const { command, versions, status } = facts;
   const newest = newestOf(facts);
-  const judged = (kind: Part['kind'], name: string | null, { version, dataVersion }: Release): Part => {
+  const toPart = (kind: Part['kind'], name: string | null, { version, dataVersion }: Release): Part => {
     const data = `stores data of version ${dataVersion}, not ${newest.dataVersion}`;
     const why = olderNumber(version, newest) ?? (dataVersion < newest.dataVersion ? data : null);
     return { kind, name, version, state: why === null ? 'current' : 'older', detail: why, lacks: [] };
   };
-  const untold = { version: null, state: 'older', detail: 'is too old to tell its version', lacks: [] } as const;
+  const unreported = { version: null, state: 'older', detail: 'is too old to report its version', lacks: [] } as const;
   const standbys = (status.standbys ?? []).map(({ host }): Part => {
     const release = versions?.standbys.find((one) => one.host === host)?.release;
-    if (release != null) return judged('standby', host, release);
-    const detail = 'has not told its version: it is older, or has not asked since the coordinator started';
-    return { ...untold, kind: 'standby', name: host, state: 'unknown', detail };
+    if (release != null) return toPart('standby', host, release);
+    const detail = 'has not reported its version: it is older, or has not connected since the coordinator started';
+    return { ...unreported, kind: 'standby', name: host, state: 'unknown', detail };
   });
   return [
-    judged('command', null, command),
+    toPart('command', null, command),
     ...standbys,
     versions === undefined
-      ? { kind: 'coordinator', name: null, ...untold }
-      : judged('coordinator', null, versions.coordinator),
+      ? { kind: 'coordinator', name: null, ...unreported }
+      : toPart('coordinator', null, versions.coordinator),
     ...agentsIn(status).flatMap((agent) => nodeParts(agent, versions, newest)),
   ];
 }
@@ -128,10 +128,10 @@ function nodeParts(
 ): Part[] {
   const abilities = versions?.nodes[name]?.abilities;
   const lacking = (all: readonly string[]) => all.filter((ability) => abilities?.includes(ability) === false);
-  const lacks = lacking(AGENT_ABILITIES);
+  const lacks = lacking(AGENT_CAPABILITIES);
   const build = `is an older build of ${version}`;
   const why = olderNumber(version, newest) ?? (lacks.length > 0 ? build : null);
-  const unknown = { state: 'unknown', detail: 'the coordinator is too old to tell which build it is' } as const;
+  const unknown = { state: 'unknown', detail: 'the coordinator is too old to report which build it is' } as const;
   const known =
     why === null ? ({ state: 'current', detail: null } as const) : ({ state: 'older', detail: why } as const);
   const agent: Part = {
@@ -141,9 +141,9 @@ function nodeParts(
     ...(why === null && abilities === undefined ? unknown : known),
     lacks,
   };
-  const guard: Part = { ...agent, kind: 'guard', lacks: lacking(GUARD_ABILITIES) };
+  const guard: Part = { ...agent, kind: 'guard', lacks: lacking(GUARD_CAPABILITIES) };
   if (oldGuard || (agent.state === 'current' && guard.lacks.length > 0))
-    return [agent, { ...guard, version: null, state: 'older', detail: 'is of another version than its agent' }];
+    return [agent, { ...guard, version: null, state: 'older', detail: 'is not the same version as its agent' }];
   return [agent, { ...guard, detail: agent.state === 'current' ? null : 'as its agent' }];
 }
 

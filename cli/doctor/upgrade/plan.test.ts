@@ -71,7 +71,7 @@ test('a cluster that is up to date is shown the steps for the next release', () 
   expectFindings(versionFindings(plan), [[/^ok all parts: are 0\.9\.0$/]]);
 });
 
-test('a newer command leads through backup, standby, coordinator, idle nodes and owners', () => {
+test('with a newer command the order is backup, standby, coordinator, idle nodes, owners', () => {
   const plan = planOf(
     { standbys: [{ host: 'spare', behindMs: 0 }] },
     { standbys: [{ host: 'spare', release }] },
@@ -80,7 +80,7 @@ test('a newer command leads through backup, standby, coordinator, idle nodes and
   deepEqual(orderOf(plan), ['backup', 'standby spare', 'coordinator', 'agent bob', 'agent alice']);
   match(
     textOf(plan),
-    /cluster backup shop\.backup.*from version 8 to 9, and that cannot be undone.*web goes on if the new agent starts within 2\.5s/s,
+    /cluster backup shop\.backup.*from version 8 to 9, and that cannot be undone.*web keeps running if the new agent starts within 2\.5s/s,
   );
 });
 
@@ -89,7 +89,7 @@ test('a command that is older than the cluster comes first; a release is newer t
   deepEqual(orderOf(planOf({}, {}, { command: { ...release, dataVersion: 7 } })), ['command']);
 });
 
-test('abilities tell builds of one version apart, and name the features that wait', () => {
+test('capabilities distinguish builds of one version and name the unavailable features', () => {
   const bob = { ...agent, abilities: agent.abilities.filter((ability) => ability !== 'checks') };
   const plan = planOf({}, { nodes: { alice: agent, bob } });
   deepEqual(plan.waiting, [{ ability: 'checks', feature: '`check` of a resource', nodes: ['bob'] }]);
@@ -106,16 +106,16 @@ test('a guard that an upgrade has not reached has a step of its own', () => {
   );
 });
 
-test('the costs follow the lease, the platform and what would stop in an outage', () => {
+test('the costs depend on the lease, the platform and the groups that an outage would stop', () => {
   const exposed = { groups: { web: { ...web, outage: { ...outage, survives: false } } } };
   const text = textOf(planOf(exposed, {}, { platform: 'cloudflare', timing: LEASE_PROFILES.fast }));
   match(
     text,
-    /npx wrangler deploy.*stop if it is away for more than .*: web.*node drain alice.*node ready alice.*only 1\.2s/s,
+    /npx wrangler deploy.*stop if it is down for more than .*: web.*node drain alice.*node ready alice.*only 1\.2s/s,
   );
 });
 
-test('a lost node, a pause and a running operation are in the way; the doctor says so only during an upgrade', () => {
+test('a lost node, a pause and a running operation are blockers; the doctor reports them only during an upgrade', () => {
   const paused = { since: at, until: at, reason: 'a look' };
   const status = {
     nodes: { alice: node, bob: { ...node, state: 'lost' } },
@@ -141,8 +141,8 @@ test('a lost node, a pause and a running operation are in the way; the doctor sa
   );
   equal(versionFindings(idle).length, 1);
   expectFindings(versionFindings(planOf(status, {}, { versions: undefined }, operations)), [
-    [/^warning the coordinator: is too old to tell its version/, /^holdfast upgrade$/],
-    [/^warning bob: is in the way of the upgrade: it does not report/, /node remove bob$/],
+    [/^warning the coordinator: is too old to report its version/, /^holdfast upgrade$/],
+    [/^warning bob: blocks the upgrade: it does not report/, /node remove bob$/],
     [/^warning web: .* it is paused/, /group resume web$/],
     [/^warning op_1: .* it is still running: stops/, /op wait op_1$/],
   ]);

@@ -1,4 +1,4 @@
-/** What `holdfast upgrade` shows and `holdfast doctor` checks. Pure. */
+/** The plan that `holdfast upgrade` shows and `holdfast doctor` checks. Pure. */
 
 import { findingsBySubject } from '../../../messages/findings/index.ts';
 import { isUpcoming } from '../../../messages/operations.ts';
@@ -7,7 +7,7 @@ import { type Finding, sayer } from '../finding.ts';
 import { featureOf, newestOf, type Part, partsOf, partText, type UpgradeFacts } from './parts.ts';
 import { type Step, stepsFor } from './steps.ts';
 
-/** A reason to wait with the next step. */
+/** A reason to postpone the next step. */
 export interface Obstacle {
   readonly subject: string;
   readonly detail: string;
@@ -17,10 +17,10 @@ export interface Obstacle {
 export interface UpgradePlan {
   /** The newest version that any part runs. */
   readonly newest: string;
-  /** Every part is known to run it. */
+  /** True if every part is known to run the newest version. */
   readonly upToDate: boolean;
   readonly parts: readonly Part[];
-  /** For the parts that are older or unknown. If there are none: for a release yet to come. */
+  /** The steps for older and unknown parts or, if there are none, for the next release. */
   readonly steps: readonly Step[];
   /** Features that wait for the agents or guards of these nodes. */
   readonly waiting: readonly {
@@ -45,16 +45,16 @@ export function upgradePlan(facts: UpgradeFacts, operations: readonly Operation[
       feature: featureOf(ability),
       nodes: all.map(({ node }) => node),
     })),
-    obstacles: obstaclesOf(facts.status, operations),
+    obstacles: blockersOf(facts.status, operations),
   };
 }
 
-function obstaclesOf(status: Status, operations: readonly Operation[]): Obstacle[] {
-  const about = findingsBySubject(status);
+function blockersOf(status: Status, operations: readonly Operation[]): Obstacle[] {
+  const findingsFor = findingsBySubject(status);
   const found = [
-    ...about('cluster'),
-    ...Object.keys(status.nodes).flatMap((name) => about('node', name)),
-    ...Object.keys(status.groups).flatMap((name) => about('group', name)),
+    ...findingsFor('cluster'),
+    ...Object.keys(status.nodes).flatMap((name) => findingsFor('node', name)),
+    ...Object.keys(status.groups).flatMap((name) => findingsFor('group', name)),
   ];
   // A scheduled operation that has not begun survives an upgrade.
   const running = operations.filter((operation) => operation.state === 'running' && !isUpcoming(operation));
@@ -86,8 +86,6 @@ export function versionFindings({ upToDate, newest, parts, steps, waiting, obsta
       const features = missed.length === 0 ? '' : `; features that wait for it: ${missed.length}`;
       return warning(partText(part), `${part.detail}${features}`, fix);
     }),
-    ...obstacles.flatMap(({ subject, detail, fix }) =>
-      warning(subject, `is in the way of the upgrade: it ${detail}`, fix),
-    ),
+    ...obstacles.flatMap(({ subject, detail, fix }) => warning(subject, `blocks the upgrade: it ${detail}`, fix)),
   ];
 }

@@ -1,4 +1,4 @@
-/** The steps of an upgrade in their order, each with its commands and what it costs. Pure. */
+/** The steps of an upgrade in order, each with its commands and its impact. Pure. */
 
 import { ruledOut, successor } from '../../../messages/takeover.ts';
 import type { Status } from '../../../schemas/api/api.ts';
@@ -30,7 +30,7 @@ const COSTS = {
     'then run `holdfast upgrade` again',
   ],
   standby: [
-    'it restarts and copies everything anew; the cluster does not notice',
+    'it restarts and replicates all data again; the cluster does not notice',
     'it comes before the coordinator, because it refuses data of a newer version',
   ],
   guard: [
@@ -38,27 +38,27 @@ const COSTS = {
   ],
 };
 
-/** @param parts those to upgrade. */
+/** @param parts the parts to upgrade. */
 export function stepsFor(parts: readonly Part[], facts: UpgradeFacts): Step[] {
   const { status } = facts;
   const of = (kind: Part['kind']) => parts.filter((part) => part.kind === kind);
   const agents = of('agent').map(({ name }) => name ?? '');
-  // the nodes that run least come first, so that a bad release shows there
+  // the nodes with the fewest groups come first, so that a bad release shows there
   const inOrder = agents.toSorted((a, b) => groupsOn(a, status).length - groupsOn(b, status).length);
   return [
     // before the command: on the coordinator's machine, apt upgrades both together
     ...(of('coordinator').length > 0 ? [backupStep(facts)] : []),
-    ...of('command').map((part) => plain(part, [install('holdfast')], COSTS.command)),
-    ...of('standby').map((part) => plain(part, [install('holdfast holdfast-coordinator')], COSTS.standby)),
+    ...of('command').map((part) => upgradeStep(part, [install('holdfast')], COSTS.command)),
+    ...of('standby').map((part) => upgradeStep(part, [install('holdfast holdfast-coordinator')], COSTS.standby)),
     ...of('coordinator').map((part) => coordinatorStep(part, facts)),
     ...inOrder.map((node) => agentStep(node, facts)),
     ...of('guard')
       .filter(({ name }) => !agents.includes(name ?? ''))
-      .map((part) => plain(part, [`systemctl restart holdfast   # on ${part.name}`], COSTS.guard)),
+      .map((part) => upgradeStep(part, [`systemctl restart holdfast   # on ${part.name}`], COSTS.guard)),
   ];
 }
 
-function plain(part: Pick<Part, 'kind' | 'name'>, commands: readonly string[], costs: readonly string[]): Step {
+function upgradeStep(part: Pick<Part, 'kind' | 'name'>, commands: readonly string[], costs: readonly string[]): Step {
   return { kind: part.kind, name: part.name, title: `upgrade ${partText(part)}`, commands, costs };
 }
 
@@ -78,9 +78,9 @@ function backupStep({ versions, platform, status }: UpgradeFacts): Step {
   const copy = `systemctl stop holdfast-coordinator && cp -a ${DATA} /var/backups/holdfast-$(date +%F); systemctl start holdfast-coordinator`;
   return {
     ...step,
-    title: 'save what this coordinator has; it is too old for `cluster backup`',
+    title: 'save the coordinator’s data; it is too old for `cluster backup`',
     commands: [save, platform === 'own' ? copy : `${copy}   # on its machine, unless it is on Cloudflare`],
-    costs: ['the copy is an outage of the coordinator, as its upgrade is'],
+    costs: ['the coordinator is down during the copy, as during its upgrade'],
   };
 }
 
@@ -95,14 +95,14 @@ function coordinatorStep(part: Part, facts: UpgradeFacts): Step {
   const { leaseMs, stopMs, renewMs } = facts.timing ?? LEASE_PROFILES.default;
   const [from, to] = [versions?.coordinator.dataVersion, newestOf(facts).dataVersion];
   const back = versions === undefined ? 'the copy of its data' : 'the backup';
-  return plain(part, commands, [
-    'it restarts; nothing fails over until it is back and has heard the nodes',
+  return upgradeStep(part, commands, [
+    'it restarts; nothing fails over until it is back and the nodes have reported',
     exposed.length === 0
-      ? 'what runs goes on by the promises of the nodes'
-      : `these groups stop if it is away for more than ${lasting(leaseMs - stopMs - renewMs)}, and start again afterwards: ${someOf(exposed, ', ')}`,
+      ? 'groups keep running on the promises of the nodes'
+      : `these groups stop if it is down for more than ${lasting(leaseMs - stopMs - renewMs)}, and start again afterwards: ${someOf(exposed, ', ')}`,
     from !== undefined && from < to
-      ? `it migrates its data from version ${from} to ${to}, and that cannot be undone: the way back is the older release with ${back}`
-      : `if it migrates its data, that cannot be undone: the way back is the older release with ${back}`,
+      ? `it migrates its data from version ${from} to ${to}, and that cannot be undone: a rollback needs the older release with ${back}`
+      : `if it migrates its data, that cannot be undone: a rollback needs the older release with ${back}`,
   ]);
 }
 
@@ -115,10 +115,10 @@ function agentStep(node: string, { status, timing = LEASE_PROFILES.default }: Up
   // a drain would stop these for the whole step
   const isTight = groups.length > 0 && stranded.length === 0 && leftMs < TIGHT_MS;
   const upgrade = `${install('holdfast')}   # on ${node}`;
-  const running = `${someOf(groups, ', ')} ${groups.length === 1 ? 'goes' : 'go'} on if the new agent starts within ${lasting(leftMs)}; otherwise the lease ends and ${stranded.length === 0 ? 'another node takes over' : `${someOf(stranded, ', ')} ${stranded.length === 1 ? 'is' : 'are'} down until then, because no other node would take over`}`;
+  const running = `${someOf(groups, ', ')} ${groups.length === 1 ? 'keeps' : 'keep'} running if the new agent starts within ${lasting(leftMs)}; otherwise the lease expires and ${stranded.length === 0 ? 'another node takes over' : `${someOf(stranded, ', ')} ${stranded.length === 1 ? 'is' : 'are'} down until then, because no other node would take over`}`;
   const drained = `the lease leaves only ${lasting(leftMs)} for that, so the drain moves ${someOf(groups, ', ')} first`;
   const costs = [`the agent restarts and replaces its guard; ${node} takes over nothing meanwhile`];
   if (groups.length > 0) costs.push(isTight ? drained : running);
   const commands = isTight ? [`holdfast node drain ${node}`, upgrade, `holdfast node ready ${node}`] : [upgrade];
-  return plain({ kind: 'agent', name: node }, commands, costs);
+  return upgradeStep({ kind: 'agent', name: node }, commands, costs);
 }
