@@ -143,7 +143,7 @@ export function readGuard(stateDir: string, seen: readonly SeenProcess[], old: s
     /** This and the next two are read from /proc. */
     locked: (protections?.lockedBytes ?? 0) > 0,
     realtime: protections?.realtime ?? false,
-    spared: (protections?.oomScoreAdjust ?? 0) <= -1_000,
+    oomExempt: (protections?.oomScoreAdjust ?? 0) <= -1_000,
     /** Why the running guard differs from the installed build. Undefined if they are the same. */
     old,
   };
@@ -166,7 +166,7 @@ export function guardFindings(facts: GuardFacts): Finding[] {
       'it has no real-time priority: it may be late on a loaded machine',
       'CAP_SYS_NICE, LimitRTPRIO=10; where the kernel shares real-time by cgroup, cpu.rt_runtime_us',
     ],
-    [facts.spared, 'the OOM killer may kill it', 'CAP_SYS_RESOURCE'],
+    [facts.oomExempt, 'the OOM killer may kill it', 'CAP_SYS_RESOURCE'],
   ] as const;
   const restart = `when this node runs no group, stop the guard (kill ${facts.pid}) and the agent restarts it`;
   const found = protections

@@ -23,7 +23,7 @@ export interface CoordinatorFacts {
   /** Round-trip times in ms, the coordinator's own error, or a connection error (`byClock`: check the local clock). */
   readonly trips:
     | readonly number[]
-    | { readonly ill: string }
+    | { readonly unhealthy: string }
     | { readonly unreachable: string; readonly byClock?: boolean };
   /** The coordinator runs on this machine. */
   readonly here?: true;
@@ -89,7 +89,7 @@ function latencyFindings({ url, trips }: CoordinatorFacts, timing: LeaseTiming |
         ? 'timedatectl; if the clock is right, renew the certificate'
         : `check routing, firewall and DNS: curl ${isPinned ? '-k ' : ''}${new URL('healthz', url)}${isPinned ? MOVED : ''}`,
     );
-  if ('ill' in trips) return error(url, trips.ill, 'check the coordinator’s machine and its log');
+  if ('unhealthy' in trips) return error(url, trips.unhealthy, 'check the coordinator’s machine and its log');
   const slowest = Math.max(...trips);
   const ms = `${slowest.toFixed(slowest < 10 ? 1 : 0)} ms`;
   if (timing === undefined) return ok(url, `answers within ${ms}`);
@@ -148,7 +148,7 @@ export async function readCoordinator(url: string): Promise<CoordinatorFacts> {
     }
     return { url, trips, ...(here ? { here } : {}) };
   } catch (error) {
-    if (error instanceof UnhealthyError) return { url, trips: { ill: error.message } };
+    if (error instanceof UnhealthyError) return { url, trips: { unhealthy: error.message } };
     return { url, trips: { unreachable: unreachableBecause(error, new URL(url)), byClock: isByDate(error) } };
   } finally {
     agent.destroy();

@@ -162,13 +162,13 @@ for (const [what, differs, ...expected] of agentTable)
   test(`an agent ${what}`, () =>
     expectFindings(agentFindings({ ...agent, ...differs }, LEASE_PROFILES.default), expected));
 
-const guard: GuardFacts = { pid: 7, locked: true, realtime: true, spared: true, old: undefined };
+const guard: GuardFacts = { pid: 7, locked: true, realtime: true, oomExempt: true, old: undefined };
 const guardTable: readonly (readonly [string, Partial<GuardFacts>, ...Expected[]])[] = [
   ['with all protections', {}, [/^ok guard/]],
   ['that does not run', { pid: undefined }, [/^unknown guard: is not running/]],
   [
     'without any',
-    { locked: false, realtime: false, spared: false },
+    { locked: false, realtime: false, oomExempt: false },
     [/^warning .*not locked/, /CAP_IPC_LOCK/],
     [/^warning .*real-time/, /CAP_SYS_NICE/],
     [/^warning .*OOM killer/, /CAP_SYS_RESOURCE/],
@@ -255,7 +255,7 @@ const tripTable: readonly (readonly [
   ],
   [
     'not well',
-    { ill: 'the coordinator cannot write' },
+    { unhealthy: 'the coordinator cannot write' },
     'default',
     [/^error .*cannot write/, /^check the coordinator’s machine/],
   ],

@@ -48,10 +48,10 @@ test('an unusable policy is one finding with the reason', () => {
 });
 
 test('an error in the file is a warning while the last valid policy applies', () => {
-  const mistake = new PolicyError(path, 'unknown key servise; did you mean service?', 4);
+  const fileError = new PolicyError(path, 'unknown key servise; did you mean service?', 4);
   const copy = '/var/lib/holdfast/policy.last.yaml';
   const rules = parsePolicy('allow:\n  service: [nginx.service]\n', copy);
-  const policy = new Policy(rules, { vip: ['192.0.2.0/24'] }, copy, { mistake });
+  const policy = new Policy(rules, { vip: ['192.0.2.0/24'] }, copy, { fileError });
   expectFindings(policyFindings({ path, joined: true, policy }, declaredBy(['service: nginx'])), [
     [
       /^warning .*policy\.yaml: line 4: unknown key servise; did you mean/,

@@ -19,7 +19,7 @@ export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[
   const { path } = facts;
   if ('problem' in facts) return error(path, facts.problem, `fix ${path}; until then this node runs nothing`);
   const { policy } = facts;
-  const fileErrors = policy.mistake === undefined ? [] : fileErrorFinding(path, policy, policy.mistake);
+  const fileErrors = policy.fileError === undefined ? [] : fileErrorFinding(path, policy, policy.fileError);
   const fix = fixOf(facts, optionsFor(policy, declared));
   const refused: Finding[] = [];
   for (const { name, resources } of declared.groups)

@@ -41,8 +41,8 @@ export class PolicyKeeper {
     try {
       const policy = await Policy.load(this.#path, await this.#defaults(groups), this.#text);
       this.#newest = policy;
-      this.#fileError = policy.mistake;
-      if (policy.mistake !== undefined) this.#warnOnce(`${policy.mistake.message}; ${FALLBACK_NOTE}`);
+      this.#fileError = policy.fileError;
+      if (policy.fileError !== undefined) this.#warnOnce(`${policy.fileError.message}; ${FALLBACK_NOTE}`);
       else {
         this.#lastWarning = '';
         await this.#saveCopy(policy.text);

@@ -41,7 +41,7 @@ export class Policy {
   /** Text of that file. */
   readonly text: string | undefined;
   /** Why the last valid policy is in force instead of policy.yaml. */
-  readonly mistake: PolicyError | undefined;
+  readonly fileError: PolicyError | undefined;
   readonly #rules: PolicyRules;
   readonly #defaults: NodeDefaults;
 
@@ -49,13 +49,13 @@ export class Policy {
     rules: PolicyRules,
     defaults: NodeDefaults,
     path = 'policy.yaml',
-    { text, mistake }: { readonly text?: string | undefined; readonly mistake?: PolicyError | undefined } = {},
+    { text, fileError }: { readonly text?: string | undefined; readonly fileError?: PolicyError | undefined } = {},
   ) {
     this.#rules = rules;
     this.#defaults = defaults;
     this.path = path;
     this.text = text;
-    this.mistake = mistake;
+    this.fileError = fileError;
   }
 
   /**
@@ -64,8 +64,8 @@ export class Policy {
    * @throws {PolicyError} if nothing may run.
    */
   static async load(path: string, defaults: NodeDefaults, remembered?: string): Promise<Policy> {
-    const { rules, path: from, ...read } = await policyInForce(path, remembered);
-    return new Policy(rules, defaults, from, read);
+    const { rules, path: from, text, mistake } = await policyInForce(path, remembered);
+    return new Policy(rules, defaults, from, { text, fileError: mistake });
   }
 
   /** Whether this node may run the resource, with the line of the policy that decided. */
