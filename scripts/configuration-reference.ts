@@ -42,9 +42,15 @@ function inside(schema: Schema, path: string): Key[] {
 }
 
 function keyOf(path: string, schema: Schema, required: boolean): Key {
-  const [description = '', leftOut] = (schema.description ?? '').split(/(?:^|[.;])\s*left out: /i);
+  const [description = '', defaultText] = (schema.description ?? '').split(/(?:^|[.;])\s*default: /i);
   const value = schema.default === undefined ? undefined : `\`${JSON.stringify(schema.default).replaceAll('"', '')}\``;
-  return { path, required, shape: shapeOf(schema), description: sentence(description), otherwise: value ?? leftOut };
+  return {
+    path,
+    required,
+    shape: shapeOf(schema),
+    description: sentence(description),
+    otherwise: value ?? defaultText,
+  };
 }
 
 function sentence(text: string): string {
@@ -119,6 +125,6 @@ Every key of the document, generated from the schema that reads it (\`npm run sc
 
 function section({ path, shape, otherwise, required, description }: Key): string {
   const needed = required ? '; required' : '';
-  const left = otherwise === undefined ? '' : `\n- **Left out:** ${otherwise}`;
+  const left = otherwise === undefined ? '' : `\n- **Default:** ${otherwise}`;
   return `## \`${path}\`\n\n- **Value:** ${shape}${needed}${left}\n\n${description}`;
 }

@@ -30,7 +30,7 @@ describe('the configuration reference', () => {
     );
   });
 
-  it('gives the default of every optional key (`Left out: …` or a default in schemas/document/config.ts)', () => {
+  it('gives the default of every optional key (`Default: …` or a default in schemas/document/config.ts)', () => {
     const silent = keys.filter((key) => !key.required && key.otherwise === undefined);
     assert.deepEqual(
       silent.filter((key) => !kinds.test(key.path) && !isMapping(key)).map(({ path }) => path),

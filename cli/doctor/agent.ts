@@ -267,11 +267,8 @@ export function guardProcess(stateDir: string, seen: readonly SeenProcess[]): Se
 }
 
 function usesDirectory(argv: readonly string[], stateDir: string, byDefault: string): boolean {
-  const directory = optionIn(argv, '--state-dir') ?? byDefault;
-  return (
-    directory === stateDir ||
-    (existsSync(directory) && existsSync(stateDir) && realpathSync(directory) === realpathSync(stateDir))
-  );
+  const dir = optionIn(argv, '--state-dir') ?? byDefault;
+  return dir === stateDir || (existsSync(dir) && existsSync(stateDir) && realpathSync(dir) === realpathSync(stateDir));
 }
 
 /** `holdfast agent`, or the program run by Node from its source. */

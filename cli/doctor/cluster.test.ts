@@ -116,7 +116,10 @@ test('a failing webhook is a warning, and a disabled webhook an error', () => {
   expectFindings(found, [
     [/^ok wh_1: https:\/\/hooks\.example\.org\/… is notified/],
     [/^warning wh_2: .* was not notified: answered 503; 3 notifications pending/, /^holdfast webhook deliveries wh_2$/],
-    [/^error wh_3: .* is no longer notified: the receiver answered 410; 1 notice wait/, /webhook enable wh_3$/],
+    [
+      /^error wh_3: .* is no longer notified: the receiver answered 410; 1 notification pending/,
+      /webhook enable wh_3$/,
+    ],
   ]);
 });
 

@@ -14,14 +14,7 @@ const PART_TEXTS: Partial<Record<ConfigPart, string>> = {
 };
 
 /** Settings that must match, or the replicas do not connect, or promote, write or wait differently. */
-const MUST_MATCH: ReadonlySet<ConfigPart> = new Set([
-  'hosts',
-  'volumes',
-  'protocol',
-  'fencing',
-  'auto-promote',
-  'handlers',
-]);
+const MUST_MATCH = new Set<ConfigPart>(['hosts', 'volumes', 'protocol', 'fencing', 'auto-promote', 'handlers']);
 
 /** Checks that the replicas have the same settings, and are up and connected. */
 export function copyFindings(copies: readonly { readonly node: string; readonly copy: Copy }[]): Finding[] {

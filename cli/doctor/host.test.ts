@@ -318,7 +318,7 @@ test('timing: a timeout below the agent’s advised value is reported with that 
   const advised = new Map([['web/nginx', { startMs: 60_000, stopMs: 60_000, monitorMs: 30_000 }]]);
   expectFindings(await timingFindings({ ...times, advised }, declared), [
     [
-      /^warning web\/nginx: its start is given up after 5s; heartbeat:nginx asks for 1m at least/,
+      /^warning web\/nginx: its start times out after 5s; heartbeat:nginx asks for 1m at least/,
       /timeouts: \{ start: 1m \}/,
     ],
   ]);

@@ -92,11 +92,7 @@ function addTo(text: string, node: unknown, steps: readonly string[], values: Va
   const key = pair.key as Node;
   if (node.flow === true || key.range === undefined || key.range === null) return undefined;
   const indent = ' '.repeat(key.range[0] - lineStart(text, key.range[0]) + 2);
-  return insert(
-    text,
-    offsetAfterExample(text, lineEnd(text, key.range[0]), rest[0]),
-    `\n${indent}${flow(rest, values)}`,
-  );
+  return insert(text, exampleEnd(text, lineEnd(text, key.range[0]), rest[0]), `\n${indent}${flow(rest, values)}`);
 }
 
 function block([top, ...rest]: readonly string[], values: Values): string {
@@ -104,7 +100,7 @@ function block([top, ...rest]: readonly string[], values: Values): string {
 }
 
 /** The offset after the commented example that `join` writes for the key, or `fallback`. */
-function offsetAfterExample(text: string, fallback: number, key = ''): number {
+function exampleEnd(text: string, fallback: number, key = ''): number {
   const example = new RegExp(`^ *# ${key}: .*$`, 'm').exec(text);
   return example === null ? fallback : example.index + example[0].length;
 }
@@ -126,7 +122,7 @@ function addKey(text: string, map: YAMLMap, steps: readonly string[], values: Va
   if (end === undefined) return undefined;
   if (map.flow === true) return insert(text, end, `, ${flow(steps, values)}`);
   const indent = ' '.repeat(start - lineStart(text, start));
-  return insert(text, offsetAfterExample(text, lineEnd(text, end), steps[0]), `\n${indent}${flow(steps, values)}`);
+  return insert(text, exampleEnd(text, lineEnd(text, end), steps[0]), `\n${indent}${flow(steps, values)}`);
 }
 
 /** The end of the last token. The library's own end of a block may be on the next line. */

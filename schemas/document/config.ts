@@ -4,7 +4,7 @@
  *
  * The descriptions here are the only source of the editor schema (docs/schema/config.v1.json) and of
  * docs/reference/configuration.md. A default is given as `default` if it is one value, and otherwise in a sentence that
- * begins with "Left out:".
+ * begins with "Default:".
  */
 import * as z from 'zod';
 import { DURATION_HINT, durationPattern, formatDuration, parseDuration } from '../duration.ts';
@@ -53,7 +53,7 @@ function defaultsText(time: keyof OperationTimes, unitDefault?: string): string 
     if (type === 'ocf') return `ocf that of the agent’s meta-data, else ${own}`;
     return `${type} ${type === 'service' ? (unitDefault ?? own) : own}`;
   });
-  return `Left out: ${defaults.join(', ')}.`;
+  return `Default: ${defaults.join(', ')}.`;
 }
 
 const timeouts = z
@@ -72,12 +72,12 @@ const timeouts = z
     promote: durationSchema
       .optional()
       .describe(
-        'How long the promotion of an `ocf` with `promotable` may take. Left out: that of the agent’s meta-data, else as long as a start.',
+        'How long the promotion of an `ocf` with `promotable` may take. Default: that of the agent’s meta-data, else as long as a start.',
       ),
     demote: durationSchema
       .optional()
       .describe(
-        'How long the demotion of an `ocf` with `promotable` may take. Left out: that of the agent’s meta-data, else as long as a stop.',
+        'How long the demotion of an `ocf` with `promotable` may take. Default: that of the agent’s meta-data, else as long as a stop.',
       ),
   })
   .describe(
@@ -98,7 +98,7 @@ const failurePolicy = {
     })
     .optional()
     .describe(
-      `With \`onFail: restart\`: the group moves after this many failures within the window. Left out: ${FAILURE_COUNT} within ${formatDuration(FAILURE_WINDOW_MS)}.`,
+      `With \`onFail: restart\`: the group moves after this many failures within the window. Default: ${FAILURE_COUNT} within ${formatDuration(FAILURE_WINDOW_MS)}.`,
     ),
   fall: inARow
     .optional()
@@ -118,7 +118,7 @@ export const resourceSchema = z.strictObject({
   id: nameSchema
     .optional()
     .describe(
-      'Name of the resource in status and events, unique in its group. Left out: derived from the resource, such as vip-192.0.2.10, drbd-r0, mount-srv-mysql, mariadb or nginx.',
+      'Name of the resource in status and events, unique in its group. Default: derived from the resource, such as vip-192.0.2.10, drbd-r0, mount-srv-mysql, mariadb or nginx.',
     ),
   check: checkSchema.optional(),
   timeouts: timeouts.optional(),
@@ -157,7 +157,7 @@ const orderSchema = z.strictObject({
     .enum(['start', 'stop'])
     .optional()
     .describe(
-      'start: this group starts after the other, and they stop in any order; stop: this group stops before the other, and they start in any order. Left out: both.',
+      'start: this group starts after the other, and they stop in any order; stop: this group stops before the other, and they start in any order. Default: both.',
     ),
 });
 
@@ -180,11 +180,11 @@ const groupKeys = z.strictObject({
     .array(nameSchema)
     .min(1, 'name at least one node, or leave `on` out for every node')
     .optional()
-    .describe('Nodes that may run it, best first. Left out: every node, in the order of `nodes`.'),
+    .describe('Nodes that may run it, best first. Default: every node, in the order of `nodes`.'),
   resources: z
     .array(resourceSchema)
     .describe(
-      `The resources of the group, started in this order and stopped in reverse; each item is exactly one of ${namesText(KIND_KEYS)}. Left out: \`onStart\` alone, which the group then needs.`,
+      `The resources of the group, started in this order and stopped in reverse; each item is exactly one of ${namesText(KIND_KEYS)}. Default: \`onStart\` alone, which the group then needs.`,
     )
     .min(1, 'a group needs at least one resource, or `onStart` in place of `resources`')
     .max(MAX_RESOURCES_PER_GROUP, `at most ${MAX_RESOURCES_PER_GROUP} resources`)
@@ -196,7 +196,7 @@ const groupKeys = z.strictObject({
     .max(MAX_NEEDS, `at most ${MAX_NEEDS} conditions`)
     .optional()
     .describe(
-      'Conditions that a node must meet before the group starts there, probed continuously on every node of `on`. The owner keeps the group as long as no other node meets them. Left out: none.',
+      'Conditions that a node must meet before the group starts there, probed continuously on every node of `on`. The owner keeps the group as long as no other node meets them. Default: none.',
     ),
   everywhere: z.boolean().optional().meta({
     description:
@@ -206,32 +206,32 @@ const groupKeys = z.strictObject({
   after: entries(orderSchema)
     .optional()
     .describe(
-      'Groups that must be up, on whatever node, before this one starts; stopped together, this one stops first. Left out: it waits for none.',
+      'Groups that must be up, on whatever node, before this one starts; stopped together, this one stops first. Default: it waits for none.',
     ),
   with: groupNames
     .optional()
     .describe(
-      'Groups on whose node this one runs: it starts where they are, and follows them when they move. Left out: it follows none.',
+      'Groups on whose node this one runs: it starts where they are, and follows them when they move. Default: it follows none.',
     ),
   apart: entries(apartSchema)
     .optional()
     .describe(
-      'Groups on whose node this one never starts; it waits rather than share a node with them. Left out: it shares with any.',
+      'Groups on whose node this one never starts; it waits rather than share a node with them. Default: it shares with any.',
     ),
   near: entries(notNearSchema)
     .optional()
     .describe(
-      'Groups whose node this one prefers, or avoids (`{ not: batch }`), the most important first. It outranks `prefer` and the order of `on`, and never keeps the group from starting; a running group moves for it only by `failback`. Left out: none.',
+      'Groups whose node this one prefers, or avoids (`{ not: batch }`), the most important first. It outranks `prefer` and the order of `on`, and never keeps the group from starting; a running group moves for it only by `failback`. Default: none.',
     ),
   prefer: z
     .union([z.string().transform((entry) => [entry]), z.array(z.string()).max(MAX_NODES)])
     .optional()
     .describe(
-      'Nodes, or labels of nodes (`disk=ssd`), that are better than the others of `on`, best first. Left out: the order of `on` alone.',
+      'Nodes, or labels of nodes (`disk=ssd`), that are better than the others of `on`, best first. Default: the order of `on` alone.',
     ),
   failback: durationSchema
     .optional()
-    .describe('Move back once a better node has been able to run the group for this long. Left out: no failback.'),
+    .describe('Move back once a better node has been able to run the group for this long. Default: no failback.'),
   failover: z.enum(['automatic', 'manual']).optional().meta({
     description: 'manual: after a failure of its node or of the group only `holdfast move` starts it on another node.',
     default: 'automatic',
@@ -240,13 +240,13 @@ const groupKeys = z.strictObject({
     .enum(WRITTEN_FENCES)
     .optional()
     .describe(
-      'How a node that cannot release the group is fenced. guard: the node’s guard is enough; watchdog: the group starts only on nodes whose guard has a watchdog (`holdfast join --reset=watchdog`), which resets the machine if a resource remains; always: like watchdog, and the machine is also reset whenever the lease ends without an orderly stop. Left out: guard, or watchdog if a mount has `disk: shared` without `acceptRisk`.',
+      'How a node that cannot release the group is fenced. guard: the node’s guard is enough; watchdog: the group starts only on nodes whose guard has a watchdog (`holdfast join --reset=watchdog`), which resets the machine if a resource remains; always: like watchdog, and the machine is also reset whenever the lease ends without an orderly stop. Default: guard, or watchdog if a mount has `disk: shared` without `acceptRisk`.',
     ),
   requires: z
     .literal('uplink')
     .optional()
     .describe(
-      'uplink: stop the group when its node loses the coordinator, even if the other nodes promise not to start it; for services that are useless without the uplink. Left out: the group keeps running on the promises of the other voters.',
+      'uplink: stop the group when its node loses the coordinator, even if the other nodes promise not to start it; for services that are useless without the uplink. Default: the group keeps running on the promises of the other voters.',
     ),
 });
 
@@ -269,7 +269,7 @@ const nodesSchema = z.union([
             .array(labelSchema)
             .max(MAX_LABELS)
             .optional()
-            .describe('`key=value`, for the `prefer` of groups. Left out: none.'),
+            .describe('`key=value`, for the `prefer` of groups. Default: none.'),
         }),
       ]),
     )
@@ -318,12 +318,12 @@ export const documentSchema = z
           }),
       })
       .optional()
-      .describe('Behaviour of the nodes during a coordinator outage. Left out: the default of each key.'),
+      .describe('Behaviour of the nodes during a coordinator outage. Default: see each key.'),
     groups: z
       .record(nameSchema, groupSchema)
       .default({})
       .describe(
-        `The resource groups by name, at most ${MAX_GROUPS}. The resources of a group run on one node: the group is the unit of placement and of the lease. Left out: none.`,
+        `The resource groups by name, at most ${MAX_GROUPS}. The resources of a group run on one node: the group is the unit of placement and of the lease. Default: none.`,
       ),
   })
   .describe('One Holdfast cluster');

@@ -105,21 +105,14 @@ function known(others: readonly string[]): string {
 }
 
 /** `prefer`, `failback` and `failover` of one group. */
-function checkPlacement(
-  part: PartsOfGroup,
-  { nodes, labels }: Pick<Parts, 'labels' | 'nodes'>,
-  context: Context,
-): void {
+function checkPlacement(part: PartsOfGroup, { nodes, labels }: Parts, context: Context): void {
   const { report } = context;
   const { rules } = part;
   const path = (key: string) => ['groups', part.name, key];
   const failback = path('failback');
   checkRange(failback, rules.failback, MIN_FAILBACK_MS, report.atValue);
   if (rules.failback !== undefined && rules.failover === 'manual')
-    report.atKey(
-      failback,
-      '`failback` moves the group automatically, `failover: manual` forbids that; keep one of them',
-    );
+    report.atKey(failback, '`failback` moves the group automatically, `failover: manual` forbids that; keep only one');
   // a leader that runs everywhere still leaves a choice of nodes
   const leader = rules.with?.find((name) => context.groups.get(name)?.everywhere !== true);
   for (const key of ['failback', 'prefer', 'near'] as const)

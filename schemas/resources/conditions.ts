@@ -71,10 +71,10 @@ export type Need = z.infer<typeof needDeclaration>;
 export type Condition = Need | Check;
 
 const timingKeys = (defaults: typeof CHECK_PACE, fallNote = '') => ({
-  every: durationSchema.optional().describe(`Probe interval. Left out: ${formatDuration(defaults.everyMs)}.`),
+  every: durationSchema.optional().describe(`Probe interval. Default: ${formatDuration(defaults.everyMs)}.`),
   timeout: durationSchema
     .optional()
-    .describe(`A probe fails after this time. Left out: ${formatDuration(defaults.timeoutMs)}.`),
+    .describe(`A probe fails after this time. Default: ${formatDuration(defaults.timeoutMs)}.`),
   fall: inARow
     .optional()
     .meta({ description: `Consecutive failed probes to become unhealthy.${fallNote}`, default: defaults.fall }),
@@ -88,19 +88,19 @@ const responseKeys = {
     .union([z.int(), line('the status')])
     .optional()
     .describe(
-      'For `http`: the status codes that count as healthy, such as `200-299` or `200, 401`. A redirect is not followed. Left out: 200-399.',
+      'For `http`: the status codes that count as healthy, such as `200-299` or `200, 401`. A redirect is not followed. Default: 200-399.',
     ),
   contains: line('the text')
     .optional()
-    .describe('For `http`: text that the first 64 KiB of the response must contain. Left out: any body.'),
+    .describe('For `http`: text that the first 64 KiB of the response must contain. Default: any body.'),
   host: line('the host')
     .optional()
-    .describe('For `http`: the virtual host to request. Left out: the address in the URL.'),
+    .describe('For `http`: the virtual host to request. Default: the address in the URL.'),
 };
 
 /** One of the keys of which a condition has exactly one. */
 const targetKey = <Schema extends z.ZodType>(schema: Schema, meaning: string) =>
-  schema.optional().describe(`${meaning} Left out: another key names the probe target.`);
+  schema.optional().describe(`${meaning} Default: another key names the probe target.`);
 
 const http = targetKey(
   line('the URL'),
@@ -123,13 +123,13 @@ export const checkSchema = z
       grace: durationSchema
         .optional()
         .describe(
-          `After a start, failures count only after the first success, or after this time. Left out: ${formatDuration(CHECK_PACE.graceMs)}.`,
+          `After a start, failures count only after the first success, or after this time. Default: ${formatDuration(CHECK_PACE.graceMs)}.`,
         ),
       ...responseKeys,
     }),
   ])
   .describe(
-    'A health check, probed on the node while the resource is up. If it fails, the resource has failed and `onFail` applies. Left out: the resource is healthy as long as it runs.',
+    'A health check, probed on the node while the resource is up. If it fails, the resource has failed and `onFail` applies. Default: the resource is healthy as long as it runs.',
   );
 
 export const needSchema = z.strictObject({
@@ -326,9 +326,7 @@ function readHttp({ http: written = '', host, status, contains }: Written, probl
     );
   }
   if (url.username !== '' || url.password !== '')
-    return reject(
-      'a document is not secret, so a URL must not contain a password; use a `script` of the node’s policy',
-    );
+    return reject('a document is not secret, so a URL must have no password; use a `script` of the node’s policy');
   const address = hostOf(url.hostname);
   if (address === undefined) {
     const local = new URL(url);

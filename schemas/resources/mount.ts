@@ -20,7 +20,7 @@ const mountSchema = z
       fstype: line('the file system').describe(`One of ${MOUNT_FILE_SYSTEMS.join(', ')}.`),
       options: line('the options')
         .optional()
-        .describe('As in /etc/fstab: noatime,commit=5. Left out: the defaults of the file system.'),
+        .describe('As in /etc/fstab: noatime,commit=5. Default: the defaults of the file system.'),
       fsck: z.enum(FSCK_POLICIES).optional().meta({
         description:
           'auto: checked before the mount, as at boot, when it is not clean and the kernel cannot recover it; never: not at all.',
@@ -35,7 +35,7 @@ const mountSchema = z
         .literal(SHARED_DISK_RISK)
         .optional()
         .describe(
-          'Valid with `disk: shared` only: the group may run on nodes without a watchdog, which would reset a node that cannot release the disk. Left out: no risk is accepted, and the group demands a watchdog.',
+          'Valid with `disk: shared` only: the group may run on nodes without a watchdog, which would reset a node that cannot release the disk. Default: no risk is accepted, and the group demands a watchdog.',
         ),
     }),
   ])

@@ -23,7 +23,7 @@ const ocfSchema = z
       .refine((params) => Object.keys(params).length <= MAX_PARAMETERS, `at most ${MAX_PARAMETERS} parameters`)
       .optional()
       .describe(
-        `Parameters of the agent, at most ${MAX_PARAMETERS}. Checked against its meta-data and against the policy of the node. Numbers and booleans are taken as they are written. Left out: the agent’s own defaults.`,
+        `Parameters of the agent, at most ${MAX_PARAMETERS}. Checked against its meta-data and against the policy of the node. Numbers and booleans are taken as they are written. Default: the agent’s own defaults.`,
       ),
     promotable: z
       .union([z.boolean(), z.literal('all')])
@@ -36,7 +36,7 @@ const ocfSchema = z
     replicationScript: scriptNameSchema
       .optional()
       .describe(
-        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (replicated.md). Left out: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
+        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (replicated.md). Default: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
       ),
     acceptRisk: twiceRiskSchema(
       'For an agent whose resource is not a process (a container, a volume group, an address): another node may start it while a lost node still has it.',

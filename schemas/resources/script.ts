@@ -13,13 +13,13 @@ const script = scriptNameSchema.describe('Its name in the `scripts` of the node�
 const timeout = (limitMs: number) =>
   durationSchema
     .optional()
-    .describe(`The script is killed and fails after this time. Left out: ${formatDuration(limitMs)}.`);
+    .describe(`The script is killed and fails after this time. Default: ${formatDuration(limitMs)}.`);
 const nameAlone = scriptNameSchema.describe('name of a script');
 
 export const onStartSchema = z
   .union([nameAlone, z.strictObject({ script, timeout: timeout(OPERATION_TIMES.script.startMs) })])
   .describe(
-    'A command by its name in the `scripts` of the node’s policy, run when every resource is up. If it fails, the group has failed there: it is restarted, then moved. Left out: none.',
+    'A command by its name in the `scripts` of the node’s policy, run when every resource is up. If it fails, the group has failed there: it is restarted, then moved. Default: none.',
   );
 
 export const onStopSchema = z
@@ -34,7 +34,7 @@ export const onStopSchema = z
     }),
   ])
   .describe(
-    'Like `onStart`, but run before the first resource is stopped. A failure is reported, and the group stops anyway. Left out: none.',
+    'Like `onStart`, but run before the first resource is stopped. A failure is reported, and the group stops anyway. Default: none.',
   );
 
 const scriptSchema = z.object({ onStart: onStartSchema.optional(), onStop: onStopSchema.optional() });

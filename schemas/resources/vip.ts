@@ -28,18 +28,18 @@ const vipSchema = z
       interface: interfaceSchema
         .optional()
         .describe(
-          'Name or alternative name of the network interface on every node; or a name for each node of the group (`{ alice: eth0, bob: enp1s0 }`). Left out: the one that has another address of the subnet.',
+          'Name or alternative name of the network interface on every node; or a name for each node of the group (`{ alice: eth0, bob: enp1s0 }`). Default: the one that has another address of the subnet.',
         ),
       patience: durationSchema
         .optional()
         .describe(
-          `Grace period for a link that is down, after which the node releases the group. Left out: ${formatDuration(LINK_PATIENCE_MS)}. \`0s\`: no grace period.`,
+          `Grace period for a link that is down, after which the node releases the group. Default: ${formatDuration(LINK_PATIENCE_MS)}. \`0s\`: no grace period.`,
         ),
       route: routingLines('the route').describe(
-        'Routes that are added and removed with the address, in the syntax of `ip route`: `default via 192.0.2.1 table 100`. Known are `via`, `dev`, `table`, `metric` and `onlink`; their source is the address. Left out: none.',
+        'Routes that are added and removed with the address, in the syntax of `ip route`: `default via 192.0.2.1 table 100`. Known are `via`, `dev`, `table`, `metric` and `onlink`; their source is the address. Default: none.',
       ),
       rule: routingLines('the rule').describe(
-        'Rules that are added and removed with the address, in the syntax of `ip rule`: `table 100`, which matches traffic from the address, or `to 198.51.100.0/24 table 100`. Known are `from`, `to`, `iif`, `oif`, `fwmark`, `priority` and `table`. Left out: none.',
+        'Rules that are added and removed with the address, in the syntax of `ip rule`: `table 100`, which matches traffic from the address, or `to 198.51.100.0/24 table 100`. Known are `from`, `to`, `iif`, `oif`, `fwmark`, `priority` and `table`. Default: none.',
       ),
     }),
   ])

@@ -63,28 +63,25 @@ const OTHER_TYPES = /^(blackhole|unreachable|prohibit|throw|local|broadcast|mult
 const ROUTE_OUTPUT_ONLY = /\s(?:proto\s+\S+|scope\s+(?:link|global)|pref\s+medium|linkdown)(?=\s|$)/g;
 const RULE_OUTPUT_ONLY = /\sproto(?:col)?\s+\S+(?=\s|$)/g;
 
-/** Parses keyword-value pairs. A value without a keyword is assigned to `defaultKey`. */
+/** Parses keyword-value pairs. A value without a keyword is assigned to `bareKey`. */
 function pairsOf(
   written: string,
   known: readonly string[],
   synonyms: Readonly<Record<string, string>>,
-  defaultKey: string,
+  bareKey: string,
 ): { readonly ok: true; readonly pairs: ReadonlyMap<string, string> } | Refused {
   const words = written.trim().split(/\s+/);
   const pairs = new Map<string, string>();
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     const key = known.includes(word) ? word : synonyms[word];
-    if (
-      key === undefined &&
-      (defaultKey === '' || pairs.has(defaultKey) || /^[a-z]+$/.test(word.replace(/^default$/, '')))
-    ) {
+    if (key === undefined && (bareKey === '' || pairs.has(bareKey) || /^[a-z]+$/.test(word.replace(/^default$/, '')))) {
       const list = known.map((one) => `\`${one}\``).join(', ');
       return refused(`“${word}” is not understood here; known are ${list}`);
     }
     const value = key === undefined ? word : words.shift();
     if (value === undefined) return refused(`“${word}” needs a value`);
-    if (pairs.has(key ?? defaultKey)) return refused(`“${key ?? defaultKey}” appears twice in “${written.trim()}”`);
-    pairs.set(key ?? defaultKey, value);
+    if (pairs.has(key ?? bareKey)) return refused(`“${key ?? bareKey}” appears twice in “${written.trim()}”`);
+    pairs.set(key ?? bareKey, value);
   }
   return { ok: true, pairs };
 }
