@@ -1,4 +1,4 @@
-/** The coordinator's decisions when something is lost: a node (proof of death, identity), its own memory, its clock, its data. */
+/** The coordinator's decisions after the loss of a node (proof of death, identity), its memory, clock or data. */
 import type { Mutant } from './mutant.ts';
 import { force, keep, remove, set } from './source/edits.ts';
 
@@ -37,7 +37,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     name: 'proof-base',
     rule: 'proof, 0015',
     edit: remove('operand 1'),
-    why: 'the dead owner never heard of its grant, boots, and goes on promising to the owner before it',
+    why: 'the dead owner never received its grant, boots, and keeps promising to the owner before it',
     check: [VOTERS_TEST, '0015: a proof of death widens who may only if the epoch was confirmed'],
   },
   {
@@ -51,7 +51,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'one-incarnation',
     rule: 'P3',
-    guard: 'a new incarnation is heard only when the old one has fallen silent and holds no lease',
+    guard: 'a new incarnation is accepted only when the old one is silent and holds no lease',
     edit: force(false),
     why: 'two machines with one identity are granted and renewed as one',
     check: [REPORT_TEST, 'a second incarnation beside the living one'],
@@ -59,7 +59,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'one-incarnation/lease',
     rule: 'P3',
-    guard: 'also a restarted coordinator hears no new incarnation while a lease of the old one may run',
+    guard: 'a restarted coordinator also refuses a new incarnation while a lease of the old one may be valid',
     edit: remove(),
     why: 'a restarted coordinator takes the second machine for the first',
     check: [
@@ -72,7 +72,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'P3',
     guard: 'of several incarnations that may still hold a lease the last one is the rightful one',
     edit: remove('condition > operand 2'),
-    why: 'a restarted coordinator takes a healthy owner for a stranger, and it stops its groups',
+    why: 'a restarted coordinator refuses a healthy owner, which stops its groups',
     check: [
       HISTORY_TEST,
       'a restart does not take a node’s newest incarnation for a stranger because an earlier one left a lease behind',
@@ -81,7 +81,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'one-incarnation/key',
     rule: 'P3',
-    guard: 'nobody joins under the name of a node that lives',
+    guard: 'no machine joins under the name of a live node',
     edit: force(false),
     why: 'two machines are one node',
     check: ['worker/decide/operations/actions.test.ts', 'joining under the name of a living node'],
@@ -91,7 +91,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C2',
     guard: 'a node that was removed is neither renewed nor granted',
     edit: force(false),
-    why: 'what was taken out of the cluster goes on running its groups',
+    why: 'a removed node keeps running its groups',
     check: [REPORT_TEST, 'a removed node'],
   },
   {
@@ -104,7 +104,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'restart-doubt/once',
     rule: 'C4',
-    guard: 'a doubt that is on record is not counted anew at every wake',
+    guard: 'the wait for a lease recorded as suspect does not restart at every wake',
     edit: set('argument 3 > value', 'true'),
     why: 'a coordinator that wakes up again and again never lets anybody take over (liveness)',
     check: [LEASE_TEST, 'an earlier doubt stays on record: waking up again and again ends in a failover all the same'],
@@ -112,10 +112,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'restart-doubt/longest',
     rule: 'C7',
-    guard:
-      'a coordinator that starts waits for the longest leases that a node counts by, not for those of the document',
+    guard: 'a starting coordinator waits for the longest lease that any node uses, not for that of the document',
     edit: set('member', 'min'),
-    why: 'a node with a watchdog runs on by a grant that restored data lacks, while another gets the group',
+    why: 'a node with a watchdog keeps running on a grant that restored data lacks, while another node gets the group',
     check: [
       'worker/decide/leases/short.test.ts',
       'C7: a coordinator that starts waits for the longest leases that a node counts by',
@@ -126,46 +125,46 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C4',
     guard: 'a renewal watched before the restart is no longer the newest',
     edit: set('property id > value', "renewal?.id ?? 'granted-' + lease.epoch"),
-    why: 'a claimant counts on over renewals that the coordinator has forgotten',
+    why: 'a claimant’s wait continues across renewals that the coordinator has forgotten',
     check: [GUARDS, 'a doubt that a renewal has ended is not the same as the next one'],
   },
   {
     name: 'clock-back',
     rule: 'clock',
     edit: keep('argument 1', 'argument 1'),
-    why: 'how long ago the last renewal was is read off a clock that has been set',
+    why: 'the age of the last renewal is read from a clock that has been stepped',
     check: [LEASE_TEST, 'makes every lease suspect from now on, durably, and is told'],
   },
   {
     name: 'clock-back/again',
     rule: 'clock',
-    guard: 'a step back counts a doubt anew that was on record already',
+    guard: 'a backward clock step restarts the wait for a lease that is already suspect',
     edit: set('argument 1 > value', 'false'),
-    why: 'a doubt of 55 minutes ago is counted although the clock has been set back by an hour, and forward',
+    why: 'a wait that began 55 minutes ago counts, although the clock has been stepped back by an hour and forward again',
     check: [GUARDS, 'a step back of the clock that does not reach the doubt on record counts it anew all the same'],
   },
   {
     name: 'clock-late',
     rule: 'clock',
-    guard: 'a coordinator that stood still, or whose clock leapt, gives every owner its whole wait again',
+    guard: 'after a stall or a clock jump, the coordinator restarts the wait for every owner',
     edit: force(false),
-    why: 'everything expires in the moment in which the coordinator goes on',
+    why: 'all leases expire the moment the coordinator resumes',
     check: [CLOCK_TEST, 'gives the owner its whole wait again, under the name that claimants know'],
   },
   {
     name: 'clock-late/doubt',
     rule: 'clock, 0008',
-    guard: 'a coordinator that stood still counts the doubt of a new instance anew',
+    guard: 'after a stall, the coordinator restarts the wait of a new instance',
     edit: keep('value', 'else'),
-    why: 'a leap of the clock ends the wait for nodes that know better than this data',
+    why: 'a clock jump ends the wait for nodes that could prove the data stale',
     check: [CLOCK_TEST, 'counts the doubt of a new instance anew'],
   },
   {
     name: 'clock-late/restored',
     rule: 'clock, C7',
-    guard: 'a coordinator that stood still counts the wait for leases anew that restored data does not know of',
+    guard: 'after a stall, the coordinator restarts the wait for leases that restored data lacks',
     edit: remove(),
-    why: 'a leap of the clock ends the wait for an owner that this data does not know',
+    why: 'a clock jump ends the wait for an owner that the data lacks',
     check: [CLOCK_TEST, 'is not over because the clock leapt forward'],
   },
   {
@@ -173,7 +172,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     guard: 'data that has proved to be old grants nothing',
     edit: remove(),
-    why: 'a restored coordinator grants what another node runs in an epoch that it does not know',
+    why: 'a restored coordinator grants a group that another node runs in an unknown epoch',
     check: [REPORT_TEST, 'grants nothing until every node has told its epochs, then continues above the highest'],
   },
   {
@@ -181,7 +180,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     guard: 'a node that has seen a higher epoch proves that the data is old',
     edit: remove(),
-    why: 'a restored coordinator does not learn of it',
+    why: 'a restored coordinator does not detect the restore',
     check: [REPORT_TEST, 'grants nothing until every node has told its epochs, then continues above the highest'],
   },
   {
@@ -195,17 +194,17 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'history/other',
     rule: 'C7',
-    guard: 'a node with another history id proves that the data is another’s',
+    guard: 'a node with another history id proves that the data belongs to another cluster',
     edit: set('value', '{ state: $(argument 1), effects: [] }'),
-    why: 'a cluster that was made anew beside the old one grants what runs there',
+    why: 'a cluster that was created again grants groups that still run in the old one',
     check: [REPORT_TEST, 'holds back as well when a node knows another history'],
   },
   {
     name: 'history/generation',
     rule: 'C7',
-    guard: 'a node that has heard a later start of the coordinator proves that the data is old',
+    guard: 'a node that knows a later coordinator start proves that the data is stale',
     edit: force(true),
-    why: 'data that is older by a change of voters, and by no epoch, is believed',
+    why: 'data that lacks a change of voters, but no epoch, is trusted',
     check: [
       HISTORY_TEST,
       'is betrayed by a node that has heard a later start of the coordinator, or another one of the same count',
@@ -214,9 +213,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'history/generation-instance',
     rule: 'C7',
-    guard: 'a node that has heard another start of the same count proves that the data is a copy',
+    guard: 'a node that knows another start with the same generation proves that the data is a snapshot',
     edit: remove('condition > operand 2'),
-    why: 'a copy that was started as often as the original is believed',
+    why: 'a snapshot that was started as often as the original is trusted',
     check: [
       HISTORY_TEST,
       'is betrayed by a node that has heard a later start of the coordinator, or another one of the same count',
@@ -227,29 +226,29 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     guard: 'every start of the coordinator is counted',
     edit: keep('value', 'left'),
-    why: 'a copy cannot be told from what it was made of',
+    why: 'a snapshot cannot be distinguished from the original',
     check: [HISTORY_TEST, 'is not suspected after an ordinary restart'],
   },
   {
     name: 'told-all',
     rule: 'C7',
     edit: force(false),
-    why: 'grants go on below an epoch that a node has seen which was away',
+    why: 'grants continue below an epoch that an absent node has seen',
     check: [GUARDS, 'C7: old data grants nothing before every node has told its epochs, however long that takes'],
   },
   {
     name: 'told-late',
     rule: 'C7',
     edit: remove('condition > operand 2'),
-    why: 'a node says that it holds nothing, and then starts by a grant that was on its way when the data was restored',
+    why: 'a node reports no lease, and then starts on a grant that was in flight during the restore',
     check: [HISTORY_TEST, 'asks every node what it has seen when a grant that it does not know of can begin no more'],
   },
   {
     name: 'told-late/asked',
     rule: 'C7',
-    guard: 'only a report counts that was composed after the node was asked',
+    guard: 'a report counts only if it was composed after the node was asked',
     edit: remove('operand 1'),
-    why: 'what a node said before a grant reached it arrives late, and counts',
+    why: 'a report from before a grant reached the node arrives late, and counts',
     check: [HISTORY_TEST, 'asks every node what it has seen when a grant that it does not know of can begin no more'],
   },
   {
@@ -262,7 +261,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'enter-owner/overtaken',
     rule: 'C7',
-    guard: 'what a node no longer holds by a later report is not entered by an earlier one',
+    guard: 'a reordered report does not record a lease that a later report has dropped',
     edit: keep('', 'then'),
     why: 'a group that nobody runs is on record as running (liveness)',
     check: [HISTORY_TEST, 'is not brought back by a report that was overtaken'],
@@ -270,7 +269,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'enter-owner/heard',
     rule: 'C7',
-    guard: 'no later epoch is believed while the owner on record is heard',
+    guard: 'no later epoch is believed while the recorded owner is reporting',
     edit: remove(),
     why: 'one node that is wrong about an epoch takes the groups of all others',
     check: [HISTORY_TEST, 'does not take the place of one that this instance has heard: it cannot be right'],
@@ -278,9 +277,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'enter-owner/incarnation',
     rule: 'C7',
-    guard: 'who holds a later epoch is heard, whatever incarnation the data takes for the rightful one',
+    guard: 'the holder of a later epoch is accepted, whichever incarnation the data considers valid',
     edit: remove(),
-    why: 'an owner whose machine has restarted since the copy is refused, and stops its groups',
+    why: 'an owner whose machine has restarted since the snapshot is refused, and stops its groups',
     check: [
       HISTORY_TEST,
       'is heard as the newest incarnation of its node, whatever leases of an earlier one are on record',
@@ -296,9 +295,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'enter-alone/voters',
     rule: 'C3, C7',
-    guard: 'voters are changed only when nothing is heard any more of those that the data lacks',
+    guard: 'voters change only when no reply with voters that the data lacks can still arrive',
     edit: force(false),
-    why: 'the owner lives by voters of the same number that others were called by before the restore',
+    why: 'the owner uses voters from before the restore whose version now denotes other voters',
     check: [
       HISTORY_TEST,
       'drops its voters, and gets others when nothing is heard any more of those that the data lacks',
@@ -307,9 +306,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'restored/stays',
     rule: 'C7',
-    guard: 'no owner is sent away while nothing is granted',
+    guard: 'no owner is ordered to release while grants are suspended',
     edit: remove(),
-    why: 'what was decided before the copy was taken stops a group that nobody else is given',
+    why: 'a decision from before the snapshot stops a group that no other node is granted',
     check: [
       HISTORY_TEST,
       'orders nobody away while nobody else would be granted the group, but stops what an operator has stopped now',
@@ -318,9 +317,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'restored/config',
     rule: 'C7',
-    guard: 'an older configuration is not put in force unasked',
+    guard: 'an older configuration is applied only on request',
     edit: force(false),
-    why: 'what runs is changed back to what it was when the copy was taken',
+    why: 'running groups are reverted to the configuration of the snapshot',
     check: [
       HISTORY_TEST,
       'with an older configuration leaves the nodes theirs, and grants nothing before a document is applied',
@@ -329,7 +328,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'history/longest-lease',
     rule: '0008',
-    guard: 'the lease that old data does not know of may be the longest that any node counts',
+    guard: 'a lease that stale data lacks is assumed to be the longest that any node uses',
     edit: force(false),
     why: 'an owner that counts a longer lease than the configuration says is overtaken',
     check: [REPORT_TEST, 'waits for the longest lease that any node counts'],
@@ -337,7 +336,8 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'doubt',
     rule: '0008',
-    guard: 'a new instance grants what looks free only when every node has told its epochs to it, or T_C has passed',
+    guard:
+      'a new instance grants an apparently free group only when every node has reported its epochs, or T_C has passed',
     edit: remove(),
     why: 'restored data shows a group as never owned, and grants it beside its owner',
     check: [
@@ -348,9 +348,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'doubt/newest-only',
     rule: '0008, C7',
-    guard: '… and takes up no grant of an earlier instance any more',
+    guard: 'a node’s epochs count only if it accepts no more grants of earlier instances',
     edit: set('operand 2', 'false'),
-    why: 'a node says that it holds nothing, and then starts by a grant that this data lacks',
+    why: 'a node reports no lease, and then starts on a grant that the data lacks',
     check: [
       LEASE_TEST,
       'what looks free is not granted before T_C has passed: a node that holds nothing may be granted it by what is on its way',
@@ -359,9 +359,9 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
   {
     name: 'verified-up',
     rule: 'C1',
-    guard: 'what a node tells of a group is believed from its owner in its epoch only',
+    guard: 'a group’s state is accepted only from its owner, in its epoch',
     edit: remove('condition > operand 3'),
-    why: 'a move counts as done by what was told of the epoch before',
+    why: 'a report from the previous epoch completes a move',
     check: [REPORT_TEST, 'is believed from the owner in its epoch only'],
   },
   {
@@ -377,7 +377,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     guard: 'a member that only other nodes know is waited for',
     edit: remove('element 2'),
-    why: 'restored data grants what a node runs that it does not know and cannot hear',
+    why: 'restored data grants a group that an unknown and unreachable node runs',
     check: [RECALL_TEST, 'is waited for when others know it and it does not report'],
   },
   {
@@ -393,7 +393,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     guard: 'the end of a trial or a scheduled operation raises the generation',
     edit: set('right > then', '0'),
-    why: 'a copy from before the confirmation rolls the document back',
+    why: 'a snapshot from before the confirmation rolls the document back',
     check: ['worker/decide/operations/trial.test.ts', 'a copy from before the confirmation'],
   },
 ];

@@ -71,13 +71,13 @@ function broken({ world, name }: Host, effect: Broken): Error {
 }
 
 /** Checks A1 in true time. */
-function checkAbstention({ host, answeredAt }: Agent, before: KeepState, state: KeepState): void {
+function checkAbstention({ host, answeredAt: lastReplyAt }: Agent, before: KeepState, state: KeepState): void {
   const { world, name } = host;
   if (Object.entries(state.abstentions).every(([group, one]) => one === before.abstentions[group])) return;
   const isShuttingDown = state.shutdown !== undefined || state.isLeaving === true;
   world.count(isShuttingDown ? 'abstention of a leaving node' : 'abstention');
   world.note(name, () => `abstains from ${Object.keys(state.abstentions)}`);
-  const silentMs = (world.now - answeredAt) * (1 + CLOCK_RATE_ERROR) + CLOCK_GRANULARITY_MS;
+  const silentMs = (world.now - lastReplyAt) * (1 + CLOCK_RATE_ERROR) + CLOCK_GRANULARITY_MS;
   if (!isShuttingDown && silentMs < state.abstainAfterMs)
     throw world.violated(`${name} abstains ${Math.round(silentMs)} ms after the last reply of the coordinator`);
 }

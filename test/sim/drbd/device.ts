@@ -124,13 +124,13 @@ export class Device {
 
   #tick(): void {
     const { world } = this.#cluster;
-    const [isLinked, isWhole] = [this.#isLinked, this.isWhole];
-    if (isWhole) this.#synchronise();
+    const [isLinked, isFullyConnected] = [this.#isLinked, this.isWhole];
+    if (isFullyConnected) this.#synchronise();
     else if (isLinked && this.replicas.every(({ isConnected }) => !isConnected)) this.#connect();
     else for (const replica of this.replicas) this.#loseConnection(replica, isLinked);
     for (const replica of this.replicas) {
       replica.isFrozen &&= replica.isPrimary;
-      if (replica.isRunning && replica.isPrimary) this.#write(replica, isWhole);
+      if (replica.isRunning && replica.isPrimary) this.#write(replica, isFullyConnected);
     }
     for (const replica of this.replicas) replica.onChange?.();
     world.after(world.random.between(0, 2 * TICK_MS), () => this.#tick());
@@ -178,12 +178,12 @@ export class Device {
     }
   }
 
-  #write(replica: Replica, isWhole: boolean): void {
+  #write(replica: Replica, isFullyConnected: boolean): void {
     const peer = this.peerOf(replica);
-    if (replica.isFrozen || (replica.isConnected ? !isWhole : !replica.isPeerOutdated)) return;
+    if (replica.isFrozen || (replica.isConnected ? !isFullyConnected : !replica.isPeerOutdated)) return;
     this.#acknowledged += 1;
     this.lastWriteAt = this.#cluster.world.now;
     replica.writes = this.#acknowledged;
-    if (isWhole && peer.disk === 'UpToDate') peer.writes = this.#acknowledged;
+    if (isFullyConnected && peer.disk === 'UpToDate') peer.writes = this.#acknowledged;
   }
 }

@@ -43,13 +43,13 @@ export const DATABASE: Kinds = {
   'probe-failure': (faults) => serverFault(faults, 'refusesProbes', 30_000),
   'instances-refused': (faults) => {
     const host = faults.host();
-    const review = (change: 'add' | 'delete') => () => {
+    const changePolicy = (change: 'add' | 'delete') => () => {
       host.refuses[change](INSTANCE);
       // a refusal may end before the next tick
       databaseOf(faults).ledger.tick();
       host.agent?.review();
     };
-    faults.lasting(15_000, review('add'), review('delete'));
+    faults.lasting(15_000, changePolicy('add'), changePolicy('delete'));
   },
   'config-change': (faults) => variant(faults, databaseOf(faults).kind.anyChange()),
   'group-renamed': (faults) => variant(faults, { renamed: faults.random.pick(['db', 'store']) }),

@@ -96,15 +96,15 @@ function compareHighestEpoch(m: Machine, epochs: readonly number[], index: numbe
 
 function compareCoordinator({ machine: m, walk, code }: Both, same: Same): void {
   const { at } = m;
-  const { desk, nowMs } = code;
-  const { lease } = desk;
+  const { desk: coordinator, nowMs } = code;
+  const { lease } = coordinator;
   const current = m.get(at.current);
   same('current epoch', walk.names.epochs[current], lease?.epoch);
   same('owner', NODE_NAMES[walk.names.nodes[m.get(at.owner + current)] ?? 0], lease?.owner);
   same('released', m.get(at.released) !== 0, lease?.released);
   if (comparable(m, 'free'))
-    same('free', m.get(at.released) !== 0 || m.get(at.proven) === 2 || m.get(at.wait) === 0, desk.free(nowMs));
-  if (comparable(m, 'eligible')) same('eligible', names(eligible(m)), inOrder(desk.eligible));
+    same('free', m.get(at.released) !== 0 || m.get(at.proven) === 2 || m.get(at.wait) === 0, coordinator.free(nowMs));
+  if (comparable(m, 'eligible')) same('eligible', names(eligible(m)), inOrder(coordinator.eligible));
   if (m.get(at.released) !== 0 || lease === null) return;
   same('confirmed', m.get(at.confirmed) !== 0, lease.confirmedAt !== null);
   same('proven dead', m.get(at.proven) !== 0, lease.provenDeadAt !== null);

@@ -41,10 +41,10 @@ export class CodeNode extends Agent {
 
   override save(): () => void {
     const restore = super.save();
-    const { said, wants } = this;
+    const { said: outbox, wants } = this;
     return () => {
       restore();
-      this.said = said;
+      this.said = outbox;
       this.wants = wants;
     };
   }

@@ -26,7 +26,7 @@ export function forbidden(both: Both, choices: readonly Choice[]): string | unde
   const { nodes } = machine.at;
   for (let node = 0; node < nodes; node++) {
     const name = NODE_NAMES[node] ?? '';
-    const { runs, group, said } = code.node(node);
+    const { runs, group, said: outbox } = code.node(node);
     if (succeeds(() => code.grant(node, 'claim', [name])) && !offers(['grants', 'repeats the grant'], node))
       return `the code grants ${name} a lease that the model forbids`;
     if (
@@ -35,7 +35,7 @@ export function forbidden(both: Both, choices: readonly Choice[]): string | unde
       !offers(['grants to a dead incarnation'], node)
     )
       return `the code grants an ended incarnation of ${name} a lease that the model forbids`;
-    for (const [version, { what, atMs }] of said.renewals) {
+    for (const [version, { what, atMs }] of outbox.renewals) {
       const epoch = what.leases[0]?.epoch ?? 0;
       const renewed = () => code.renew(node, epoch, version - 1, runs ? 0 : code.age(atMs));
       if (succeeds(renewed) && !offers(['renews'], node, { epoch }))
