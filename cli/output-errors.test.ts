@@ -48,7 +48,7 @@ const full = () => {
 describe('a full disk', () => {
   const lines: Readonly<Record<string, RegExp>> = {
     'token create ci':
-      /^Error: the output could not be written: no space left on device.*\nNext: the token is lost: holdfast token revoke 0123456789ab, and make another\n$/,
+      /^Error: the output could not be written: no space left on device.*\nNext: the token is lost: holdfast token revoke 0123456789ab, and create another\n$/,
     'token create ci --json': /\nNext: the token is lost/,
     'config get': /^Error: the output could not be written: no space left on device.*\n$/,
     '--version': /no space left on device/,

@@ -1,9 +1,9 @@
 /**
- * Cloudflare's limits and prices. They come from its documentation as of December 2026; none was measured on Cloudflare itself. Each source is a
- * path below https://developers.cloudflare.com/. All limits are those of an account, not of a Worker or an object.
+ * Cloudflare's limits and prices, from its documentation of December 2026; none was measured. Sources are paths below
+ * https://developers.cloudflare.com/. All limits apply per account.
  */
 
-/** What Cloudflare counts of Durable Objects, and Holdfast with it. */
+/** The metered quantities of Durable Objects. */
 export const MEASURES = ['rowsWritten', 'requests', 'durationGbS', 'rowsRead'] as const;
 export type Measure = (typeof MEASURES)[number];
 export type Amounts = Readonly<Record<Measure, number>>;
@@ -39,13 +39,13 @@ export const HIBERNATES_AFTER_MS = 10_000;
  */
 export const LOGS = { freeEventsADay: 200_000, freeBytesADay: 0.5e9 } as const;
 
-/** What a Worker cannot measure: its clock stands still while it computes, and Cloudflare publishes no time for a write. Guesses on the high side. */
+/** Conservative guesses. A Worker's clock stands still while it computes, and Cloudflare publishes no write latency. */
 export const ESTIMATES = {
   /** Handling of one request or message. */
   handlingMs: 5,
   /** From a write to its confirmation. */
   writeMs: 40,
-  /** What the webhooks' object uses when it is woken for new events and delivers them. */
+  /** The usage of the webhooks' object for one wake-up with its deliveries. */
   webhooksWoken: { rowsWritten: 15, requests: 2, durationGbS: OBJECT_GB, rowsRead: 50 },
   logEventBytes: 4_000,
 } as const;
@@ -62,12 +62,12 @@ export function amountsOf(amount: (measure: Measure) => number): Amounts {
 
 export const NOTHING: Amounts = amountsOf(() => 0);
 
-/** The bill of the paid plan for a month of such days, in US dollars. Cloudflare may round what exceeds the included amounts up to whole millions. */
+/** The paid plan's monthly bill at this daily usage. Cloudflare may round overage up to whole millions. */
 export function monthlyUsd(perDay: Amounts): number {
   const { baseUsd, days, included, usdPerMillion } = PAID_A_MONTH;
   const beyond = (measure: Measure) => Math.max(0, days * perDay[measure] - included[measure]);
   return MEASURES.reduce<number>((usd, measure) => usd + (beyond(measure) / 1e6) * usdPerMillion[measure], baseUsd);
 }
 
-/** The last 00:00 UTC, when the daily limits began anew. */
+/** The last 00:00 UTC, when the daily limits were reset. */
 export const midnightBefore = (at: number): number => at - (at % DAY_MS);

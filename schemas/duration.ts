@@ -1,10 +1,10 @@
-/** Durations as people write them in documents and on the command line, and as the product writes them. */
+/** Parses and formats durations. */
 import { nearest } from './spelling.ts';
 import { plainValue } from './text.ts';
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
 type Unit = keyof typeof UNIT_MS;
-/** Those of systemd.time(7), but for months and years, which have no length, and `us`, which nothing here is as short as. */
+/** The units of systemd.time(7), except months and years, whose length varies, and `us`, which is too short. */
 const SPELLINGS: Readonly<Record<Unit, readonly string[]>> = {
   ms: ['ms', 'msec', 'msecs', 'millisecond', 'milliseconds'],
   s: ['s', 'sec', 'secs', 'second', 'seconds'],
@@ -21,7 +21,7 @@ const TERM = `(\\d+(?:\\.\\d+)?) *(${[...MS_OF.keys()].toSorted((a, b) => b.leng
 export const durationPattern = new RegExp(`^(?:${TERM.replaceAll(/\((?!\?)/g, '(?:')} *)+$`);
 export const DURATION_HINT = 'a duration is a number with its unit: 250ms, 5s, 2m, 1h30m or 1d';
 
-/** @returns milliseconds, or undefined if the text is no duration. */
+/** @returns milliseconds, or undefined if the text is not a duration. */
 export function parseDuration(text: string): number | undefined {
   const plain = plainValue(text);
   if (!durationPattern.test(plain)) return undefined;
@@ -31,7 +31,7 @@ export function parseDuration(text: string): number | undefined {
   return Math.round(ms);
 }
 
-/** What somebody may have meant by a text that is no duration, written as one. */
+/** Suggests a valid duration for a mistyped one. */
 export function durationMeant(text: string): string | undefined {
   const plain = plainValue(text)
     .toLowerCase()
@@ -52,7 +52,7 @@ export function formatDuration(ms: number): string {
   return `${ms}ms`;
 }
 
-/** How long something has lasted, in the two units that matter: `0.8s`, `47s`, `3m 10s`, `2h 05m`, `6d 04h`. */
+/** Elapsed time in its two largest units: `0.8s`, `47s`, `3m 10s`, `2h 05m`, `6d 04h`. */
 export function lasting(ms: number): string {
   if (ms < 0) return '0.0s';
   if (ms < 10_000) return `${(ms / 1_000).toFixed(1)}s`;

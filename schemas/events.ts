@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { MAX_DETAIL_LENGTH, MAX_EPOCH, MAX_SPAN_MS } from './limits.ts';
 import { nameSchema } from './names.ts';
 
-/** Events that the coordinator makes. */
+/** Events that the coordinator emits. */
 const clusterEventKinds = [
   'cluster.created',
   'cluster.key-changed',
@@ -57,7 +57,7 @@ const clusterEventKinds = [
   'webhook.disabled',
 ] as const;
 
-/** Events that agents report. The coordinator accepts no others from them, so that no node can forge its own. */
+/** Events that agents report. The coordinator accepts no others, so that a node cannot forge coordinator events. */
 const agentEventKinds = [
   'agent.started',
   'agent.lease-lost',
@@ -86,7 +86,7 @@ export type EventKind = (typeof eventKinds)[number];
 export const eventSeverities = ['info', 'warning', 'error'] as const;
 export type EventSeverity = (typeof eventSeverities)[number];
 
-/** As an agent reports it. `agoMs`: how long before the report was sent it happened, on the node's own clock. */
+/** An event in an agent's report. `agoMs` is its age when the report was sent, by the node's clock. */
 export const agentEventSchema = z.object({
   id: z.string().min(1).max(64),
   kind: z.enum(agentEventKinds),
@@ -104,7 +104,7 @@ export type AgentEvent = z.infer<typeof agentEventSchema>;
 // Workers RPC has no type for a value that contains `unknown`
 const paramsSchema: z.ZodType<object> = z.looseObject({});
 
-/** As it is stored and served. `seq` orders the events of a cluster; `at` is RFC 3339 UTC by the coordinator's clock. */
+/** A stored event. `seq` orders the events of a cluster; `at` is RFC 3339 UTC by the coordinator's clock. */
 export const eventSchema = z.object({
   seq: z.int().positive(),
   at: z.iso.datetime(),

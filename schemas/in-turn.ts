@@ -1,10 +1,10 @@
-/** What a decision gives: the next state, and effects to carry out in order. */
+/** The result of a decision: the next state, and effects to carry out in order. */
 interface Outcome<State, Effect> {
   readonly state: State;
   readonly effects: readonly Effect[];
 }
 
-/** Takes a step for each item, from the state after the one before. @returns the last state, and the effects of all steps. */
+/** Folds `step` over the items. @returns the final state, and the effects of all steps. */
 export function inTurn<State, Effect, Item>(
   before: State,
   items: Iterable<Item>,

@@ -1,6 +1,6 @@
 /**
- * The rules of docs/protocol.md that the three pure cores check on each of their own steps. A broken one is a bug: the core refuses that event, and reports it
- * (docs/safety.md, Invariants).
+ * The rules of docs/protocol.md that the three pure cores check at each step. A violation is a bug: the core refuses
+ * the event and reports it (docs/safety.md, Invariants).
  */
 
 export const INVARIANTS = {
@@ -19,9 +19,9 @@ export const INVARIANTS = {
   'resource-has-one-lease': 'C8: a group is not granted while another lease covers one of its resources',
   // the lease keeper
   'epochs-rise': 'P2: the highest epoch that a node has seen never goes back',
-  'starts-a-new-epoch': 'P2: a node takes up only a grant above every epoch that it has seen',
-  'waits-out-quarantine': 'P3: a node takes up no grant in its quarantine',
-  'honours-promises': 'P4, A3: a node takes up no grant against its promise or abstention',
+  'starts-a-new-epoch': 'P2: a node accepts only a grant above every epoch that it has seen',
+  'waits-out-quarantine': 'P3: a node accepts no grant in its quarantine',
+  'honours-promises': 'P4, A3: a node accepts no grant against its promise or abstention',
   'disk-then-guard': 'P2, O4: an epoch is on disk, then the guard is armed, then the group starts',
   'stores-before-answering': 'P1, A1: epochs and abstentions are stored before a promise is answered',
   'promises-not-its-own': 'P1: a node promises nothing about a group that it has',
@@ -37,7 +37,7 @@ export const INVARIANTS = {
 
 export interface BrokenInvariant {
   readonly invariant: keyof typeof INVARIANTS;
-  /** By the name of its lease. */
+  /** The group's lease name. */
   readonly group?: string | undefined;
 }
 

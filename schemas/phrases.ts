@@ -5,10 +5,10 @@ export function count(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? '' : 's'}`;
 }
 
-/** More names than this in one place make lines that no terminal shows. */
+/** Longer lists do not fit on a terminal line. */
 const SHOWN = 8;
 
-/** The first of them, and how many more there are. */
+/** The first names, and the number of the others. */
 export function someOf(names: readonly string[], separator = ' '): string {
   const more = names.length - SHOWN;
   return more <= 1 ? names.join(separator) : `${names.slice(0, SHOWN).join(separator)} and ${more} more`;
@@ -21,5 +21,5 @@ export const namesText = (names: readonly string[], last: 'and' | 'or' = 'and'):
 /** The state of a group as a predicate: `is waiting`, `has failed`. */
 export const stateText = (state: string) => (state === 'failed' ? 'has failed' : `is ${state}`);
 
-/** A reason behind what it explains: `: no disk`; nothing where there is none. */
+/** A reason as a suffix, `: no disk`. Empty without a reason. */
 export const because = (reason: string | undefined) => (reason === undefined ? '' : `: ${reason}`);

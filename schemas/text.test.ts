@@ -16,7 +16,7 @@ for (const [what, bytes] of Object.entries({
 }))
   test(`read: ${what}`, () => deepEqual(readText(bytes), { ok: true, text: TEXT }));
 
-test('what is neither is refused with its line', () => {
+test('other encodings are refused with the line number', () => {
   const refused = (line: number) => ({ ok: false, line, detail: `not UTF-8 (line ${line}); save it as UTF-8` });
   deepEqual(readText(Buffer.from(TEXT, 'latin1')), refused(2));
   deepEqual(readText(Buffer.from('a: b\nc: \u00fc', 'latin1')), refused(2));
@@ -33,7 +33,7 @@ test('line ends and blanks become plain', () => {
   equal(withPlainBlanks('\ufeffa\u00a0\u2009b\u200b\u00adc'), 'a  bc');
 });
 
-test('a value is what was meant by it', () => {
+test('typographic quotes, dashes and spaces in a value are normalised', () => {
   const cases = [
     ['192.0.2.10/24\u00a0\u00a0', '192.0.2.10/24'],
     ['“nginx”', 'nginx'],

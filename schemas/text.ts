@@ -1,6 +1,6 @@
 /**
- * Reads text that people wrote: files in the encodings that editors save, and values with the quotes, dashes and blanks that word processors,
- * chats and web pages put in place of plain ones.
+ * Reads text from users: files in the encodings that editors save, and values with the typographic quotes, dashes and
+ * spaces that word processors, chats and web pages insert.
  */
 
 type ReadText =
@@ -9,7 +9,7 @@ type ReadText =
 
 const STRICTLY = { fatal: true, ignoreBOM: false };
 
-/** The bytes of a text file as text: UTF-8 or UTF-16, with a byte order mark or without. @returns else the first line that is neither. */
+/** Decodes UTF-8 or UTF-16, with or without a byte order mark. An error names the first invalid line. */
 export function readText(bytes: Uint8Array): ReadText {
   const encoding = encodingOf(bytes);
   try {
@@ -48,15 +48,15 @@ export const withPlainLines = (text: string): string => text.replaceAll(/\r\n?/g
 /** Characters that look like a blank. */
 const ODD_BLANKS = '\\u00a0\\u1680\\u2000-\\u200a\\u202f\\u205f\\u3000';
 /** Invisible characters: soft hyphens, joiners, marks of writing direction and byte order. */
-const UNSEEN = '\\u00ad\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u2064\\u2066-\\u2069\\ufeff';
+const INVISIBLE = '\\u00ad\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u2064\\u2066-\\u2069\\ufeff';
 const oddBlanks = new RegExp(`[${ODD_BLANKS}]`, 'g');
-const unseen = new RegExp(`[${UNSEEN}]`, 'g');
-const anyOdd = new RegExp(`[${ODD_BLANKS}${UNSEEN}]`);
+const invisible = new RegExp(`[${INVISIBLE}]`, 'g');
+const anyOdd = new RegExp(`[${ODD_BLANKS}${INVISIBLE}]`);
 
 export const hasOddBlanks = (text: string): boolean => anyOdd.test(text);
 
 /** Replaces odd blanks by plain ones, and removes invisible characters. */
-export const withPlainBlanks = (text: string): string => text.replaceAll(unseen, '').replaceAll(oddBlanks, ' ');
+export const withPlainBlanks = (text: string): string => text.replaceAll(invisible, '').replaceAll(oddBlanks, ' ');
 
 /** Dashes that stand for one hyphen. The long dash (—) is not among them: some programs put it for two. */
 const DASHES = /[\u2010-\u2013\u2212\ufe63\uff0d]/g;
@@ -65,10 +65,7 @@ const PLAIN = /^[\w./:@%+=,-]*$/;
 const MARKS = '"\'`\\u00ab\\u00bb\\u2018-\\u201f\\u2039\\u203a';
 const QUOTED = new RegExp(`^[${MARKS}]([^${MARKS}]*)[${MARKS}]$`);
 
-/**
- * Cleans one word or value, for places where these characters are never meant: plain blanks and dashes, and no blanks or quotation marks
- * around it.
- */
+/** Normalises spaces and dashes, and strips surrounding quotes. For values that never contain them on purpose. */
 export function plainValue(text: string): string {
   if (PLAIN.test(text)) return text;
   // full-width letters, as keyboards for Chinese and Japanese write them
@@ -78,14 +75,14 @@ export function plainValue(text: string): string {
 
 /**
  * Finds `vip:192.0.2.10/24` and `vip=192.0.2.10/24`, which YAML reads as one word.
- * @param keys the keys that are valid there; left out: any.
+ * @param keys the keys that are valid there; default: any.
  */
 export function slipOfPair(text: string, keys?: readonly string[]): { detail: string; suggestion: string } | undefined {
   const [, key, mark, value] = /^([A-Za-z][\w-]*)(:| *[=\uff1a] *)([^\s:=].*)$/.exec(text) ?? [];
   if (key === undefined || keys?.includes(key) === false) return undefined;
   if (mark === ':' && value?.startsWith('//'))
-    return { detail: `a URL stands behind its key, \`${key}\``, suggestion: `${key}: ${text}` };
+    return { detail: `a URL must follow its key, \`${key}\``, suggestion: `${key}: ${text}` };
   const detail =
-    mark === ':' ? `a space is missing after \`${key}:\`` : 'a colon and a space stand between key and value';
+    mark === ':' ? `a space is missing after \`${key}:\`` : 'separate key and value with a colon and a space';
   return { detail, suggestion: `${key}: ${value}` };
 }

@@ -1,4 +1,4 @@
-/** The inequalities of the lease protocol (I1–I6), computed here once more, by numbers instead of by the functions under test. */
+/** Recomputes the lease protocol's inequalities (I1–I6) from numbers, independently of the functions under test. */
 import { equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -32,7 +32,7 @@ test('the profiles are those of the protocol', () => {
 
 test('I3: no other node starts before the lease has ended, however much the clocks differ', () => {
   for (const [name, t] of Object.entries(timings)) {
-    // the owner’s clock runs slow by one part in a thousand, that of whoever waits fast by as much
+    // the owner’s clock runs slow by one part in a thousand, the waiting side’s fast by as much
     const leaseAtMost = t.leaseMs / (1 - 1e-3);
     const waitAtLeast = t.takeoverMs / (1 + 1e-3);
     ok(waitAtLeast - leaseAtMost >= 0.99 * t.coordinatorMarginMs, name);
@@ -42,7 +42,7 @@ test('I3: no other node starts before the lease has ended, however much the cloc
   }
 });
 
-test('I2: the fuse has acted by the deadline, and not before the agent had its time', () => {
+test('I2: fencing completes by the deadline, and begins only after the agent’s time to stop', () => {
   for (const [name, t] of Object.entries(timings)) {
     const fires = fireInstant(100_000, t);
     equal(100_000 - fires, t.fuseMs + t.resetMs, name);
@@ -51,11 +51,11 @@ test('I2: the fuse has acted by the deadline, and not before the agent had its t
   }
 });
 
-test('I6: what is started can still be stopped in its time', () => {
+test('I6: a started resource can still be stopped in time', () => {
   for (const t of Object.values(timings)) equal(activationReserveMs(t), t.stopMs + t.fuseMs + t.resetMs);
 });
 
-test('I1: a lease in which lost renewals find no room is refused, with the sum', () => {
+test('I1: a lease too short for lost renewals is refused, with the sum', () => {
   for (const t of Object.values(timings)) {
     equal(timingProblem(t), undefined);
     ok(t.renewMs + t.retries * t.retryMs + t.stopMs <= t.leaseMs);
@@ -67,7 +67,7 @@ test('I1: a lease in which lost renewals find no room is refused, with the sum',
   );
 });
 
-test('I2: a stop budget in which the fuse finds no room is refused, with the sum', () => {
+test('I2: a stop budget too short for fencing is refused, with the sum', () => {
   const late = { ...LEASE_PROFILES.default, fuseMs: 1_400 };
   match(timingProblem(late) ?? '', /fuse 1400 \+ reset 200 ms exceeds the stop budget 1500 ms \(I2\)/);
 });

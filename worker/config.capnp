@@ -1,4 +1,4 @@
-# The coordinator on a machine of one's own, as `holdfast serve` starts it. Address and directory come from the command line:
+# The self-hosted coordinator, as `holdfast serve` starts it. Address and directory come from the command line:
 #   workerd serve config.capnp --socket-addr http=ADDR:PORT --socket-addr tls=unix-abstract:NAME
 #     --directory-path objects=DIR/objects --directory-path page=page
 using Workerd = import "/workerd/workerd.capnp";
@@ -9,7 +9,7 @@ const config :Workerd.Config = (
     (name = "objects", disk = (writable = true)),
     (name = "page", disk = (writable = false)),
     (name = "nowhere", network = (allow = [])),
-    # Webhooks alone go out. A name is resolved here and the address it leads to is judged then, whatever the URL looked like.
+    # Only webhooks make outbound requests. These rules apply to the resolved address, not to the URL.
     (name = "public", network = (allow = ["public"], tlsOptions = (trustBrowserCas = true))),
     (name = "private", network = (allow = ["public", "private"], tlsOptions = (trustBrowserCas = true))),
   ],
@@ -26,7 +26,7 @@ const coordinator :Workerd.Worker = (
   compatibilityDate = "2026-11-01",
   # The keys name the directories of the data. Changing one loses every cluster.
   durableObjectNamespaces = [
-    # Kept in memory: a cluster object that starts anew no longer knows the newest renewals and has to wait (C4), and here,
+    # Kept in memory: a cluster object that restarts no longer knows the newest renewals and has to wait (C4), and here,
     # other than on Cloudflare, staying awake costs nothing.
     (className = "Cluster", uniqueKey = "holdfast-cluster", enableSql = true, preventEviction = true),
     (className = "Registry", uniqueKey = "holdfast-registry", enableSql = true),

@@ -37,12 +37,14 @@ addRoutes(app);
 app.notFound((c) => {
   const methods = methodsFor(c.req.path);
   if (methods.length === 0) {
-    const hint = c.req.path.includes('//') ? 'a name in it is empty' : '/reference has every path that there is';
+    const hint = c.req.path.includes('//') ? 'a name in it is empty' : '/reference lists all paths';
     const detail = `there is nothing at ${c.req.path}: ${hint}`;
     return problemResponse(new ProblemException({ code: 'not-found', detail, unknownPath: c.req.path }));
   }
   const allow = methods.join(', ');
-  return problemResponse(problem('method-not-allowed', `${c.req.path} knows ${allow}, not ${c.req.method}`, { allow }));
+  return problemResponse(
+    problem('method-not-allowed', `${c.req.path} allows ${allow}, not ${c.req.method}`, { allow }),
+  );
 });
 
 app.onError((error) => {
@@ -52,7 +54,7 @@ app.onError((error) => {
   return problemResponse(
     problem(
       'internal',
-      usedUpText(error) ?? 'the coordinator failed at this request; what was asked may or may not have been done',
+      usedUpText(error) ?? 'the coordinator failed; the request may or may not have been carried out',
     ),
   );
 });

@@ -1,4 +1,4 @@
-/** What the coordinator reads of openapi.json, which scripts/write-openapi.ts makes before it is bundled. */
+/** The parts of openapi.json that the coordinator reads. scripts/write-openapi.ts generates it before bundling. */
 interface Operation {
   readonly operationId: string;
   readonly summary: string;

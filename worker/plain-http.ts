@@ -1,6 +1,6 @@
 /**
- * What a coordinator with TLS answers over plain HTTP. It serves nodes, whose requests are signed and which may not have moved yet, and `/healthz`.
- * It refuses everything else, so that nobody goes on sending a token readable without noticing.
+ * Over plain HTTP, a coordinator with TLS serves only `/healthz` and nodes, whose requests are signed and which may not
+ * have switched yet. It rejects the rest, so that no client keeps sending a token in clear text unnoticed.
  */
 import type { Context } from 'hono';
 import { type Bindings, problem, problemResponse } from './routes/index.ts';
@@ -18,7 +18,7 @@ export function refusePlainHttp({ env, req }: Context<Bindings>): Response | und
   return problemResponse(
     problem(
       'forbidden',
-      `this coordinator takes tokens by TLS only: use ${secure}, with the fingerprint that \`holdfast coordinator url\` prints on its machine`,
+      `this coordinator accepts tokens only over TLS: use ${secure}, with the fingerprint that \`holdfast coordinator url\` prints on its machine`,
     ),
   );
 }

@@ -1,48 +1,48 @@
 /**
- * Splits long work into turns. A self-hosted coordinator has one thread for the leases of all clusters and for everything that people ask:
- * between two turns it handles what has arrived meanwhile.
+ * Splits long work into time slices. A self-hosted coordinator has one thread for all leases and API requests, and
+ * handles pending events between slices.
  *
- * All requests of an isolate share this state. It holds no promises: on Cloudflare a request may not wait for one that another request made.
+ * An isolate's requests share this state. It holds no promises: on Cloudflare a request may not await another's.
  */
 import type { InParts } from '../schemas/document/in-parts.ts';
 
-/** Between two turns the thread is free for at least this long, also when several requests take turns. */
-const BREATH_MS = 1;
-/** A request that took no turn for this long is gone: the runtime stops its work when its connection closes. */
-const GONE_MS = 1_000;
-const ASK_AGAIN_MS = 5;
+/** The minimum idle time between two slices, even of different requests. */
+const IDLE_MS = 1;
+/** A request that is idle for this long was abandoned: the runtime stops it when its connection closes. */
+const ABANDONED_MS = 1_000;
+const POLL_MS = 5;
 
-let partEndedAt = Number.NEGATIVE_INFINITY;
+let sliceEndedAt = Number.NEGATIVE_INFINITY;
 
 const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
-/** Ends a turn. Resolves when the next one may begin. */
+/** Ends a time slice. Resolves when the next one may begin. */
 export async function nextTurn(): Promise<void> {
-  partEndedAt = performance.now();
+  sliceEndedAt = performance.now();
   // waits twice as long as the others do, so that they come first
-  await pause(2 * BREATH_MS);
-  while (Math.abs(performance.now() - partEndedAt) < BREATH_MS) await pause(BREATH_MS);
+  await pause(2 * IDLE_MS);
+  while (Math.abs(performance.now() - sliceEndedAt) < IDLE_MS) await pause(IDLE_MS);
 }
 
 /** Does one piece of work at a time, first come, first served. */
 export class Queue {
-  /** When each request last took a turn, in the order of their arrival. */
+  /** When each request was last active, in order of arrival. */
   readonly #seenAt = new Map<symbol, number>();
-  readonly #places: number;
+  readonly #capacity: number;
 
-  /** @param places how many may wait or work at once. */
-  constructor(places: number) {
-    this.#places = places;
+  /** @param capacity the maximum number of waiting and running requests. */
+  constructor(capacity: number) {
+    this.#capacity = capacity;
   }
 
-  /** Does the work when those before it are done. @returns undefined when the queue is full. */
+  /** Runs the work after all earlier work. @returns undefined if the queue is full. */
   async do<T>(work: InParts<T>): Promise<{ readonly result: T } | undefined> {
     const me = Symbol();
-    if (this.#first() !== undefined && this.#seenAt.size >= this.#places) return undefined;
+    if (this.#first() !== undefined && this.#seenAt.size >= this.#capacity) return undefined;
     try {
       this.#seenAt.set(me, performance.now());
       while (this.#first() !== me) {
-        await pause(ASK_AGAIN_MS);
+        await pause(POLL_MS);
         this.#seenAt.set(me, performance.now());
       }
       for (;;) {
@@ -58,7 +58,7 @@ export class Queue {
 
   #first(): symbol | undefined {
     const now = performance.now();
-    for (const [one, seenAt] of this.#seenAt) if (Math.abs(now - seenAt) > GONE_MS) this.#seenAt.delete(one);
+    for (const [one, seenAt] of this.#seenAt) if (Math.abs(now - seenAt) > ABANDONED_MS) this.#seenAt.delete(one);
     const [first] = this.#seenAt.keys();
     return first;
   }

@@ -35,10 +35,10 @@ export function contentsText(contents: ReturnType<typeof contentsOf>): string {
 }
 
 const REPLACES: Readonly<Record<RestoreResult['replaces'], string>> = {
-  nothing: 'the coordinator has no cluster of this name. The one that wrote the backup must be stopped for good',
+  nothing: 'the coordinator has no cluster of this name. The coordinator that wrote the backup must stay stopped',
   empty: 'it replaces a cluster of this name that has no nodes and no document',
   unreadable: 'it replaces data of a newer release, which this coordinator cannot read',
-  same: 'document, stops, pauses and drains go back to the backup, but a group that was started or moved since goes on; leases, members, keys and tokens stay as they are now',
+  same: 'document, stops, pauses and drains revert to the backup, but a group that was started or moved since keeps running; leases, members, keys and tokens stay as they are now',
 };
 
 function exceedsText({ rows, spare }: NonNullable<RestoreResult['exceedsFreePlan']>): string {
@@ -56,13 +56,13 @@ export function consequencesOf(result: RestoreResult): string[] {
     ...(replaces === 'same' ? [logs] : []),
     ...(replacedRevision !== null && replacedRevision > revision
       ? [
-          `revision ${replacedRevision} of the document is replaced by revision ${revision}; \`holdfast config get\` saves it before`,
+          `revision ${replacedRevision} of the document is replaced by revision ${revision}; \`holdfast config get\` saves it beforehand`,
         ]
       : []),
     ...named(revokedTokens, 'tokens of the backup that stay revoked'),
     ...named(restoredTokens, 'tokens that work again, even if they were revoked after the backup'),
     ...named(removedWebhooks, 'webhooks that the backup lacks are removed'),
-    'what runs goes on; nothing fails over until every node has reported',
+    'running groups keep running; nothing fails over until every node has reported',
     ...(result.exceedsFreePlan === undefined ? [] : [exceedsText(result.exceedsFreePlan)]),
   ].map((line) => `- ${line}`);
 }

@@ -10,19 +10,19 @@ import { type Fault, MAGIC, MAX_UNPACKED_BYTES, type Unpacked, unpack } from './
 const KEY_BYTES = { least: 16, most: 4_096 };
 /** Enough to contain the cluster's name in a backup's header. */
 const HEAD_BYTES = 256;
-const MAKE_KEY = 'make one: (umask 077; head -c 32 /dev/urandom | base64 > FILE)';
+const MAKE_KEY = 'create one: (umask 077; head -c 32 /dev/urandom | base64 > FILE)';
 
 const FAULTS: Readonly<Record<Fault, readonly [what: string, next: string]>> = {
-  foreign: ['is no backup of Holdfast', '`holdfast cluster backup FILE` writes one; unpack a compressed one first'],
+  foreign: ['is not a Holdfast backup', '`holdfast cluster backup FILE` writes one; unpack a compressed one first'],
   newer: ['was written by a newer release, in a format that this one cannot read', 'upgrade this command'],
   truncated: ['is truncated: it ends before its checksum', 'copy it again, or take another backup'],
-  altered: ['is damaged or was altered: it does not fit its checksum', 'copy it again, or take another backup'],
+  altered: ['is damaged or was altered: it does not match its checksum', 'copy it again, or take another backup'],
   'key-needed': ['is encrypted', 'give its key: --key-file FILE'],
   'key-wrong': [
     'cannot be decrypted: the key is not the one that it was written with, or somebody has altered the file and its checksum',
     'give the right key: --key-file FILE',
   ],
-  'not-encrypted': ['is not encrypted, so the key cannot prove who wrote it', 'if you trust it, leave --key-file out'],
+  'not-encrypted': ['is not encrypted, so the key cannot prove who wrote it', 'if you trust it, omit --key-file'],
 };
 
 async function read(io: Io, file: string, what: string, limit: number): Promise<Buffer> {
@@ -33,7 +33,7 @@ async function read(io: Io, file: string, what: string, limit: number): Promise<
   return bytes;
 }
 
-/** @param file `-`: standard input. @returns its bytes without line breaks at the end, which editors and `echo` add. */
+/** Strips trailing line breaks, which editors and `echo` add. @param file `-` for standard input. */
 export async function readKey(io: Io, file: string | undefined): Promise<Uint8Array | undefined> {
   if (file === undefined) return undefined;
   const bytes = await read(io, file, 'the key file', KEY_BYTES.most);
@@ -57,7 +57,7 @@ export async function readBackupFile(io: Io, file: string, key?: Uint8Array): Pr
 }
 
 /**
- * A backup replaces only an empty file or an earlier backup of its cluster: never a document, a key or a device that was named by mistake.
+ * A backup may replace only an empty file or an earlier backup of its cluster, never a file named by mistake.
  * @returns the path to write to, behind symbolic links.
  */
 export async function targetOf(file: string, cluster: string): Promise<string> {
@@ -79,11 +79,11 @@ export async function targetOf(file: string, cluster: string): Promise<string> {
 
 /** Describes a file that must not be replaced; undefined if it may be. */
 async function occupant(path: string, cluster: string): Promise<string | undefined> {
-  if (!(await stat(path)).isFile()) return 'no backup';
+  if (!(await stat(path)).isFile()) return 'not a backup';
   await using existing = await open(path);
   const { buffer, bytesRead } = await existing.read(Buffer.alloc(HEAD_BYTES));
   const top = buffer.toString('latin1', 0, bytesRead);
-  if (bytesRead > 0 && !top.startsWith(MAGIC)) return 'no backup';
+  if (bytesRead > 0 && !top.startsWith(MAGIC)) return 'not a backup';
   const [, of = cluster] = /"cluster":"([^"]+)"/.exec(top) ?? [];
   return of === cluster ? undefined : `a backup of the cluster ${of}`;
 }

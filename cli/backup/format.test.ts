@@ -29,7 +29,7 @@ function withNewChecksum(text: string): string {
   return `${covered}sha256 ${createHash('sha256').update(covered).digest('hex')}\n`;
 }
 
-test('a file gives back what was packed, also with the line ends of Windows', () => {
+test('pack and unpack round-trip, also with CRLF line ends', () => {
   equal(faultOf(plain), undefined);
   equal(faultOf(plain.replaceAll('\n', '\r\n')), undefined);
   equal(faultOf(encrypted, key), undefined);
@@ -40,7 +40,7 @@ test('a file without a key can be read with base64 and gunzip', () => {
   deepEqual(JSON.parse(gunzipSync(Buffer.from(body, 'base64')).toString()), backup);
 });
 
-test('a file that ends at any byte is called truncated', () => {
+test('a file cut at any byte is reported as truncated', () => {
   for (let length = 0; length < encrypted.length - 1; length++)
     equal(faultOf(encrypted.slice(0, length), key), 'truncated', `${length} bytes`);
 });

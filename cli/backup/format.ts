@@ -6,8 +6,8 @@
  *     the gzipped JSON of schemas/api/backup.ts, in lines of base64
  *     sha256 HEX
  *
- * The checksum covers the lines before it. It needs no key, so damage is told apart from a wrong key. With `encryption` the gzipped bytes are encrypted by
- * AES-256-GCM with a key from scrypt; the tag follows them, and authenticates the first two lines too.
+ * The checksum covers the preceding lines and needs no key, which distinguishes damage from a wrong key. `encryption`
+ * means AES-256-GCM with a key from scrypt. The tag follows the ciphertext, and also authenticates the first two lines.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes, scryptSync } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
@@ -43,7 +43,7 @@ export type Unpacked =
 const sha256Of = (text: string) => createHash('sha256').update(text, 'latin1').digest('hex');
 const keyOf = (secret: Uint8Array, salt: Uint8Array) => scryptSync(secret, salt, BYTES.key, SCRYPT);
 
-/** @param json of a backup. @param secret left out: the file is not encrypted. @returns the text ends with a line break. */
+/** Encodes a backup's JSON as a file, encrypted if `secret` is given. The text ends with a line break. */
 export function pack(head: Omit<Head, 'encryption'>, json: string, secret?: Uint8Array) {
   const [salt, iv] = [randomBytes(BYTES.salt), randomBytes(BYTES.iv)];
   const encryption = secret === undefined ? undefined : { salt: salt.toString('hex'), iv: iv.toString('hex') };

@@ -45,7 +45,7 @@ async function pageAfter(client: Client, part: CopiedPart, cursor: string | unde
     return (await client.call('readBackup', { query: { part, cursor } })).value;
   } catch (error) {
     if (!(error instanceof Refused) || error.problem.code !== 'not-found') throw error;
-    throw new CliError(EXIT.refused, 'the coordinator is older than this command, and makes no backups', {
+    throw new CliError(EXIT.refused, 'the coordinator is older than this command, and does not support backups', {
       next: 'copy its data directory while it is stopped; `holdfast upgrade` shows the commands',
       cause: error,
     });

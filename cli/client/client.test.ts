@@ -40,13 +40,13 @@ async function asking(
   }
 }
 
-describe('an error answer ends with its exit code and what to do', () => {
+describe('an error response sets the exit code and gives advice', () => {
   const cases: [string, StubAnswer, number, RegExp][] = [
     [
       'a wrong token',
-      { status: 401, body: problem('unauthorized', 401, 'the token is not the right one') },
+      { status: 401, body: problem('unauthorized', 401, 'the token is not valid') },
       77,
-      /Error: the token is not the right one\.\nNext: give a token/,
+      /Error: the token is not valid\.\nNext: give a token/,
     ],
     [
       'a token of another node',
@@ -82,7 +82,7 @@ describe('an error answer ends with its exit code and what to do', () => {
       'a proxy in the way',
       { status: 502, text: '<html>Bad gateway</html>' },
       69,
-      /coordinator behind the proxy at .* does not answer: the proxy says 502.*\nNext: look at the coordinator itself/,
+      /coordinator behind the proxy at .* does not answer: the proxy says 502.*\nNext: check the coordinator and the proxy/,
     ],
     [
       'another kind of server',
@@ -102,7 +102,7 @@ describe('an error answer ends with its exit code and what to do', () => {
   }
 });
 
-describe('a coordinator that does not know a command yet is named as the older one', () => {
+describe('a coordinator that lacks a route is reported as older', () => {
   for (const [code, status, detail] of [
     ['not-found', 404, 'there is nothing at /v1/clusters/shop/me: /reference has every path that there is'],
     ['method-not-allowed', 405, '/v1/clusters/shop/me knows POST, not GET'],
@@ -123,7 +123,7 @@ it('advises an upgrade by the fields of a problem, whatever its text', async () 
   }
 });
 
-describe('a cluster behind the URL, as join takes it, is to be given apart', () => {
+describe('a cluster name in --url gets the advice to use --cluster', () => {
   const notFound = (question: string): StubAnswer => {
     const detail = `there is nothing at ${question.split(' ')[1]}: /reference has every path that there is`;
     return { status: 404, body: problem('not-found', 404, detail) };
@@ -138,7 +138,7 @@ describe('a cluster behind the URL, as join takes it, is to be given apart', () 
       const stub = await stubCoordinator(notFound);
       try {
         const { err, exit } = await ran([...args.split(' '), '--url', `${stub.url}${path}`]);
-        const next = `Next: if shop is the cluster, give it apart from the URL: --url ${stub.url}${base} --cluster shop`;
+        const next = `Next: if shop is the cluster, give it separately: --url ${stub.url}${base} --cluster shop`;
         assert.ok(err.includes(next), err);
         assert.notEqual(exit, 0);
       } finally {
@@ -146,7 +146,7 @@ describe('a cluster behind the URL, as join takes it, is to be given apart', () 
       }
     });
 
-  it('but not where a proxy has the coordinator at a path of its own', async () => {
+  it('unless the path is a proxy’s prefix', async () => {
     const stub = await stubCoordinator((question) => notFound(question.replace('/ha/', '/')));
     try {
       const { err } = await ran(['cluster', 'list', '--url', `${stub.url}/ha`]);
@@ -158,7 +158,7 @@ describe('a cluster behind the URL, as join takes it, is to be given apart', () 
   });
 });
 
-it('a request answered with 429 is repeated after the time that the answer gives', async () => {
+it('a request is retried after status 429, as Retry-After specifies', async () => {
   let busy = 2;
   const full = { status: 429, body: problem('too-many-requests', 429, 'later'), headers: { 'retry-after': '0' } };
   const result = await asking(() => (busy-- > 0 ? full : { body: emptyStatus }), 'status --state-dir /nonexistent');
@@ -195,24 +195,24 @@ describe('a coordinator that does not answer', () => {
     assert.match(err, /host name is not found/);
   });
 
-  it('after it took an action leaves the outcome unknown, with exit code 112', async () => {
+  it('after it accepted an action leaves the outcome unknown, with exit code 112', async () => {
     const { exit, err } = await asking(() => ({ cut: true }), 'move db --to bob');
     assert.equal(exit, 112);
     assert.match(err, /whether it was carried out is unknown/);
     assert.doesNotMatch(err, /failed/);
   });
 
-  it('behind a proxy that took an action leaves its outcome unknown', async () => {
+  it('behind a proxy that accepted an action leaves its outcome unknown', async () => {
     const { exit, err } = await asking(() => ({ status: 504, text: '<html>' }), 'move db --to bob');
     assert.equal(exit, 112);
     assert.match(err, /behind the proxy at .* the proxy says 504; whether the request was carried out is unknown/);
   });
 
-  it('after a question is merely unreachable', async () => {
+  it('after a read request is merely unreachable', async () => {
     assert.equal((await asking(() => ({ cut: true }), 'status --state-dir /nonexistent')).exit, 69);
   });
 
-  it('and does not speak TLS is told apart', async () => {
+  it('because it lacks TLS gets a specific message', async () => {
     const server = createServer((socket) => socket.end('hello\r\n'));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const address = server.address();
@@ -223,7 +223,7 @@ describe('a coordinator that does not answer', () => {
   });
 });
 
-describe('a long action', () => {
+describe('an operation', () => {
   const moving = (later: StubAnswer) => (question: string) =>
     question.startsWith('POST') ? { status: 202, body: operation } : later;
 
@@ -237,19 +237,19 @@ describe('a long action', () => {
     assert.equal(result.asked[1]?.path, '/v1/clusters/shop/operations/op_1?wait=2');
   });
 
-  it('that failed is refused with what to look at', async () => {
+  it('that failed exits as refused, with a command for diagnosis', async () => {
     const result = await asking(moving({ body: ended('failed', 'bob gave up: nginx did not start') }), 'move db');
     assert.equal(result.exit, 1);
     assert.match(result.err, /failed: bob gave up: nginx did not start\.\nNext: holdfast why db/);
   });
 
-  it('that was cancelled by somebody else ends with what became of it', async () => {
+  it('that another user cancelled reports the cancellation', async () => {
     const result = await asking(moving({ body: ended('cancelled', 'alice keeps it') }), 'move db');
     assert.equal(result.exit, 1);
     assert.match(result.err, /move of db to bob was cancelled: alice keeps it/);
   });
 
-  it('is taken back by its id', async () => {
+  it('is cancelled by its id', async () => {
     const result = await asking(() => ({ body: ended('cancelled', 'alice keeps it') }), 'op cancel op_1');
     assert.equal(result.exit, 0);
     assert.equal(result.out, 'move of db to bob: cancelled: alice keeps it\n');
@@ -259,12 +259,12 @@ describe('a long action', () => {
     );
   });
 
-  it('that outlasts the wait is still running, with exit code 124 and how to go on waiting', async () => {
+  it('that outlasts the wait is still running, with exit code 124 and how to keep waiting', async () => {
     const result = await asking(moving({ body: operation }), 'move db --wait 50ms');
     assert.equal(result.exit, 124);
     assert.match(
       result.err,
-      /still running after 0\.05 s: waiting for alice to release\.\n-> holdfast why db\nNext: it goes on without this command: holdfast op wait op_1/,
+      /still running after 0\.05 s: waiting for alice to release\.\n-> holdfast why db\nNext: the operation continues: holdfast op wait op_1/,
     );
     assert.doesNotMatch(result.err, /failed/);
   });
@@ -320,7 +320,7 @@ describe('apply', () => {
   });
 
   for (const effect of ['restarts', 'moves', 'removed'])
-    it(`does not touch a group that ${effect} when nobody can be asked`, async () => {
+    it(`does not touch a group that ${effect} without a terminal`, async () => {
       const result = await asking(coordinator(effect), 'apply -', { stdin: 'x' });
       assert.equal(result.exit, 1);
       assert.match(result.err, /This interrupts db\. Nothing was changed.*\nNext: holdfast apply - --yes/);
@@ -371,13 +371,13 @@ describe('apply', () => {
     assert.equal(result.asked[0]?.path, '/v1/clusters/lab/config/plan');
   });
 
-  it('plan --detailed-exitcode ends with 2 when something would change', async () => {
+  it('plan --detailed-exitcode exits with 2 when something would change', async () => {
     assert.equal((await asking(coordinator('settings'), 'plan - --detailed-exitcode', { stdin: 'x' })).exit, 2);
     assert.equal((await asking(coordinator('settings'), 'plan -', { stdin: 'x' })).exit, 0);
   });
 });
 
-it('a join token stands alone on standard output', async () => {
+it('standard output contains only the join token', async () => {
   const token = { token: 'hfj1_x', node: 'bob', expiresAt: at };
   const result = await asking(() => ({ status: 201, body: token }), 'node token create --node bob --ttl 10m');
   assert.equal(result.out, 'hfj1_x\n');
@@ -386,7 +386,7 @@ it('a join token stands alone on standard output', async () => {
   assert.match(result.err, /holdfast join http:.*\/shop --name bob --token-file -/);
 });
 
-it('status --check says UNKNOWN with exit code 3 when nobody answers', async () => {
+it('status --check says UNKNOWN with exit code 3 if the coordinator is unreachable', async () => {
   const stub = await stubCoordinator(() => undefined);
   await stub.close();
   const { exit, out } = await ran(['status', '--check'], { env: stub.env });

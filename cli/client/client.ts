@@ -26,18 +26,18 @@ import type { Connection } from './context.ts';
 import { askAsMember, MEMBER_ADVICE } from './member.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-const ANSWER_TIMEOUT_MS = 20_000;
+const RESPONSE_TIMEOUT_MS = 20_000;
 /** How long a request is retried after status 429. */
 const RETRY_TIMEOUT_MS = 60_000;
-/** Larger than any answer of the API. */
-const MAX_ANSWER_BYTES = 32 * 1024 * 1024;
+/** Larger than any response of the API. */
+const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
 const CLOCK_ADVICE =
-  'if the clock is wrong, set it (timedatectl set-time, or an NTP service) and run the same command again; if it is right, the certificate is to be renewed';
+  'if the clock is wrong, set it (timedatectl set-time, or an NTP service) and run the same command again; if it is right, renew the certificate';
 
 const UNKNOWN_ADVICE = '`holdfast status` and `holdfast events` show whether it was';
 const MEANWHILE =
-  'meanwhile a group goes on by the promises of the nodes, or stops when its lease ends: `holdfast status` on its node says which';
+  'meanwhile a group keeps running on its peers’ promises, or stops when its lease expires: `holdfast status` on its node says which';
 
 interface RequestSettings {
   readonly headers?: Readonly<Record<string, string>>;
@@ -158,7 +158,7 @@ export class Client {
     return new Refused(problem, by, hasUnknownName(problem) ? UPGRADE_ADVICE : undefined);
   }
 
-  #proxyError({ status }: RawAnswer, { method, advice }: Request): CliError {
+  #proxyError({ status }: RawResponse, { method, advice }: Request): CliError {
     const what = `the coordinator behind the proxy at ${this.base.origin} does not answer: the proxy says ${status}`;
     // 503: a proxy had no server for the request
     if (method !== 'GET' && status !== 503)
@@ -166,15 +166,15 @@ export class Client {
         next: advice?.unknown ?? UNKNOWN_ADVICE,
       });
     return new CliError(EXIT.unreachable, what, {
-      next: `look at the coordinator itself, and at where the proxy sends requests; ${MEANWHILE}`,
+      next: `check the coordinator and the proxy’s upstream; ${MEANWHILE}`,
     });
   }
 
-  #unexpectedResponse(answer: RawAnswer, issue?: z.core.$ZodIssue): CliError {
+  #unexpectedResponse(answer: RawResponse, issue?: z.core.$ZodIssue): CliError {
     const { location } = answer.headers;
     if (answer.status >= 300 && answer.status < 400 && location !== undefined)
-      return new CliError(EXIT.unreachable, `${this.base.origin} sends requests on to ${location}`, {
-        next: 'if that is the coordinator, give its URL; Holdfast follows no redirection',
+      return new CliError(EXIT.unreachable, `${this.base.origin} redirects to ${location}`, {
+        next: 'if that is the coordinator, give its URL; Holdfast does not follow redirects',
       });
     const at = issue === undefined ? '' : ` (${issue.path.join('.') || 'the body'}: ${issue.message})`;
     const retry = answer.status === 429;
@@ -190,7 +190,7 @@ export class Client {
   }
 
   /** Retries after status 429, as `Retry-After` specifies. */
-  async #sendWithRetries(request: Request): Promise<RawAnswer> {
+  async #sendWithRetries(request: Request): Promise<RawResponse> {
     const until = performance.now() + RETRY_TIMEOUT_MS;
     for (;;) {
       const answer = await this.#sendOnce(request);
@@ -200,7 +200,7 @@ export class Client {
     }
   }
 
-  async #sendOnce(request: Request): Promise<RawAnswer> {
+  async #sendOnce(request: Request): Promise<RawResponse> {
     const url = new URL(request.path, this.base);
     const { member } = this.#connection;
     if (member !== undefined) {
@@ -230,7 +230,7 @@ export class Client {
     const { method, signal, extraTimeMs = 0 } = request;
     try {
       const options = { method, headers, signal, socketPath, agent: agentFor(this.base) };
-      return await withSystemAuthorities(() => send(url, options, body, ANSWER_TIMEOUT_MS + extraTimeMs));
+      return await withSystemAuthorities(() => send(url, options, body, RESPONSE_TIMEOUT_MS + extraTimeMs));
     } catch (error) {
       if (signal?.aborted) throw error;
       throw transportError(error, url, request);
@@ -242,16 +242,16 @@ export class Client {
 function clusterInUrlAdvice(url: URL): string | undefined {
   const name = url.pathname.split('/').at(-2);
   if (!nameSchema.safeParse(name).success) return undefined;
-  return `if ${name} is the cluster, give it apart from the URL: --url ${new URL('..', url).href} --cluster ${name}`;
+  return `if ${name} is the cluster, give it separately: --url ${new URL('..', url).href} --cluster ${name}`;
 }
 
 /** True if the error comes from a proxy. The coordinator's own errors are problem documents. */
-function isProxyError({ status, headers }: RawAnswer): boolean {
+function isProxyError({ status, headers }: RawResponse): boolean {
   const isPage = headers['content-type']?.includes('html') === true;
   return [502, 503, 504].includes(status) || (status >= 500 && isPage);
 }
 
-interface RawAnswer {
+interface RawResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
@@ -266,7 +266,7 @@ class TransportFailure extends Error {
   }
 }
 
-function send(url: URL, options: RequestOptions, body: string | undefined, timeoutMs: number): Promise<RawAnswer> {
+function send(url: URL, options: RequestOptions, body: string | undefined, timeoutMs: number): Promise<RawResponse> {
   const secure = url.protocol === 'https:';
   return new Promise((resolve, reject) => {
     let connected = false;
@@ -274,9 +274,9 @@ function send(url: URL, options: RequestOptions, body: string | undefined, timeo
     const failAfter = (ms: number, reason: string) => setTimeout(() => outgoing.destroy(new Error(reason)), ms);
     const timer = failAfter(
       CONNECT_TIMEOUT_MS,
-      'no connection within 5 s: its machine is off, or a firewall on the way drops it',
+      'no connection within 5 s: the host is down, or a firewall drops the packets',
     );
-    const answered = failAfter(timeoutMs, `it took the connection, and has not answered within ${timeoutMs / 1_000} s`);
+    const answered = failAfter(timeoutMs, `connected, but no response within ${timeoutMs / 1_000} s`);
     const fail = (error: Error) => {
       clearTimeout(timer);
       clearTimeout(answered);
@@ -291,7 +291,7 @@ function send(url: URL, options: RequestOptions, body: string | undefined, timeo
     );
     outgoing.on('error', fail);
     outgoing.on('response', (incoming) => {
-      readAnswer(incoming, MAX_ANSWER_BYTES).then((bytes) => {
+      readAnswer(incoming, MAX_RESPONSE_BYTES).then((bytes) => {
         clearTimeout(timer);
         clearTimeout(answered);
         resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, text: bytes.toString('utf8') });
@@ -308,7 +308,7 @@ function transportError(error: unknown, url: URL, { method, advice }: Request): 
   if (failure?.connected && method !== 'GET')
     return new CliError(
       EXIT.outcomeUnknown,
-      `${url.origin} took the request but did not answer (${reason}); whether it was carried out is unknown`,
+      `${url.origin} accepted the request but did not answer (${reason}); whether it was carried out is unknown`,
       { next: advice?.unknown ?? UNKNOWN_ADVICE, cause },
     );
   return new CliError(EXIT.unreachable, `the coordinator at ${url.origin} cannot be reached: ${reason}`, {
@@ -320,7 +320,7 @@ function transportError(error: unknown, url: URL, { method, advice }: Request): 
 
 function certificateAdvice(cause: unknown): string | undefined {
   if (errnoOf(cause) === PIN_MISMATCH)
-    return 'nothing was sent to it; `holdfast coordinator url`, on the coordinator’s machine, prints its URL with the present fingerprint';
+    return 'nothing was sent to it; `holdfast coordinator url`, on the coordinator’s machine, prints its URL with the current fingerprint';
   return isByDate(cause) ? CLOCK_ADVICE : undefined;
 }
 
@@ -334,13 +334,13 @@ function exitOf(problem: Problem): ExitCode {
 }
 
 /** For a path, method or parameter that the coordinator does not know. */
-const UPGRADE_ADVICE = 'the coordinator is older than this command and does not know that yet: upgrade it';
+const UPGRADE_ADVICE = 'the coordinator is older than this command and does not support it: upgrade it';
 
 /** What to do about a refusal. */
 const NEXT: Partial<Record<ProblemCode, string>> = {
   'method-not-allowed': UPGRADE_ADVICE,
   unauthorized:
-    'give a token: --token-file FILE or HOLDFAST_TOKEN_FILE (`holdfast serve` wrote one to DIR/admin.token); on a node root needs none to look',
-  'cluster-unknown': '`holdfast cluster list` shows the clusters, `holdfast cluster create NAME` makes one',
-  'revision-mismatch': 'look at the new configuration (`holdfast config get`) and run the command again',
+    'give a token: --token-file FILE or HOLDFAST_TOKEN_FILE (`holdfast serve` wrote one to DIR/admin.token); on a node, root can read without one',
+  'cluster-unknown': '`holdfast cluster list` shows the clusters, `holdfast cluster create NAME` creates one',
+  'revision-mismatch': 'review the new configuration (`holdfast config get`) and run the command again',
 };

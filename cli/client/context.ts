@@ -77,7 +77,7 @@ export async function readContext(env: Io['env']): Promise<SavedContext> {
   const parsed = savedSchema.safeParse(parseJson(text));
   if (parsed.success) return parsed.data;
   throw new CliError(EXIT.notSetUp, `${path} is not a saved context`, {
-    next: '`holdfast context set` writes it anew after you have removed it',
+    next: 'remove the file, then run `holdfast context set`',
   });
 }
 
@@ -113,7 +113,7 @@ export async function readingConnectionFrom(options: ConnectionOptions, io: Conn
   if (typeof member === 'string') {
     if (given !== undefined) return given;
     if (member === 'not-joined') return await connectionFrom(options, io);
-    throw new CliError(EXIT.notSetUp, 'no coordinator is named, and the key of this node is for root', {
+    throw new CliError(EXIT.notSetUp, 'no coordinator is named, and only root can read this node’s key', {
       next: 'run it as root, or give --url, --cluster and --token-file',
     });
   }
@@ -203,7 +203,7 @@ async function savedTlsUrls(url: URL, { stateDir }: ConnectionOptions, { env }: 
 export function warnIfPlain(url: URL, io: Pick<Io, 'note'>): void {
   if (url.protocol === 'http:' && !isLoopback(url.hostname))
     io.note(
-      `warning: ${url.origin} is plain HTTP, so the network can read tokens; docs/coordinator.md, “TLS”, says how to change over`,
+      `warning: ${url.origin} is plain HTTP, so the network can read tokens; docs/coordinator.md, “TLS”, says how to switch`,
     );
 }
 
@@ -211,13 +211,9 @@ export function warnIfPlain(url: URL, io: Pick<Io, 'note'>): void {
 async function noCoordinatorError({ stateDir = DEFAULT_STATE_DIR }: ConnectionOptions): Promise<CliError> {
   const here = await readNodeFile(stateDir).catch(() => undefined);
   if (here !== undefined)
-    return new CliError(
-      EXIT.notSetUp,
-      'no coordinator is named with a token, and the key of this node is only to look',
-      {
-        next: `holdfast context set --url ${here.url} --cluster ${here.cluster} --token-file FILE`,
-      },
-    );
+    return new CliError(EXIT.notSetUp, 'no coordinator is named with a token, and this node’s key is read-only', {
+      next: `holdfast context set --url ${here.url} --cluster ${here.cluster} --token-file FILE`,
+    });
   return new CliError(EXIT.notSetUp, 'no coordinator is named', {
     next: existsSync(DEFAULT_DATA_DIR)
       ? 'for the coordinator on this machine, start it (systemctl start holdfast-coordinator) and run this as root; for another one give --url'
@@ -228,7 +224,7 @@ async function noCoordinatorError({ stateDir = DEFAULT_STATE_DIR }: ConnectionOp
 const clusterFrom = (options: ConnectionOptions, saved: SavedContext, { env }: Pick<Io, 'env'>) =>
   options.cluster ?? variable(env, 'HOLDFAST_CLUSTER') ?? saved.cluster;
 
-/** @param where its source, for the error message. @returns the base URL of the API, ending in a slash, with its pin if it has one. */
+/** The API's base URL, with a trailing slash and any pin. @param where the text's source, for error messages. */
 export function coordinatorUrl(text: string, where = ''): URL {
   let url: URL;
   try {
@@ -294,7 +290,7 @@ export async function readToken(file: string, io: ConnectionIo, check = checkedT
   } catch (error) {
     if (error instanceof CliError) throw error;
     throw new CliError(EXIT.notSetUp, `cannot read the token file ${path}: ${whyUnreadable(error)}`, {
-      next: 'name a file that holds the token alone: --token-file FILE',
+      next: 'name a file that contains only the token: --token-file FILE',
     });
   }
 }

@@ -45,12 +45,12 @@ after(async () => {
   await rm(stateDir, { recursive: true });
 });
 
-it('what one node knows is shown as that', () => {
+it('the local status is labelled as one node’s view', () => {
   assert.equal(
     localText(known),
     `shop  seen from bob alone  (revision 17)
 the agent does not reach the coordinator, last answer 1m 15s ago
-db stops when its lease ends, in 3.1s, unless the coordinator answers
+db stops when its lease expires, in 3.1s, unless the coordinator answers
 
 GROUP  HERE     EPOCH  LEASE  NOTE
 db     running  4      3.1s   nginx running
@@ -58,7 +58,7 @@ web    stopped  2      -`,
   );
 });
 
-it('a node that was removed says so, with what brings it back', () => {
+it('a removed node reports its removal and how to rejoin', () => {
   const [, line] = localText({ ...known, connected: true, removed: true }).split('\n');
   assert.equal(
     line,
@@ -66,7 +66,7 @@ it('a node that was removed says so, with what brings it back', () => {
   );
 });
 
-it('shows groups that run by promises, whose promises, and when each peer was last heard', () => {
+it('shows groups that run on promises, their voters, and the last contact with each peer', () => {
   const [db, web] = known.groups;
   const text = localText({
     ...known,
@@ -81,15 +81,15 @@ it('shows groups that run by promises, whose promises, and when each peer was la
     text,
     `shop  seen from bob alone  (revision 17)
 the agent does not reach the coordinator, last answer 1m 15s ago
-db goes on by the promises of alice, carol, for as long as each of them answers
-web goes on without the coordinator: no other node may take it over
+db keeps running on promises from alice, carol, for as long as each of them answers
+web keeps running without the coordinator: no other node may take it over
 
 GROUP  HERE     EPOCH  LEASE  VOTERS           NOTE
 db     running  4      3.1s   bob alice carol  nginx running
 web    running  2      -      bob
 mail   stopped  2      -      -
 
-PEER   HEARD
+PEER   LAST CONTACT
 alice  0.4s ago
 carol  not since the agent started`,
   );
@@ -115,7 +115,7 @@ it('status --check shows the groups of this node while the coordinator is away',
   assert.equal(exit, 3);
   assert.match(
     out,
-    /^HOLDFAST UNKNOWN - .*nothing listens there; by the agent on bob: db stops when its lease ends, in 3\.1s/,
+    /^HOLDFAST UNKNOWN - .*nothing listens there; by the agent on bob: db stops when its lease expires, in 3\.1s/,
   );
 });
 
@@ -136,14 +136,14 @@ it('names the real reason if the coordinator was never asked', async () => {
   assert.match(unread.err, /^The coordinator was not asked: cannot read the token file \/nonexistent/);
 });
 
-it('a node that has no token is told what its own agent knows, and still ends with 77', async () => {
+it('without a token, prints the local agent’s status and exits with 77', async () => {
   const stub = await stubCoordinator(() => ({ status: 401, body: problem('unauthorized', 401, 'send the token') }));
   const env = { HOLDFAST_URL: stub.url, HOLDFAST_CLUSTER: 'shop' };
   const { exit, out, err } = await ran(['status', '--state-dir', stateDir], { env });
   await stub.close();
   assert.equal(exit, 77);
   assert.match(out, /seen from bob alone/);
-  assert.match(err, /^The coordinator tells nothing without a token, and none was given; .*\nError: send the token/);
+  assert.match(err, /^The coordinator requires a token, and none was given; .*\nError: send the token/);
 });
 
 it('a refusal of the coordinator is not replaced by the local agent', async () => {
@@ -153,7 +153,7 @@ it('a refusal of the coordinator is not replaced by the local agent', async () =
   assert.deepEqual([exit, out], [77, '']);
 });
 
-it('of a group that another node has it names that node, as far as that asks for promises', () => {
+it('names a remote owner that requests promises', () => {
   const resources = [{ id: 'nginx', state: 'stopped' }];
   const groups = [
     { group: 'db', state: 'stopped', promisedTo: 'alice', resources },
@@ -165,11 +165,11 @@ it('of a group that another node has it names that node, as far as that asks for
   const rows = text.split('\n').slice(-2);
   assert.deepEqual(
     rows.map((row) => row.split(/ {2,}/).at(-1)),
-    ['alice has it', 'nginx stopped'],
+    ['alice owns it', 'nginx stopped'],
   );
 });
 
-it('says what goes on without its voters, and what waits for a lost owner, with what helps', () => {
+it('shows groups that run without their voters, and groups that wait for a lost owner, with the fix', () => {
   const [db, web] = known.groups;
   const text = localText({
     ...known,
@@ -178,12 +178,12 @@ it('says what goes on without its voters, and what waits for a lost owner, with 
       { ...web, abstainsFrom: 'alice' },
     ],
   });
-  assert.match(text, /^db goes on alone, whatever becomes of alice: it keeps out$/m);
+  assert.match(text, /^db keeps running even without alice: it abstains$/m);
   assert.match(
     text,
     /^web waits for alice, which ran it without this node: boot it, and bring the coordinator back; or, if it is off, `holdfast confirm-dead alice` then$/m,
   );
-  assert.match(text, /^web .* kept out of it: alice had it last$/m);
+  assert.match(text, /^web .* abstaining: alice was the last owner$/m);
   const ended = localText({ ...known, groups: [{ ...web, phase: null, promisedTo: null, abstainsFrom: null }] });
-  assert.match(ended, /^web does not run here, .*: nobody starts it before the coordinator is back$/m);
+  assert.match(ended, /^web does not run here, .*: stays down until the coordinator is back$/m);
 });

@@ -85,7 +85,7 @@ export async function switchLocalNode(stateDir: string, request: Switch, next: s
     else await updateNodeFile(stateDir, { clusterKey: found.identity.clusterKey, ...target });
   }
   if (problem !== undefined)
-    throw new CliError(EXIT.refused, `this node does not go over to ${target.url}: ${problem}`, { next });
+    throw new CliError(EXIT.refused, `this node cannot switch to ${target.url}: ${problem}`, { next });
 }
 
 async function queryAgent<T>(stateDir: string, request: object, schema: z.ZodType<T>, withinMs: number) {
@@ -125,8 +125,8 @@ function oneLineFrom(path: string, question: string, withinMs: number): Promise<
 function fallbackReason(failure: unknown): string | undefined {
   const rejected = failure instanceof Refused && failure.problem.code === 'unauthorized' ? failure.by : undefined;
   if (failure instanceof NodeReadsUnsupported || rejected === 'nothing')
-    return 'The coordinator tells nothing without a token, and none was given';
-  if (rejected === 'node') return 'The coordinator does not know this machine any more, and tells it nothing';
+    return 'The coordinator requires a token, and none was given';
+  if (rejected === 'node') return 'The coordinator no longer accepts this node';
   if (!(failure instanceof CliError)) return undefined;
   if (failure.exit === EXIT.unreachable) return 'The coordinator did not answer';
   return failure.exit === EXIT.notSetUp ? `The coordinator was not asked: ${oneLine(failure.message)}` : undefined;
@@ -154,7 +154,7 @@ async function warnOfStaleContext({ io, stateDir }: Setting, { base, cluster }: 
   const here = await readNodeFile(stateDir).catch(() => undefined);
   if (here === undefined || here.cluster !== cluster || here.url === base.href) return;
   io.note(
-    `asked was ${base.href}, but the coordinator of this node is ${here.url}: holdfast context set --url ${here.url} --cluster ${cluster} --token-file FILE`,
+    `the request went to ${base.href}, but the coordinator of this node is ${here.url}: holdfast context set --url ${here.url} --cluster ${cluster} --token-file FILE`,
   );
 }
 
@@ -163,7 +163,7 @@ async function printLocalStatus({ io, json, stateDir }: Setting, failure: unknow
   const local = why === undefined ? undefined : await askLocalAgent(stateDir);
   if (local === undefined) {
     if (why !== undefined && (await readNodeFile(stateDir).catch(() => undefined)) !== undefined)
-      io.note('The agent on this machine does not answer either; look at it: systemctl status holdfast');
+      io.note('The agent on this machine does not answer either: systemctl status holdfast');
     return;
   }
   io.note(`${why}; this is only what the agent on this machine knows:`);
@@ -205,17 +205,17 @@ function groupTable(groups: readonly LocalGroup[]): string {
 
 function noteOf({ promisedTo, abstainsFrom, reason, resources = [] }: LocalGroup): string {
   const detail = reason ?? resources.map(({ id, state }) => `${id} ${state}`).join(', ');
-  if (promisedTo == null && abstainsFrom != null) return `kept out of it: ${abstainsFrom} had it last`;
+  if (promisedTo == null && abstainsFrom != null) return `abstaining: ${abstainsFrom} was the last owner`;
   if (promisedTo == null) return detail;
   // stopped resources are expected while another node owns the group
   const isIdle = reason === undefined && resources.every(({ state }) => state === 'stopped');
-  return `${promisedTo} has it${isIdle ? '' : `; ${detail}`}`;
+  return `${promisedTo} owns it${isIdle ? '' : `; ${detail}`}`;
 }
 
 function peerTable(peers: readonly (readonly [string, number | null])[]): string {
   const heard = (agoMs: number | null) => (agoMs === null ? 'not since the agent started' : `${lasting(agoMs)} ago`);
   return table(
-    ['PEER', 'HEARD'],
+    ['PEER', 'LAST CONTACT'],
     peers.map(([node, agoMs]) => [node, heard(agoMs)]),
   );
 }
@@ -254,9 +254,7 @@ function waitsForOwner({ group, promisedTo, abstainsFrom }: LocalGroup, connecte
 function runsNowhereKnown({ group, state, epoch, phase, promisedTo, abstainsFrom }: LocalGroup): string[] {
   const isFree = phase === null && promisedTo === null && abstainsFrom === null;
   if (state !== 'stopped' || !isFree || (epoch ?? 0) === 0) return [];
-  return [
-    `${group} does not run here, nor on another node that this one hears: nobody starts it before the coordinator is back`,
-  ];
+  return [`${group} does not run here, nor on a reachable peer: it stays down until the coordinator is back`];
 }
 
 /** Whose promises keep a group running, and how long the lease from the coordinator still lasts. */
@@ -267,19 +265,19 @@ function leaseLines(
 ): string[] {
   if (livesOnPromises !== true) {
     if (!cutOff || typeof leaseRemainingMs !== 'number') return [];
-    const promised = voters.length === 0 ? '' : ' or its voters promise that it may go on';
+    const promised = voters.length === 0 ? '' : ' or its voters extend it by promises';
     return [
-      `${group} stops when its lease ends, in ${lasting(leaseRemainingMs)}, unless the coordinator answers${promised}`,
+      `${group} stops when its lease expires, in ${lasting(leaseRemainingMs)}, unless the coordinator answers${promised}`,
     ];
   }
   const needed = voters.filter((voter) => voter !== node && !abstaining.includes(voter));
   if (needed.length > 0)
-    return [`${group} goes on by the promises of ${needed.join(', ')}, for as long as each of them answers`];
+    return [`${group} keeps running on promises from ${needed.join(', ')}, for as long as each of them answers`];
   const others = voters.filter((voter) => voter !== node);
   return [
     others.length === 0
-      ? `${group} goes on without the coordinator: no other node may take it over`
-      : `${group} goes on alone, whatever becomes of ${others.join(', ')}: ${others.length === 1 ? 'it keeps' : 'they keep'} out`,
+      ? `${group} keeps running without the coordinator: no other node may take it over`
+      : `${group} keeps running even without ${others.join(', ')}: ${others.length === 1 ? 'it abstains' : 'they abstain'}`,
   ];
 }
 

@@ -39,7 +39,7 @@ async function node(t: TestContext, read: (question: Record<string, unknown>, as
   return { stateDir, stub, here: ['--state-dir', stateDir] };
 }
 
-test('on a node nobody needs a token to look', async (t) => {
+test('read-only commands need no token on a node', async (t) => {
   const questions: unknown[] = [];
   const { here, stub } = await node(t, (question, asked) => {
     questions.push(question);
@@ -54,7 +54,7 @@ test('on a node nobody needs a token to look', async (t) => {
   assert.deepEqual(questions, [{ path: 'status' }, { path: 'status' }, { path: 'status' }]);
 });
 
-test('watch goes on by the node’s key, and ends when it is told to', async (t) => {
+test('watch polls with the node’s key until it is interrupted', async (t) => {
   const stop = new AbortController();
   const { here } = await node(t, ({ path, wait }, asked) => {
     if (wait !== undefined) stop.abort();
@@ -65,31 +65,31 @@ test('watch goes on by the node’s key, and ends when it is told to', async (t)
   assert.match(out, /group db: running on alice/);
 });
 
-test('a token that is given is the one that is used', async (t) => {
+test('an explicit token takes precedence', async (t) => {
   const { here, stub } = await node(t, () => assert.fail('the node’s key was used'));
   const { exit } = await ran(['status', ...here], { env: stub.env });
   assert.equal(exit, 0);
   assert.equal(stub.asked.at(-1)?.headers.authorization, 'Bearer secret');
 });
 
-test('an answer that the cluster has not signed is not shown', async (t) => {
+test('a response that the cluster has not signed is not shown', async (t) => {
   const { here } = await node(t, () => ({ body: healthy }));
   const { exit, out, err } = await ran(['status', ...here]);
   assert.deepEqual([exit, out], [69, '']);
   assert.match(err, /does not have the key of this cluster/);
 });
 
-test('a coordinator of an earlier version is named as that, and so is an agent that does not answer', async (t) => {
+test('reports an older coordinator, and an agent that does not respond', async (t) => {
   const { here } = await node(t, () => undefined);
   const { exit, err } = await ran(['status', ...here]);
   assert.equal(exit, 77);
   assert.match(
     err,
-    /^The agent on this machine does not answer either; .*\nError: .* is of an earlier version, .*\nNext: /,
+    /^The agent on this machine does not answer either: .*\nError: .* is an older version .*\nNext: /,
   );
 });
 
-test('a node that was removed is told so, and its agent says what it knows', async (t) => {
+test('a removed node reports its removal and falls back to the local status', async (t) => {
   const { here, stateDir } = await node(t, (_, asked) => {
     const refusal = problem('unauthorized', 401, 'node alice is no member of this cluster');
     return authentic(asked, refusal, { status: 401, code: 'unauthorized' });
@@ -104,10 +104,10 @@ test('a node that was removed is told so, and its agent says what it knows', asy
   assert.match(out, /this machine was removed from cluster shop/);
 });
 
-test('a coordinator that has moved, or made the cluster anew, is not taken for the old one', async (t) => {
+test('a moved coordinator or a recreated cluster is not mistaken for the old one', async (t) => {
   const moved = await node(t, () => ({ status: 301, headers: { location: 'https://new.example.org/' } }));
   const { exit, err } = await ran(['events', ...moved.here]);
-  assert.deepEqual([exit, /sends requests on to https:\/\/new\.example\.org/.test(err)], [69, true], err);
+  assert.deepEqual([exit, /redirects to https:\/\/new\.example\.org/.test(err)], [69, true], err);
   const rejoined = await node(t, () => ({ status: 401, body: problem('unauthorized', 401, 'alice is no member') }));
   assert.match((await ran(['status', ...rejoined.here])).err, /does not have the key of this cluster/);
 });
@@ -118,7 +118,9 @@ test('a token alone is enough on a node, which knows its coordinator and cluster
   assert.equal(stub.asked.at(-1)?.headers.authorization, 'Bearer secret');
 });
 
-test('who may not read the node’s key is told to ask as root', { skip: process.getuid?.() !== 0 }, async (t) => {
+test('a user who cannot read the node’s key is advised to run as root', {
+  skip: process.getuid?.() !== 0,
+}, async (t) => {
   const { stateDir, here } = await node(t, () => assert.fail('the node’s key was used'));
   await chmod(stateDir, 0o700);
   process.seteuid?.(65_534);
@@ -126,10 +128,10 @@ test('who may not read the node’s key is told to ask as root', { skip: process
   const { exit, err } = await ran(['why', 'db', ...here]);
   process.seteuid?.(0);
   assert.equal(exit, 78);
-  assert.match(err, /the key of this node is for root\.\nNext: run it as root/);
+  assert.match(err, /only root can read this node’s key\.\nNext: run it as root/);
 });
 
-test('what changes something needs a token, also on a node, which tells the rest of what to save', async (t) => {
+test('a change needs a token on a node too, and the advice has the node’s URL and cluster', async (t) => {
   const { stateDir, stub } = await node(t, () => assert.fail('the node’s key was used'));
   const io = { env: { XDG_CONFIG_HOME: '/nonexistent' }, note() {}, readStdin: async () => '' };
   await assert.rejects(connectionFrom({ stateDir }, io), {

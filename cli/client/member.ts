@@ -13,7 +13,7 @@ export const MEMBER_ADVICE =
 /** The coordinator is too old to accept reads that a node has signed. */
 export class NodeReadsUnsupported extends CliError {
   constructor(origin: string) {
-    super(EXIT.notAllowed, `the coordinator at ${origin} is of an earlier version, and answers only who has a token`, {
+    super(EXIT.notAllowed, `the coordinator at ${origin} is an older version that requires a token`, {
       next: 'upgrade the coordinator, or give a token: --token-file FILE',
     });
   }
@@ -50,7 +50,7 @@ export async function askAsMember(
   const { status, headers, body, authentic, code } = answer;
   if (status === 404 && code === 'not-found' && !authentic) throw new NodeReadsUnsupported(origin);
   if ([200, 401].includes(status) && !authentic)
-    throw new CliError(EXIT.unreachable, `what answers at ${origin} does not have the key of this cluster`, {
+    throw new CliError(EXIT.unreachable, `the server at ${origin} does not have the key of this cluster`, {
       next: 'holdfast doctor',
     });
   return { status, headers, text: body };

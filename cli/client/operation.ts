@@ -36,7 +36,7 @@ function printScheduled(setting: Setting, operation: Operation, sent: object): v
   printOperation(setting, sent, `${title(operation)}: scheduled for ${when} (${operation.id})`);
   const warning = scheduleWarningOf(operation);
   if (warning !== undefined) io.note(`warning: ${warning}`);
-  io.note(`to take it back: holdfast op cancel ${operation.id}`);
+  io.note(`to cancel it: holdfast op cancel ${operation.id}`);
 }
 
 export function printOperation(setting: Setting, sent: object, text: string): void {
@@ -96,7 +96,7 @@ async function poll({ call }: Setting, operation: Operation, leftMs: number): Pr
     throw new CliError(
       EXIT.outcomeUnknown,
       `${title(operation)} was still running when the coordinator stopped answering (${error.message})`,
-      { next: `it goes on without this command: holdfast op wait ${operation.id}`, cause: error },
+      { next: `the operation continues: holdfast op wait ${operation.id}`, cause: error },
     );
   }
 }
@@ -105,7 +105,7 @@ function stillRunning(operation: Operation, waitMs: number): CliError {
   const what = `${title(operation)} is still running after ${waitMs / 1_000} s: ${operation.progress}`;
   return new CliError(EXIT.timedOut, what, {
     lines: operation.group === null ? [] : [`-> holdfast why ${operation.group}`],
-    next: `it goes on without this command: holdfast op wait ${operation.id}`,
+    next: `the operation continues: holdfast op wait ${operation.id}`,
   });
 }
 
@@ -149,29 +149,29 @@ async function cancelOperation(setting: Setting, id: string): Promise<void> {
 }
 
 export const registerOperation: Register = (program, action) => {
-  const op = program.command('op').description('Look at long actions, wait for the end of one, or take one back');
+  const op = program.command('op').description('Show, wait for or cancel long-running operations');
   op.command('list')
-    .description('Show the newest actions, newest first')
+    .description('List recent operations, newest first')
     .addHelpText('after', '\nExample: holdfast op list')
     .action(action(listOperations));
   op.command('show')
     .argument('<id>', 'as printed by the command that started it')
-    .description('Show how far an action has come')
+    .description('Show the progress of an operation')
     .addHelpText('after', '\nExample: holdfast op show op_5f0c2b7e91d3a648')
     .action(action(showOperation));
   op.command('wait')
     .argument('<id>', 'as printed by the command that started it')
-    .option('--wait <duration>', 'how long', DEFAULT_WAIT)
-    .description('Wait until an action has ended; its outcome is the exit code')
+    .option('--wait <duration>', 'how long to wait', DEFAULT_WAIT)
+    .description('Wait for an operation to finish; the exit code is its result')
     .addHelpText('after', '\nExample: holdfast op wait op_5f0c2b7e91d3a648 --wait 5m')
     .action(action(waitFor));
   op.command('cancel')
     .argument('<id>', 'as printed by the command that started it')
-    .description('Take back what an action has not done yet; what it has done stays')
+    .description('Cancel an operation; completed steps are not undone')
     .addHelpText(
       'after',
       `
-A move: the group stays where it is, or goes where it would by itself. A stop: the group is meant to run again.
+A move: the group stays where it is, or follows normal placement. A stop: the group is meant to run again.
 A standby: the node may run groups again. A drill: it ends at once, and its group stays where it is.
 A scheduled operation: it never begins. A start is ended by \`holdfast group stop\`.
 

@@ -1,4 +1,4 @@
-/** `apply --wait`: what becomes of the groups that a document touched. */
+/** `apply --wait` follows the groups that a document changes. */
 import { equal, match } from 'node:assert/strict';
 import { afterEach, it } from 'node:test';
 import { ran, type Stub, stubCoordinator } from '../testing/terminal.ts';
@@ -47,7 +47,7 @@ async function applied(states: readonly string[], wait: string) {
   return { ...done, polls };
 }
 
-it('waits until the group is served, and names what a node refuses, once', async () => {
+it('waits until the group is served, and prints each refusal once', async () => {
   const { exit, out, err, polls } = await applied(['waiting', 'starting', 'running'], '20s');
   equal(exit, 0, err);
   match(out, /applied: shop is at revision 2/);
@@ -56,14 +56,14 @@ it('waits until the group is served, and names what a node refuses, once', async
   equal(polls, 4);
 });
 
-it('ends with 124 when a group is not served in time, and says that the document is in force', async () => {
+it('exits with 124 when a group is not served in time, and says that the document is in force', async () => {
   const { exit, err } = await applied(['waiting'], '600ms');
   equal(exit, 124);
   match(err, /the document is in force, and after 0\.6 s not served: web/);
   match(err, /Next: holdfast why web/);
 });
 
-it('does not look without --wait', async () => {
+it('does not poll without --wait', async () => {
   const { exit, polls } = await applied(['waiting'], '0s');
   equal(exit, 0);
   equal(polls, 0);

@@ -21,15 +21,14 @@ export function badDocument(document: Written, errors: NonNullable<Refused['prob
   const [risk] = errors.map(({ acceptRisk }) => acceptRisk);
   return new CliError(EXIT.badConfiguration, `${document.name} is refused; the configuration in force stays as it is`, {
     lines: problemLines(document, errors),
-    next: risk && `correct it; or, if you know better, the same with --accept-risk=${risk}`,
+    next: risk && `correct it; or, to apply it anyway, add --accept-risk=${risk}`,
   });
 }
 
 export const riskOption = () =>
-  new Option(
-    '--accept-risk <name>',
-    `${UNABLE_RISK}: also where every node of a group says that it could not run it`,
-  ).choices([UNABLE_RISK]);
+  new Option('--accept-risk <name>', `${UNABLE_RISK}: proceed even if no node passes a group’s preflight`).choices([
+    UNABLE_RISK,
+  ]);
 
 /** The `--accept-risk` option. */
 export interface Accepting {
@@ -104,7 +103,7 @@ export async function applyDocument(
 function earlierTrialText(trial: Trial, isChanged: boolean, confirmMs: number | undefined): string {
   if (!isChanged) return `warning: ${trialText(trial)}; holdfast config confirm ${trial.revision} keeps it`;
   const then =
-    confirmMs === undefined ? 'nothing is rolled back any more' : `a rollback still goes to revision ${trial.backTo}`;
+    confirmMs === undefined ? 'the rollback is cancelled' : `a rollback still goes to revision ${trial.backTo}`;
   return `warning: revision ${trial.revision} is not confirmed; this document replaces it, and ${then}`;
 }
 
@@ -113,7 +112,7 @@ async function confirmInterruption(io: Io, planned: Plan, command: string): Prom
   if (interrupted.length === 0) return;
   const question = `This interrupts ${interrupted.join(', ')}.`;
   if (!io.mayAsk)
-    throw new CliError(EXIT.refused, `${question} Nothing was changed, because nobody could be asked`, {
+    throw new CliError(EXIT.refused, `${question} Nothing was changed, because there is no terminal to confirm on`, {
       next: command,
     });
   const answer = await io.ask(`${question} Apply? [y/N] `);
@@ -123,7 +122,7 @@ async function confirmInterruption(io: Io, planned: Plan, command: string): Prom
 const POLL_MS = 500;
 
 /**
- * Waits until each group that the plan changes is served, or stopped by an operator, in two statuses in a row. Prints each refusal once.
+ * Waits until each changed group is served or deliberately stopped in two consecutive polls. Prints each refusal once.
  * @throws {CliError} `timedOut` if one is not served in time. The document stays applied.
  */
 export async function followApplied(io: Io, client: Client, { effects }: Plan, waitMs: number): Promise<void> {

@@ -77,7 +77,7 @@ test('audit shows who changed what, the revisions, and changes with an unknown r
   match(out, /pause {2}unknown/);
 });
 
-test('audit since a time asks for everything and shows what is not older', async () => {
+test('audit --since fetches all entries and omits older ones', async () => {
   const all = await ask('audit', 'list', '--since', '2020-01-01T00:00:00Z', '--json');
   equal(JSON.parse(all.out).entries.length, 3);
   const { exit, out, err } = await ask('audit', 'list', '--since', '1s');
@@ -96,7 +96,7 @@ test('export prints lines that verify can check without the coordinator', async 
   const asked = stub.asked.length;
   const { exit, out: verdict } = await ran(['audit', 'verify', '-', '--offline'], { stdin: out });
   equal(exit, 0);
-  match(verdict, new RegExp(`^4 lines are as they were written, the newest is 4, with the hash ${whole[3]?.hash}\n$`));
+  match(verdict, new RegExp(`^4 lines are intact, the newest is 4, with the hash ${whole[3]?.hash}\n$`));
   equal(stub.asked.length, asked);
 });
 
@@ -112,20 +112,20 @@ test('verify finds the lines of the coordinator complete', async () => {
   });
 });
 
-test('verify names the first line that does not fit', async () => {
+test('verify names the first invalid line', async () => {
   kept = whole.map((line) => (line.seq === 2 ? { ...line, who: 'nobody' } : line));
   try {
     const { exit, out, err } = await ask('audit', 'verify', '--json');
     equal(exit, 1);
     equal(JSON.parse(out).fault.seq, 2);
-    match(err, /coordinator, cluster shop, line 2: it is not as it was written/);
+    match(err, /coordinator, cluster shop, line 2: its content does not match its hash/);
     match(err, /Next: .*holdfast audit verify COPY/);
   } finally {
     kept = whole;
   }
 });
 
-test('a copy reveals an audit that was rewritten or cut off although its hashes fit', async () => {
+test('an export reveals a rewritten or truncated log whose hashes are valid', async () => {
   equal((await given(whole)).exit, 0);
   try {
     kept = await chainOf('nothing in particular');
@@ -141,13 +141,13 @@ test('a copy reveals an audit that was rewritten or cut off although its hashes 
   }
 });
 
-test('a copy with a line changed, left out or added is refused by itself', async () => {
+test('an export with a changed, missing or added line fails on its own', async () => {
   const changed = whole.map((line) => (line.seq === 3 ? { ...line, role: 'admin' as const } : line));
-  match((await given(changed, '--offline')).err, /line 3: it is not as it was written/);
+  match((await given(changed, '--offline')).err, /line 3: its content does not match its hash/);
   const without = whole.filter(({ seq }) => seq !== 3);
   match((await given(without, '--offline')).err, /line 4: lines from 3 to 3, before it, are missing/);
   const bare = { ...(whole[3] as AuditLine), seq: 5, prev: null, hash: null };
-  match((await given([...whole, bare], '--offline')).err, /line 5: it has no hash, and stands after line 4/);
+  match((await given([...whole, bare], '--offline')).err, /line 5: it has no hash, but follows line 4/);
 });
 
 test('an invalid copy, and nothing to compare, are usage errors', async () => {
@@ -159,12 +159,12 @@ test('an invalid copy, and nothing to compare, are usage errors', async () => {
   );
 });
 
-test('a field of a newer release is part of what is hashed', async () => {
+test('the hash covers fields of a newer release', async () => {
   const line = { ...(whole[0] as AuditLine), address: '192.0.2.1' };
   const newer = { ...line, hash: await auditHash(line) };
   equal((await given([newer], '--offline')).exit, 0);
   const changed = { ...newer, address: '192.0.2.2' };
-  match((await given([changed], '--offline')).err, /line 1: it is not as it was written/);
+  match((await given([changed], '--offline')).err, /line 1: its content does not match its hash/);
 });
 
 test('lines from before the chain are accepted in front of it, and counted', async () => {
@@ -173,5 +173,5 @@ test('lines from before the chain are accepted in front of it, and counted', asy
   const { exit, out, err } = await given([bare, { ...first, hash: await auditHash(first) }], '--offline');
   equal(exit, 0, err);
   match(out, /^2 lines/);
-  match(err, /1 of them are from before lines were chained/);
+  match(err, /1 of them predate the hash chain/);
 });

@@ -85,7 +85,7 @@ interface Verdict {
 }
 
 async function verify(setting: Setting, file: string | undefined, { offline }: { offline: boolean }): Promise<void> {
-  if (offline && file === undefined) throw new CliError(EXIT.usage, '--offline: name the file to look at');
+  if (offline && file === undefined) throw new CliError(EXIT.usage, '--offline: name the file to verify');
   const { lines, fault, where } = await verdict(setting, file, offline);
   const unchained = lines.filter(({ hash }) => hash === null).length;
   const newest = lines.at(-1);
@@ -99,15 +99,12 @@ async function verify(setting: Setting, file: string | undefined, { offline }: {
       newest: newest === undefined ? null : { seq: newest.seq, hash: newest.hash },
     });
   if (fault !== null)
-    throw new CliError(
-      EXIT.refused,
-      `the audit is not as it was written: ${where}, line ${fault.seq}: ${fault.detail}`,
-      { next: 'compare with a copy that was kept elsewhere: holdfast audit verify COPY; lines before this one fit' },
-    );
+    throw new CliError(EXIT.refused, `the audit log was altered: ${where}, line ${fault.seq}: ${fault.detail}`, {
+      next: 'compare with a copy that was kept elsewhere: holdfast audit verify COPY; earlier lines are intact',
+    });
   if (setting.json) return;
   setting.io.data(newest === undefined ? 'nothing is on record yet' : intactText(lines, newest));
-  if (unchained > 0)
-    setting.io.note(`${unchained} of them are from before lines were chained: nothing vouches for these`);
+  if (unchained > 0) setting.io.note(`${unchained} of them predate the hash chain and cannot be verified`);
 }
 
 async function verdict(setting: Setting, file: string | undefined, offline: boolean): Promise<Verdict> {
@@ -122,7 +119,7 @@ async function verdict(setting: Setting, file: string | undefined, offline: bool
 }
 
 function intactText(lines: readonly AuditLine[], newest: AuditLine): string {
-  return `${lines.length} lines are as they were written, the newest is ${newest.seq}, with the hash ${newest.hash ?? '-'}`;
+  return `${lines.length} lines are intact, the newest is ${newest.seq}, with the hash ${newest.hash ?? '-'}`;
 }
 
 async function readCopy({ io }: Setting, file: string): Promise<AuditLine[]> {
@@ -145,33 +142,28 @@ async function readCopy({ io }: Setting, file: string): Promise<AuditLine[]> {
 }
 
 export const registerAudit: Register = (program, action) => {
-  const family = program.command('audit').description('Who changed what by the API, and how it ended');
+  const family = program.command('audit').description('Show and verify the audit log of API changes');
   family
     .command('list')
-    .option('--since <when>', 'a duration (2h) or a time; left out: the newest 500')
+    .option('--since <when>', 'a duration (2h) or a time; default: the newest 500')
     .description('Show entries, oldest first')
     .addHelpText('after', '\nExample: holdfast audit list --since 7d')
     .action(action(list));
   family
     .command('export')
-    .description(
-      'Print every line that is kept, as JSON, each with the hash of the one before: a copy to keep elsewhere',
-    )
+    .description('Print the hash-chained log as JSON lines, to store elsewhere')
     .addHelpText('after', '\nExample: holdfast audit export > audit-2026-11.ndjson')
     .action(action(exportChain));
   family
     .command('verify')
-    .argument(
-      '[file]',
-      'a copy that was exported before: the coordinator must still have its lines; - is standard input',
-    )
-    .option('--offline', 'look at the file alone', false)
-    .description('Check that the lines are as they were written, and none is missing in between')
+    .argument('[file]', 'an earlier export to compare with the coordinator; - is standard input')
+    .option('--offline', 'verify only the file', false)
+    .description('Check that no line was altered or removed')
     .addHelpText(
       'after',
       `
-The first line that does not fit is named. Who can write the coordinator's database could make all hashes anew, or cut
-lines off at the end: only a copy that was kept elsewhere tells of that.
+Names the first invalid line. An attacker with write access to the database could recompute all hashes or truncate
+the log: only an export stored elsewhere reveals that.
 
 Example: holdfast audit verify
 Example: holdfast audit verify audit-2026-11.ndjson`,

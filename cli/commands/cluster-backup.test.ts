@@ -51,7 +51,7 @@ async function edited(file: string, edit: (backup: Backup) => void): Promise<str
   return pack(read.head, JSON.stringify(read.backup)).text;
 }
 
-test('a deleted cluster comes back from its backup with everything, knows that it is old, and sends no notice twice', async () => {
+test('a deleted cluster is fully restored, is marked as restored, and sends no notice twice', async () => {
   await coordinator.createCluster('shop', documentOf('shop', ['alice']));
   await webhookOf('shop');
   await coordinator.join('shop', 'alice');
@@ -81,7 +81,7 @@ test('a deleted cluster comes back from its backup with everything, knows that i
   match((await cli('cluster delete shop --confirm shop')).err, /does not know yet what runs/);
 });
 
-test('over the cluster itself it asks for the name, and keys, members, revocations and logs do not go back', async () => {
+test('a restore over the same cluster asks for its name, and keeps keys, members, revocations and logs', async () => {
   await coordinator.createCluster('live', documentOf('live', ['alice', 'bob', 'carol']));
   const { webhook } = await webhookOf('live');
   await coordinator.join('live', 'bob');
@@ -166,7 +166,7 @@ test('a backup that is newer, foreign or cannot be written changes nothing, and 
   deepEqual((await get('strict', 'incidents')).incidents, []);
 });
 
-test('a backup replaces data that a newer release has left, and a deletion that broke off is completed', async () => {
+test('a backup replaces data that a newer release has left, and an interrupted deletion is completed', async () => {
   await coordinator.createCluster('back', documentOf('back', ['alice']));
   const file = await backUp('back');
   await coordinator.sql('back', 'UPDATE schema_version SET version = 99');
@@ -178,11 +178,11 @@ test('a backup replaces data that a newer release has left, and a deletion that 
   await coordinator.createCluster('half');
   await coordinator.sql('half', 'DROP TABLE schema_version');
   await coordinator.evict('half', 'close');
-  match((await cli('cluster delete half', { answer: 'half' })).err, /an earlier deletion broke off/);
+  match((await cli('cluster delete half', { answer: 'half' })).err, /an earlier deletion was interrupted/);
   match(await must('cluster delete half'), /was deleted already/);
 });
 
-test('a restore that broke off before the webhooks had their part is completed by the next start', async () => {
+test('a restore that was interrupted before the webhooks completes at the next start', async () => {
   await coordinator.createCluster('cut');
   const { webhook } = await webhookOf('cut');
   const read = unpack(await readFile(await backUp('cut')));
@@ -213,7 +213,7 @@ test('a backup needs the administrator’s token, replaces no other file, and go
   const key = join(directory, 'key');
   await writeFile(key, 'a key of sixteen bytes or more\n', { mode: 0o600 });
   for (const target of [key, directory])
-    match((await cli(`cluster backup ${target} --cluster piped`)).err, /exists and is no backup/);
+    match((await cli(`cluster backup ${target} --cluster piped`)).err, /exists and is not a backup/);
   equal((await cli(`cluster backup ${directory}/no/file --cluster piped`)).exit, 74);
   match(
     (await cli('cluster backup - --cluster piped --key-file -', { stdin: 'short' })).err,
@@ -266,7 +266,7 @@ test('a deletion waits until nothing runs, leaves nothing, can be repeated, and 
   equal((await cli('status --cluster old', { env: { HOLDFAST_TOKEN: secret } })).exit, 77);
 });
 
-test('a restore ends what was scheduled before the backup and after it, and tells of each', async () => {
+test('a restore ends operations scheduled before and after the backup, with an event for each', async () => {
   await coordinator.createCluster('timed', documentOf('timed', ['alice', 'bob']));
   await coordinator.join('timed', 'alice');
   await must('move web --to alice --at +1h --cluster timed');
@@ -279,7 +279,7 @@ test('a restore ends what was scheduled before the backup and after it, and tell
   match(output, /the move of web to bob at \S+ will not happen/);
 });
 
-test('a backup goes through a link whose target is missing, and leaves that of another cluster alone', async () => {
+test('a backup follows a dangling symlink, and does not replace another cluster’s backup', async () => {
   for (const name of ['linked', 'neighbour']) await coordinator.createCluster(name);
   const [link, target] = [join(directory, 'link.backup'), join(directory, 'target.backup')];
   await symlink('target.backup', link);

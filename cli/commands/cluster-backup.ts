@@ -55,7 +55,7 @@ async function backup(setting: Setting, file: string, { keyFile }: BackupOptions
   const encrypted = key !== undefined;
   const summary = `backup of ${head.cluster}${encrypted ? ', encrypted' : ''}: ${contentsText(contents)}`;
   if (path === undefined) {
-    await io.once(text.trimEnd(), 'what has arrived is no whole backup: run the same command again');
+    await io.once(text.trimEnd(), 'the output is incomplete: run the same command again');
     io.note(summary);
   } else {
     await writeBackupFile(path, text);
@@ -91,7 +91,7 @@ async function restore(setting: Setting, file: string, options: RestoreOptions):
   const { head, backup: snapshot, sha256 } = await readBackupFile(io, file, await readKey(io, options.keyFile));
   const { encryption, ...taken } = head;
   const about = { file, ...taken, encrypted: encryption !== undefined, sha256, contents: contentsOf(snapshot) };
-  const summary = `${file === '-' ? 'standard input' : file}: a whole backup of ${head.cluster}, taken ${head.takenAt}: ${contentsText(about.contents)}`;
+  const summary = `${file === '-' ? 'standard input' : file}: a complete backup of ${head.cluster}, taken ${head.takenAt}: ${contentsText(about.contents)}`;
   if (options.offline === true) return print(setting, { schema: 'holdfast/backup-checked/v1', ...about }, summary);
 
   checkConfirmation(head.cluster, options.confirm);
@@ -185,13 +185,13 @@ function remediesFor({ waitingFor, revision, gathers }: Restored): string[] {
 export const registerBackup: Register = (cluster, action) => {
   cluster
     .command('backup')
-    .argument('<file>', 'written whole or not at all, for its owner alone; - is standard output')
+    .argument('<file>', 'written atomically, readable only by its owner; - is standard output')
     .option('--key-file <file>', 'encrypt with the key in it, of 16 bytes or more; - is standard input')
     .description('Save the cluster to a file while it runs')
     .addHelpText(
       'after',
       `
-It holds the cluster as it is at one moment: document and revisions, nodes, keys, tokens, webhooks, events and audit. It needs the administrator's token.
+The backup is a consistent snapshot: document and revisions, nodes, keys, tokens, webhooks, events and audit. It needs the administrator's token.
 
 Example: holdfast cluster backup shop.backup
 Example: holdfast cluster backup --key-file backup.key - | ssh vault 'cat > shop.backup'`,
@@ -202,15 +202,15 @@ Example: holdfast cluster backup --key-file backup.key - | ssh vault 'cat > shop
     .argument('<file>', 'a backup; - is standard input')
     .option('--key-file <file>', 'the key of an encrypted backup; - is standard input')
     .option('--dry-run', 'check the file and say what a restore would do; change nothing')
-    .option('--offline', 'with --dry-run: check the file alone, and ask no coordinator')
+    .option('--offline', 'with --dry-run: check only the file, without a coordinator')
     .option(...CONFIRM)
     .option('--wait <duration>', 'how long to wait for the nodes to report; 0s: not at all', '60s')
-    .description('Put a backup onto an empty coordinator, or in the place of the cluster')
+    .description('Restore a backup to an empty coordinator, or over the existing cluster')
     .addHelpText(
       'after',
       `
-All or nothing. What runs goes on, and nothing fails over until every node has reported. It needs the administrator's token, and asks for the cluster's name
-before it replaces one. Exit code 75: the backup is restored, and the coordinator still waits for what the command names.
+The restore is atomic. Groups keep running, and nothing fails over until every node has reported. It needs the administrator's token, and asks for the cluster's name
+before it replaces one. Exit code 75: the backup is restored, and the coordinator does not grant leases yet; the output says why.
 
 Example: holdfast cluster restore shop.backup
 Example: holdfast cluster restore shop.backup --key-file backup.key --dry-run --offline`,

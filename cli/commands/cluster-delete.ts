@@ -19,7 +19,7 @@ const DELETES: Readonly<Record<Deletable['has'], string>> = {
   cluster: 'its document, nodes, keys, tokens, webhooks, events and audit are gone; only a backup brings them back',
   copy: 'this coordinator is a standby: only its copy is deleted',
   unreadable: 'its data is of a newer release, which this coordinator cannot read',
-  nothing: 'an earlier deletion broke off; this completes it',
+  nothing: 'an earlier deletion was interrupted; this completes it',
 };
 
 async function deleteCluster(setting: Setting, name: string, options: DeleteOptions): Promise<void> {
@@ -28,11 +28,11 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
   const { cluster: named = name } = setting.options;
   if (named !== name)
     throw new CliError(EXIT.usage, `--cluster ${named} names another cluster than ${name}`, {
-      next: 'leave --cluster out',
+      next: 'omit --cluster',
     });
   checkConfirmation(name, options.confirm);
   const client = await setting.connect();
-  const again = 'run the same command again: it completes a deletion that broke off';
+  const again = 'run the same command again: it completes an interrupted deletion';
   const advice = { unreachable: `check the URL and the coordinator, and ${again}`, unknown: again };
   const request = { params: { cluster: name }, advice };
   const force = options.acceptRisk !== undefined;
@@ -77,17 +77,16 @@ export const registerDelete: Register = (cluster, action) => {
     .argument('<cluster>', 'its name')
     .option(...CONFIRM)
     .addOption(
-      new Option(
-        '--accept-risk <risk>',
-        'every node is off for good, whatever it ran; refused while one reports',
-      ).choices(['not-really-off']),
+      new Option('--accept-risk <risk>', 'all nodes are permanently off; refused while any reports').choices([
+        'not-really-off',
+      ]),
     )
     .description('Delete a cluster with all its data')
     .addHelpText(
       'after',
       `
 Refused while groups run or may run: first apply the document with \`groups: {}\`. It needs the administrator's token, and asks for the name.
-The name can be used again; the old nodes and tokens are strangers to the new cluster.
+The name can be used again; the old nodes and tokens are not valid in the new cluster.
 
 Example: holdfast cluster delete shop
 Example: holdfast cluster delete shop --confirm shop   (in a script)`,

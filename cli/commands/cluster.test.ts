@@ -34,8 +34,8 @@ describe('cluster create', () => {
       machine,
     );
     equal(exit, 0);
-    equal(out, 'cluster shop is made\n');
-    match(err, /saved in .*context\.json: commands to come are for this cluster\n/);
+    equal(out, 'cluster shop is created\n');
+    match(err, /saved in .*context\.json: this cluster is now the default\n/);
     match(err, /next, for each machine: holdfast node token create --node NAME\n/);
     deepEqual(await saved(), { url: `${stub.url}/`, cluster: 'shop', tokenFile });
     await ran(['node', 'token', 'create', '--node', 'alice'], machine);
@@ -54,21 +54,21 @@ describe('cluster create', () => {
     const { err } = await ran(['cluster', 'create', 'shop', '--url', stub.url, '--token-file', tokenFile], { env });
     match(
       err,
-      /context\.json says otherwise and was left as it is.*holdfast context set --url http:\S+ --cluster shop --token-file/,
+      /context\.json has another context and was not changed.*holdfast context set --url http:\S+ --cluster shop --token-file/,
     );
     match(err, /next, for each machine: holdfast --cluster shop node token create/);
     deepEqual(await saved(), { cluster: 'other' });
   });
 
-  it('says when the environment comes before what it saves, and when it cannot save', async () => {
+  it('warns if the environment overrides the context, or the context cannot be saved', async () => {
     const args = ['cluster', 'create', 'shop', '--url', stub.url, '--token-file', tokenFile];
     const { err } = await ran(args, { env: { XDG_CONFIG_HOME: home, HOLDFAST_URL: 'http://192.0.2.1' } });
-    match(err, /warning: HOLDFAST_URL in the environment come/);
+    match(err, /warning: HOLDFAST_URL in the environment will override/);
     const file = join(home, 'file');
     await writeFile(file, '');
     const unsaved = await ran(args, { env: { XDG_CONFIG_HOME: file } });
     equal(unsaved.exit, 0);
-    equal(unsaved.out, 'cluster shop is made\n');
+    equal(unsaved.out, 'cluster shop is created\n');
     match(unsaved.err, /could not be written/);
   });
 });

@@ -39,7 +39,7 @@ async function create(given: Setting, name: string, { location, nodes }: CreateO
   const client = new Client(await connectionFrom(setting.options, io));
   warnIfPlain(client.base, io);
   await client.call('createCluster', { body: { name, location } });
-  if (!setting.json) io.data(`cluster ${name} is made`);
+  if (!setting.json) io.data(`cluster ${name} is created`);
   const named = (await saveFirstContext(setting, client)) ? '' : ` --cluster ${name}`;
   const answer = { schema: 'holdfast/cluster/v1', name, url: client.base.href };
   if (names.length > 0) return await invite(setting, client, names, answer);
@@ -98,9 +98,9 @@ async function invite(setting: Setting, client: Client, names: readonly string[]
   for (const name of names) made.push(await makeJoinToken(client, url, name));
   const nodes = made.map(({ node, joinToken, expiresAt }) => ({ node, joinToken, expiresAt }));
   const lines = nodes.map(({ node, joinToken }) => `on ${node}:\n  holdfast join ${joinToken}`);
-  const ifLost = 'the tokens are lost; `holdfast node token create --node NAME` makes others';
+  const ifLost = 'the tokens are lost; `holdfast node token create --node NAME` creates new ones';
   if (await handOver(setting, lines.join('\n'), { ...answer, nodes }, ifLost))
-    setting.io.note(`each token is good once, until ${nodes[0]?.expiresAt}`);
+    setting.io.note(`each token is valid once, until ${nodes[0]?.expiresAt}`);
 }
 
 /**
@@ -117,22 +117,20 @@ async function saveFirstContext({ io, options }: Setting, { base, cluster }: Cli
     const before = await readContext(io.env);
     if (isDeepStrictEqual(before, wanted)) return true;
     if (Object.keys(before).length > 0) {
-      io.note(
-        `warning: ${path} says otherwise and was left as it is: commands to come go by it. To have them go here: ${again}`,
-      );
+      io.note(`warning: ${path} has another context and was not changed. To use this cluster by default: ${again}`);
       return false;
     }
-    io.note(`saved in ${await saveContext(io.env, wanted)}: commands to come are for this cluster`);
+    io.note(`saved in ${await saveContext(io.env, wanted)}: this cluster is now the default`);
   } catch (error) {
     io.note(
-      `warning: ${path} could not be written (${textOf(error)}); commands to come need --url, --cluster and --token-file`,
+      `warning: ${path} could not be written (${textOf(error)}); later commands need --url, --cluster and --token-file`,
     );
     return false;
   }
   const other = ['HOLDFAST_URL', 'HOLDFAST_CLUSTER', 'HOLDFAST_TOKEN', 'HOLDFAST_TOKEN_FILE'].filter(
     (key) => io.env[key],
   );
-  if (other.length > 0) io.note(`warning: ${other.join(' and ')} in the environment come before that`);
+  if (other.length > 0) io.note(`warning: ${other.join(' and ')} in the environment will override the context`);
   return other.length === 0;
 }
 
@@ -140,7 +138,7 @@ async function list(setting: Setting): Promise<void> {
   const { value, sent } = await setting.call('listClusters');
   const rows = value.clusters.map(({ name, createdAt }) => [name, createdAt]);
   const answer = { schema: 'holdfast/clusters/v1', ...sent };
-  printTable(setting, answer, ['CLUSTER', 'MADE'], rows, 'no cluster yet; holdfast cluster create NAME makes one');
+  printTable(setting, answer, ['CLUSTER', 'CREATED'], rows, 'no cluster yet; holdfast cluster create NAME creates one');
 }
 
 async function confirmHistory(setting: Setting): Promise<void> {
@@ -150,39 +148,37 @@ async function confirmHistory(setting: Setting): Promise<void> {
 
 async function rotateKey(setting: Setting): Promise<void> {
   printKeys(setting, await setting.call('rotateKey'));
-  setting.io.note('nodes follow as they report; join tokens made before are not good any more: make them anew');
+  setting.io.note('nodes switch with their next report; existing join tokens are now invalid: create new ones');
 }
 
 function printKeys(setting: Setting, { value, sent }: Answer<ClusterKeys>): void {
   const rows = value.keys.map(({ fingerprint, madeAt }, index) => [
     fingerprint,
     madeAt,
-    index === 0 ? 'in use' : 'before',
+    index === 0 ? 'in use' : 'previous',
   ]);
   const answer = { schema: 'holdfast/cluster-keys/v1', ...sent };
-  print(setting, answer, table(['KEY', 'MADE', ''], rows));
+  print(setting, answer, table(['KEY', 'CREATED', ''], rows));
 }
 
 export const registerCluster: Register = (program, action) => {
-  const cluster = program.command('cluster').description('Make, list, back up, restore and delete clusters');
+  const cluster = program.command('cluster').description('Create, list, back up, restore and delete clusters');
   cluster
     .command('create')
     .argument('<name>', 'lower-case letters, digits, - _ .')
     .addOption(
-      new Option('--location <where>', 'near which part of the world Cloudflare is asked to keep it, once').choices(
-        LOCATIONS,
-      ),
+      new Option('--location <where>', 'Cloudflare’s location hint; cannot be changed later').choices(LOCATIONS),
     )
-    .option('--nodes <names>', 'also print the command with which each of these joins: alice,bob')
-    .option('--data <dir>', `of the coordinator on this machine (default: ${DEFAULT_DATA_DIR})`)
-    .description('Make a cluster on the coordinator')
+    .option('--nodes <names>', 'also print the join command for each of these nodes: alice,bob')
+    .option('--data <dir>', `data directory of the local coordinator (default: ${DEFAULT_DATA_DIR})`)
+    .description('Create a cluster on the coordinator')
     .addHelpText(
       'after',
       `
 On the coordinator’s machine it finds the URL, the administrator’s token and the certificate’s fingerprint by itself. Elsewhere give --url and --token-file.
---data comes before the environment and the saved context.
-Where no context is saved yet, they and the cluster are saved as \`holdfast context set\` does.
-Without --location, Cloudflare keeps the cluster near whoever makes it; it stays where it was made. A coordinator of your own is where it is.
+--data overrides the environment and the saved context.
+If there is no context yet, URL, token file and cluster are saved as \`holdfast context set\` does.
+Without --location, Cloudflare places the cluster near the caller, permanently. A self-hosted coordinator ignores it.
 
 Example: holdfast cluster create shop --nodes alice,bob
 Example: holdfast cluster create shop --url https://ha.example.org --token-file admin.token
@@ -201,12 +197,12 @@ Example: holdfast cluster create shop --location weur   (western Europe)`,
     .action(action(confirmHistory));
   cluster
     .command('keys')
-    .description('Show the key by which nodes know the coordinator, and those before it')
+    .description('List the current and previous keys that authenticate the coordinator to its nodes')
     .addHelpText('after', '\nExample: holdfast cluster keys')
     .action(action(async (setting) => printKeys(setting, await setting.call('listKeys'))));
   cluster
     .command('rotate-key')
-    .description('Make another key by which nodes know the coordinator')
+    .description('Replace the key that authenticates the coordinator to its nodes')
     .addHelpText(
       'after',
       `

@@ -47,8 +47,8 @@ function confirmOption(text: string | undefined): number | undefined {
   const ms = durationOption(text, '--confirm');
   if (ms >= CONFIRM_MIN_MS && ms <= CONFIRM_MAX_MS) return ms;
   const range = `${formatDuration(CONFIRM_MIN_MS)} to ${formatDuration(CONFIRM_MAX_MS)}`;
-  throw new CliError(EXIT.usage, `--confirm ${text}: a document waits from ${range} for its confirmation`, {
-    next: 'minutes will do: --confirm 5m',
+  throw new CliError(EXIT.usage, `--confirm ${text}: the timeout must be from ${range}`, {
+    next: 'for example: --confirm 5m',
   });
 }
 
@@ -125,7 +125,7 @@ export const registerConfig: Register = (program, action) => {
   program
     .command('plan')
     .argument('<file>', 'the document; - is standard input')
-    .option('--detailed-exitcode', 'end with 2 when something would change', false)
+    .option('--detailed-exitcode', 'exit with 2 if there are changes', false)
     .addOption(riskOption())
     .description('Show what a document would change and what that does to each group; changes nothing')
     .addHelpText('after', '\nExample: holdfast plan shop.yaml')
@@ -135,54 +135,45 @@ export const registerConfig: Register = (program, action) => {
     .argument('<file>', 'the document; - is standard input')
     .option('--dry-run', 'only show the plan', false)
     .option('--yes', 'do not ask, even when groups restart, move or are removed', false)
-    .description('Configure the cluster by a document: shows the plan, asks if a service would be interrupted, applies')
-    .option(
-      '--wait <duration>',
-      'how long to wait until every group that it touches is served; names what nodes refuse, as a masked unit',
-      '0s',
-    )
-    .option(
-      '--confirm <duration>',
-      'go back to the document before, unless `holdfast config confirm` follows within this time',
-    )
+    .description('Apply a document: shows the plan, and asks before it interrupts a service')
+    .option('--wait <duration>', 'how long to wait until all changed groups are served; prints refusals', '0s')
+    .option('--confirm <duration>', 'roll back unless `holdfast config confirm` follows within this time')
     .addOption(riskOption())
     .addHelpText(
       'after',
-      '\nExample: holdfast apply shop.yaml --dry-run\nExample: holdfast apply shop.yaml --wait 30s   (ends with 124 when a group is not served by then)\nExample: holdfast apply shop.yaml --confirm 5m   (then look, and: holdfast config confirm)',
+      '\nExample: holdfast apply shop.yaml --dry-run\nExample: holdfast apply shop.yaml --wait 30s   (exits with 124 if a group is not served by then)\nExample: holdfast apply shop.yaml --confirm 5m   (check the result, then: holdfast config confirm)',
     )
     .action(action(apply));
-  const config = program.command('config').description('The configuration in force, and those before it');
+  const config = program.command('config').description('Show, compare and roll back revisions of the configuration');
   config
     .command('get')
-    .description('Print the document in force')
+    .description('Print the current document')
     .addHelpText('after', '\nExample: holdfast config get > shop.yaml')
     .action(action(get));
   config
     .command('history')
-    .description('Show the revisions that are kept, the newest 100, and who applied them')
+    .description('List the last 100 revisions and who applied them')
     .addHelpText('after', '\nExample: holdfast config history')
     .action(action(history));
   config
     .command('diff')
     .argument('<from>', 'a revision', revisionNumber)
-    .argument('[to]', 'another; left out: the one in force', revisionNumber)
+    .argument('[to]', 'another revision (default: the current one)', revisionNumber)
     .description('Show what changed between two revisions')
     .addHelpText('after', '\nExample: holdfast config diff 3')
     .action(action(diff));
   config
     .command('rollback')
-    .argument('<revision>', 'the one to go back to', revisionNumber)
+    .argument('<revision>', 'the revision to restore', revisionNumber)
     .option('--yes', 'do not ask, even when groups restart, move or are removed', false)
     .addOption(riskOption())
-    .description(
-      'Put an older document in force again, as a new revision: shows the plan, asks if a service would be interrupted',
-    )
+    .description('Apply an earlier document as a new revision; asks before it interrupts a service')
     .addHelpText('after', '\nExample: holdfast config rollback 3')
     .action(action(rollback));
   config
     .command('confirm')
-    .argument('[revision]', 'the one that you have checked; left out: whichever waits', revisionNumber)
-    .description('Keep a document that was applied with --confirm; ends with 1 if it was rolled back already')
+    .argument('[revision]', 'the revision that you checked (default: the unconfirmed one)', revisionNumber)
+    .description('Keep a document that was applied with --confirm; exits with 1 if it was rolled back already')
     .addHelpText('after', '\nExample: holdfast config confirm')
     .action(action(confirm));
 };

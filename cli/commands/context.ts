@@ -32,7 +32,7 @@ export const registerContext: Register = (program, action) => {
   const context = program.command('context').description('Save which coordinator, cluster and token file to use');
   context
     .command('set')
-    .description('Save --url, --cluster and --token-file for the commands to come; what is left out stays')
+    .description('Save --url, --cluster and --token-file as defaults; omitted options keep their value')
     .addHelpText(
       'after',
       '\nExample: holdfast context set --url https://ha.example.org --cluster shop --token-file ~/shop.token',
@@ -40,7 +40,7 @@ export const registerContext: Register = (program, action) => {
     .action(action(set));
   context
     .command('show')
-    .description('Show what is saved')
+    .description('Show the saved context')
     .addHelpText('after', '\nExample: holdfast context show')
     .action(action(show));
 };

@@ -32,17 +32,17 @@ after(async () => {
 const adopt = (url: string, ...more: string[]) =>
   ran(['coordinator', 'adopt', url, '--state-dir', stateDir, '--token-file', tokenFile, '--wait', '0s', ...more], {});
 
-test('a machine that has kept nothing is told what to do', async () => {
+test('a machine without a recovery snapshot gets advice', async () => {
   const none = await adopt(coordinator.origin);
   equal(none.exit, 78);
-  match(none.err, /no node of a cluster/);
+  match(none.err, /not a node of a cluster/);
   await joinCluster(joinRequest(stateDir, { url: LOST }));
   const nothing = await adopt(coordinator.origin);
   equal(nothing.exit, 1);
-  match(nothing.err, /kept nothing for a new coordinator/);
+  match(nothing.err, /no recovery snapshot/);
 });
 
-test('a node takes what it has kept to the new coordinator, and goes over', async () => {
+test('a node uploads its recovery snapshot and switches to the new coordinator', async () => {
   const publicKey = publicHalf(createPrivateKey(await readFile(identityFiles(stateDir).key)));
   const spare: Spare = {
     version: '1.1.0123456789abcdef',
@@ -68,7 +68,7 @@ test('a node takes what it has kept to the new coordinator, and goes over', asyn
   equal(JSON.parse(again.out).missing.length, 2);
 });
 
-test('is refused for another cluster, while the node hears its coordinator, and for an address that means another machine elsewhere', async () => {
+test('adopt is refused for another cluster, while the old coordinator is reachable, and for a loopback address', async () => {
   const another = await adopt('http://127.0.0.1:2', '--cluster', 'depot');
   equal(another.exit, 64);
   match(another.err, /a node of shop, not of depot/);

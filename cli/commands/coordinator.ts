@@ -31,7 +31,7 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
   const { cluster: named = node.cluster } = setting.options;
   if (named !== node.cluster)
     throw new CliError(EXIT.usage, `this machine is a node of ${node.cluster}, not of ${named}`, {
-      next: `run it on a node of ${named}; each cluster is taken over on its own`,
+      next: `run it on a node of ${named}; each cluster is adopted separately`,
     });
   const url = await withKnownPin(withoutCluster(coordinatorUrl(urlText), node.cluster), setting.options, io);
   if (isLoopback(url.hostname) && !isLoopback(new URL(node.url).hostname))
@@ -46,7 +46,7 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
     body: adoption,
     advice: {
       unreachable: 'start it (`holdfast serve`, or its package), let TCP through to it, and run the same command again',
-      unknown: 'run the same command again: what was adopted already is not adopted twice',
+      unknown: 'run the same command again: adoption is idempotent',
     },
   });
   io.note(
@@ -58,20 +58,20 @@ async function adopt(setting: Setting, urlText: string, options: AdoptOptions): 
   if (value.lostWebhooks)
     io.note('WEBHOOKS ARE GONE: their URLs were known to the lost coordinator alone; holdfast webhook create URL');
   for (const { what } of adoption.spare.timed ?? [])
-    io.note(`warning: ${what} will not happen: the lost coordinator was to do it`);
+    io.note(`warning: ${what} will not happen: it was scheduled on the lost coordinator`);
   const { cluster, revision, lostWebhooks } = value;
   const answer = { schema: 'holdfast/adopted/v1', cluster, url: url.href, revision, nodes: value.nodes, missing };
   if (setting.json || missing.length === 0)
-    print(setting, { ...answer, lostWebhooks }, 'every node follows it, and it renews what runs');
-  io.note(`for commands to come: holdfast context set --url ${url.href} --cluster ${cluster} --token-file FILE`);
+    print(setting, { ...answer, lostWebhooks }, 'every node follows it, and leases are renewed');
+  io.note(`to make it the default: holdfast context set --url ${url.href} --cluster ${cluster} --token-file FILE`);
   if (missing.length > 0)
     throw new CliError(
       EXIT.tryAgain,
-      `${missing.join(', ')} ${missing.length === 1 ? 'does' : 'do'} not follow yet: what runs goes on, and nothing fails over meanwhile`,
+      `${missing.join(', ')} ${missing.length === 1 ? 'does' : 'do'} not follow yet: groups keep running, and nothing fails over meanwhile`,
       {
         lines: [
-          '-> a node follows when it has not heard its coordinator for 10 s and reaches another node, or when this command is run on it',
-          '-> for one that is off, and stays off until the old coordinator is gone for good: holdfast cluster confirm-history',
+          '-> a node follows when it has had no contact with its coordinator for 10 s and reaches another node, or when this command is run on it',
+          '-> for a node that is off, and stays off until the old coordinator is gone for good: holdfast cluster confirm-history',
         ],
         next: 'holdfast status',
       },
@@ -85,9 +85,9 @@ export async function nodeHere(stateDir: string, next: string): Promise<NodeFile
     if (node !== undefined) return node;
   } catch (error) {
     if (errnoOf(error) !== 'EACCES') throw error;
-    throw new CliError(EXIT.notAllowed, 'what this node has kept is for root', { next: 'run it as root' });
+    throw new CliError(EXIT.notAllowed, 'only root can read this node’s state', { next: 'run it as root' });
   }
-  throw new CliError(EXIT.notSetUp, 'this machine is no node of a cluster', { next });
+  throw new CliError(EXIT.notSetUp, 'this machine is not a node of a cluster', { next });
 }
 
 /** @throws {CliError} if this node has no snapshot of its cluster. */
@@ -96,8 +96,8 @@ async function readRecoverySnapshot(stateDir: string, { cluster, history }: Node
   const [spare, { epochs, coordinator }] = await Promise.all([files.spare(), files.epochs()]);
   const isOwn = spare?.cluster === cluster && (history === null || spare.history === history);
   if (spare === undefined || !isOwn)
-    throw new CliError(EXIT.refused, 'this node has kept nothing for a new coordinator', {
-      next: 'try another node; agents and coordinators of earlier versions keep nothing: docs/operations.md, “Replace the coordinator”',
+    throw new CliError(EXIT.refused, 'this node has no recovery snapshot', {
+      next: 'try another node; agents and coordinators of earlier versions store none: docs/operations.md, “Replace the coordinator”',
     });
   return { spare, epochs, coordinator };
 }
@@ -134,7 +134,7 @@ async function waitForNodes({ io }: Setting, client: Client, waitMs: number): Pr
 
 async function forgetStandby(setting: Setting, host: string): Promise<void> {
   await setting.call('forgetStandby', { params: { standby: host } });
-  printDone(setting, `the standby at ${host} is missed no more`);
+  printDone(setting, `the standby at ${host} is no longer monitored`);
 }
 
 async function printUrl(setting: Setting): Promise<void> {
@@ -161,7 +161,7 @@ export const registerCoordinator: Register = (program, action) => {
     .description('Show the coordinator’s URL; replace a coordinator that is lost');
   coordinator
     .command('url')
-    .option('--data <dir>', `of the coordinator (default: ${DEFAULT_DATA_DIR})`)
+    .option('--data <dir>', `the coordinator’s data directory (default: ${DEFAULT_DATA_DIR})`)
     .description('Print the URL of the coordinator on this machine, with the fingerprint of its certificate')
     .addHelpText(
       'after',
@@ -173,15 +173,15 @@ Example: holdfast coordinator url`,
     .action(action(printUrl));
   coordinator
     .command('adopt')
-    .argument('<url>', 'of the new coordinator, as all nodes reach it; `holdfast coordinator url` prints it there')
-    .option('--state-dir <dir>', 'of the node here', DEFAULT_STATE_DIR)
+    .argument('<url>', 'URL of the new coordinator, as all nodes reach it; `holdfast coordinator url` prints it there')
+    .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
     .option('--wait <duration>', 'how long to wait for the other nodes to follow', '30s')
-    .description('Have a new coordinator take the place of the lost one, while everything runs')
+    .description('Replace a lost coordinator with a new one, without interrupting groups')
     .addHelpText(
       'after',
       `
-Run it as root on any one node, with the administrator's token of the new coordinator. That needs no cluster: an empty data directory will do, or a fresh
-deployment to Cloudflare. This node brings what it has kept of document, nodes, tokens and leases; the other nodes follow. It fails over again when every node has come.
+Run it as root on any one node, with the administrator's token of the new coordinator. The coordinator needs no cluster: an empty data directory will do, or a fresh
+deployment to Cloudflare. This node uploads its recovery snapshot of document, nodes, tokens and leases; the other nodes follow. Failover resumes when every node has reported.
 
 Example: holdfast coordinator adopt "$(ssh root@spare holdfast coordinator url)" --token-file admin.token`,
     )
@@ -189,7 +189,7 @@ Example: holdfast coordinator adopt "$(ssh root@spare holdfast coordinator url)"
   coordinator
     .command('forget-standby')
     .argument('<host>', 'as `holdfast status` names it')
-    .description('Miss a standby coordinator no more, because it is gone for good')
+    .description('Stop monitoring a standby coordinator that is permanently gone')
     .addHelpText('after', '\nExample: holdfast coordinator forget-standby spare')
     .action(action(forgetStandby));
 };

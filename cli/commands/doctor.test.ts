@@ -58,18 +58,18 @@ describe('doctor that cannot begin', () => {
   it('without anything to check lists the ways to name it, with exit code 78', async () => {
     const { exit, err, out } = await ran(['doctor', nowhere]);
     assert.equal(exit, 78);
-    assert.match(err, /nothing to look at: \/nonexistent is not that of a node, and no coordinator is named/);
+    assert.match(err, /nothing to check: \/nonexistent is not a node’s state directory, and no coordinator is named/);
     assert.match(err, /Next: .*holdfast join.*--document FILE --name NODE.*--token-file/);
     assert.equal(out, '');
   });
 
   for (const [line, exit, message] of [
-    ['--node-only --cluster-only', 64, /leave nothing to look at/],
-    ['--node-only', 78, /nothing to look at/],
+    ['--node-only --cluster-only', 64, /leave nothing to check/],
+    ['--node-only', 78, /nothing to check/],
     ['--cluster-only', 78, /no coordinator is named/],
     ['--document /nonexistent.yaml', 64, /there is no such file/],
     ['--document wrong.yaml', 65, /wrong\.yaml:3:1: .*groops.*did you mean `groups`/],
-    ['--document shop.yaml --name carol', 64, /carol is none of the document's nodes: alice, bob/],
+    ['--document shop.yaml --name carol', 64, /carol is not one of the document's nodes: alice, bob/],
   ] as const)
     it(line, async () => {
       const words = line.split(' ').map((word) => (/^\w+\.yaml$/.test(word) ? join(directory, word) : word));
@@ -78,7 +78,7 @@ describe('doctor that cannot begin', () => {
       assert.equal(ended, exit);
     });
 
-  it('a machine that joined is not examined under another name, nor against another cluster', async () => {
+  it('a machine that joined is not checked under another name, nor against another cluster', async () => {
     await chmod(directory, 0o700);
     await writeFile(
       join(directory, 'node.json'),
@@ -112,7 +112,7 @@ it('the cluster alone: its findings, and the exit code of the worst', async () =
   assert.equal(json.cluster, 'shop');
 });
 
-it('a coordinator that refuses the token is unknown, not in order: exit code 3', async () => {
+it('a rejected token gives unknown, with exit code 3', async () => {
   const refusing = await stubCoordinator(() => ({
     status: 401,
     body: problem('unauthorized', 401, 'the token is not known'),
@@ -120,13 +120,13 @@ it('a coordinator that refuses the token is unknown, not in order: exit code 3',
   try {
     const { exit, out } = await ran(['doctor', nowhere], { env: refusing.env });
     assert.equal(exit, 3);
-    assert.match(out, /UNKNOWN {2}http:.*: the cluster was not looked at: the token is not known\n +fix: give a token/);
+    assert.match(out, /UNKNOWN {2}http:.*: the cluster was not checked: the token is not known\n +fix: give a token/);
   } finally {
     await refusing.close();
   }
 });
 
-it('a machine that is to join is examined against the document, and told how to join', async () => {
+it('a machine that has not joined is checked against the document, with advice on joining', async () => {
   const file = join(directory, 'shop.yaml');
   const { exit, out } = await ran(['doctor', nowhere, '--document', file, '--name', 'bob', '--json']);
   const { node, findings } = JSON.parse(out);

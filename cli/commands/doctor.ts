@@ -44,7 +44,7 @@ interface ClusterFacts {
 async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
   const { io } = setting;
   if (options.nodeOnly === true && options.clusterOnly === true)
-    throw new CliError(EXIT.usage, '--node-only and --cluster-only leave nothing to look at', {
+    throw new CliError(EXIT.usage, '--node-only and --cluster-only leave nothing to check', {
       next: 'give one of them, or none for both',
     });
   const { clusterFindings, examineNode, exitOf, riskFinding, unleasedFindings, versionFindings, worst } = await import(
@@ -105,10 +105,10 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
       ...versionFindings(facts.upgrade),
     );
     head.push(`cluster ${status.cluster}, as its coordinator sees it (revision ${status.revision})`);
-    if (webhooks === undefined) head.push('its webhooks were not looked at: they are for tokens of the role admin');
+    if (webhooks === undefined) head.push('its webhooks were not checked: that needs an admin token');
   } else findings.push(...facts.findings);
   if (connection === undefined && options.nodeOnly !== true)
-    head.push('the cluster was not looked at: no token for its coordinator (HOLDFAST_TOKEN_FILE, --token-file)');
+    head.push('the cluster was not checked: no token for its coordinator (HOLDFAST_TOKEN_FILE, --token-file)');
 
   const level = worst(findings);
   io.exit.code = exitOf(level);
@@ -118,7 +118,7 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
 
 function nothingToCheck({ stateDir, nodeOnly }: DoctorOptions): CliError {
   const what = nodeOnly === true ? '' : ', and no coordinator is named with a token';
-  return new CliError(EXIT.notSetUp, `there is nothing to look at: ${stateDir} is not that of a node${what}`, {
+  return new CliError(EXIT.notSetUp, `there is nothing to check: ${stateDir} is not a node’s state directory${what}`, {
     next: 'on a node: holdfast join, or --state-dir DIR; before it has joined: --document FILE --name NODE; for the cluster: --url, --cluster and --token-file, or `holdfast context set`',
   });
 }
@@ -140,7 +140,7 @@ async function joinedNode(stateDir: string): Promise<NodeFile | undefined> {
     if (error instanceof IdentityError) throw new CliError(EXIT.notSetUp, error.message, { cause: error });
     if (errnoOf(error) === 'EACCES' || errnoOf(error) === 'EPERM')
       throw new CliError(EXIT.notAllowed, `${stateDir} may not be read by this user`, {
-        next: 'run the doctor as root, or look at the cluster alone: --cluster-only',
+        next: 'run the doctor as root, or check only the cluster: --cluster-only',
         cause: error,
       });
     throw error;
@@ -186,7 +186,7 @@ async function fetchClusterFacts(
     };
   } catch (error) {
     if (!(error instanceof CliError) || error.exit === EXIT.usage) throw error;
-    const what = `the cluster was not looked at: ${error.message}`;
+    const what = `the cluster was not checked: ${error.message}`;
     return { findings: sayer('coordinator').unknown(connection.url.href, what, error.next) };
   }
 }
@@ -195,7 +195,7 @@ function nodeName(joined: NodeFile | undefined, document: Config | undefined, op
   if (joined !== undefined) {
     if (options.name !== undefined && options.name !== joined.node)
       throw new CliError(EXIT.usage, `--name ${options.name}: this machine has joined as ${joined.node}`, {
-        next: 'leave --name out',
+        next: 'omit --name',
       });
     if (document !== undefined && document.cluster !== joined.cluster)
       throw new CliError(
@@ -205,7 +205,7 @@ function nodeName(joined: NodeFile | undefined, document: Config | undefined, op
   }
   const name = joined?.node ?? options.name ?? hostname();
   if (document === undefined || document.nodes.includes(name)) return name;
-  throw new CliError(EXIT.usage, `${name} is none of the document's nodes: ${document.nodes.join(', ')}`, {
+  throw new CliError(EXIT.usage, `${name} is not one of the document's nodes: ${document.nodes.join(', ')}`, {
     next: joined === undefined ? 'give the name that this machine will have: --name NODE' : `add ${name} to its nodes`,
   });
 }
@@ -273,17 +273,17 @@ function reportsListening(node: Status['nodes'][string] | undefined): boolean | 
 export const registerDoctor: Register = (program, action) => {
   program
     .command('doctor')
-    .option('--state-dir <dir>', 'of the node on this machine', DEFAULT_STATE_DIR)
-    .option('--document <file>', 'look at this machine against a document that is not applied yet; - is standard input')
+    .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
+    .option('--document <file>', 'check this machine against a document that is not applied yet; - is standard input')
     .option('--name <node>', 'name of this machine in the document, while it has not joined (default: the host name)')
     .option('--node-only', 'only this machine')
     .option('--cluster-only', 'only the cluster, as its coordinator sees it')
-    .description('Examine this node, and the cluster where there is a token; name what is wrong, each with its fix')
+    .description('Check this node and, with a token, the cluster; print each problem with its fix')
     .addHelpText(
       'after',
       `
-Changes nothing. A node that has joined is examined against the configuration that its agent has saved. Exit codes as of status --check:
-0 nothing is wrong, 1 warnings, 2 errors, 3 something could not be looked at and nothing is wrong otherwise.
+Changes nothing. A node that has joined is checked against the configuration that its agent has saved. Exit codes as for status --check:
+0 nothing is wrong, 1 warnings, 2 errors, 3 a check could not run and all others passed.
 
 Examples:
   holdfast doctor

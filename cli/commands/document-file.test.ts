@@ -34,7 +34,7 @@ for (const [what, bytes] of Object.entries({
     deepEqual(await read(pipe), { name: pipe, text: TEXT });
   });
 
-test('what the HTTP API answers when it is asked for the configuration is the document in it', async () => {
+test('the document is unwrapped from a response of GET config', async () => {
   writeFileSync(file, JSON.stringify({ revision: 3, at: '2026-11-22T09:00:00Z', document: TEXT }));
   deepEqual(await read(file), { name: file, text: TEXT });
 });
@@ -47,7 +47,7 @@ test('Latin-1 is refused with its line, and never sent with other letters', asyn
   );
 });
 
-test('a file is refused by its size before it is read, a pipe as soon as too much has come', async () => {
+test('an oversized file is refused before it is read, a pipe as soon as it exceeds the limit', async () => {
   writeFileSync(file, '');
   truncateSync(file, 1e12);
   await refused(file, /too large \(at most 262144 bytes, not 1000000000000\)/);
@@ -56,5 +56,5 @@ test('a file is refused by its size before it is read, a pipe as soon as too muc
   await refused('/dev/zero', /too large/);
 });
 
-test('a file that is not there is a mistake of the command', () =>
+test('a missing file is a usage error', () =>
   rejects(read(join(folder, 'shap.yaml')), { exit: EXIT.usage, message: /there is no such file/ }));

@@ -44,7 +44,7 @@ const taken: Readonly<Record<string, Uint8Array>> = {
   'whose groups are all commented out': Buffer.from(`${HEAD}#  web:\n`),
 };
 for (const [what, bytes] of Object.entries(taken))
-  test(`taken: a document ${what}`, async () => {
+  test(`accepted: a document ${what}`, async () => {
     const { status, said, exit, err } = await planned(bytes);
     deepEqual([status, exit], [200, 0], `${said}\n${err}`);
   });
@@ -72,7 +72,7 @@ for (const [what, bytes, wanted, why] of refused)
     match(err, why);
   });
 
-test('what was saved in UTF-16 comes back as a text that changes nothing', async () => {
+test('a document saved in UTF-16 round-trips without changes', async () => {
   const path = '/v1/clusters/shop/config';
   const text = web(RESOURCES.replace('/24', '/24\u00a0'));
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/yaml' };

@@ -40,7 +40,7 @@ it('a split brain is resolved only with the name of the risk', async () => {
   deepEqual(done, { log: ['drbdadm disconnect r0', 'drbdadm connect --discard-my-data r0'] });
 });
 
-it('what is in use, or connected, is not given up', async () => {
+it('a replica that is in use or connected is not discarded', async () => {
   const primary = await resolves(apart('Primary'), { acceptRisk: 'discard-this-copy' });
   match(primary.said ?? '', /in use here[\s\S]*on the other machine/);
   const fine = await resolves(() => undefined, { acceptRisk: 'discard-this-copy' });
@@ -48,7 +48,7 @@ it('what is in use, or connected, is not given up', async () => {
   deepEqual([...primary.log, ...fine.log], []);
 });
 
-it('the other side connects again and keeps its copy', async () => {
+it('the peer reconnects and keeps its replica', async () => {
   deepEqual(await resolves(apart('Primary'), { keepThisCopy: true }), { log: ['drbdadm connect r0'] });
   const connecting = (fake: FakeDrbd) => fake.shows(events84({ role: 'Primary', connection: 'Connecting' }));
   deepEqual(await resolves(connecting, { keepThisCopy: true }), { log: [] });

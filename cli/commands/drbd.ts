@@ -4,16 +4,14 @@ import type { ResolveOptions } from '../machine/split-brain.ts';
 import type { Register } from '../setting.ts';
 
 export const registerDrbd: Register = (program, action) => {
-  const drbd = program.command('drbd').description('The way out of a split brain of DRBD');
+  const drbd = program.command('drbd').description('Resolve a DRBD split brain');
   drbd
     .command('resolve-split-brain')
     .argument('<resource>', 'the DRBD resource')
-    .option('--state-dir <dir>', 'of the node on this machine', DEFAULT_STATE_DIR)
-    .option('--accept-risk <name>', 'discard-this-copy: what was written on this machine since the two parted is lost')
-    .option('--keep-this-copy', 'connect this side again, after the other side has discarded its copy')
-    .description(
-      'End a split brain: give up the copy on this machine. Without an option it only shows what would be lost',
-    )
+    .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
+    .option('--accept-risk <name>', 'discard-this-copy: lose this node’s writes since the split')
+    .option('--keep-this-copy', 'reconnect this node after the peer has discarded its replica')
+    .description('Discard this node’s replica to end a split brain; without an option, show what would be lost')
     .addHelpText(
       'after',
       `

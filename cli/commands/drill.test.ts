@@ -56,7 +56,7 @@ async function coordinator(
 
 const command = ['drill', 'coordinator'];
 
-test('what would have stopped comes first', async (t) => {
+test('groups that would have stopped come first', async (t) => {
   const { env, asked } = await coordinator(t, { db: goesOn, ntp: wanted, web: stops }, 'failed');
   const { exit, out } = await ran([...command, '--for', '2m'], { env });
   equal(
@@ -116,7 +116,7 @@ for (const [text, code] of [
 ] as const)
   test(`--for ${text} is refused`, async () => equal((await ran([...command, '--for', text])).exit, code));
 
-test('the word `group` may be left out, also for help', async (t) => {
+test('the subcommand `group` is optional, also for help', async (t) => {
   const stub = await stubCoordinator(() => ({ status: 202, body: begun }));
   t.after(stub.close);
   for (const words of [['web'], ['group', 'web'], ['--to', 'bob', 'web']])

@@ -21,7 +21,7 @@ async function drillCoordinator(setting: Setting, { for: text, wait }: DrillOpti
   const forMs = durationOption(text, '--for');
   if (forMs === 0 || forMs > DRILL_MAX_MS)
     throw new CliError(EXIT.usage, `--for ${text}: a drill lasts some seconds at least, and 14 days at most`, {
-      next: 'minutes will do: --for 2m',
+      next: 'for example: --for 2m',
     });
   const waitMs = wait === undefined ? forMs + SLACK_MS : durationOption(wait, '--wait');
   await followStarted(setting, await setting.call('drill', { body: { forMs } }), waitMs);
@@ -59,31 +59,28 @@ async function listReports(setting: Setting): Promise<void> {
     oneLine(progress),
   ]);
   const header = ['OF', 'RESULT', 'ENDED', 'REPORT', 'FOUND'];
-  printTable(setting, sent, header, rows, 'no drill yet; holdfast drill GROUP makes one');
+  printTable(setting, sent, header, rows, 'no drill yet; holdfast drill GROUP runs one');
 }
 
 export const registerDrill: Register = (program, action) => {
   const drill = program
     .command('drill')
     .usage('[options] <group> | <command>')
-    .description('Try out the move of a group, or an outage of the coordinator')
+    .description('Test the move of a group, or an outage of the coordinator')
     .addHelpText('after', '\nExample: holdfast drill web   (the same as holdfast drill group web)');
   addDefaultChild(drill, 'group')
-    .argument('<group>', 'what to move; the word `group` before it may be left out')
-    .option('--to <node>', 'where to; left out: the best other node')
+    .argument('<group>', 'the group to move; the subcommand `group` is optional')
+    .option('--to <node>', 'the target (default: the best other node)')
     .option('--stay <duration>', 'how long it has to run there', formatDuration(DRILL_STAY_DEFAULT_MS))
     .option(...AT_OPTION)
-    .option(
-      '--wait <duration>',
-      'how long to wait for the report; 0s: print the id of the drill at once (default: until it is over)',
-    )
-    .description('Move a group to another node and back, measure both moves, and file the report')
+    .option('--wait <duration>', 'how long to wait for the report; 0s: print the id at once (default: to the end)')
+    .description('Move a group to another node and back, measure both moves, and store the report')
     .addHelpText(
       'after',
       `
 This interrupts the group twice, and the groups that depend on it. The coordinator runs the drill: the group also returns if this command ends.
 
-Exit codes: 0 it ran well on both nodes; 3 the drill found something; 1 it was refused or broken off.
+Exit codes: 0 healthy on both nodes; 3 the drill found a problem; 1 refused or cancelled.
 
 Example: holdfast drill web
 Example: holdfast drill web --to bob --stay 5m --at "Sun 04:00"`,
@@ -91,19 +88,16 @@ Example: holdfast drill web --to bob --stay 5m --at "Sun 04:00"`,
     .action(action(drillGroup));
   drill
     .command('coordinator')
-    .option('--for <duration>', 'how long it is to be away, up to 14d', '2m')
-    .option(
-      '--wait <duration>',
-      'how long to wait for the result; 0s: print the id of the drill at once (default: until it is over)',
-    )
-    .description('Find out whether each group would go on if the coordinator were away for some time')
+    .option('--for <duration>', 'length of the simulated outage, up to 14d', '2m')
+    .option('--wait <duration>', 'how long to wait for the result; 0s: print the id at once (default: to the end)')
+    .description('Test whether each group would survive a coordinator outage')
     .addHelpText(
       'after',
       `
-Nothing is touched: every lease is renewed as ever, and the nodes note what they would have stopped otherwise.
+Nothing is interrupted: leases are renewed as usual, and the nodes record which groups they would have stopped.
 It ends by itself, also without this command, and at once when something really fails.
 
-Exit codes: 0 everything would have gone on; 3 something would have stopped; 1 or more than 3: it could not be told.
+Exit codes: 0 all groups would have survived; 3 a group would have stopped; 1 or more than 3: no result.
 
 Example: holdfast drill coordinator --for 10m`,
     )

@@ -112,10 +112,10 @@ function eventLine(event: ShownEvent, { paint }: Pick<Io, 'paint'>): string {
 export const registerEvents: Register = (program, action) => {
   program
     .command('events')
-    .option('-f, --follow', 'go on with what happens from now on, until interrupted', false)
-    .option('--since <when>', `a duration (2h) or a time; left out: the newest ${NEWEST}`)
+    .option('-f, --follow', 'keep printing new events until interrupted', false)
+    .option('--since <when>', `a duration (2h) or a time; default: the newest ${NEWEST}`)
     .option(...NODE_HERE)
-    .description('Show what happened, oldest first; with --json one object a line')
+    .description('Show events, oldest first; with --json one object per line')
     .addHelpText('after', '\nExample: holdfast events --since 2h --follow')
     .action(action(events));
 };

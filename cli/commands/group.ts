@@ -49,13 +49,13 @@ const change = (what: GroupAction) => async (setting: Setting, group: string, op
   if (what !== 'cleanup')
     return await followStarted(setting, await setting.call(`${what}Group`, { params: { group } }), waitMs);
   await setting.call('cleanUpGroup', { params: { group } });
-  printDone(setting, `the failures of ${group} are forgiven`);
+  printDone(setting, `the failures of ${group} are cleared`);
 };
 
 const DESCRIPTIONS: Readonly<Record<GroupAction, string>> = {
-  stop: 'Stop a group, with what runs `with` it, and keep it stopped until `group start`',
-  start: 'Let a group run again that is stopped or has failed: what keeps it down is forgiven',
-  cleanup: 'Forgive the failures of a group at once; after a failure that waits for a person, let it go on',
+  stop: 'Stop a group and the groups that run `with` it, until `group start`',
+  start: 'Start a stopped or failed group, and clear the failures that block it',
+  cleanup: 'Clear a group’s failures, including those that wait for an operator',
 };
 
 interface AllOption {
@@ -95,11 +95,11 @@ async function resume(setting: Setting, group: string | undefined, options: AllO
 export const registerGroup: Register = (program, action) => {
   program
     .command('move')
-    .argument('<group>', 'what to move')
-    .option('--to <node>', 'where to; left out: the best other node')
+    .argument('<group>', 'the group to move')
+    .option('--to <node>', 'the target (default: the best other node)')
     .option(
       '--accept-risk <risk>',
-      `${NEWER_WRITES_RISK}: take a node whose copy of the data may lack what was written last, when nobody has the group`,
+      `${NEWER_WRITES_RISK}: if the group has no owner, accept a replica that may lack the latest writes`,
     )
     .option(...AT_OPTION)
     .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
@@ -109,7 +109,7 @@ export const registerGroup: Register = (program, action) => {
       '\nExample: holdfast move db --to bob\nExample: holdfast move db --to bob --at "Sun 04:00"   (returns at once)',
     )
     .action(action(move));
-  const group = program.command('group').description('Stop, start, restart or pause a group, or forgive its failures');
+  const group = program.command('group').description('Stop, start, restart or pause a group, or clear its failures');
   for (const what of ['stop', 'start', 'cleanup'] as const) {
     group
       .command(what)
@@ -122,7 +122,7 @@ export const registerGroup: Register = (program, action) => {
   group
     .command('restart')
     .argument('<group>', 'its name')
-    .option('--resource <id>', 'only this resource, with what depends on it; `holdfast status GROUP` lists them')
+    .option('--resource <id>', 'only this resource, and its dependents; `holdfast status GROUP` lists them')
     .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
     .description('Restart a group where it runs: stop it in order and start it again, without a move')
     .addHelpText('after', '\nExample: holdfast group restart db --resource mariadb')
@@ -130,10 +130,10 @@ export const registerGroup: Register = (program, action) => {
   group
     .command('pause')
     .argument('[group]', 'its name')
-    .option('--all', 'every group there is', false)
-    .option('--reason <text>', 'why, for whoever finds it paused')
-    .option('--for <duration>', 'when it ends by itself', DEFAULT_FOR)
-    .description('Leave a group exactly as it is: nothing of it is started, stopped, mended or taken over')
+    .option('--all', 'all groups', false)
+    .option('--reason <text>', 'the reason, shown to other operators')
+    .option('--for <duration>', 'time until the pause expires', DEFAULT_FOR)
+    .description('Leave a group unmanaged: no start, stop, repair or failover')
     .addHelpText('after', '\nExample: holdfast group pause db --reason "resizing the volume" --for 30m')
     .action(action(pause));
   group

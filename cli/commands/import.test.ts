@@ -62,7 +62,7 @@ test('the document goes to standard output, and the report to standard error', a
   doesNotMatch(out + err, /hunter2/);
 });
 
-test('--json is one object with a verdict for each line that says something', async () => {
+test('--json is one object with a verdict for each statement', async () => {
   const { out, err } = await ran(['import', 'crmsh', crm, '--json']);
   const { schema, kind, whole, policies, sources, findings } = JSON.parse(out);
   deepEqual(
@@ -123,7 +123,7 @@ test('--out leaves the directory as it was when one file cannot be written', asy
   equal(readFileSync(join(out, 'cluster.yaml'), 'utf8'), 'mine');
 });
 
-test('what is not possible changes the exit code only with --detailed-exitcode', async () => {
+test('an unsupported statement changes the exit code only with --detailed-exitcode', async () => {
   const stdin = `${CRM}rsc_ticket t ticket-a: site\n`;
   equal((await ran(['import', '-'], { stdin })).exit, 0);
   equal((await ran(['import', '-', '--detailed-exitcode'], { stdin })).exit, 2);

@@ -36,16 +36,14 @@ export const registerImport: Register = (program, action) => {
       (pair: string, before: readonly string[]) => [...before, pair],
       [],
     )
-    .addOption(new Option('--kind <kind>', 'what the files configure; left out: it is recognised').choices(KINDS))
+    .addOption(new Option('--kind <kind>', 'the source format (default: detected)').choices(KINDS))
     .option('--out <dir>', 'write cluster.yaml, policy/NODE.yaml, generated files and report.txt there')
     .option('--force', 'with --out: replace files that exist', false)
     .option('--compare', 'show where each resource runs with all nodes up and each down, beside crm_simulate', false)
-    .option(
-      '--detailed-exitcode',
-      'end with 2 when something is not possible; with --compare, when places differ',
-      false,
+    .option('--detailed-exitcode', 'exit with 2 if a part is not possible; with --compare, if placement differs', false)
+    .description(
+      'Convert a Pacemaker, keepalived, Heartbeat or drbd-reactor setup to a document, policies and a report',
     )
-    .description('Make a document, policies and a report of a Pacemaker, keepalived, Heartbeat or drbd-reactor setup')
     .addHelpText(
       'after',
       '\nIt needs no coordinator and changes no cluster. Without --out the document goes to standard output and the report' +

@@ -84,7 +84,7 @@ before(async () => {
 after(() => stub.close());
 
 describe('incident', () => {
-  it('show tells the story by the time since the last renewal, with who was passed over and who was told', () => {
+  it('show prints the timeline since the last renewal, rejected candidates and notifications', () => {
     equal(
       incidentText(story),
       `inc_41  web  alice -> bob  over; outage 8.90 s at most
@@ -99,17 +99,17 @@ Granted to bob, epoch 2 (lease-expired), of these:
   bob: number 2 of the \`on\` list +15
   alice: is lost, last seen 2026-11-22T09:00:00.000Z
 
-Told:
+Notified:
 AFTER    WEBHOOK              EVENT          ANSWER
 +8.95 s  wh_0123456789abcdef  group.running  answered 204`,
     );
   });
 
-  it('show says that nobody was told', () => {
-    match(incidentText({ ...story, alerts: [] }), /No attempt to tell somebody is on record/);
+  it('show reports that no notification was sent', () => {
+    match(incidentText({ ...story, alerts: [] }), /No notification attempt is on record/);
   });
 
-  it('list shows the outage of each, and who had it and has it', async () => {
+  it('list shows each outage with its old and new owner', async () => {
     const { out } = await ran(['incident', 'list'], { env: stub.env });
     match(
       out,
@@ -117,7 +117,7 @@ AFTER    WEBHOOK              EVENT          ANSWER
     );
   });
 
-  it('show takes an id or `last`, and names one that is not there', async () => {
+  it('show takes an id or `last`, and reports an unknown id', async () => {
     equal((await ran(['incident', 'show', 'last'], { env: stub.env })).exit, 0);
     const { exit, err } = await ran(['incident', 'show', 'inc_9'], { env: stub.env });
     equal(exit, 1);

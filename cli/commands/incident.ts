@@ -17,7 +17,7 @@ async function show(setting: Setting, id: string): Promise<void> {
 }
 
 export const registerIncident: Register = (program, action) => {
-  const incident = program.command('incident').description('Failovers and failures, each told as one story');
+  const incident = program.command('incident').description('Show past failovers and failures');
   incident
     .command('list')
     .option(...NODE_HERE)
@@ -28,7 +28,7 @@ export const registerIncident: Register = (program, action) => {
     .command('show')
     .argument('<incident>', 'its id, or `last`')
     .option(...NODE_HERE)
-    .description('Tell one incident: what happened when, who was passed over and why, who was told')
+    .description('Show one incident: timeline, placement decisions and notifications')
     .addHelpText('after', '\nExample: holdfast incident show last')
     .action(action(show));
 };

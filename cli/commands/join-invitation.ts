@@ -48,17 +48,17 @@ export function invitationFrom(words: readonly string[], options: Options, io: I
 async function namedByToken({ short, address }: JoinToken, options: Options): Promise<Invitation> {
   if (address === undefined)
     throw isShortJoinToken(short)
-      ? new CliError(EXIT.usage, 'this token names no coordinator: it is of an earlier version, or cut off', {
+      ? new CliError(EXIT.usage, 'this token names no coordinator: it is of an earlier version, or truncated', {
           next: 'copy the whole token, or name the coordinator: holdfast join https://HOST/CLUSTER --token-file FILE',
         })
-      : new CliError(EXIT.notAllowed, 'this is no complete join token', { next: COPY_AGAIN });
+      : new CliError(EXIT.notAllowed, 'this is not a complete join token', { next: COPY_AGAIN });
   const { name: node = address.node, cluster = address.cluster } = options;
   if (node !== address.node || cluster !== address.cluster)
     throw new CliError(
       EXIT.usage,
       `this token is for node ${address.node} of cluster ${address.cluster}, not for ${node} of ${cluster}`,
       {
-        next: `leave --name and --cluster out, or make another: holdfast --cluster ${cluster} node token create --node ${node}`,
+        next: `omit --name and --cluster, or create another token: holdfast --cluster ${cluster} node token create --node ${node}`,
       },
     );
   return { url: await pinned(coordinatorUrl(options.url ?? address.url), address), cluster, node, token: short };
@@ -78,12 +78,14 @@ async function tokenFrom(words: readonly string[], tokenFile: string | undefined
   const file = typed === '-' ? '-' : tokenFile;
   if (typed === '' && file === undefined)
     throw new CliError(EXIT.usage, 'join needs the one-time token, which begins with hfj1_', {
-      next: 'holdfast join TOKEN, or --token-file FILE, or - and the token on standard input; `holdfast node token create --node NAME` makes one',
+      next: 'holdfast join TOKEN, or --token-file FILE, or - and the token on standard input; `holdfast node token create --node NAME` creates one',
     });
   const text = file === undefined ? withoutCommand(plainValue(typed)) : await readToken(file, io, oneToken);
   const token = readJoinToken(text);
   if (token !== undefined) return token;
-  throw new CliError(EXIT.notAllowed, 'this is no complete join token: it is cut off or changed', { next: COPY_AGAIN });
+  throw new CliError(EXIT.notAllowed, 'this is not a complete join token: it is truncated or altered', {
+    next: COPY_AGAIN,
+  });
 }
 
 function oneToken(text: string, where: string): string {
@@ -112,9 +114,9 @@ async function pinned(url: URL, address: JoinAddress | undefined): Promise<URL> 
   if (handshake.isVouchedFor) return url;
   throw new CliError(
     EXIT.unreachable,
-    `${url.origin} has another key than the token pins for ${named.origin}, and no authority that is known here vouches for it`,
+    `${url.origin} has another key than the token pins for ${named.origin}, and no trusted CA has signed its certificate`,
     {
-      next: 'nothing was sent to it; for a proxy, add its authority to the system’s store, or make a token for it: holdfast node token create --node NAME --join-url URL',
+      next: 'nothing was sent to it; for a proxy, add its CA to the system’s trust store, or create a token for it: holdfast node token create --node NAME --join-url URL',
     },
   );
 }
@@ -131,7 +133,7 @@ function parseClusterUrl(text: string, given: string | undefined): { url: URL; c
   }
   if (cluster === undefined)
     throw new CliError(EXIT.usage, 'which cluster?', {
-      next: `write it behind the URL, ${url.origin}${url.pathname}CLUSTER${url.hash}, or give --cluster`,
+      next: `append it to the URL, ${url.origin}${url.pathname}CLUSTER${url.hash}, or give --cluster`,
     });
   if (!nameSchema.safeParse(cluster).success)
     throw new CliError(EXIT.usage, `“${cluster}” is not the name of a cluster`);

@@ -24,7 +24,7 @@ export async function urlForNodes({ options, io }: Setting, client: Client, give
   const [url] = here !== undefined && (await leadsTo(client.base, here)) ? urlsOf(here) : [client.base];
   if (isLocal(url))
     io.note(
-      `warning: the token names ${url.host}, so only this machine can join with it; for another one, let the coordinator listen where that reaches it, or give \`node token create\` a --join-url`,
+      `warning: the token names ${url.host}, so only this machine can join with it; for other machines, let the coordinator listen on an address that they reach, or give \`node token create\` a --join-url`,
     );
   return url;
 }
@@ -51,5 +51,5 @@ export async function createToken(setting: Setting, { node, ttl, joinUrl }: Toke
   const how = isLong
     ? `, which has to reach ${url.origin}: \`holdfast join TOKEN\`, or with the token on standard input:\n  holdfast join -`
     : `, with the token on standard input:\n  holdfast join ${url.origin}${url.pathname}${client.cluster}${url.hash} --name ${made.node} --token-file -`;
-  setting.io.note(`good once, for ${made.node}, until ${made.expiresAt}; on that machine${how}`);
+  setting.io.note(`valid once, for ${made.node}, until ${made.expiresAt}; on that machine${how}`);
 }

@@ -90,7 +90,7 @@ function certificate(
 
 const one = (output: string) => output.split('\n').filter((line) => line.startsWith('Error: ')).length;
 
-test('a machine whose clock is years off is told what its clock says', { skip: noOpenssl }, async (t) => {
+test('a clock that is years off is shown in the error', { skip: noOpenssl }, async (t) => {
   const table: readonly [from: string, until: string, output: RegExp][] = [
     [
       '20700101000000Z',
@@ -115,7 +115,7 @@ test('a machine whose clock is years off is told what its clock says', { skip: n
   }
 });
 
-test('a URL that leads elsewhere is told apart', async (t) => {
+test('a URL of another server gets a specific message', async (t) => {
   const web = (answer: RequestListener) => listening(t, createHttp(answer));
   const page = await web((_, response) => response.writeHead(404).end('<html>no such page</html>'));
   const moved = await web((_, response) => response.writeHead(301, { location: 'https://ha.example.org/' }).end());
@@ -126,7 +126,7 @@ test('a URL that leads elsewhere is told apart', async (t) => {
     ],
     [
       `http://127.0.0.1:${moved}/shop`,
-      /sends requests on to https:\/\/ha\.example\.org\/\.\nNext: if that is the coordinator, give its URL/,
+      /redirects to https:\/\/ha\.example\.org\/\.\nNext: if that is the coordinator, give its URL/,
     ],
     [`https://127.0.0.1:${page}/shop`, /does not speak TLS there; is it http:\/\/\?\nNext: check the URL/],
     [

@@ -23,7 +23,7 @@ function attempt(state: string, env: Record<string, string>) {
   return ran(args, { env, stdin: `${TOKEN}\n` });
 }
 
-test('a join that reaches nobody says so, keeps the token usable and leaves no identity', async (t) => {
+test('a join without a reachable coordinator keeps the token usable and leaves no identity', async (t) => {
   const state = stateDir(t);
   const { exit, out, err } = await attempt(state, {});
   equal(exit, EXIT.unreachable);
@@ -35,7 +35,7 @@ test('a join that reaches nobody says so, keeps the token usable and leaves no i
   deepEqual(readdirSync(state), ['node.key']);
 });
 
-test('a join that reaches nobody on a machine with a proxy says that none is used', async (t) => {
+test('a failed join on a machine with a proxy notes that the proxy is not used', async (t) => {
   const { exit, err } = await attempt(stateDir(t), { https_proxy: 'http://proxy.example.org:3128' });
   equal(exit, EXIT.unreachable);
   match(
@@ -44,7 +44,7 @@ test('a join that reaches nobody on a machine with a proxy says that none is use
   );
 });
 
-test('a state directory that is a file is told before anything is sent', async (t) => {
+test('a state directory that is a file is reported before anything is sent', async (t) => {
   const state = join(stateDir(t), 'file');
   writeFileSync(state, '');
   const { exit, err } = await attempt(state, {});

@@ -6,11 +6,11 @@ const groups = [{ group: 'db', pauseLeftMs: 2 * 86_400_000 + 5 }];
 
 test('after an acknowledged report a second copy needs an operator', () => {
   const text = leftText({ groups, addresses: [] });
-  match(text, /^db goes on running; its pause ends in (2d|48h)$/m);
+  match(text, /^db keeps running; its pause ends in (2d|48h)$/m);
   match(text, /second copy .* if you confirm this node dead/);
 });
 
-test('without one it starts when the pause ends, also where the guard knew no group', () => {
+test('without an acknowledgement a second copy starts when the pause ends, even if the guard had no group', () => {
   match(
     leftText({ groups, addresses: [], reportError: 'no answer' }),
     /\(no answer\).*second copy .* when its pause ends/,

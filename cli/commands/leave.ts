@@ -20,7 +20,7 @@ async function systemctl(...words: readonly string[]): Promise<void> {
 
 function failIncomplete(error: unknown): never {
   throw new CliError(EXIT.refused, `this machine has not left completely: ${textOf(error)}`, {
-    next: 'mend that, and run holdfast leave again; until then keep the groups paused, as nothing may be watching what runs here',
+    next: 'fix that, and run holdfast leave again; until then keep the groups paused, as resources here may be unmonitored',
     cause: error,
   });
 }
@@ -29,7 +29,7 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
   const { node } = identityFiles(DEFAULT_STATE_DIR);
   if (process.getuid?.() !== 0) throw new CliError(EXIT.notAllowed, 'leave runs as root');
   if (!existsSync(node) && !existsSync(`${node}.left`))
-    throw new CliError(EXIT.refused, `this machine is no node: there is no ${node}`);
+    throw new CliError(EXIT.refused, `this machine is not a node: there is no ${node}`);
   if (!systemdRuns()) throw new CliError(EXIT.refused, `leave needs systemd, with the agent as ${AGENT_UNIT}`);
   const { leave } = await import('../../node-agent/agent/leave.ts');
   const agent = { stop: () => systemctl('stop', AGENT_UNIT), start: () => systemctl('start', AGENT_UNIT) };
@@ -45,7 +45,7 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
   if (left.outcome === 'not-reported')
     throw new CliError(
       EXIT.refused,
-      `the coordinator has not acknowledged that ${left.groups.join(', ')} will go on running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
+      `the coordinator has not acknowledged that ${left.groups.join(', ')} will keep running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
       {
         next: `holdfast leave again when the coordinator answers; if it is gone for good, holdfast leave --accept-risk=${TWICE_RISK} on every node`,
       },
@@ -75,11 +75,11 @@ export function leftText({ groups, addresses, reportError }: LeftRunning): strin
     'left: agent and guard have ended, and do not start at boot',
     ...groups.map(
       ({ group, pauseLeftMs }) =>
-        `${group} goes on running; its pause ends in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
+        `${group} keeps running; its pause ends in ${formatDuration(Math.floor(pauseLeftMs / HOUR_MS) * HOUR_MS)}`,
     ),
     ...addresses.map((address) => `${address} is permanent now`),
     groups.length > 0 && reportError === undefined
-      ? 'warning: the cluster takes this node for lost. Nodes that have not left may start a second copy of what runs here if you confirm this node dead or let it join again'
+      ? 'warning: the cluster considers this node lost. Nodes that have not left may start a second copy of what runs here if you confirm this node dead or let it join again'
       : `warning: ${why}Nodes that have not left may start a second copy of what runs here when its pause ends`,
   ].join('\n');
 }
@@ -92,14 +92,14 @@ export const registerLeave: Register = (program, action) => {
         TWICE_RISK,
       ]),
     )
-    .description('Take this machine out of its cluster and leave what it runs, for another cluster manager')
+    .description('Remove this machine from its cluster and leave its resources running, for another cluster manager')
     .addHelpText(
       'after',
       `
 Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. They are reported to the
 coordinator, which grants them to no other node, also after the pause. Agent and guard end and are disabled; addresses become permanent, with the prefix
-length of the document; units get their own settings back. Nothing is stopped, and nothing watches it afterwards.
-To take one node out of a cluster that goes on: holdfast node drain, then holdfast node remove.
+length of the document; units get their own settings back. Nothing is stopped, and nothing is monitored afterwards.
+To take one node out of a cluster that stays in use: holdfast node drain, then holdfast node remove.
 
 Example: holdfast leave`,
     )

@@ -55,7 +55,7 @@ export async function setUrl(setting: Setting, urlText: string, options: SetUrlO
   if (setting.json) printJson(io, progress);
   else for (const node of moved) io.data(`${node} reaches the coordinator at ${url.href}`);
   if (connection.url.protocol === 'https:' && url.protocol === 'http:')
-    io.note(`commands go on using TLS; if the coordinator gives that up: holdfast context set --url '${url.href}'`);
+    io.note(`commands keep using TLS; if the coordinator disables it: holdfast context set --url '${url.href}'`);
   // a node has proved that the same coordinator answers there, so the token may go there
   else if (isSame || (options.check && moved.length > 0)) await updateContext(setting, connection.url, url);
   else io.note(`the context was not changed; to change it: holdfast context set --url '${url.href}'`);
@@ -120,9 +120,9 @@ async function updateContext({ io }: Setting, before: URL, url: URL): Promise<vo
     const old = URL.parse(saved.url ?? '');
     if (old === null || old.href === url.href || !isSamePort(old, before)) return;
     if (old.protocol === 'https:' && url.protocol === 'http:') return;
-    io.note(`saved in ${await saveContext(io.env, { ...saved, url: url.href })}: commands to come use the new URL`);
+    io.note(`saved in ${await saveContext(io.env, { ...saved, url: url.href })}: later commands use the new URL`);
   } catch (error) {
-    io.note(`warning: ${contextPath(io.env)} still has the URL before: ${textOf(error)}`);
+    io.note(`warning: ${contextPath(io.env)} still has the old URL: ${textOf(error)}`);
   }
 }
 
@@ -139,7 +139,7 @@ function requireAllMoved({ nodes }: UrlProgress, url: URL): void {
 
 function adviceFor({ state, problem }: NodeMove): string {
   if (state === 'stays') return `stays, and tries again: ${problem}`;
-  if (state === 'too-old') return 'has an agent that cannot be told: upgrade it, and it follows';
+  if (state === 'too-old') return 'has an agent that is too old: upgrade it, and it follows';
   if (state === 'off') return 'does not report: it follows when it reaches the old URL, or a node that has moved';
   return 'has not answered yet: it follows with its next report';
 }

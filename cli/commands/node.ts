@@ -35,7 +35,7 @@ async function ready(setting: Setting, node: string): Promise<void> {
 
 async function maintenance(setting: Setting, node: string, options: PauseOptions): Promise<void> {
   const body = pauseBody(options, `holdfast node maintenance ${node}`);
-  const done = `${node} is in maintenance for ${formatDuration(body.forMs)}: what it runs stays as it is and nobody takes it over; \`holdfast node ready ${node}\` ends it`;
+  const done = `${node} is in maintenance for ${formatDuration(body.forMs)}: its groups are unmanaged and do not fail over; \`holdfast node ready ${node}\` ends it`;
   await setting.call('maintainNode', { params: { node }, body });
   printDone(setting, done);
   await awaitPauseAck(setting, (_, { owner }) => owner === node);
@@ -58,9 +58,9 @@ async function confirmDead(setting: Setting, node: string, options: { readonly a
         : `“${acceptRisk}” is not the name of the risk`,
       {
         lines: [
-          `If ${node} is in truth still running, two machines then hold the same address and write to the same data.`,
-          'Without this word the groups move by themselves when its leases have run out: in seconds, or after a pause at the time that `holdfast status` says.',
-          `Only what ${node} may have run alone while the coordinator was away waits for this word, or for ${node} to start.`,
+          `If ${node} is still running, two machines then hold the same address and write to the same data.`,
+          'Without this confirmation the groups move by themselves when its leases have expired: in seconds, or after a pause at the time that `holdfast status` says.',
+          `Only a group that ${node} may have run alone while the coordinator was away waits for this confirmation, or for ${node} to start.`,
         ],
         next: `make sure that it has no power (not only no network), then: holdfast confirm-dead ${node} --accept-risk=${RISK}`,
       },
@@ -70,7 +70,7 @@ async function confirmDead(setting: Setting, node: string, options: { readonly a
 }
 
 export const registerNode: Register = (program, action) => {
-  const node = program.command('node').description('Tokens for joining, draining, maintenance, removing');
+  const node = program.command('node').description('Add, drain, maintain and remove nodes');
   node
     .command('list')
     .description('Show the nodes of the cluster')
@@ -85,7 +85,7 @@ export const registerNode: Register = (program, action) => {
     .description('Drain a node: its groups move away, and none comes back until `node ready`')
     .addHelpText(
       'after',
-      '\nExample: holdfast node drain alice --wait 5m\nExample: holdfast node drain alice --at "Sun 04:00"   (returns at once)\nThe way back: holdfast node ready alice',
+      '\nExample: holdfast node drain alice --wait 5m\nExample: holdfast node drain alice --at "Sun 04:00"   (returns at once)\nTo undo: holdfast node ready alice',
     )
     .action(action(standby));
   node
@@ -97,25 +97,25 @@ export const registerNode: Register = (program, action) => {
   node
     .command('maintenance')
     .argument('<node>', 'its name')
-    .option('--reason <text>', 'why, for whoever finds it so')
-    .option('--for <duration>', 'when it ends by itself', DEFAULT_FOR)
-    .description('Leave what a node runs as it is while somebody works on it, and give it nothing more')
+    .option('--reason <text>', 'the reason, shown to other operators')
+    .option('--for <duration>', 'time until the maintenance expires', DEFAULT_FOR)
+    .description('Leave a node’s groups unmanaged, and place no more groups on it')
     .addHelpText('after', '\nExample: holdfast node maintenance alice --reason "new kernel" --for 30m')
     .action(action(maintenance));
   node
     .command('remove')
     .argument('<node>', 'its name')
-    .option('--force', 'also while it runs groups: they move when its leases have run out', false)
-    .description('Take a node out of the cluster for good')
+    .option('--force', 'even if it runs groups: they move when its leases expire', false)
+    .description('Remove a node from the cluster permanently')
     .addHelpText('after', '\nExample: holdfast node remove carol')
     .action(action(remove));
   node
     .command('set-url')
-    .argument('<url>', 'of the same coordinator, as the nodes reach it; `holdfast coordinator url` prints it there')
+    .argument('<url>', 'URL of the same coordinator, as the nodes reach it; `holdfast coordinator url` prints it there')
     .option('--wait <duration>', 'how long to wait for the nodes to move', '30s')
     .option('--no-check', 'do not try the URL from this machine first')
     .option('--here', 'move only the node on this machine; as root, without a token')
-    .option('--state-dir <dir>', 'of the node here', DEFAULT_STATE_DIR)
+    .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
     .description('Move all nodes to another URL of their coordinator, or from HTTP to TLS, while everything runs')
     .addHelpText(
       'after',
@@ -131,9 +131,9 @@ Example: holdfast node set-url https://ha.example.org --here   (on a node that c
   token
     .command('create')
     .requiredOption('--node <name>', 'the node that may join with it')
-    .option('--ttl <duration>', 'how long it is good (the coordinator’s default: 30m)')
+    .option('--ttl <duration>', 'how long it is valid (the coordinator’s default: 30m)')
     .option('--join-url <url>', 'where that node reaches the coordinator (default: where this command does)')
-    .description('Make a token with which one machine can join once; it stands alone on standard output')
+    .description('Create a one-time join token; standard output contains only the token')
     .addHelpText('after', '\nExample: holdfast node token create --node bob | ssh bob holdfast join -')
     .action(action(createToken));
 };
@@ -143,7 +143,7 @@ export const registerConfirmDead: Register = (program, action) => {
     .command('confirm-dead')
     .argument('<node>', 'the machine that has no power')
     .option('--accept-risk <name>', `must be ${RISK}`)
-    .description('Give your word that a machine is powered off, so that its groups move at once')
+    .description('Confirm that a machine is powered off, so that its groups move at once')
     .addHelpText('after', `\nExample: holdfast confirm-dead alice --accept-risk=${RISK}`)
     .action(action(confirmDead));
 };

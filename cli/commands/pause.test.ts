@@ -30,7 +30,7 @@ const halted = { node: 'alice', resource: 'mysql', reason: 'tables damaged', sin
 const held = status({ state: 'failed', reason: 'mysql failed', halted: { kind: 'hold', ...halted } });
 
 describe('status', () => {
-  it('shows a pause beside the state, with its end, its reason and what ends it', () => {
+  it('shows a pause beside the state, with its expiry, reason and resume command', () => {
     assert.equal(
       statusText(paused, plain),
       `shop  DEGRADED: 1 of 1 group paused (db), every group is served  (revision 2)
@@ -59,7 +59,7 @@ bob    ready  0.1s ago  0.1.0  -
     assert.match(nodeTable(status({}, { note: 'shutting down' }), plain), /alice {2}ready \(shutting down\)/);
   });
 
-  it('says loudly that a group is on hold, and what ends it', () => {
+  it('highlights a group on hold, with the fix', () => {
     const { level, text, notes } = verdictShown(held);
     assert.deepEqual([level, text], ['DOWN', '1 of 1 group on hold (db)']);
     assert.deepEqual(notes, [
@@ -68,7 +68,7 @@ bob    ready  0.1s ago  0.1.0  -
     assert.match(statusText(held, plain), /db {5}failed, ON HOLD {2}alice/);
   });
 
-  it('says that a group starts nowhere until a person decides', () => {
+  it('says that a group starts nowhere until an operator decides', () => {
     const { level, notes } = verdictShown(
       status({ state: 'failed', owner: null, halted: { kind: 'stop', ...halted } }),
     );
@@ -78,7 +78,7 @@ bob    ready  0.1s ago  0.1.0  -
     ]);
   });
 
-  it('of a paused group that nobody runs says both', () => {
+  it('of a paused group without an owner shows both facts', () => {
     const { level, notes } = verdictShown(status({ ...waiting, paused: { ...hour, reason: 'disk swap' } }));
     assert.equal(level, 'DOWN');
     assert.equal(notes.length, 2);
@@ -125,7 +125,7 @@ bob    ready  0.1s ago  0.1.0  -
 
 const waiting = { state: 'waiting', owner: null, reason: 'the group is paused' } as const;
 
-it('watch tells of the beginning and the end of a pause, of a maintenance, and of another end', () => {
+it('watch reports the start and end of a pause, a maintenance, and a changed expiry', () => {
   const longer = status({ paused: { ...hour, until: '2026-11-22T11:00:00.000Z', reason: 'disk swap' } });
   assert.deepEqual(changes(status({}), paused), [
     'group db: running on alice (epoch 4) -> running on alice (epoch 4), paused until 2026-11-22T10:00:00.000Z (disk swap)',
@@ -136,7 +136,7 @@ it('watch tells of the beginning and the end of a pause, of a maintenance, and o
   ]);
 });
 
-it('why tells of a pause in its headline', () => {
+it('why shows a pause in its headline', () => {
   const { state, owner, epoch, candidates } = db;
   const why: Why = {
     schema: 'holdfast/why/v1',
@@ -155,7 +155,7 @@ it('why tells of a pause in its headline', () => {
   );
 });
 
-describe('what is asked of the coordinator', () => {
+describe('requests to the coordinator', () => {
   const cases: [string[], string, unknown, RegExp][] = [
     [
       ['group', 'pause', 'db', '--reason', ' disk swap '],
@@ -218,7 +218,7 @@ describe('what is asked of the coordinator', () => {
     }
   });
 
-  it('a pause waits until the owner has confirmed it, and its end until the owner has heard', async () => {
+  it('pause and resume wait for the owner’s acknowledgement', async () => {
     for (const [args, first, then] of [
       [['group', 'pause', 'db', '--reason', 'x'], 'unconfirmed', 'runs-on'],
       [['group', 'resume', 'db'], 'runs-on', undefined],
@@ -239,7 +239,7 @@ describe('what is asked of the coordinator', () => {
     }
   });
 
-  it('who does not run it on when cut off is named; a coordinator that goes away meanwhile undoes nothing', async () => {
+  it('names an owner that would stop the group when cut off; losing the coordinator undoes nothing', async () => {
     const older = await stubCoordinator((question) => ({
       body: question.startsWith('GET') ? status({ cutOff: 'stopped' }) : { done: true },
     }));
@@ -253,21 +253,21 @@ describe('what is asked of the coordinator', () => {
       assert.match(first.err, /^if alice loses the coordinator meanwhile, db is stopped there/);
       const second = await ran(pause, { env: gone.env });
       assert.equal(second.exit, 0);
-      assert.match(second.err, /^whether the nodes have heard of it is not known: /);
+      assert.match(second.err, /^whether the nodes have acknowledged it is not known: /);
     } finally {
       await older.close();
       await gone.close();
     }
   });
 
-  it('what is down when it is paused stays down, and that is said; so is an owner that cannot hear of it', async () => {
+  it('warns that a group stays down during its pause, and of a lost owner', async () => {
     const down = { state: 'waiting', owner: null, paused: { ...hour, reason: 'x' } } as const;
     const cutOff = { cutOff: 'unconfirmed', paused: { ...hour, reason: 'x' } } as const;
     for (const [told, note] of [
-      [status(down), /^db is waiting, and nobody starts it before the pause ends\n$/],
+      [status(down), /^db is waiting, and stays down until the pause ends\n$/],
       [
         status(cutOff, { state: 'lost' }),
-        /^alice is lost and has not heard of it: if it runs db, it stops it at the end/,
+        /^alice is lost and has not received the change: if it runs db, it stops it at the previous expiry/,
       ],
     ] as const) {
       const stub = await stubCoordinator((question) => ({ body: question.startsWith('GET') ? told : { done: true } }));

@@ -29,18 +29,15 @@ export function pauseBody(options: PauseOptions, command: string): { forMs: numb
   const forMs = durationOption(options.for, '--for');
   if (forMs <= 0 || forMs > PAUSE_MAX_MS)
     throw new CliError(EXIT.usage, `--for: ${options.for} is not between 1ms and ${LONGEST}`, {
-      next: `when it is over sooner, end it; when it is not, ask again: ${withOptions(command, options, DEFAULT_FOR)}`,
+      next: `you can end it early, or extend it by repeating the command: ${withOptions(command, options, DEFAULT_FOR)}`,
     });
   const reason = options.reason?.trim() ?? '';
   if (reason === '')
-    throw new CliError(EXIT.usage, 'say why with --reason, for whoever finds it so', {
+    throw new CliError(EXIT.usage, '--reason is required: other operators will see it', {
       next: withOptions(command, options, options.for),
     });
   if (reason.length > MAX_PAUSE_REASON)
-    throw new CliError(
-      EXIT.usage,
-      `--reason: ${reason.length} characters are too many (at most ${MAX_PAUSE_REASON}); it is read under stress`,
-    );
+    throw new CliError(EXIT.usage, `--reason: ${reason.length} characters are too many (at most ${MAX_PAUSE_REASON})`);
   return { forMs, reason };
 }
 
@@ -57,7 +54,7 @@ const POLL_MS = 50;
 
 /**
  * Sends a pause or resume, which the coordinator extends to all groups of a database.
- * @returns `group`, then the other groups whose pause has changed in the same way; `group` alone if the status is unavailable.
+ * @returns `group`, then the other groups whose pause changed with it. Only `group` if the status is unavailable.
  */
 export async function groupsChangedBy(
   { call }: Setting,
@@ -82,7 +79,7 @@ export async function awaitPauseAck(setting: Setting, isSelected: GroupFilter): 
   await untilOwners(setting, isSelected, ({ owner, cutOff }, name, { nodes }) => {
     if (cutOff !== 'unconfirmed' || owner === null) return undefined;
     if (nodes[owner]?.state === 'lost')
-      return `${owner} is lost and has not heard of it: if it runs ${name}, it stops it at the end that it was told before`;
+      return `${owner} is lost and has not received the change: if it runs ${name}, it stops it at the previous expiry`;
     return `${owner} has not confirmed it yet: if it loses the coordinator now, ${name} may be stopped there`;
   });
 }
@@ -92,7 +89,7 @@ export async function awaitResumeAck(setting: Setting, isSelected: GroupFilter):
   await untilOwners(setting, isSelected, ({ owner, cutOff, paused, reason }, name, { nodes }) => {
     const isUnmanaged = paused !== undefined || (owner !== null && nodes[owner]?.maintenance !== undefined);
     if (cutOff !== 'runs-on' || isUnmanaged) return undefined;
-    return `${owner} has not heard of it yet${reason === undefined ? '' : `; ${name}: ${oneLine(reason)}`}`;
+    return `${owner} has not acknowledged it yet${reason === undefined ? '' : `; ${name}: ${oneLine(reason)}`}`;
   });
 }
 
@@ -109,7 +106,7 @@ async function untilOwners(
       status = (await call('getStatus')).value;
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
-      io.note(`whether the nodes have heard of it is not known: ${error.message}`);
+      io.note(`whether the nodes have acknowledged it is not known: ${error.message}`);
       return;
     }
     const selected = Object.entries(status.groups).filter(([name, group]) => isSelected(name, group));
@@ -123,7 +120,7 @@ async function untilOwners(
       if (cutOff === 'stopped')
         io.note(`if ${owner} loses the coordinator meanwhile, ${name} is stopped there: its agent or guard is older`);
       if (paused !== undefined && (state === 'waiting' || state === 'failed'))
-        io.note(`${name} is ${state}, and nobody starts it before the pause ends`);
+        io.note(`${name} is ${state}, and stays down until the pause ends`);
     }
     return;
   }

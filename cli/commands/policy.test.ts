@@ -20,7 +20,7 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 const policy = (...args: string[]) => ran(['policy', ...args, '--state-dir', dir]);
 const MINE = '# mine\nallow:\n  vip: ["192.0.2.0/24"]\n  service: [nginx.service] # the web\n';
 
-test('allow adds to the file and keeps the rest, and once is enough', async () => {
+test('allow adds to the file and keeps the rest, and is idempotent', async () => {
   writeFileSync(path, MINE, { mode: 0o600 });
   const first = await policy('allow', 'service=mariadb', 'ocf=heartbeat:nginx:port=80');
   equal(first.exit, 0, first.err);
@@ -40,7 +40,7 @@ test('allow adds to the file and keeps the rest, and once is enough', async () =
   equal(JSON.stringify(allow.vip), '["192.0.2.0/24"]');
 });
 
-test('what cannot be allowed is named with how to write it, and nothing is written', async () => {
+test('an invalid rule is refused with the correct syntax, and nothing is written', async () => {
   writeFileSync(path, MINE, { mode: 0o644 });
   const two = await policy('allow', 'service=redis', 'ocf=heartbeat:nginx:port=80,configfile=/x');
   equal(two.exit, 64);
@@ -49,7 +49,7 @@ test('what cannot be allowed is named with how to write it, and nothing is writt
   equal(readFileSync(path, 'utf8'), MINE);
 });
 
-test('a file with a mistake is not written, and one that others can write is not believed', async () => {
+test('an invalid file is not rewritten, and a file that others can write is not trusted', async () => {
   writeFileSync(path, 'alow: {}\n', { mode: 0o644 });
   const refused = await policy('allow', 'service=redis');
   equal(refused.exit, 1);
@@ -62,7 +62,7 @@ test('a file with a mistake is not written, and one that others can write is not
   match((await policy('show')).err, /can be written by group or others; chmod go-w/);
 });
 
-test('a file that is gone is written anew out of what holds; without any, with its explanations', async () => {
+test('a missing file is recreated from the effective policy, or else from the commented template', async () => {
   match((await policy('allow', 'service=redis')).out, /allows it now/);
   match(readFileSync(path, 'utf8'), /# service: \[mariadb\.service\]\n {2}service: \[redis\]\n/);
   rmSync(path);
@@ -85,7 +85,7 @@ for (const [what, mine] of Object.entries({
   'that allows nothing': 'allow: {}\n',
   'that has some of it': 'allow:\n  ocf:\n    "heartbeat:mysql":\n      datadir: ["/srv/*"]\n  service: nginx\n',
 }))
-  test(`what the doctor prints allows what it is printed for, with a policy ${what}`, async () => {
+  test(`the command that doctor prints allows the resource, with a policy ${what}`, async () => {
     writeFileSync(path, mine, { mode: 0o644 });
     const declared = declaredBy([
       'vip: 10.1.2.3/16',

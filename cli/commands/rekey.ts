@@ -13,14 +13,14 @@ async function rekey(setting: Setting, { stateDir }: { readonly stateDir: string
     if (error instanceof IdentityError || error instanceof FileWriteError)
       throw new CliError(EXIT.refused, textOf(error), { cause: error });
     if (error instanceof RekeyRefused)
-      throw new CliError(EXIT.refused, `the coordinator did not take another key: ${error.message}`, { cause: error });
+      throw new CliError(EXIT.refused, `the coordinator rejected the new key: ${error.message}`, { cause: error });
     throw new CliError(EXIT.unreachable, `the coordinator did not answer: ${textOf(error)}`, {
-      next: 'run the same command again: whether the key was changed or not, it comes to its end then',
+      next: 'run the same command again: it completes the change, even if the key was already replaced',
       cause: error,
     });
   });
   const key = fingerprintOf(publicKey);
-  const done = `this node signs with key ${key} from now on; its agent goes on with it by itself`;
+  const done = `this node signs with key ${key} from now on; its agent switches to it automatically`;
   print(setting, { schema: 'holdfast/rekeyed/v1', key }, done);
 }
 
@@ -28,11 +28,11 @@ export const registerRekey: Register = (program, action) => {
   program
     .command('rekey')
     .option('--state-dir <dir>', 'where `holdfast join` put the identity', DEFAULT_STATE_DIR)
-    .description('Give this node another key, as when somebody may have read the one it has')
+    .description('Replace this node’s key, for example after a leak')
     .addHelpText(
       'after',
       `
-The coordinator takes the new key for the old one at once; whoever goes on with the old one is refused. What runs here is not touched. Run it
+The coordinator accepts the new key and rejects the old one at once. Running groups are not affected. Run it
 on the node, as root; it needs no token.
 
 Example: holdfast rekey`,

@@ -51,7 +51,7 @@ it('history lists the revisions that are kept, and who applied them', async () =
   match(out, /^2 .* -$/m);
 });
 
-it('diff compares one with the one in force, or two', async () => {
+it('diff compares a revision with the current one, or with another', async () => {
   const { out } = await config('diff', '2');
   match(out, /--- revision 2.*\n\+\+\+ revision 3/);
   match(out, /-address: a\n\+address: b/);

@@ -12,26 +12,26 @@ export const registerServe: Register = (program, action) => {
   program
     .command('serve')
     .requiredOption('--listen <address:port>', 'where agents and operators reach it')
-    .requiredOption('--data <dir>', 'where everything is kept; admin.token is written there at the first start')
-    .option('--tls', 'speak TLS, with a certificate that it makes in --data; join tokens and contexts pin it')
-    .option('--cert <file>', 'speak TLS with this certificate and its chain (PEM); a renewal is taken up while it runs')
+    .requiredOption('--data <dir>', 'the data directory; admin.token is written there at the first start')
+    .option('--tls', 'serve TLS with a self-signed certificate in --data; join tokens and contexts pin it')
+    .option('--cert <file>', 'serve TLS with this certificate chain (PEM); reloaded when it is renewed')
     .option('--key <file>', 'the private key of --cert (PEM)')
-    .option('--allow-http', 'with TLS: take tokens over plain HTTP too, until every client has changed over')
+    .option('--allow-http', 'with TLS: also accept tokens over plain HTTP, until every client has switched')
     .option(
       '--standby-of <url>',
-      'keep a copy of every cluster of that coordinator, to take its place when it is lost: holdfast coordinator adopt',
+      'replicate all clusters of that coordinator, to replace it if it is lost: holdfast coordinator adopt',
     )
     .description('Run the coordinator on this machine, on embedded workerd')
     .addHelpText(
       'after',
       `
 In its environment:
-  HOLDFAST_REQUESTS_PER_MINUTE  how often one token may ask (default ${REQUESTS_PER_MINUTE}; 0: no limit); agents are not counted
+  HOLDFAST_REQUESTS_PER_MINUTE  rate limit per token (default ${REQUESTS_PER_MINUTE}; 0: no limit); agents are not counted
   HOLDFAST_STANDBY_OF           as --standby-of
   HOLDFAST_TLS=yes              as --tls; HOLDFAST_TLS_CERT, HOLDFAST_TLS_KEY and HOLDFAST_ALLOW_HTTP=yes likewise
 
-With TLS the same port goes on serving nodes that joined by http://; \`holdfast node set-url\` moves them over.
-With --standby-of, --token-file has the administrator’s token of that coordinator; left out, it is the one in --data.
+With TLS the same port keeps serving nodes that joined by http://; \`holdfast node set-url\` moves them over.
+With --standby-of, --token-file has the administrator’s token of that coordinator; the default is the token in --data.
 
 Examples:
   holdfast serve --tls --listen 0.0.0.0:8443 --data /var/lib/holdfast-coordinator
@@ -73,7 +73,7 @@ async function standbyFrom(standbyOf: string | undefined, tokenFile: string | un
 /** Shared by `agent` and `join`. */
 export const RESET_OPTION = [
   '--reset <how>',
-  'what resets this machine when something held cannot be taken away: none; watchdog, also when agent, guard or kernel hang; sysrq, by the guard',
+  'how this machine fences itself if a resource cannot be stopped: none; watchdog, also if agent, guard or kernel hang; sysrq, by the guard',
 ] as const;
 export const WATCHDOG_OPTION = [
   '--watchdog <device>',

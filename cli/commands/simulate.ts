@@ -48,7 +48,7 @@ async function simulate(setting: Setting, options: SimulateOptions): Promise<voi
         acceptRisk,
       },
       advice: {
-        unreachable: 'check the URL and the network: only the coordinator can tell',
+        unreachable: 'check the URL and the network: simulations run on the coordinator',
         unknown: 'nothing was changed; ask again',
       },
     });
@@ -71,19 +71,13 @@ export const registerSimulate: Register = (program, action) => {
     .option('--standby <node>', 'this node is drained; may be given several times', append, [])
     .option('--move <group>', 'this group is moved; GROUP=NODE: to this node; may be given several times', moved, [])
     .option('--stop <group>', 'this group is stopped; may be given several times', append, [])
-    .option(
-      '--coordinator-down',
-      'the coordinator goes away and stays away; what people do has taken effect by then',
-      false,
-    )
+    .option('--coordinator-down', 'the coordinator fails and stays down, after the actions have taken effect', false)
     .option('--document <file>', 'this document is applied; - is standard input')
     .addOption(riskOption())
-    .description(
-      'Tell what would become of each group if this happened, all of it at once; without options what each single failure would do; changes nothing',
-    )
+    .description('Predict the combined effect on each group; without options, of each single failure; changes nothing')
     .addHelpText(
       'after',
-      '\nExit codes: 0 everything would be served; 3 something would be down; 1 or more than 3: it could not be told.' +
+      '\nExit codes: 0 everything would be served; 3 something would be down; 1 or more than 3: no result.' +
         '\n\nExamples: holdfast simulate' +
         '\n          holdfast simulate --down alice' +
         '\n          holdfast simulate --move web=bob --stop db' +

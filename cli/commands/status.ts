@@ -60,10 +60,10 @@ async function check({ io, stateDir, connectToRead }: Setting, group: string | u
 export const registerStatus: Register = (program, action) => {
   program
     .command('status')
-    .argument('[group]', 'only this one, with its resources')
+    .argument('[group]', 'only this group, with its resources')
     .option('--check', 'one line and the exit codes of a Nagios plug-in: 0 ok, 1 warning, 2 critical, 3 unknown', false)
     .option(...NODE_HERE)
-    .description('Show whether everything is served, by which node, and who would take over')
+    .description('Show whether everything is served, by which node, and which node would take over')
     .addHelpText('after', '\nExample: holdfast status db')
     .action(action(status));
 };

@@ -34,7 +34,7 @@ for (const [typed, meant] of [
   ['1,5h', '90m'],
   ['PT10M', '10m'],
 ] as const)
-  test(`${typed} is refused, and ${meant} offered, which is taken`, () => {
+  test(`${typed} is refused, and the suggestion ${meant} is valid`, () => {
     throws(() => durationOption(typed, '--for'), { next: `did you mean ${meant}?` });
     throws(() => sinceMs(typed, now), { next: `did you mean ${meant}?` });
     durationOption(meant, '--for');

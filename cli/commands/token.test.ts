@@ -37,7 +37,7 @@ after(() => stub.close());
 const ask = (...args: readonly string[]) => ran(args, { env: stub.env });
 
 describe('token', () => {
-  it('create prints the token alone as data, and asks for what was given', async () => {
+  it('create sends the options and prints only the token as data', async () => {
     const { out, err } = await ask(
       'token',
       'create',
@@ -50,7 +50,7 @@ describe('token', () => {
       '30d',
     );
     equal(out, 'hfa1_x\n');
-    match(err, /shown this once, good until/);
+    match(err, /shown this once, valid until/);
     deepEqual(JSON.parse(stub.asked.at(-1)?.body ?? ''), {
       name: 'ci',
       role: 'operator',
@@ -59,21 +59,21 @@ describe('token', () => {
     });
   });
 
-  it('a role that there is not, and a time without a unit, are refused before anything is asked', async () => {
+  it('an unknown role and a duration without a unit are refused before any request', async () => {
     const before_ = stub.asked.length;
     match((await ask('token', 'create', 'ci', '--role', 'root')).err, /Allowed choices are viewer, operator, admin/);
     match((await ask('token', 'create', 'ci', '--ttl', '30')).err, /not a duration/);
     equal(stub.asked.length, before_);
   });
 
-  it('list, revoke, and one that is not there', async () => {
+  it('list, revoke, and an unknown token', async () => {
     match((await ask('token', 'list')).out, /0123456789ab {2}ci {4}operator {2}web {5}2026/);
     equal((await ask('token', 'revoke', 'ci')).out, 'ci is revoked; it is refused from now on\n');
     match((await ask('token', 'revoke', 'nobody')).err, /no token nobody/);
   });
 });
 
-it('whoami says whose token it is, and what it may do', async () => {
+it('whoami shows the token’s name and permissions', async () => {
   const { out } = await ask('whoami');
-  equal(out, `ci (operator) in shop\nmay look, and act on groups and nodes\nacts on web only\ngood until ${at}\n`);
+  equal(out, `ci (operator) in shop\nmay read, and act on groups and nodes\nacts on web only\nvalid until ${at}\n`);
 });

@@ -19,9 +19,9 @@ async function create(setting: Setting, name: string, options: CreateOptions): P
   const groups = options.groups?.split(',').map((group) => group.trim());
   const body = { name, role: options.role, groups, ttlMs };
   const { value, sent } = await setting.call('createToken', { body });
-  const ifLost = `the token is lost: holdfast token revoke ${value.token.id}, and make another`;
+  const ifLost = `the token is lost: holdfast token revoke ${value.token.id}, and create another`;
   if (!(await handOver(setting, value.secret, sent, ifLost))) return;
-  setting.io.note(`the token of ${name} (${value.token.role}), shown this once, good until ${value.token.expiresAt}`);
+  setting.io.note(`the token of ${name} (${value.token.role}), shown this once, valid until ${value.token.expiresAt}`);
   setting.io.note('put it into a file that others cannot read, and use it by --token-file or HOLDFAST_TOKEN_FILE');
 }
 
@@ -29,7 +29,7 @@ async function list(setting: Setting): Promise<void> {
   const { value, sent } = await setting.call('listTokens');
   const header = ['TOKEN', 'NAME', 'ROLE', 'GROUPS', 'UNTIL'];
   const rows = value.tokens.map((one) => [one.id, one.name, one.role, one.groups?.join(',') ?? 'all', one.expiresAt]);
-  printTable(setting, sent, header, rows, 'no token but the administrator’s; holdfast token create NAME makes one');
+  printTable(setting, sent, header, rows, 'no token but the administrator’s; holdfast token create NAME creates one');
 }
 
 async function revoke(setting: Setting, which: string): Promise<void> {
@@ -39,14 +39,14 @@ async function revoke(setting: Setting, which: string): Promise<void> {
 
 /** What each role may do, as docs/api.md has it. */
 const MAY: Readonly<Record<Me['role'], string>> = {
-  viewer: 'look',
-  operator: 'look, and act on groups and nodes',
-  admin: 'look, act, and change the configuration, nodes, webhooks and tokens',
+  viewer: 'read',
+  operator: 'read, and act on groups and nodes',
+  admin: 'read, act, and change the configuration, nodes, webhooks and tokens',
 };
 
 function meText({ name, role, cluster, groups, expiresAt }: Me): string {
   const reach = groups === null ? '' : `\nacts on ${groups.join(', ')} only`;
-  const end = expiresAt === null ? 'has no end' : `good until ${expiresAt}`;
+  const end = expiresAt === null ? 'does not expire' : `valid until ${expiresAt}`;
   return `${name} (${role}) in ${cluster}\nmay ${MAY[role]}${reach}\n${end}`;
 }
 
@@ -58,26 +58,24 @@ async function whoami(setting: Setting): Promise<void> {
 export const registerWhoami: Register = (program, action) => {
   program
     .command('whoami')
-    .description('Show whose token this is, and what it may do')
+    .description('Show the name and permissions of the token in use')
     .addHelpText('after', '\nExample: holdfast whoami --token-file ci.token')
     .action(action(whoami));
 };
 
 export const registerToken: Register = (program, action) => {
-  const token = program
-    .command('token')
-    .description('Who else may use the API of the cluster: tokens with a role and an end');
+  const token = program.command('token').description('Manage API tokens, each with a role and an expiry');
   token
     .command('create')
-    .argument('<name>', 'whose it is')
+    .argument('<name>', 'the token’s owner')
     .addOption(
-      new Option('--role <role>', 'viewer looks, operator acts on what runs, admin changes everything')
+      new Option('--role <role>', 'viewer reads, operator acts on groups and nodes, admin changes everything')
         .choices(roles)
         .default('viewer'),
     )
-    .option('--groups <list>', 'the only groups that it may act on, comma-separated; left out: all')
-    .option('--ttl <duration>', 'how long it is good, a year at most', DEFAULT_TTL)
-    .description('Make a token; it is printed once')
+    .option('--groups <list>', 'the only groups that it may act on, comma-separated; default: all')
+    .option('--ttl <duration>', 'how long it is valid, a year at most', DEFAULT_TTL)
+    .description('Create a token; it is printed once')
     .addHelpText(
       'after',
       `
@@ -87,13 +85,13 @@ Example: holdfast token create grafana`,
     .action(action(create));
   token
     .command('list')
-    .description('Show the tokens of the cluster; the tokens themselves are known to their owners alone')
+    .description('List the cluster’s tokens, without their secrets')
     .addHelpText('after', '\nExample: holdfast token list')
     .action(action(list));
   token
     .command('revoke')
     .argument('<token>', 'its name or id')
-    .description('End a token at once')
+    .description('Revoke a token at once')
     .addHelpText('after', '\nExample: holdfast token revoke ci')
     .action(action(revoke));
 };

@@ -38,7 +38,7 @@ export const registerUnits: Register = (program, action) => {
     .addHelpText(
       'after',
       `
-Run it as root, and again after each upgrade by npm: it restarts the agent and the coordinator, and the services go on. The Debian packages
+Run it as root, and again after each upgrade by npm: it restarts the agent and the coordinator, and the services keep running. The Debian packages
 bring their own units.
 
 Example: holdfast units install --coordinator`,
@@ -46,7 +46,7 @@ Example: holdfast units install --coordinator`,
     .action(action(install));
   units
     .command('remove')
-    .description('Hand over what runs here, then remove the units and the programs in /usr/local/lib')
+    .description('Move this node’s groups away, then remove the units and the programs in /usr/local/lib')
     .addHelpText(
       'after',
       `

@@ -24,7 +24,7 @@ const after: Status = {
   nodes: { alice: { ...node, state: 'lost', refusals: [] } },
 };
 
-it('a change is one line each, with what was before', () => {
+it('each change is one line, with the previous state', () => {
   assert.deepEqual(changes(before, after), [
     'configuration: revision 1 -> revision 2',
     'node alice: ready -> lost',
@@ -72,14 +72,14 @@ it('watch --json prints one status a line, each a different one', async () => {
   assert.deepEqual(revisions, [1, 2]);
 });
 
-it('on a terminal watch draws on a screen of its own and gives the old one back', async () => {
+it('on a terminal watch uses the alternate screen and restores the original', async () => {
   const { out } = await watched(['watch'], true);
   assert.ok(out.startsWith('\u001b[?1049h\u001b[?25l'));
   assert.ok(out.endsWith('\u001b[?25h\u001b[?1049l'));
   assert.match(out, /shop {2}DEGRADED/);
 });
 
-it('on a small terminal notes stand before the tables, with a hint to the rest', async () => {
+it('on a small terminal notes precede the tables, with a hint about omitted lines', async () => {
   const many: Status['groups'] = {};
   for (let index = 0; index < 40; index += 1) many[`g${index}`] = { ...group, resources: [], candidates: [] };
   many.db = { ...group, state: 'failed', owner: null, reason: 'no node', resources: [], candidates: [] };

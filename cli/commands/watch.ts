@@ -1,4 +1,4 @@
-/** `watch`: the status as it changes. Redrawn on a terminal; elsewhere one line per change, or with --json one status per line. */
+/** `watch`: redraws the status on a terminal. Elsewhere it prints a line per change; with --json, the whole status. */
 
 import { onText } from '../../messages/place.ts';
 import { serviceOf } from '../../messages/takeover.ts';
@@ -69,7 +69,7 @@ function viewOf({ io, json }: Setting): View {
       if (text.split('\n').length + HEADER_LINES >= io.rows()) text = statusText(status, io, 'notes-first');
       draw(io.paint('dim', `live ${status.at}   Ctrl-C ends`));
     },
-    lost: (reason) => draw(io.paint('red', `no connection: ${reason}; what is below is old`)),
+    lost: (reason) => draw(io.paint('red', `no connection: ${reason}; the status below is stale`)),
     end: () => io.raw('\u001b[?25h\u001b[?1049l'),
   };
 }

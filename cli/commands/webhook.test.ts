@@ -1,4 +1,4 @@
-/** Webhooks as an operator makes and examines them. */
+/** The `webhook` commands. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { problem, ran, type Stub, stubCoordinator } from '../testing/terminal.ts';
@@ -64,7 +64,7 @@ after(() => stub.close());
 const webhooks = (...args: readonly string[]) => ran(['webhook', ...args], { env: stub.env });
 
 describe('webhook', () => {
-  it('create prints the secret as data, once, and asks for what was given', async () => {
+  it('create sends the options and prints the secret once, as data', async () => {
     const { exit, out, err } = await webhooks('create', webhook.url, '--events', 'group.*, node.lost');
     equal(exit, 0, err);
     equal(out, `${id}  whsec_c2VjcmV0\n`);
@@ -73,7 +73,7 @@ describe('webhook', () => {
     deepEqual(body, { url: webhook.url, format: 'standard', events: ['group.*', 'node.lost'] });
   });
 
-  it('create takes the key of PagerDuty from standard input, never from the line', async () => {
+  it('create takes the key of PagerDuty from standard input, never from an argument', async () => {
     const key = 'k'.repeat(32);
     const args = ['webhook', 'create', webhook.url, '--format', 'pagerduty', '--key-file', '-'];
     // also as PowerShell writes a file
@@ -86,29 +86,29 @@ describe('webhook', () => {
     match(missing.err, /--key-file \/nonexistent: .*\n.*integration key/s);
   });
 
-  it('list shows what waits and says of a disabled one why, and what to do', async () => {
+  it('list shows pending notices, and the reason and fix for a disabled webhook', async () => {
     const { out, err } = await webhooks('list');
     match(out, /wh_0123456789abcdef {2}DISABLED {2}standard {2}2 {8}0 {8}answered 410/);
-    match(err, /is DISABLED and tells nothing: the receiver answered 410.*: holdfast webhook enable wh_/);
+    match(err, /is DISABLED and sends nothing: the receiver answered 410.*: holdfast webhook enable wh_/);
   });
 
-  it('test fails when the receiver did not take it, with its words', async () => {
+  it('test fails with the receiver’s error response', async () => {
     const { exit, out, err } = await webhooks('test', id);
     equal(exit, 1);
     equal(out, '');
-    match(err, /did not take it: answered 500: oops \(12 ms\)/);
+    match(err, /did not accept it: answered 500: oops \(12 ms\)/);
   });
 
   it('deliveries, enable, replay, rotate-secret and delete', async () => {
     match((await webhooks('deliveries', id)).out, /msg_1 {3}test\.ping {2}12 ms {2}answered 500: oops/);
-    match((await webhooks('enable', id)).out, /is active; 2 that waited are delivered now/);
+    match((await webhooks('enable', id)).out, /is active; 2 pending are delivered now/);
     equal((await webhooks('replay', id, 'msg_1')).out, 'msg_1 is sent again\n');
     deepEqual(JSON.parse(stub.asked.at(-1)?.body ?? ''), { id: 'msg_1' });
     equal((await webhooks('rotate-secret', id)).out, 'whsec_bmV3\n');
     match((await webhooks('delete', id)).out, /is removed/);
   });
 
-  it('an unknown webhook is named, with where to look', async () => {
+  it('an unknown webhook is reported with advice', async () => {
     const { exit, err } = await webhooks('deliveries', 'wh_0');
     equal(exit, 1);
     match(err, /no webhook wh_0/);

@@ -30,13 +30,13 @@ async function create(setting: Setting, url: string, options: CreateOptions): Pr
   const { value, sent } = await client.call('createWebhook', { body });
   const { webhook, secret } = value;
   const text = secret === null ? webhook.id : `${webhook.id}  ${secret}`;
-  const ifLost = `the webhook is there, and its secret is lost; for another: holdfast webhook rotate-secret ${webhook.id}`;
+  const ifLost = `the webhook was created, but its secret is lost; for another: holdfast webhook rotate-secret ${webhook.id}`;
   if (!(await handOver(setting, text, sent, ifLost))) return;
   if (secret !== null)
     setting.io.note('the secret is shown this once: give it to the receiver, which verifies each call with it');
   if (OWN_HOST.test(client.base.hostname))
     setting.io.note(
-      `links in what it sends lead to ${client.base.origin}, which opens on that machine alone: create it with --url, the address that people use`,
+      `links in notices lead to ${client.base.origin}, which opens on that machine alone: create it with --url, the address that people use`,
     );
   setting.io.note(`next: holdfast webhook test ${webhook.id}`);
 }
@@ -58,17 +58,17 @@ async function list(setting: Setting): Promise<void> {
     const attempt = last === null ? '-' : oneLine(last.detail).slice(0, 60);
     return [id, state === 'disabled' ? 'DISABLED' : state, sendsAs, String(pending), String(dropped), attempt, url];
   });
-  printTable(setting, sent, header, rows, 'no webhook yet; holdfast webhook create URL makes one');
+  printTable(setting, sent, header, rows, 'no webhook yet; holdfast webhook create URL creates one');
   for (const { id, reason } of value.webhooks)
     if (reason !== undefined && !setting.json)
       setting.io.note(
-        `! ${id} is DISABLED and tells nothing: ${oneLine(reason)} -> mend the receiver, then: holdfast webhook enable ${id}`,
+        `! ${id} is DISABLED and sends nothing: ${oneLine(reason)} -> fix the receiver, then: holdfast webhook enable ${id}`,
       );
 }
 
 async function remove(setting: Setting, id: string): Promise<void> {
   await setting.call('deleteWebhook', { params: { webhook: id } });
-  printDone(setting, `${id} is removed, with everything that waited for it`);
+  printDone(setting, `${id} is removed, with its pending notices`);
 }
 
 async function test(setting: Setting, id: string): Promise<void> {
@@ -77,7 +77,7 @@ async function test(setting: Setting, id: string): Promise<void> {
   if (setting.json || value.ok) print(setting, result, `${oneLine(value.detail)} after ${value.latencyMs} ms`);
   if (value.ok) return;
   const answer = `${oneLine(responseText(value))} (${value.latencyMs} ms)`;
-  throw new CliError(EXIT.refused, `the receiver did not take it: ${answer}`, {
+  throw new CliError(EXIT.refused, `the receiver did not accept it: ${answer}`, {
     next: 'it must answer 2xx within 10 s; its own log says what arrived',
   });
 }
@@ -102,7 +102,7 @@ function responseText({ detail, said }: Delivery): string {
 async function enable(setting: Setting, id: string): Promise<void> {
   const { value, sent } = await setting.call('enableWebhook', { params: { webhook: id } });
   const result = { schema: 'holdfast/webhook/v1', ...sent };
-  print(setting, result, `${id} is active; ${value.pending} that waited are delivered now`);
+  print(setting, result, `${id} is active; ${value.pending} pending are delivered now`);
 }
 
 async function replay(setting: Setting, id: string, notice: string): Promise<void> {
@@ -112,34 +112,31 @@ async function replay(setting: Setting, id: string, notice: string): Promise<voi
 
 async function rotate(setting: Setting, id: string): Promise<void> {
   const { value, sent } = await setting.call('rotateWebhookSecret', { params: { webhook: id } });
-  const ifLost = `the new secret is lost, and the one before it signs until ${value.previousUntil}: run the same command again`;
+  const ifLost = `the new secret is lost, and the previous one signs until ${value.previousUntil}: run the same command again`;
   if (!(await handOver(setting, value.secret, sent, ifLost))) return;
-  setting.io.note(`shown this once; until ${value.previousUntil} the secret before it signs every call as well`);
+  setting.io.note(`shown this once; until ${value.previousUntil} the previous secret signs every call as well`);
 }
 
 export const registerWebhook: Register = (program, action) => {
-  const webhook = program.command('webhook').description('Be told of failovers and failures by HTTP');
+  const webhook = program.command('webhook').description('Send notifications of failovers and failures by HTTP');
   webhook
     .command('create')
     .argument('<url>', 'where the receiver listens: https://…')
-    .option(
-      '--events <list>',
-      'failover,attention is what most people want; or kinds of events: `group.*` is all of groups, `*` is all',
-    )
-    .addOption(new Option('--format <format>', 'how it is written').choices(webhookFormats).default('standard'))
+    .option('--events <list>', 'failover,attention (recommended), or event kinds and patterns: `group.*`, `*`')
+    .addOption(new Option('--format <format>', 'the payload format').choices(webhookFormats).default('standard'))
     .option(
       '--key-file <file>',
       'holds the key for --format pagerduty, or a token for ntfy or alertmanager; - is standard input',
     )
-    .option('--allow-private', 'a receiver on a private address or by plain http; a coordinator of your own only')
-    .description('Tell a receiver of every failover; the secret that signs the calls is printed once')
+    .option('--allow-private', 'allow a private address or plain http; self-hosted coordinators only')
+    .description('Add a webhook; its signing secret is printed once')
     .addHelpText(
       'after',
       `
-Left out, --events is: ${DEFAULT_WEBHOOK_EVENTS.join(' ')}
+The default of --events is: ${DEFAULT_WEBHOOK_EVENTS.join(' ')}
 What a receiver gets and how it verifies it: docs/webhooks.md
 
-\`failover\` is one notice for each failover, when it is over; \`attention\` is what needs a person, and its end.
+\`failover\` is one notice for each failover, when it is over; \`attention\` is each problem that needs an operator, and its resolution.
 
 Example: holdfast webhook create https://hooks.example.org/holdfast --events failover,attention
 Example: holdfast webhook create https://hooks.slack.com/services/T…/B…/… --format slack --events failover,attention
@@ -150,7 +147,7 @@ Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --e
     .action(action(create));
   webhook
     .command('list')
-    .description('Show the webhooks of the cluster, and whether they arrive')
+    .description('List the cluster’s webhooks and their delivery state')
     .addHelpText('after', '\nExample: holdfast webhook list')
     .action(action(list));
   const one = (name: string, description: string, act: (setting: Setting, id: string) => Promise<void>) =>
@@ -160,16 +157,16 @@ Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --e
       .description(description)
       .addHelpText('after', `\nExample: holdfast webhook ${name} wh_0123456789abcdef`)
       .action(action(act));
-  one('test', 'Send a test now, and say what the receiver answered', test);
-  one('deliveries', 'Show the newest attempts, with what was answered and how long it took', deliveries);
-  one('enable', 'Let a disabled one deliver again, beginning with what has waited', enable);
+  one('test', 'Send a test notice, and show the response', test);
+  one('deliveries', 'List recent delivery attempts, with response and latency', deliveries);
+  one('enable', 'Enable a disabled webhook; its backlog is delivered first', enable);
   webhook
     .command('replay')
     .argument('<webhook>', 'its id')
     .argument('<notice>', `its id, as \`deliveries\` shows it; the newest ${MAX_WEBHOOK_DELIVERED} are kept`)
-    .description('Send a notice that was delivered once more')
+    .description('Send a delivered notice again')
     .addHelpText('after', '\nExample: holdfast webhook replay wh_0123456789abcdef msg_0123456789abcdef01234567')
     .action(action(replay));
-  one('rotate-secret', 'Make a new secret; for a day the old one signs as well', rotate);
-  one('delete', 'Tell this receiver nothing any more', remove);
+  one('rotate-secret', 'Create a new secret; the old one also signs for a day', rotate);
+  one('delete', 'Delete a webhook', remove);
 };

@@ -27,7 +27,7 @@ export const registerWhy: Register = (program, action) => {
   program
     .command('why')
     .argument('<group>', 'its name')
-    .option('--on <node>', 'only what speaks for and against this node')
+    .option('--on <node>', 'only the reasons for and against this node')
     .option(...NODE_HERE)
     .description('Explain where a group runs: every node with its reasons, and the last failover with its times')
     .addHelpText('after', '\nExample: holdfast why db --on carol')

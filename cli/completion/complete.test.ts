@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, mock } from 'node:test';
 import type { Argument, Command, Option } from 'commander';
 import { within } from '../../test/lab/tools/until.ts';
 import { processIo } from '../io.ts';
@@ -16,7 +16,7 @@ before(async () => {
 });
 after(() => cluster.close());
 
-/** What is offered for a line whose last word is being written: the kind, then the values. */
+/** The completions for the last word of a line: the kind, then the values. */
 async function offered(line: string, env: Readonly<Record<string, string>> = cluster.env): Promise<string> {
   const { exit, out, err } = await ran(['complete', '--', ...line.split(' ')], { env });
   assert.deepEqual([exit, err], [0, ''], 'a completion says nothing but what it offers');
@@ -27,7 +27,11 @@ async function offered(line: string, env: Readonly<Record<string, string>> = clu
     .join(' ');
 }
 
-describe('what is offered', () => {
+describe('suggestions', () => {
+  // a busy machine may exceed the completion's timeout
+  before(() => mock.method(AbortSignal, 'timeout', () => new AbortController().signal));
+  after(() => mock.restoreAll());
+
   const cases: [line: string, what: string][] = [
     ['mov', 'words move'],
     ['node ', 'words list standby ready maintenance remove set-url token'],
@@ -67,7 +71,7 @@ describe('what is offered', () => {
   ];
   for (const [line, what] of cases) it(`holdfast ${line}`, async () => assert.equal(await offered(line), what));
 
-  it('with what each means', async () => {
+  it('have descriptions', async () => {
     const { out } = await ran(['complete', '--', 'why', ''], { env: cluster.env });
     assert.equal(out, 'words\ndb\trunning on alice\nweb\tstopped\n');
   });
@@ -81,7 +85,7 @@ describe('without names from the coordinator there are no completions and no err
   });
   it('the cluster is unknown', async () => assert.equal(await offered('--cluster other why '), 'words'));
   it('nothing listens', async () => assert.equal(await offered('--url http://127.0.0.1:1 why '), 'words'));
-  it('the coordinator takes the question and never answers: given up after a second', async () => {
+  it('the coordinator never responds: timeout after a second', async () => {
     const mute = createServer(() => {});
     await new Promise<void>((resolve) => mute.listen(0, '127.0.0.1', resolve));
     const address = mute.address();

@@ -12,7 +12,7 @@ type Shell = keyof typeof COMPLETIONS;
 export const registerCompletion: Register = (program, action) => {
   program
     .command('completion')
-    .addArgument(new Argument('<shell>', 'whose script').choices(Object.keys(COMPLETIONS)))
+    .addArgument(new Argument('<shell>', 'the target shell').choices(Object.keys(COMPLETIONS)))
     .description('Print a script that completes commands, options and the names of the cluster')
     .addHelpText(
       'after',

@@ -1,6 +1,4 @@
-/**
- * Finds what comes next on an unfinished command line: a command, an option, the value of one, or an argument. Pure.
- */
+/** Finds what an unfinished command line expects next: a command, an option, its value, or an argument. Pure. */
 import type { Argument, Command, Option } from 'commander';
 
 export type Wanted =

@@ -12,9 +12,7 @@ const ANSWER_WITHIN_MS = 1_000;
 /** Only names that need no quoting are offered: they come from another machine, and bash would not quote them. */
 const PLAIN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 
-/**
- * @returns the names; none without a coordinator, a token or an answer in time. A completion cannot show errors; the command itself will.
- */
+/** Returns no names on any error or timeout: a completion cannot show errors, and the command itself will. */
 export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io): Promise<readonly Suggestion[]> {
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
   const timeout = new Promise<readonly Suggestion[]>((resolve) => signal.addEventListener('abort', () => resolve([])));
@@ -30,7 +28,7 @@ async function fetchNames(kind: NameKind, options: ConnectionOptions, io: Io, si
   switch (kind) {
     case 'clusters': {
       const { value } = await client.call('listClusters', { signal });
-      return value.clusters.map(({ name, createdAt }) => suggest(name, `made ${createdAt}`));
+      return value.clusters.map(({ name, createdAt }) => suggest(name, `created ${createdAt}`));
     }
     case 'operations': {
       const { value } = await client.call('listOperations', { signal });

@@ -37,9 +37,9 @@ function lines(finding: Finding, next: Finding | undefined, { paint }: Paint): s
 export function summary(findings: readonly Finding[]): string {
   const of = (level: Level) => findings.filter((finding) => finding.level === level).length;
   const counts = (['error', 'warning'] as const).flatMap((level) => (of(level) === 0 ? [] : count(of(level), level)));
-  const unknown = of('unknown') === 0 ? [] : [`${of('unknown')} could not be looked at`];
+  const unknown = of('unknown') === 0 ? [] : [`${of('unknown')} could not be checked`];
   const all = [...counts, ...unknown];
   return all.length === 0
     ? `nothing is wrong (${count(findings.length, 'finding')})`
-    : `${all.join(', ')}, ${of('ok')} in order`;
+    : `${all.join(', ')}, ${of('ok')} ok`;
 }

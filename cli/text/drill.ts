@@ -15,16 +15,16 @@ export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): strin
   const of = (names: readonly string[]) => `${names.length} of ${count(Object.keys(groups).length, 'group')}`;
   const verdict = [
     ...(stopped.length === 0 ? [] : [`${paint('red', 'STOPS')}: ${of(stopped)} would have stopped: ${named(stopped)}`]),
-    ...(unknown.length === 0
-      ? []
-      : [`${paint('yellow', 'UNKNOWN')}: nobody could tell of ${of(unknown)}: ${named(unknown)}`]),
+    ...(unknown.length === 0 ? [] : [`${paint('yellow', 'UNKNOWN')}: no result for ${of(unknown)}: ${named(unknown)}`]),
   ];
   const rows = Object.entries(groups)
     .toSorted(([a], [b]) => rank(drilled, a) - rank(drilled, b))
     .map(([name, group]) => [name, group.node ?? '-', oneLine(fateText(group))]);
   return [
     `as if the coordinator had been away for ${formatDuration(forMs)} (nothing was touched)`,
-    ...(verdict.length === 0 ? [`${paint('green', 'OK')}: every group that is to go on would have gone on`] : verdict),
+    ...(verdict.length === 0
+      ? [`${paint('green', 'OK')}: every group that should survive would have survived`]
+      : verdict),
     '',
     table(['GROUP', 'ON', 'WITHOUT THE COORDINATOR IT'], rows),
     ...(windows === undefined ? [] : ['', ...outageWindowsText(windows)]),

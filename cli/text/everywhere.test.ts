@@ -21,14 +21,14 @@ const proxy = {
 } as const;
 const status = { ...healthy, groups: { ...healthy.groups, proxy: structuredClone(proxy) } };
 
-test('a group that runs everywhere is one line, and stands at each node that serves it', () => {
+test('a group that runs everywhere is one line, and is listed at each node that serves it', () => {
   const text = statusText(status, plain);
   match(text, /^proxy +degraded +runs on 1 of 2 nodes +2h 05m +- +-$/m);
   match(text, /^bob .*0\.1\.0 +proxy$/m);
   match(text, /^! proxy runs degraded: nginx failed on alice: exit code 1/m);
 });
 
-test('its details and `why` have each node, and who holds up a change', () => {
+test('its details and `why` show each node, and the node that blocks a rollout', () => {
   const table = `NODE   STATE    REVISION   WHY
 alice  failed   17         has failed (nginx: exit code 1)
 bob    running  16, waits  -

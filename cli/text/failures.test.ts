@@ -41,7 +41,7 @@ async function simulating(...failures: readonly (readonly [node: string | null, 
   }
 }
 
-it('simulate without assumptions: one line for each failure, with who takes over and the longest outage', async () => {
+it('simulate without assumptions: one line for each failure, with the successors and the longest outage', async () => {
   const { exit, out } = await simulating(
     ['alice', { db: takenOver('bob', 4_860), mail: takenOver('carol', 4_200), web: takenOver('bob', 4_200) }],
     ['bob', { dns: takenOver('alice', null), ntp: takenOver('alice', 4_200) }],
@@ -49,7 +49,7 @@ it('simulate without assumptions: one line for each failure, with who takes over
   );
   assert.equal(exit, 0);
   const [head, verdict, , ...rows] = out.trimEnd().split('\n');
-  assert.match(head ?? '', /^shop, if one thing more failed \(nothing is changed\)$/);
+  assert.match(head ?? '', /^shop, after one more failure \(nothing is changed\)$/);
   assert.match(verdict ?? '', /^OK: /);
   assert.deepEqual(
     rows.map((row) => row.split(/ {2,}/)),
@@ -62,13 +62,13 @@ it('simulate without assumptions: one line for each failure, with who takes over
   );
 });
 
-it('what nobody would serve is named with the reason, and the exit code is 3', async () => {
+it('unserved groups are named with the reason, and the exit code is 3', async () => {
   const { exit, out } = await simulating(
     ['alice', { db: lost, mail: lost, web: takenOver('bob', 4_200) }],
     ['bob', {}],
   );
   assert.equal(exit, 3);
-  assert.match(out, /^DOWN: 1 of 2 failures would end what is served now$/m);
+  assert.match(out, /^DOWN: 1 of 2 failures would leave a group unserved$/m);
   assert.match(out, /^alice +bob: web +4\.2s +db, mail$/m);
   assert.match(out, /^! db, mail without alice: bob is drained$/m);
 });

@@ -15,8 +15,8 @@ export function failuresText({ cluster, failures }: Failures, { paint }: Pick<Io
   const severe = failures.filter((failure) => lostIn(failure).length > 0);
   const verdict =
     severe.length === 0
-      ? `${paint('green', 'OK')}: what is served now outlives each of them`
-      : `${paint('red', 'DOWN')}: ${severe.length} of ${count(failures.length, 'failure')} would end what is served now`;
+      ? `${paint('green', 'OK')}: all served groups survive each single failure`
+      : `${paint('red', 'DOWN')}: ${severe.length} of ${count(failures.length, 'failure')} would leave a group unserved`;
   const rows = failures.map((failure) => {
     const lost = lostIn(failure);
     return [
@@ -29,7 +29,7 @@ export function failuresText({ cluster, failures }: Failures, { paint }: Pick<Io
   const reasons = severe.flatMap(reasonsIn);
   const more = reasons.length - SHOWN_REASONS;
   return [
-    `${cluster}, if one thing more failed (nothing is changed)\n${verdict}`,
+    `${cluster}, after one more failure (nothing is changed)\n${verdict}`,
     table(['IF THIS FAILS', 'GOES TO', 'OUT FOR', 'NOT SERVED THEN'], rows),
     ...(reasons.length === 0
       ? []

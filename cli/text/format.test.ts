@@ -17,7 +17,7 @@ it('a table has aligned columns, no border and no trailing space', () => {
   );
 });
 
-it('a time is shown in the two units that matter', () => {
+it('a duration is shown in its two largest units', () => {
   const samples: [number, string][] = [
     [-5, '0.0s'],
     [840, '0.8s'],
@@ -29,6 +29,6 @@ it('a time is shown in the two units that matter', () => {
   for (const [ms, text] of samples) assert.equal(lasting(ms), text);
 });
 
-it('what another machine wrote cannot move the cursor or break the line', () => {
+it('text from another machine cannot move the cursor or break the line', () => {
   assert.equal(oneLine('a\n  b\u001b[2Jc\u009b1m'), 'a b?[2Jc?1m');
 });

@@ -67,7 +67,7 @@ function grantText(grant: Decision): string {
 }
 
 function alertsText({ alerts }: IncidentStory, begun: string): string {
-  if (alerts.length === 0) return 'No attempt to tell somebody is on record (holdfast webhook list).';
+  if (alerts.length === 0) return 'No notification attempt is on record (holdfast webhook list).';
   const rows = alerts.map((one) => [sinceText(one.at, begun), one.webhook, one.kind, oneLine(one.detail)]);
-  return `Told:\n${table(['AFTER', 'WEBHOOK', 'EVENT', 'ANSWER'], rows)}`;
+  return `Notified:\n${table(['AFTER', 'WEBHOOK', 'EVENT', 'ANSWER'], rows)}`;
 }

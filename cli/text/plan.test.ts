@@ -43,7 +43,7 @@ it('a plan that changes nothing says so', () => {
   assert.equal(planText({ ...plan, effects: [] }, plain), 'nothing changes (against revision 3)');
 });
 
-it('a problem is shown with its place, the line and a mark, and the word that was meant', () => {
+it('a problem is shown with its place, the line and a mark, and a suggestion', () => {
   const text =
     'cluster: shop\nnodes: [alice, bob]\ngroups:\n  db:\n    on: [alice, bbo]\n    resources: [{ vip: 192.0.2.1/24 }]\n';
   const result = parseDocument(text);
@@ -55,7 +55,7 @@ it('a problem is shown with its place, the line and a mark, and the word that wa
   ]);
 });
 
-it('a plan ends with what could run twice, also when it changes nothing', () => {
+it('a plan ends with the resources that could run twice, also when it changes nothing', () => {
   const risks = {
     web: { name: 'may-run-twice', resources: [{ id: 'app', type: 'ocf', why: 'Docker runs the container' }] },
   };

@@ -48,8 +48,8 @@ const simulation = (groups: Simulation['groups'], more: Partial<Simulation> = {}
   ...more,
 });
 
-describe('simulate in words', () => {
-  it('what changes stands in the table, what is down first, the rest is counted', () => {
+describe('simulate as text', () => {
+  it('the table lists changed groups, unserved ones first; the others are counted', () => {
     const text = simulationText(simulation({ db: failsOver, mail: stays, web: down }), plain);
     const lines = text.split('\n');
     assert.equal(lines[0], 'shop, if alice lost power (nothing is changed)');
@@ -69,7 +69,7 @@ describe('simulate in words', () => {
     assert.match(text, /^! bob would be the last node for db: no takeover left$/m);
   });
 
-  it('names everything that is assumed, and for how long the absence of the coordinator is borne', () => {
+  it('names all assumptions, and how long a coordinator outage is tolerated', () => {
     const move = [{ group: 'db', to: 'bob' }, { group: 'mail' }];
     const orders = { standby: ['carol'], stop: ['web'], move };
     const assumed = { down: ['alice', 'bob'], ...orders, coordinatorDown: true, document: true };
@@ -84,7 +84,7 @@ describe('simulate in words', () => {
       simulation({ db: stays, web: down }, { assumed, absence: { ...absence, goesOn: ['db'] } }),
       plain,
     );
-    assert.match(some, /^db goes on while the voters see each other, .*nobody/m);
+    assert.match(some, /^db keeps running while the voters see each other, .*nothing fails over/m);
     assert.match(
       some,
       /^of the others an absence of less than 1\.5s .* after 2\.5s at the latest they have been stopped/m,
@@ -107,7 +107,7 @@ async function simulating(answer: StubAnswer, args: string, stdin?: string) {
 }
 
 describe('holdfast simulate', () => {
-  it('asks for everything at once and ends with 0 when everything would be served', async () => {
+  it('sends all assumptions in one request, and exits with 0 if all groups would be served', async () => {
     const { exit, out, asked } = await simulating(
       { body: simulation({ db: failsOver }) },
       '--down alice --down bob --standby carol --move db=bob --move mail --stop web --coordinator-down --document -',
@@ -125,7 +125,7 @@ describe('holdfast simulate', () => {
     });
   });
 
-  it('ends with 3 when something would be down, also with --json, which prints what was answered', async () => {
+  it('exits with 3 if a group would be down, also with --json, which prints the response', async () => {
     const answer = { body: { ...simulation({ web: down }), more: 'of a later version' } };
     assert.equal((await simulating(answer, '--down alice')).exit, 3);
     const { exit, out } = await simulating(answer, '--down alice --json');

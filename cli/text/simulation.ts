@@ -63,7 +63,7 @@ function outageLines({ absence, down }: Simulation): string[] {
   const lines: string[] = [];
   if (goesOn.length > 0)
     lines.push(
-      `${named(goesOn)} ${goesOn.length === 1 ? 'goes' : 'go'} on while the voters see each other, and until the coordinator is back nobody takes over`,
+      `${named(goesOn)} ${goesOn.length === 1 ? 'keeps' : 'keep'} running while the voters see each other, and until the coordinator is back nothing fails over`,
     );
   if (windows !== undefined) lines.push(...outageWindowsText(windows));
   // an older coordinator sends no windows

@@ -32,7 +32,7 @@ bob    ready  0.1s ago  0.1.0  -`,
     );
   });
 
-  it('says how old the copy of a standby coordinator is, and warns of one that is silent', () => {
+  it('shows a standby coordinator’s lag, and warns of a silent one', () => {
     const text = (behindMs: number) => statusText({ ...healthy, standbys: [{ host: 'spare', behindMs }] }, plain);
     assert.match(text(2_000), /^shop {2}OK: (.|\n)*\n\nstandby coordinator: spare, copy 2\.0s old$/);
     assert.match(text(300_000), /^shop {2}DEGRADED: a standby coordinator is silent/);
@@ -47,7 +47,7 @@ bob    ready  0.1s ago  0.1.0  -`,
     assert.equal(runs(9), 'g0 g1 g2 g3 g4 g5 g6 g7 g8');
   });
 
-  it('puts what differs before the tables where the end may not be seen', () => {
+  it('puts findings before the tables if the end may be cut off', () => {
     const lines = statusText(troubled, plain, 'notes-first').split('\n');
     const first = lines.findIndex((line) => line.startsWith('! '));
     assert.ok(first > 0 && first < lines.findIndex((line) => line.startsWith('GROUP')), lines.join('\n'));
@@ -61,7 +61,7 @@ bob    ready  0.1s ago  0.1.0  -`,
     ]);
   });
 
-  it('of a cluster in trouble says what differs, worst first, each with the next command', () => {
+  it('of an unhealthy cluster lists findings, worst first, each with the next command', () => {
     assert.equal(
       statusText(troubled, plain),
       `shop  DOWN: 1 of 2 groups not served (web), 1 of 3 nodes lost (bob), 1 of 3 nodes not joined (carol), 1 of 2 groups without a second node (db)  (revision 17)
@@ -116,7 +116,7 @@ bob    yes       number 2 of the \`on\` list`,
     assert.equal(shown([{ startMs: 20 }])?.[0], 'RESOURCE        STATE    STARTED IN  NOTE');
   });
 
-  it('shows who takes over, or by which rule nobody does', () => {
+  it('shows the successor, or the rule that excludes one', () => {
     const besides = (reason: Reason): Status => ({
       ...healthy,
       groups: {
@@ -162,7 +162,7 @@ carol  joined, agent not started  -           -      -
     );
   });
 
-  it('does not alarm while a coordinator that has just started has not heard of the second node yet', () => {
+  it('does not warn while a newly started coordinator awaits the second node’s report', () => {
     const candidates: typeof db.candidates = db.candidates.map((one) =>
       one.node === 'bob' ? { ...one, eligible: false, reasons: [{ rule: 'unheard' }] } : one,
     );
@@ -174,14 +174,14 @@ carol  joined, agent not started  -           -      -
 
 const withOutage = (differs: Partial<typeof outage>) => clusterWith({ outage: { ...outage, ...differs } });
 
-describe('what an outage of the coordinator would mean', () => {
+describe('the effect of a coordinator outage', () => {
   const takesOver = (status: Status) => /^db .* {2}(\S.*)$/m.exec(statusText(status, plain))?.[1];
 
   it('is not shown while nothing is missing', () => {
     assert.equal(statusText(withOutage({}), plain), statusText(healthy, plain));
   });
 
-  it('shows in the table who takes over', () => {
+  it('shows the successor in the table', () => {
     const candidates = [
       ...db.candidates.slice(0, 1),
       { node: 'bob', eligible: false, chosen: false, reasons: [{ rule: 'manual-failover' as const }] },
@@ -201,7 +201,7 @@ describe('what an outage of the coordinator would mean', () => {
       groupText('db', { ...db, outage: { ...outage, ...differs } }, healthy.at, plain);
     assert.match(
       text({}),
-      /\n\nvoters {4}alice, bob\noutage {4}if the coordinator fails now, it goes on: by the promises of bob\n\n/,
+      /\n\nvoters {4}alice, bob\noutage {4}if the coordinator fails now, it keeps running: by the promises of bob\n\n/,
     );
     assert.match(
       text({ survives: false, reason: 'bob listens for no peers' }),
@@ -209,7 +209,7 @@ describe('what an outage of the coordinator would mean', () => {
     );
     assert.match(
       text(alone),
-      /nobody’s promise\ntakeover {2}no automatic takeover: alice is its only voter.*bob is lost/,
+      /no promises\ntakeover {2}no automatic takeover: alice is its only voter.*bob is lost/,
     );
     assert.match(text({ ...alone, settling: true }), /\n\(not settled yet/);
   });
@@ -231,14 +231,14 @@ describe('status --check', () => {
   });
 });
 
-it('a group that could run twice is warned of where it is shown alone as well', () => {
+it('the status of a single group also warns that it could run twice', () => {
   const resources = [{ id: 'ip', type: 'ocf', why: 'the address stays', instead: 'vip' }];
   const text = groupText('db', { ...db, risk: { name: 'may-run-twice', resources } }, healthy.at, plain);
   assert.match(text, /\n\n! db may run twice: .* -> write `vip` for ip; or /);
 });
 
 describe('a group whose owner is silent', () => {
-  it('is a warning while its owner is silent, with what follows if that lasts', () => {
+  it('is a warning, with the consequence if the silence lasts', () => {
     const status = clusterWith({ unheardMs: 2_100 }, { alice: { lastSeenMs: 2_100, silent: true } });
     const { exit, line } = checkText(status);
     assert.equal(exit, 1);
@@ -250,7 +250,7 @@ describe('a group whose owner is silent', () => {
     assert.match(statusText(status, plain), /^db +unheard +alice .*\n\n.*\nalice +silent/m);
   });
 
-  it('is down when nobody is to start what it lacks', () => {
+  it('is down if its missing resources will not be started', () => {
     const pause = { since: healthy.at, until: '2026-11-22T10:00:00.000Z', reason: 'a new disk' };
     const { exit, line } = checkText(clusterWith({ state: 'degraded', down: ['nginx'], paused: pause }));
     assert.equal(exit, 2);

@@ -163,9 +163,7 @@ export function groupText(name: string, group: GroupStatus, at: string, io: Pain
     parts.push(`! ${noteLine(CATALOGUE[halted.kind === 'hold' ? 'on-hold' : 'halted'].note(halted, name))}`);
   if (risk !== undefined) parts.push(`! ${noteLine(CATALOGUE['runs-twice'].note(risk, name))}`);
   if (group.state === 'degraded' && isTriedAgain(group))
-    parts.push(
-      `what is not well is tried again by itself, less and less often; \`holdfast group cleanup ${name}\` tries it at once`,
-    );
+    parts.push(`failed resources are retried with backoff; \`holdfast group cleanup ${name}\` retries at once`);
   if (group.resources.length > 0) parts.push(resourceTable(group));
   if (group.outage !== undefined && group.owner !== null) parts.push(outageText(group, group.outage));
   parts.push(
@@ -176,7 +174,7 @@ export function groupText(name: string, group: GroupStatus, at: string, io: Pain
   return parts.join('\n\n');
 }
 
-/** The columns of times are left out while no node has measured any. */
+/** The columns of times are omitted while no node has measured any. */
 function resourceTable({ resources }: GroupStatus): string {
   const times = [
     { header: 'STARTED IN', of: ({ startMs }: Resource) => startMs },
@@ -243,11 +241,11 @@ function replicationText(instances: readonly (ReplicationShown & { node: string 
 function outageText({ owner, candidates, cutOff }: GroupStatus, outage: NonNullable<GroupStatus['outage']>): string {
   const { survives, alone, windows, takeover, settling, reason } = outage;
   const others = outage.voters.filter((node) => node !== owner);
-  const promised = others.length === 0 ? 'it needs nobody’s promise' : `by the promises of ${others.join(', ')}`;
+  const promised = others.length === 0 ? 'it needs no promises' : `by the promises of ${others.join(', ')}`;
   const by = cutOff === 'runs-on' ? 'its owner leaves it as it is until the pause ends' : promised;
   const lines = [
     `voters    ${outage.voters.join(', ') || '-'}`,
-    `outage    ${survives ? `if the coordinator fails now, it goes on: ${by}` : `if the coordinator fails now, it stops${oneLine(because(reason))}`}`,
+    `outage    ${survives ? `if the coordinator fails now, it keeps running: ${by}` : `if the coordinator fails now, it stops${oneLine(because(reason))}`}`,
   ];
   if (windows !== undefined && owner !== null)
     lines.push(...outageWindowsText(windows, owner).map((line) => `          ${line}`));

@@ -84,7 +84,7 @@ it('why shows how long each resource took to stop on the node before, and to sta
   );
 });
 
-it('why shows where and why, the story of the last failover with the measured outage, and what was refused', () => {
+it('why shows placement, the last failover with its measured outage, and refusals', () => {
   assert.equal(
     whyText(failedOver, undefined, plain),
     `db is running on bob, epoch 41
@@ -157,7 +157,7 @@ const scored: Why = {
   ],
 };
 
-it('why shows the score of each node and what it is the sum of', () => {
+it('why shows the score of each node and its terms', () => {
   assert.match(
     whyText(scored, undefined, plain),
     /NODE {3}ELIGIBLE {2}SCORE {2}WHY\nbob {4}runs it {3}1016 {3}has it, or had it last \(stay put\) \+1000; number 1 of the `on` list \+16\ncarol {2}yes {7}215 {4}preferred \(disk=ssd\) \+200; number 2 of the `on` list \+15\n/,
@@ -192,7 +192,7 @@ it('why does not measure an outage that has not ended, nor one at the first star
   assert.doesNotMatch(start, /outage/);
 });
 
-it('why --on of a node that has promised to keep out says what has to happen', () => {
+it('why --on shows the remedy for a node that is bound by a promise', () => {
   const promising: Why = {
     ...failedOver,
     state: 'degraded',
@@ -212,7 +212,7 @@ it('why --on of a node that has promised to keep out says what has to happen', (
   assert.match(text, /For bob to be chosen:\n {2}alice has to stop asking it to keep out/);
 });
 
-it('why has a line for each need that a node does not meet, and names them alone above', () => {
+it('why has a line for each unmet need, and only their names in the headline', () => {
   const since = '2026-11-22T09:00:04.000Z';
   const unmet = (resource: string, detail: string) =>
     ({ rule: 'refuses', needs: 'unmet', resource, detail, since }) as const;

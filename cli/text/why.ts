@@ -34,7 +34,7 @@ export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'
 
 function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
   const aside = `${pausedLine(why)}${maintenanceLine(why)}`;
-  // The line about the pause or maintenance fully explains an unheard group.
+  // The line about the pause or maintenance fully explains a group whose owner is silent.
   const isExplained = why.reason === undefined || (serviceOf(why) === 'unheard' && aside !== '');
   // For a running group, `reason` names a problem and not the cause of its state.
   const link = why.state === 'running' ? 'but' : 'because';
@@ -50,8 +50,8 @@ function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
   const name = paint('bold', why.group);
   const where = `on ${why.owner}, epoch ${why.epoch}`;
   if (why.down !== undefined)
-    return `${name} is ${paint('red', 'not served')} ${where}: ${why.down.join(', ')} does not run, and nobody starts it meanwhile${reason}`;
-  if (serviceOf(why) === 'unheard') return `${name} ran ${where}, ${unheardText(why)}${reason}`;
+    return `${name} is ${paint('red', 'not served')} ${where}: ${why.down.join(', ')} does not run, and is not restarted meanwhile${reason}`;
+  if (serviceOf(why) === 'unheard') return `${name} ran ${where}, ${noContactText(why)}${reason}`;
   return `${name} is ${why.state}${hold} ${where}${reason}`;
 }
 
@@ -62,8 +62,8 @@ function isInTable({ state, everywhere }: Why): boolean {
 }
 
 /** For a group whose owner is silent. */
-function unheardText({ owner, candidates, unheardMs, state, paused }: Why): string {
-  const since = `when ${owner} was last heard of, which has not answered for ${lasting(unheardMs ?? 0)}`;
+function noContactText({ owner, candidates, unheardMs, state, paused }: Why): string {
+  const since = `at the last contact with ${owner}, which has not answered for ${lasting(unheardMs ?? 0)}`;
   if (state === 'waiting' || paused !== undefined) return `${since}, and may run there still`;
   const next = candidates.find(({ node, eligible }) => eligible && node !== owner)?.node ?? 'nobody';
   return `${since}; if that lasts, ${next} takes it over`;

@@ -1,4 +1,4 @@
-/** Tokens of people and machines for the API, their roles, and the audit. */
+/** API tokens, their roles, and the audit log. */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 import { roles } from './roles.ts';
@@ -21,11 +21,11 @@ export const idempotencyKeyPattern = /^[\x21-\x7e]{1,64}$/;
 export const ADMINISTRATOR_NAME = 'administrator';
 
 export const createAccessTokenSchema = z.strictObject({
-  /** Whose token it is. */
+  /** The token's owner. */
   name: nameSchema.refine((name) => name !== ADMINISTRATOR_NAME, 'that is the name of the coordinator’s own token'),
   role: z.enum(roles),
-  /** The only groups that it may change; left out: all, and the cluster itself. It may read everything. */
-  groups: z.array(nameSchema).min(1, 'name a group, or leave it out').max(MAX_TOKEN_GROUPS).optional(),
+  /** The groups that the token may change. Default: all, and the cluster itself. It may always read everything. */
+  groups: z.array(nameSchema).min(1, 'name a group, or omit the list').max(MAX_TOKEN_GROUPS).optional(),
   ttlMs: z.int().positive().max(ACCESS_TOKEN_MAX_TTL_MS).default(ACCESS_TOKEN_DEFAULT_TTL_MS),
 });
 export type CreateAccessToken = z.infer<typeof createAccessTokenSchema>;
@@ -51,16 +51,16 @@ export const accessTokenCreatedSchema = z.object({
   secret: z.string(),
 });
 
-/** Whose token a request has, and what it may do. */
+/** The name and permissions of a request's token. */
 export const meSchema = z.object({
   schema: z.literal('holdfast/me/v1'),
   cluster: nameSchema,
-  /** `administrator` for that of the coordinator. */
+  /** `administrator` for the coordinator's own token. */
   name: z.string(),
   role: z.enum(roles),
   /** The only groups that it may change; null: all. */
   groups: z.array(nameSchema).nullable(),
-  /** Null: it has no end. */
+  /** Null if the token does not expire. */
   expiresAt: at.nullable(),
 });
 export type Me = z.infer<typeof meSchema>;
@@ -68,18 +68,18 @@ export type Me = z.infer<typeof meSchema>;
 const auditEntrySchema = z.object({
   seq: z.int().positive(),
   at,
-  /** Name of the token; `administrator` for that of the coordinator. */
+  /** Name of the token; `administrator` for the coordinator's own token. */
   who: z.string(),
   role: z.enum(roles),
   /** Method and path. */
   what: z.string(),
-  /** HTTP status; null: the coordinator ended before it answered, so the change may or may not have been made. */
+  /** The HTTP status. Null if the coordinator stopped before it responded: the change may or may not have been made. */
   status: z.int().nullable(),
-  /** Of what was refused: why. */
+  /** Why the request was rejected. */
   problem: z.string().nullable(),
-  /** What the caller gave as the reason, where the action takes one. */
+  /** The caller's reason, if the action takes one. */
   reason: z.string().nullable(),
-  /** Of a configuration: the revision that was replaced, and the one in force since. Of an action that takes time: its operation. */
+  /** The previous and the new revision of the configuration. For a long-running action, `after` is its operation. */
   before: z.string().nullable(),
   after: z.string().nullable(),
 });
@@ -88,6 +88,6 @@ export type AuditEntry = z.infer<typeof auditEntrySchema>;
 export const auditPageSchema = z.object({
   schema: z.literal('holdfast/audit/v1'),
   entries: z.array(auditEntrySchema),
-  /** Pass as `after` for what comes next. */
+  /** Pass as `after` for the next page. */
   next: z.int(),
 });

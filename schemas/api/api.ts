@@ -1,7 +1,4 @@
-/**
- * Bodies and answers of the HTTP API: clusters and joining, documents, actions and their operations; subjects of their own have files beside this
- * one. routes.ts has the routes, docs/api.md lists them.
- */
+/** Request and response bodies for clusters, joining, documents and operations. routes.ts declares the routes. */
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
 import { MAX_PAUSE_REASON, PAUSE_MAX_MS } from '../limits.ts';
@@ -30,31 +27,31 @@ export const createClusterSchema = z.strictObject({
 });
 export const clusterListSchema = z.object({
   clusters: z.array(z.object({ name: nameSchema, createdAt: at })),
-  /** The newest deletions, newest first. Left out: none. */
+  /** Recent deletions, newest first. Absent if there are none. */
   deleted: z.array(deletionSchema).optional(),
 });
 
 export const clusterCreatedSchema = z.object({ name: nameSchema, createdAt: at });
 export const healthSchema = z.object({
   status: z.literal('ok'),
-  /** Hash of the id of the coordinator's machine. Left out: on Cloudflare. */
+  /** A hash of the coordinator's machine id. Absent on Cloudflare. */
   machine: z.string().optional(),
-  /** Present on a standby: how many clusters it has a copy of, and how old the oldest is; null: none since it has started. */
+  /** On a standby: the number of replicated clusters and the largest lag, which is null until one is replicated. */
   standby: z.object({ clusters: z.int(), behindMs: z.int().nullable() }).optional(),
 });
 
-/** What a coordinator knows that has taken the place of a lost one. */
+/** The state that a new coordinator has adopted from a node's recovery snapshot. */
 export const adoptedSchema = z.object({
   schema: z.literal('holdfast/adopted/v1'),
   cluster: nameSchema,
-  /** Public key by which nodes know it. */
+  /** The public key that authenticates the coordinator to its nodes. */
   clusterKey: z.string(),
   history: z.string(),
   revision: z.int(),
   nodes: z.array(nameSchema),
   groups: z.int(),
   tokens: z.int(),
-  /** The lost one had webhooks, which have to be added again. */
+  /** The lost coordinator had webhooks, which have to be added again. */
   lostWebhooks: z.boolean(),
 });
 
@@ -63,11 +60,11 @@ export const tokenCreatedSchema = z.object({
   token: z.string(),
   node: nameSchema,
   expiresAt: at,
-  /** The coordinator accepts the token also with an address behind it (schemas/wire/join-token.ts). */
+  /** The coordinator also accepts a token with an appended address (schemas/wire/join-token.ts). */
   takesLongForm: z.boolean().optional(),
 });
 
-/** Join: the token, the node's public key (Ed25519, raw, base64url) and its proof: a signature over `joinText` (session.ts). */
+/** A join request. `publicKey` is Ed25519, raw, base64url; `proof` is its signature over `joinText` (session.ts). */
 export const enrolSchema = z.strictObject({
   token: z.string().max(2_000),
   node: nameSchema,
@@ -110,19 +107,19 @@ export const planSchema = z.object({
       group: z.string(),
       effect: z.enum(['created', 'removed', 'restarts', 'moves', 'unchanged', 'settings']),
       detail: z.string(),
-      /** Whether something running is stopped. Left out: as the effect says. */
+      /** True if a running resource is stopped. If absent, `effect` decides. */
       interrupts: z.boolean().optional(),
     }),
   ),
-  /** By group: resources that could run on two nodes at once, unless that is accepted. Left out: none. */
+  /** By group: resources that could run on two nodes at once, unless the risk is accepted. */
   risks: z.record(z.string(), riskSchema).optional(),
-  /** By new or changed group: what nodes could not run. Left out: nothing. */
+  /** By new or changed group: the problems that the preflight found, if any. */
   doubts: z.record(z.string(), doubtSchema).optional(),
-  /** Nodes whose agents are too old to look at the checks of the document. Left out: none. */
+  /** Nodes whose agents are too old to run the document's checks, if any. */
   unchecked: z.array(nameSchema).optional(),
   /** As in `status`. */
   coordinator: coordinatorPlaceSchema.optional(),
-  /** Present while the document in force waits for its confirmation; in the answer to an apply, the new document. */
+  /** Present while the current document is unconfirmed. In the response to an apply, it is about the new document. */
   unconfirmed: trialSchema.optional(),
 });
 export type Plan = z.infer<typeof planSchema>;
@@ -136,7 +133,7 @@ export const revisionListSchema = z.object({
       revision: z.int(),
       at,
       lines: z.int(),
-      /** Name of the token that applied it. Left out: unknown. */
+      /** Name of the token that applied the revision, if known. */
       by: z.string().optional(),
     }),
   ),
@@ -144,39 +141,39 @@ export const revisionListSchema = z.object({
 export type Revision = z.infer<typeof revisionListSchema>['revisions'][number];
 export const configurationSchema = z.object({ revision: z.int(), at: at.nullable(), document: z.string() });
 
-/** Answer to an action that is complete (cleanup, pause, resume, maintenance, ready, confirm-dead, remove, confirm-history). */
+/** The response to an action that completes at once. */
 export const doneSchema = z.object({ done: z.literal(true) });
 
 /** A nonce for an agent's next signed request. */
 export const nonceRequestSchema = z.strictObject({ node: nameSchema });
 export const nonceSchema = z.object({ nonce: z.string() });
-/** Answer to the agent's long poll: `true` = report at once. */
+/** The response to an agent's long poll. True wakes the agent to report at once. */
 export const waitedSchema = z.object({ nudge: z.boolean() });
 
 export const moveSchema = z
   .strictObject({
     to: nameSchema.optional(),
-    /** Moves although the target's copy of the data may lack writes. */
+    /** Moves although the target's replica may lack writes. */
     acceptRisk: z.literal(NEWER_WRITES_RISK).optional(),
-    /** Left out: now. */
+    /** Default: now. */
     at: dueSchema.optional(),
   })
   .refine(
     ({ at, acceptRisk }) => acceptRisk === undefined || at === undefined,
-    'a risk is accepted for now, not for a later time: leave out `at`',
+    'a scheduled move cannot accept a risk: omit `at`',
   )
   .refine(
     ({ to, acceptRisk }) => acceptRisk === undefined || to !== undefined,
-    'a risk is accepted for a node that is named: `to`',
+    'accepting a risk needs a target node: `to`',
   );
-/** `at` left out: now. */
+/** `at` defaults to now. */
 export const drainSchema = z.strictObject({ at: dueSchema.optional() });
-/** `resource`: only this one, with what depends on it. */
+/** `resource` limits the restart to that resource and its dependents. */
 export const restartSchema = z.strictObject({ resource: nameSchema.optional() });
-/** Of a group, of all groups, or (maintenance) of a node. `forMs` left out: an hour. */
+/** A pause of one or all groups, or the maintenance of a node. `forMs` defaults to an hour. */
 export const pauseSchema = z.strictObject({
   forMs: z.int().positive().max(PAUSE_MAX_MS).optional(),
-  reason: z.string().trim().min(1, 'say why, for whoever finds it paused').max(MAX_PAUSE_REASON),
+  reason: z.string().trim().min(1, 'a reason is required: other operators will see it').max(MAX_PAUSE_REASON),
 });
 export const removeNodeSchema = z.strictObject({ force: z.boolean().optional() });
 export const confirmDeadSchema = z.strictObject({ acceptRisk: z.literal('not-really-off') });
@@ -189,17 +186,17 @@ export const operationSchema = z.object({
   state: z.enum(['running', 'succeeded', 'failed', 'cancelled']),
   startedAt: at,
   finishedAt: at.nullable(),
-  /** Its progress or result, in words. */
+  /** The progress or result, as text. */
   progress: z.string(),
-  /** Of a `start`: the group is restarted in place, or one resource of it with what depends on it. Left out: it is no restart. */
+  /** Marks a `start` as an in-place restart of the group, or of one resource and its dependents. */
   restart: z.object({ resource: z.string().optional() }).optional(),
-  /** It is a drill, of no group and no node. Its `kind` is `start`, because clients of older versions know no other. */
+  /** Marks a coordinator drill. Its `kind` is `start`, because older clients reject new kinds. */
   drill: drilledSchema.optional(),
-  /** Of a `move`: it is the drill of a group. `node` is where the group went last. */
+  /** Marks a `move` as a group drill. `node` is the latest target. */
   roundTrip: roundTripSchema.optional(),
-  /** It was ordered for a later time. Until then it is `running` and changes nothing. */
+  /** Marks a scheduled operation. Until it is due, it is `running` and changes nothing. */
   scheduled: scheduledSchema.optional(),
-  /** It is a document on trial, of `kind` `start`: it succeeds by a confirmation, and fails by the rollback. */
+  /** Marks a `start` as the trial of a document: it succeeds on confirmation and fails on rollback. */
   trial: trialSchema.optional(),
 });
 export type Operation = z.infer<typeof operationSchema>;
@@ -213,6 +210,6 @@ export const operationListSchema = z.object({
 export const eventPageSchema = z.object({
   schema: z.literal('holdfast/events/v1'),
   events: z.array(eventSchema),
-  /** Pass as `after` for what comes next. */
+  /** Pass as `after` for the next page. */
   next: z.int(),
 });

@@ -1,11 +1,11 @@
 /**
- * The audit as it is stored: lines are only added, and each has the hash of the line before. To change, remove or insert a line, somebody
- * would have to rewrite every later one, which a comparison with an older copy shows.
+ * The stored audit log is append-only, and each line has the hash of its predecessor. Changing, removing or inserting a
+ * line means rewriting all later ones, which a comparison with an earlier export reveals.
  */
 import * as z from 'zod';
 import { roles } from './roles.ts';
 
-/** Of SHA-256, lower-case hex. */
+/** SHA-256, lower-case hex. */
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 
 /** A change has two lines: one before it is made, and one with its result. */
@@ -25,7 +25,7 @@ const auditLineSchema = z.object({
   problem: z.string().nullable(),
   reason: z.string().nullable(),
   after: z.string().nullable(),
-  /** SHA-256 of this line without `hash`, as compact JSON in UTF-8 with its keys in this order; null: written before lines were chained. */
+  /** SHA-256 of the other fields as compact UTF-8 JSON, in this order. Null if the line predates the chain. */
   hash: hash.nullable(),
 });
 export type AuditLine = z.infer<typeof auditLineSchema>;
@@ -34,7 +34,7 @@ export type AuditLine = z.infer<typeof auditLineSchema>;
 export const auditChainPageSchema = z.object({
   schema: z.literal('holdfast/audit-chain/v1'),
   lines: z.array(auditLineSchema),
-  /** Pass as `after` for what comes next. */
+  /** Pass as `after` for the next page. */
   next: z.int(),
 });
 
@@ -60,7 +60,7 @@ export interface AuditFault {
 }
 
 /**
- * @param lines in order, from any line on. Those without a hash are from before the chain, and only in front of it.
+ * @param lines consecutive lines. Lines without a hash predate the chain, and may only come first.
  * @returns null if no line was changed, and none between the first and the last removed or inserted.
  */
 export async function auditFault(lines: readonly AuditLine[]): Promise<AuditFault | null> {
@@ -75,24 +75,24 @@ export async function auditFault(lines: readonly AuditLine[]): Promise<AuditFaul
 
 async function ownFault(line: AuditLine): Promise<string | null> {
   if (line.hash === null || line.hash === (await auditHash(line))) return null;
-  return 'it is not as it was written: its hash is that of another text';
+  return 'its content does not match its hash';
 }
 
 function placeFault(line: AuditLine, last: AuditLine | undefined): string | null {
   if (last === undefined) return null;
   if (line.hash === null) {
     if (last.hash === null) return null;
-    return `it has no hash, and stands after line ${last.seq}, which has one: it was added, or its hash was taken away`;
+    return `it has no hash, but follows line ${last.seq}, which has one: it was added, or its hash was removed`;
   }
   if (last.hash !== null && line.seq > last.seq + 1)
     return `lines from ${last.seq + 1} to ${line.seq - 1}, before it, are missing`;
   if (line.prev === last.hash) return null;
-  return `it does not follow line ${last.seq}: one of the two was changed, added or put in another place`;
+  return `it does not follow line ${last.seq}: one of the two was changed, added or moved`;
 }
 
 /**
  * Compares an older copy with the coordinator's lines. Neither may have a fault of its own.
- * @returns the first line of the copy that differs or is missing; null: none. Lines older than all that the coordinator keeps are not compared.
+ * @returns the copy's first line that differs or is missing, or null. Lines that the coordinator pruned are skipped.
  */
 export function copyFault(copy: readonly AuditLine[], kept: readonly AuditLine[]): AuditFault | null {
   const oldest = kept.at(0)?.seq ?? 1;

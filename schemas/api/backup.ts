@@ -1,4 +1,4 @@
-/** A backup is a whole copy of a cluster (copy.ts), as a standby reads it first. These are its contents, and the answers to a restore and a deletion. */
+/** A backup, which is a full snapshot of a cluster (copy.ts), and the responses to a restore and a deletion. */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 import { copyPageSchema } from './copy.ts';
@@ -13,7 +13,7 @@ const wholeCopySchema = z
   .array(copyPageSchema)
   .refine(
     (pages) => pages.findLastIndex(({ anew }) => anew) === 0 && pages.at(-1)?.whole === true,
-    'must be the pages of one whole copy: the first alone has `anew`, the last has `whole`',
+    'must be the pages of one full snapshot: only the first has `anew`, the last has `whole`',
   );
 
 export const backupSchema = z.object({
@@ -30,25 +30,25 @@ export const restoredSchema = z.object({
   cluster: nameSchema,
   dryRun: z.boolean(),
   /**
-   * What the coordinator had under this name. `same`: the cluster of the backup. `empty`: another one without nodes and document. `unreadable`: data of a
-   * newer release.
+   * The coordinator's previous data under this name. `same`: the backup's cluster. `empty`: another cluster without
+   * nodes or document. `unreadable`: data of a newer release.
    */
   replaces: z.enum(['nothing', 'same', 'empty', 'unreadable']),
-  /** Of the document in the backup. */
+  /** The revision in the backup. */
   revision: z.int(),
-  /** Of the document that the coordinator had; null: none that it could read. */
+  /** The coordinator's previous revision. Null if it had no readable one. */
   replacedRevision: z.int().nullable(),
-  /** The coordinator's events and audit continue those of the backup, and stay. Otherwise the backup's take their place. */
+  /** True if the coordinator's events and audit log extend the backup's, and are kept. Otherwise they are replaced. */
   keepsLogs: z.boolean(),
-  /** Names of tokens that work again because the backup has them. The coordinator cannot know whether they were revoked since. */
+  /** Names of tokens that become valid again. The coordinator cannot know whether they were revoked since. */
   restoredTokens: z.array(z.string()),
   /** Names of tokens in the backup that the coordinator no longer had. They stay revoked. */
   revokedTokens: z.array(z.string()),
   /** Ids of webhooks that the backup lacks, and that are removed. */
   removedWebhooks: z.array(z.string()),
   /**
-   * Only in a dry run on Cloudflare's free plan: the restore would write about so many rows, which is more than are spare today. `spare`: the limit, less
-   * what the clusters will have used by 00:00 UTC.
+   * In a dry run on Cloudflare's free plan, if the estimated row writes exceed today's remaining quota. `spare` is the
+   * limit minus the forecast for 00:00 UTC.
    */
   exceedsFreePlan: z.object({ rows: z.int(), spare: z.int() }).optional(),
 });
@@ -63,7 +63,7 @@ export const clusterDeletedSchema = z.object({
   ...deletionSchema.shape,
 });
 
-/** The answer to `dryRun`: the cluster could be deleted now. */
+/** The response to `dryRun`: the cluster could be deleted now. */
 export const deletableSchema = z.object({
   schema: z.literal('holdfast/cluster-deletable/v1'),
   name: nameSchema,

@@ -1,22 +1,22 @@
-/** The copy that a standby keeps of a cluster: rows of its databases, page by page (worker/cluster/copy/). */
+/** Replication to a standby: the rows of a cluster's databases, in pages (worker/cluster/copy/). */
 import * as z from 'zod';
 
 const valueSchema = z.union([z.string(), z.number(), z.null()]);
 const keySchema = z.union([z.string(), z.number()]);
 
-/** What a cluster keeps on disk, each in an object of its own. */
+/** A cluster's databases, each in its own Durable Object. */
 export const COPIED_PARTS = ['cluster', 'webhooks'] as const;
 export type CopiedPart = (typeof COPIED_PARTS)[number];
 
 export const copyPageSchema = z.object({
   schema: z.literal('holdfast/copy/v1'),
-  /** Of the database. */
+  /** The database's schema version. */
   version: z.int(),
-  /** The copy begins anew: whatever was copied before counts no more. */
+  /** A full snapshot starts with this page, and replaces all earlier pages. */
   anew: z.boolean(),
-  /** With this page the copy is whole, as the database was at one moment. Before, it is a mixture. */
+  /** The replica is consistent after this page. */
   whole: z.boolean(),
-  /** Pass as `after` for what comes next. */
+  /** Pass as `after` for the next page. */
   next: z.string(),
   /** To be written in this order. */
   changes: z.array(
@@ -24,7 +24,7 @@ export const copyPageSchema = z.object({
       table: z.string(),
       columns: z.array(z.string()),
       rows: z.array(z.array(valueSchema)),
-      /** Keys of rows that are gone. */
+      /** Keys of deleted rows. */
       gone: z.array(keySchema),
     }),
   ),
@@ -32,7 +32,7 @@ export const copyPageSchema = z.object({
 export type CopyPage = z.infer<typeof copyPageSchema>;
 export type CopiedChange = CopyPage['changes'][number];
 
-/** What a standby writes at once: pages up to one that makes the copy whole. */
+/** The pages that a standby writes at once, up to one that is `whole`. */
 export const takenPagesSchema = z.array(copyPageSchema).min(1);
 
 export type CopiedRow = Readonly<Record<string, z.infer<typeof valueSchema> | undefined>>;

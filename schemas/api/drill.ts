@@ -1,37 +1,34 @@
-/** What drills find: `holdfast drill coordinator`, and `holdfast drill GROUP`. */
+/** The results of `holdfast drill coordinator`, and `holdfast drill GROUP`. */
 import * as z from 'zod';
 import { DRILL_MAX_MS, DRILL_STAY_MAX_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { dueSchema } from './schedule.ts';
 import { outageWindowsSchema } from './status.ts';
 
-/** `forMs` left out: two minutes. */
+/** `forMs` defaults to two minutes. */
 export const drillSchema = z.strictObject({ forMs: z.int().positive().max(DRILL_MAX_MS).optional() });
 
 export const drilledSchema = z.object({
-  /** How long each agent judges its groups. */
+  /** How long each agent simulates the outage. */
   forMs: z.int(),
-  /** Nodes that have done so for the whole time. */
+  /** Nodes that have completed the drill. */
   done: z.array(nameSchema),
-  /** As they were at the beginning. Left out: no group had another voter than its owner. */
+  /** The windows when the drill began. Absent if no group had a voter besides its owner. */
   windows: outageWindowsSchema.optional(),
   groups: z.record(
     z.string(),
     z.object({
-      /**
-       * Without the coordinator it `goes-on` or `stops`. `unknown`: nobody could tell. `idle`: nobody ran it, so there was nothing to lose. While the drill is
-       * running this is what is known so far.
-       */
+      /** The group's fate without the coordinator; provisional during the drill. `idle`: it was not running. */
       verdict: z.enum(['goes-on', 'stops', 'unknown', 'idle']),
-      /** Who ran it; null: nobody, or each of its nodes. */
+      /** The owner. Null if there was none, or the group runs everywhere. */
       node: nameSchema.nullable(),
       /** With `stops`: how long after the beginning. */
       afterMs: z.int().optional(),
-      /** With `stops`: its document wants that (`requires: uplink`), so it is no failure of the drill. */
+      /** With `stops`: intended by the document (`requires: uplink`), so the drill does not fail. */
       wanted: z.literal(true).optional(),
-      /** Why, in words. */
+      /** The reason, as text. */
       reason: z.string().optional(),
-      /** With `goes-on`: nodes that must not be lost as well, because their agents are too old to abstain. Left out: none. */
+      /** With `goes-on`: nodes that must stay up, because their agents are too old to abstain. */
       needs: z.array(nameSchema).optional(),
     }),
   ),
@@ -39,7 +36,7 @@ export const drilledSchema = z.object({
 export type Drilled = z.infer<typeof drilledSchema>;
 export type DrilledGroup = Drilled['groups'][string];
 
-/** `to` left out: the best other node. `stayMs` left out: ten seconds. `at` left out: now. */
+/** Defaults: the best other node, ten seconds, now. */
 export const groupDrillSchema = z.strictObject({
   to: nameSchema.optional(),
   stayMs: z.int().nonnegative().max(DRILL_STAY_MAX_MS).optional(),
@@ -55,23 +52,23 @@ export const roundTripSchema = z.object({
   phase: z.enum(['out', 'away', 'back', 'home']),
   /** When the phase began. */
   since: z.iso.datetime(),
-  /** The node that ran the group before; null: the drill waits for its time. */
+  /** The original owner. Null while the drill is only scheduled. */
   home: nameSchema.nullable(),
   /** Other groups that the moves interrupt. */
   along: z.array(z.string()),
-  /** The moves that have arrived. */
+  /** The completed moves. */
   moves: z.array(
     z.object({
       from: nameSchema,
       to: nameSchema,
-      /** From the order until the group was served again. Clients waited at most so long. */
+      /** From the request until the group was served again: an upper bound of the outage. */
       outageMs: z.int(),
       /** How long each resource took to stop, and to start. Agents of older versions do not measure that. */
       stops: tookSchema,
       starts: tookSchema,
     }),
   ),
-  /** What went wrong, in words. */
+  /** The problems found, as text. */
   findings: z.array(z.string()),
 });
 export type RoundTrip = z.infer<typeof roundTripSchema>;

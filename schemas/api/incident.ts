@@ -24,21 +24,21 @@ export const incidentSchema = z.object({
   trigger: z.string(),
   /** `trigger` without the event's kind and node. Older coordinators omit it. */
   triggerDetail: z.string().optional(),
-  /** Of the grant that ended it; null where none did. */
+  /** The cause of the grant that ended the incident, if any. */
   cause: z.enum(causes).nullable(),
   /** The node that served the group last. */
   from: nameSchema.nullable(),
   to: nameSchema.nullable(),
   /**
-   * As its clients saw it at most: from when it was last served, as far as is known, to when it was served again; null while it is open. A
-   * resource that failed up to INCIDENT_SIGN_MS before it was given up counts from its failure.
+   * An upper bound of the outage, from last known service to recovery; null while it lasts. It counts from a resource's
+   * failure, if that was at most INCIDENT_SIGN_MS before the node gave up.
    */
   outageMs: z.int().nullable(),
-  /** When the group was last served, as far as is known. Left out by coordinators of older versions. */
+  /** When the group was last served, as far as is known. Older coordinators omit it. */
   lastServedAt: at.optional(),
-  /** All groups concerned, if several; the other fields are of the one with the longest outage. */
+  /** All affected groups, if several. The other fields describe the longest outage. */
   groups: z.array(nameSchema).optional(),
-  /** Those of `groups` that are not served yet, if others are again. */
+  /** The groups that are still unserved, if others have recovered. */
   unserved: z.array(nameSchema).optional(),
   /** A document that changed the group just before, and may be the cause. `by`: the token's name; null: unknown. */
   applied: z.object({ revision: z.int(), at, by: z.string().nullable() }).optional(),
@@ -56,7 +56,7 @@ export const incidentStorySchema = z.object({
   incident: incidentSchema,
   /** One for each group, if several. */
   outages: z.array(incidentSchema).optional(),
-  /** The last renewal of the owner before; null: unknown. */
+  /** The previous owner's last renewal, if known. */
   lastRenewalAt: at.nullable(),
   /** The grants made meanwhile, each with every candidate and its reasons; oldest first. */
   grants: z.array(decisionSchema),

@@ -1,4 +1,4 @@
-/** Errors of the API, as every route answers them. */
+/** The error responses of the API. */
 import * as z from 'zod';
 
 /** HTTP status and title, by problem code. */
@@ -7,8 +7,8 @@ export const PROBLEMS = {
   'invalid-configuration': { status: 422, title: 'The configuration was refused' },
   'invalid-value': { status: 422, title: 'A value was refused' },
   unauthorized: { status: 401, title: 'Not authenticated' },
-  'not-found': { status: 404, title: 'There is nothing here' },
-  'method-not-allowed': { status: 405, title: 'Not with this method' },
+  'not-found': { status: 404, title: 'Not found' },
+  'method-not-allowed': { status: 405, title: 'Method not allowed' },
   'body-too-large': { status: 413, title: 'The body is too large' },
   'unsupported-media-type': { status: 415, title: 'The content type is not supported' },
   'cluster-exists': { status: 409, title: 'The cluster exists' },
@@ -34,9 +34,9 @@ export const PROBLEMS = {
   'not-possible': { status: 409, title: 'Not possible now' },
   'too-many-requests': { status: 429, title: 'Too many requests' },
   'key-unknown': { status: 409, title: 'The node knows the cluster by another key' },
-  'nonce-stale': { status: 401, title: 'The nonce is not good (any more)' },
-  'signature-invalid': { status: 401, title: 'The signature does not fit' },
-  'version-unsupported': { status: 426, title: 'The protocol version is not served' },
+  'nonce-stale': { status: 401, title: 'The nonce is invalid or expired' },
+  'signature-invalid': { status: 401, title: 'The signature is invalid' },
+  'version-unsupported': { status: 426, title: 'The protocol version is not supported' },
   internal: { status: 500, title: 'The coordinator failed' },
   standby: { status: 503, title: 'This coordinator is a standby' },
 } as const;

@@ -1,4 +1,4 @@
-/** Each role includes those before it. `viewer` reads, `operator` acts on groups and nodes, `admin` changes the configuration and tokens. */
+/** Each role includes the previous: `viewer` reads, `operator` acts on groups and nodes, `admin` changes the rest. */
 export const roles = ['viewer', 'operator', 'admin'] as const;
 export type Role = (typeof roles)[number];
 

@@ -40,7 +40,7 @@ const operation = { ...done, status: 202, response: api.operationSchema, respons
 
 export const ROUTES = {
   health: route('GET', '/healthz', 'public', {
-    summary: 'Is the coordinator there, and can it write?',
+    summary: 'Check that the coordinator is up and can write',
     response: api.healthSchema,
   }),
   listClusters: route('GET', '/v1/clusters', 'admin', {
@@ -48,7 +48,7 @@ export const ROUTES = {
     response: api.clusterListSchema,
   }),
   createCluster: route('POST', '/v1/clusters', 'admin', {
-    summary: 'Make a cluster',
+    summary: 'Create a cluster',
     body: api.createClusterSchema,
     status: 201,
     response: api.clusterCreatedSchema,
@@ -82,18 +82,18 @@ export const ROUTES = {
     response: versionsSchema,
   }),
   getConfiguration: route('GET', `${CLUSTER}/config`, 'viewer', {
-    summary: 'The configuration in force, or an older revision; with `Accept: application/yaml` the document alone',
+    summary: 'Get the current configuration, or an older revision; with `Accept: application/yaml` the document alone',
     query: { revision: integer(1) },
     response: api.configurationSchema,
     responseHeaders: ['etag'],
     conditional: true,
   }),
   listRevisions: route('GET', `${CLUSTER}/config/history`, 'viewer', {
-    summary: 'The revisions of the configuration that are kept, newest first',
+    summary: 'List the stored revisions, newest first',
     response: api.revisionListSchema,
   }),
   applyConfiguration: route('PUT', `${CLUSTER}/config`, 'admin', {
-    summary: 'Put a configuration in force, or only plan it (dryRun)',
+    summary: 'Apply a configuration, or only plan it (dryRun)',
     query: { dryRun: flag, acceptRisk, confirmMs: integer(CONFIRM_MIN_MS, CONFIRM_MAX_MS) },
     body: 'document',
     response: api.appliedSchema.or(api.planSchema),
@@ -109,37 +109,37 @@ export const ROUTES = {
     problems: ['not-possible'],
   }),
   planConfiguration: route('POST', `${CLUSTER}/config/plan`, 'viewer', {
-    summary: 'What a configuration would change; changes nothing',
+    summary: 'Plan a configuration; changes nothing',
     query: { acceptRisk },
     body: 'document',
     response: api.planSchema,
     problems: ['invalid-configuration'],
   }),
   getStatus: route('GET', `${CLUSTER}/status`, 'viewer', {
-    summary: 'Groups and nodes as they are now',
+    summary: 'Get the status of groups and nodes',
     response: api.statusAnswerSchema,
     clientResponse: api.statusSchema,
   }),
   listEvents: route('GET', `${CLUSTER}/events`, 'viewer', {
-    summary: 'Events after a sequence number, or the newest; with wait, as soon as there is one',
+    summary: 'List events after a sequence number, or the newest; `wait` makes it a long poll',
     query: { after: integer(0), limit: integer(1, MAX_EVENTS_PER_PAGE), wait },
     response: api.eventPageSchema,
     clientResponse: api.eventPageSchema.extend({ events: z.array(eventSchema.extend({ kind: z.string() })) }),
     streams: eventSchema,
   }),
-  getMetrics: route('GET', `${CLUSTER}/metrics`, 'viewer', { summary: 'The cluster as Prometheus reads it' }),
+  getMetrics: route('GET', `${CLUSTER}/metrics`, 'viewer', { summary: 'Get Prometheus metrics' }),
   listFailures: route('GET', `${CLUSTER}/simulate`, 'viewer', {
-    summary: 'What each single failure would do now',
+    summary: 'Predict the effect of each single failure',
     response: api.failuresSchema,
   }),
   simulate: route('POST', `${CLUSTER}/simulate`, 'viewer', {
-    summary: 'What would become of each group; changes nothing',
+    summary: 'Predict the effect of a scenario on each group; changes nothing',
     body: api.simulateSchema,
     response: api.simulationSchema,
     problems: ['invalid-configuration', 'node-unknown', 'not-possible'],
   }),
   why: route('GET', `${GROUP}/why`, 'viewer', {
-    summary: 'Every node with its reasons, and the last grant of the group',
+    summary: 'Explain a group’s placement and its last grant',
     response: api.whySchema,
   }),
   moveGroup: route('POST', `${GROUP}/move`, 'operator', {
@@ -155,17 +155,17 @@ export const ROUTES = {
   stopGroup: route('POST', `${GROUP}/stop`, 'operator', { ...operation, summary: 'Stop a group until it is started' }),
   startGroup: route('POST', `${GROUP}/start`, 'operator', {
     ...operation,
-    summary: 'Start a group that was stopped, or try one again that failed',
+    summary: 'Start a stopped group, or retry a failed one',
   }),
   restartGroup: route('POST', `${GROUP}/restart`, 'operator', {
     ...operation,
-    summary: 'Restart a group in place, or one resource of it with what depends on it',
+    summary: 'Restart a group in place, or one resource and its dependents',
     body: api.restartSchema,
   }),
-  cleanUpGroup: route('POST', `${GROUP}/cleanup`, 'operator', { ...done, summary: 'Forgive the failures of a group' }),
+  cleanUpGroup: route('POST', `${GROUP}/cleanup`, 'operator', { ...done, summary: 'Clear the failures of a group' }),
   pauseGroup: route('POST', `${GROUP}/pause`, 'operator', {
     ...done,
-    summary: 'Start and stop nothing of a group until the pause ends',
+    summary: 'Leave a group unmanaged until the pause ends',
     body: api.pauseSchema,
   }),
   resumeGroup: route('POST', `${GROUP}/resume`, 'operator', { ...done, summary: 'End the pause of a group' }),
@@ -175,7 +175,7 @@ export const ROUTES = {
     body: api.pauseSchema,
   }),
   resumeCluster: route('POST', `${CLUSTER}/resume`, 'operator', { ...done, summary: 'End every pause' }),
-  listNodes: route('GET', `${CLUSTER}/nodes`, 'viewer', { summary: 'The nodes', response: api.nodesSchema }),
+  listNodes: route('GET', `${CLUSTER}/nodes`, 'viewer', { summary: 'List the nodes', response: api.nodesSchema }),
   removeNode: route('DELETE', NODE, 'admin', {
     ...done,
     summary: 'Remove a node; its key is refused at once',
@@ -184,7 +184,7 @@ export const ROUTES = {
     problems: ['node-owns-groups', 'not-possible'],
   }),
   createJoinToken: route('POST', `${NODE}/token`, 'admin', {
-    summary: 'Make a token by which one machine joins, once, as this node',
+    summary: 'Create a one-time join token for this node',
     body: api.createTokenSchema,
     status: 201,
     response: api.tokenCreatedSchema,
@@ -199,35 +199,35 @@ export const ROUTES = {
   readyNode: route('POST', `${NODE}/ready`, 'operator', { ...done, summary: 'End standby and maintenance of a node' }),
   maintainNode: route('POST', `${NODE}/maintenance`, 'operator', {
     ...done,
-    summary: 'Leave what a node runs as it is until the maintenance ends',
+    summary: 'Leave a node’s groups unmanaged until the maintenance ends',
     body: api.pauseSchema,
   }),
   confirmNodeDead: route('POST', `${NODE}/confirm-dead`, 'operator', {
     ...done,
-    summary: 'An operator’s word that a machine is powered off',
+    summary: 'Confirm that a node is powered off',
     body: api.confirmDeadSchema,
     problems: ['node-alive', 'not-possible'],
   }),
   drill: route('POST', `${CLUSTER}/drill`, 'operator', {
     ...operation,
-    summary: 'Find out whether each group would go on if the coordinator were away; changes nothing',
+    summary: 'Test whether each group would survive a coordinator outage; changes nothing',
     body: api.drillSchema,
   }),
   listDrills: route('GET', `${CLUSTER}/drills`, 'viewer', {
-    summary: 'The reports of the last drill of the coordinator and of each group',
+    summary: 'List the reports of the last drill of the coordinator and of each group',
     response: api.operationListSchema,
   }),
   listOperations: route('GET', `${CLUSTER}/operations`, 'viewer', {
-    summary: 'The newest operations',
+    summary: 'List recent operations',
     response: api.operationListSchema,
   }),
   getOperation: route('GET', `${CLUSTER}/operations/:operation`, 'viewer', {
-    summary: 'An operation; with wait, when it has ended or the time is up',
+    summary: 'Get an operation; `wait` makes it a long poll for its end',
     query: { wait },
     response: api.operationSchema,
   }),
   cancelOperation: route('POST', `${CLUSTER}/operations/:operation/cancel`, 'operator', {
-    summary: 'Take back what an operation has not done yet',
+    summary: 'Cancel an operation; completed steps are not undone',
     body: empty,
     response: api.operationSchema,
     problems: ['not-possible'],
@@ -237,7 +237,7 @@ export const ROUTES = {
     summary: 'After a restore of the coordinator’s data: grant again without waiting for every node',
   }),
   getNodeUrl: route('GET', `${CLUSTER}/node-url`, 'viewer', {
-    summary: 'The URL to which the nodes were sent last, and which of them have moved',
+    summary: 'Get the URL last sent to the nodes, and which of them have switched',
     response: urlProgressSchema,
   }),
   setNodeUrl: route('POST', `${CLUSTER}/node-url`, 'admin', {
@@ -246,38 +246,38 @@ export const ROUTES = {
     response: urlProgressSchema,
   }),
   listKeys: route('GET', `${CLUSTER}/keys`, 'viewer', {
-    summary: 'The keys by which nodes know the cluster, newest first',
+    summary: 'List the cluster’s public keys, newest first',
     response: api.clusterKeysSchema,
   }),
   rotateKey: route('POST', `${CLUSTER}/keys/rotate`, 'admin', {
-    summary: 'Make the next key; the one before it is deleted when every node trusts the new one',
+    summary: 'Rotate the cluster’s key; the previous key is deleted when every node trusts the new one',
     body: empty,
     response: api.clusterKeysSchema,
     problems: ['not-possible'],
   }),
   listIncidents: route('GET', `${CLUSTER}/incidents`, 'viewer', {
-    summary: 'Each time a group was not served, newest first',
+    summary: 'List incidents, newest first',
     response: incidentListSchema,
   }),
   getIncident: route('GET', `${CLUSTER}/incidents/:incident`, 'viewer', {
-    summary: 'One incident as a story; `last`: the newest',
+    summary: 'Get an incident with its timeline; `last` is the newest',
     response: incidentStorySchema,
   }),
   forgetStandby: route('DELETE', `${CLUSTER}/standbys/:standby`, 'admin', {
-    summary: 'A standby coordinator, by its host, is gone for good: warn of its silence no more',
+    summary: 'Stop monitoring a standby coordinator, by its host',
     response: api.doneSchema,
     problems: ['not-found'],
   }),
   me: route('GET', `${CLUSTER}/me`, 'viewer', {
-    summary: 'Whose token the request has, and what it may do',
+    summary: 'Get the name and permissions of the request’s token',
     response: access.meSchema,
   }),
   listTokens: route('GET', `${CLUSTER}/tokens`, 'admin', {
-    summary: 'The tokens of people and machines',
+    summary: 'List the API tokens',
     response: access.accessTokenListSchema,
   }),
   createToken: route('POST', `${CLUSTER}/tokens`, 'admin', {
-    summary: 'Make a token with a role; the answer has it, once',
+    summary: 'Create a token with a role; only this response contains its secret',
     body: access.createAccessTokenSchema,
     status: 201,
     response: access.accessTokenCreatedSchema,
@@ -289,36 +289,35 @@ export const ROUTES = {
     response: api.doneSchema,
   }),
   listAudit: route('GET', `${CLUSTER}/audit`, 'admin', {
-    summary: 'Who changed what: after a sequence number, or the newest',
+    summary: 'List audit entries after a sequence number, or the newest',
     query: { after: integer(0), limit: integer(1, access.MAX_AUDIT_PER_PAGE) },
     response: access.auditPageSchema,
   }),
   listAuditChain: route('GET', `${CLUSTER}/audit/chain`, 'admin', {
-    summary:
-      'The lines of the audit as they are kept, each with the hash of the one before: after a sequence number, or from the oldest',
+    summary: 'List the hash-chained audit lines after a sequence number, or from the oldest',
     query: { after: integer(0), limit: integer(1, access.MAX_AUDIT_PER_PAGE) },
     response: auditChainPageSchema,
     clientResponse: anyAuditChainPageSchema,
   }),
   listWebhooks: route('GET', `${CLUSTER}/webhooks`, 'admin', {
-    summary: 'The webhooks, and whether they arrive',
+    summary: 'List the webhooks and their delivery state',
     response: webhook.webhookListSchema,
   }),
   createWebhook: route('POST', `${CLUSTER}/webhooks`, 'admin', {
-    summary: 'Tell a receiver of events; the answer has the secret, once',
+    summary: 'Create a webhook; only this response contains its secret',
     body: webhook.createWebhookSchema,
     status: 201,
     response: webhook.webhookCreatedSchema,
     responseHeaders: ['location'],
     problems: ['not-possible'],
   }),
-  getWebhook: route('GET', WEBHOOK, 'admin', { summary: 'A webhook', response: webhook.webhookSchema }),
+  getWebhook: route('GET', WEBHOOK, 'admin', { summary: 'Get a webhook', response: webhook.webhookSchema }),
   deleteWebhook: route('DELETE', WEBHOOK, 'admin', {
-    summary: 'Tell this receiver nothing any more',
+    summary: 'Delete a webhook',
     response: api.doneSchema,
   }),
   listDeliveries: route('GET', `${WEBHOOK}/deliveries`, 'admin', {
-    summary: 'The newest attempts',
+    summary: 'List recent delivery attempts',
     response: webhook.deliveriesSchema,
   }),
   testWebhook: route('POST', `${WEBHOOK}/test`, 'admin', {
@@ -327,17 +326,17 @@ export const ROUTES = {
     response: webhook.deliverySchema,
   }),
   enableWebhook: route('POST', `${WEBHOOK}/enable`, 'admin', {
-    summary: 'Let a disabled webhook deliver again',
+    summary: 'Enable a disabled webhook',
     body: empty,
     response: webhook.webhookSchema,
   }),
   replayWebhook: route('POST', `${WEBHOOK}/replay`, 'admin', {
     ...done,
-    summary: 'Send a notice that was delivered once more',
+    summary: 'Send a delivered notice again',
     body: webhook.replaySchema,
   }),
   rotateWebhookSecret: route('POST', `${WEBHOOK}/rotate-secret`, 'admin', {
-    summary: 'Make a new secret; for a day the old one signs as well',
+    summary: 'Create a new secret; the old one also signs for a day',
     body: empty,
     response: webhook.webhookSecretSchema,
     problems: ['not-possible'],

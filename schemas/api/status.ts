@@ -31,7 +31,7 @@ export type NodeState = (typeof nodeStates)[number];
 
 /** A pause of a group or the maintenance of a node. */
 const pausedSchema = z.object({ since: at, until: at, reason: z.string() });
-/** A resource failed, and by its policy a person decides. `hold`: the owner touches nothing. `stop`: the group was stopped and starts nowhere. */
+/** A resource failure that waits for an operator. `hold`: the group is unmanaged. `stop`: it is stopped everywhere. */
 const haltedSchema = z.object({
   kind: z.enum(['hold', 'stop']),
   node: nameSchema,
@@ -40,40 +40,42 @@ const haltedSchema = z.object({
   since: at,
 });
 
-/** What the loss of a node costs around an outage of the coordinator. */
+/** The time windows in which a node loss and a coordinator outage interact. */
 export const outageWindowsSchema = z.object({
   /** A lost node stays a voter for this time. An outage that begins meanwhile stops the group. */
   voterTimeoutMs: z.int(),
-  /** After this time of an outage all voters have abstained; before, a lost voter stops the group. Null: not all of them abstain. */
+  /**
+   * All voters have abstained this long into an outage; until then a lost voter stops the group. Null: some never do.
+   */
   abstainAfterMs: z.int().nullable(),
-  /** After this time the first voter has abstained, and a lost owner may have to boot or be confirmed dead. Null: none abstains. */
+  /** The first voter abstains after this time; a lost owner may then have to boot or be confirmed dead. Null: never. */
   failoverWithinMs: z.int().nullable(),
-  /** Voters whose older agents abstain sooner than the document says. Left out: none. */
+  /** Voters whose older agents abstain sooner than the document says. */
   early: z.array(nameSchema).optional(),
-  /** Nodes whose agents are too old for abstentions. Left out: none. */
+  /** Nodes whose agents are too old for abstentions. */
   unable: z.array(nameSchema).optional(),
 });
 export type OutageWindows = z.infer<typeof outageWindowsSchema>;
 
 /** What would happen to a group if the coordinator became unreachable now, or its owner failed. */
 const outageSchema = z.object({
-  /** It would keep running without the coordinator: every other voter has promised its owner to keep out. */
+  /** The group would keep running without the coordinator: its owner has the promises of all other voters. */
   survives: z.boolean(),
-  /** It would also outlive the loss of every other node as soon as the outage is noticed. With a later abstention only `windows` is set. */
+  /** It would also survive losing all peers, once the outage is detected. Later abstentions set only `windows`. */
   alone: z.literal(true).optional(),
-  /** Left out: it does not run by the promises of other voters. */
+  /** Absent if the group does not depend on the promises of other voters. */
   windows: outageWindowsSchema.optional(),
-  /** If its owner is lost, another node may be granted it. False if the owner is the only voter, or all others still abstain. */
+  /** Another node may take over from a lost owner. False if the owner is the only voter, or all others abstain. */
   takeover: z.boolean(),
   /** V: the owner needs the promises of these, and only these may take over from it. Empty without an owner. */
   voters: z.array(nameSchema),
-  /** Voters that still keep out since an outage of the coordinator, and so would not take over. Left out: none. */
+  /** Voters that still abstain after a coordinator outage, and so would not take over. */
   abstaining: z.array(nameSchema).optional(),
-  /** By the document, it stops when its owner loses the coordinator. */
+  /** The document requires the group to stop when its owner loses the coordinator. */
   requires: z.literal('uplink').optional(),
-  /** These values will change in a moment: the coordinator or the group has just started, or the voters are changing. */
+  /** The values are provisional: the coordinator or the group has just started, or the voters are changing. */
   settling: z.literal(true).optional(),
-  /** What is missing, in words. */
+  /** Why `survives` or `takeover` is false, as text. */
   reason: z.string().optional(),
 });
 export type Outage = z.infer<typeof outageSchema>;
@@ -87,47 +89,47 @@ const replicationSchema = z.object({
    * `not-replicating`: it has no link or lags, and is not promoted. `suspect`: it has crashed or restarted, and may have lost data.
    */
   state: z.enum(replicationStates),
-  /** Left out, as the next three: it does not run, or the probe fails. */
+  /** Absent, like the next three fields, if the instance is stopped or the probe fails. */
   link: z.enum(LINKS).optional(),
   /** Names a history of writes. Positions of different timelines do not compare. */
   timeline: z.string().optional(),
   /** In the database's own unit: bytes for PostgreSQL and Redis, transactions for Galera. */
   position: z.int().optional(),
-  /** How far it is behind the primary at least, in the same unit. */
+  /** A lower bound of the distance to the primary, in the same unit. */
   lag: z.int().optional(),
-  /** The primary acknowledges no write that it, or another synchronous standby, does not have. */
+  /** The primary acknowledges a write only after this or another synchronous standby has it. */
   synchronous: z.literal(true).optional(),
-  /** `recovering`: the server replays its log. `partitioned`: it has no quorum. `crashed`: it does not start until a person has repaired it. */
+  /** `recovering`: replaying its log. `partitioned`: no quorum. `crashed`: needs a manual repair before it starts. */
   condition: z.enum(CONDITIONS).optional(),
   /** Why the probe fails. */
   error: z.string().optional(),
 });
 export type ReplicationShown = z.infer<typeof replicationSchema>;
 
-/** Of a group that runs on each node of `on`, without a lease: its `owner` is null. */
+/** The state of a group that runs on each node of `on`, without a lease: its `owner` is null. */
 const everywhereSchema = z.object({
-  /** The only node that may take down what runs, to take up a change. Left out: none has to. */
+  /** The rollout slot: the only node that may stop resources to apply a change. Absent if no node needs it. */
   turn: z.object({ node: nameSchema, since: at }).optional(),
-  /** Who waits for whom, and what ends that, in words. Left out: no node waits. */
+  /** The blocker of the rollout and its fix, as text. Absent if no node waits. */
   heldUp: z.string().optional(),
   nodes: z.record(
     z.string(),
     z.object({
-      /** It runs there, and no check has yet to succeed. */
+      /** The instance runs, and no check awaits its first success. */
       served: z.boolean(),
-      /** As the node says; null: it has said nothing, or is lost. */
+      /** The reported state. Null if the node has not reported or is lost. */
       state: z.enum(runStates).nullable(),
-      /** Why it is not served there. */
+      /** Why the instance is not served. */
       reason: z.string().optional(),
-      /** Of a group with a promotable agent, while the node reports. */
+      /** Present for a promotable agent, while the node reports. */
       role: z.enum(ROLES).optional(),
       /** The promotion score that the agent has set: a number, or `-INFINITY`. */
       score: z.string().optional(),
-      /** Left out: there is no probe for its agent, or the node's Holdfast is older. */
+      /** Absent if the resource agent has no probe, or the node runs an older Holdfast. */
       replication: replicationSchema.optional(),
-      /** The revision by which the node runs it. */
+      /** The revision that the instance runs. */
       revision: z.int().optional(),
-      /** It waits for its turn to take up a change. */
+      /** The instance waits for the rollout slot to apply a change. */
       waits: z.boolean().optional(),
       resources: z.array(resourceReportSchema),
     }),
@@ -135,10 +137,10 @@ const everywhereSchema = z.object({
 });
 export type EverywhereShown = z.infer<typeof everywhereSchema>;
 
-const doubtsSchema = {
+const serviceFields = {
   /**
-   * How long its owner has been silent. It served the group when last heard, and may still: its reports are overdue, or it is lost and was to leave
-   * the group alone (a pause or maintenance). Left out: the state is known.
+   * Time since the last contact with an owner that may still serve the group: its reports are overdue, or it was lost
+   * during a pause or maintenance. Absent if the state is known.
    */
   unheardMs: z.int().optional(),
   /** Critical resources that are down while the group is paused: although `degraded`, it is not served. */
@@ -148,9 +150,9 @@ const doubtsSchema = {
 /** A resource as the document has it, whether it runs or not. */
 const partSchema = z.object({
   id: nameSchema,
-  /** Its key in the document: `vip`, `service`, `ocf`, …; `onStart` or `onStop` of the scripts of a group, which are one resource, its last. */
+  /** The key in the document: `vip`, `service`, …. A group's `onStart` and `onStop` scripts are one, last resource. */
   kind: z.string(),
-  /** Where clients find it, without prefix lengths. Left out: it has no address. */
+  /** The resource's service addresses, if any, without prefix lengths. */
   addresses: z.array(z.string()).optional(),
 });
 export type Part = z.infer<typeof partSchema>;
@@ -178,8 +180,8 @@ export const statusSchema = z.object({
   at,
   revision: z.int(),
   /**
-   * How fast a failure is seen: an owner renews its leases every `renewMs`, and `takeoverMs` after its last renewal another node may start its
-   * groups. Left out by coordinators of older versions.
+   * An owner renews its leases every `renewMs`. Another node may start its groups `takeoverMs` after the last renewal.
+   * Older coordinators omit it.
    */
   timing: z.object({ renewMs: z.int(), takeoverMs: z.int() }).optional(),
   /** Present while a restored coordinator grants nothing. */
@@ -187,35 +189,35 @@ export const statusSchema = z.object({
     .object({
       since: at,
       waitingFor: z.array(nameSchema),
-      /** The revision that nodes have, if it is later than the restored one: the newest document has to be applied again. */
+      /** The nodes' revision, if newer than the restored one: that document has to be applied again. */
       revision: z.int().optional(),
       gathers: gathersSchema.optional(),
     })
     .optional(),
-  /** Present if the coordinator runs on a node of the cluster, or behind an address of it: then its failure prevents a failover. */
+  /** Present if the coordinator depends on a node or address of this cluster, whose failure would prevent failover. */
   coordinator: coordinatorPlaceSchema.optional(),
-  /** When the cluster was made. Left out by coordinators of older versions. */
+  /** When the cluster was created. Older coordinators omit it. */
   createdAt: at.optional(),
-  /** The last drill that went to its end (`holdfast drill coordinator`). Left out: there was none. */
+  /** The last completed coordinator drill, if any. */
   lastDrill: z
     .object({
       operation: z.string(),
       at,
-      /** Every group that is to go on would have gone on without the coordinator. */
+      /** Every group that should survive a coordinator outage would have. */
       passed: z.boolean(),
-      /** What it has found, in words. */
+      /** The result, as text. */
       detail: z.string(),
     })
     .optional(),
-  /** Operations that wait for their time, the earliest first. Left out: none. */
+  /** Scheduled operations, earliest first. Absent if there are none. */
   scheduled: z.array(upcomingSchema).optional(),
-  /** Present while the document in force waits for its confirmation. */
+  /** Present while the current document is unconfirmed. */
   unconfirmed: trialSchema.optional(),
-  /** Webhooks that send nothing any more, because their receivers refuse or are gone. Left out: none. */
+  /** Webhooks that were disabled because their receivers reject notices or are gone. */
   disabledWebhooks: z.array(disabledWebhookSchema).optional(),
-  /** Coordinators that stand by to replace this one. Left out: none has asked since it started. */
+  /** Standby coordinators. Absent if none has polled since this coordinator started. */
   standbys: z.array(knownStandbySchema).optional(),
-  /** What the coordinator has used of Cloudflare today. Left out: it runs elsewhere. */
+  /** Today's usage of Cloudflare's quotas. Absent on a self-hosted coordinator. */
   usage: usageSchema.optional(),
   groups: z.record(
     z.string(),
@@ -224,37 +226,37 @@ export const statusSchema = z.object({
       owner: nameSchema.nullable(),
       epoch: z.int(),
       since: at,
-      /** Why it does not run. */
+      /** Why the group does not run. */
       reason: z.string().optional(),
       /** When it was last served, as far as is known. Present while it is not served although it should be. */
       unservedSince: at.optional(),
-      ...doubtsSchema,
-      /** Present while it is paused. */
+      ...serviceFields,
+      /** Present while the group is paused. */
       paused: pausedSchema.optional(),
       /**
-       * What happens if its owner is cut off now. Present while the group is paused or its owner in maintenance, and until the owner knows of the end.
-       * `runs-on`: it keeps running. `unconfirmed`: the owner has not answered yet. `stopped`: it stops, because agent or guard are too old.
+       * The effect of cutting the owner off now. Present during a pause or maintenance, until the owner acknowledges
+       * the end. `unconfirmed`: the owner has not replied yet. `stopped`: agent or guard is too old to keep it running.
        */
       cutOff: z.enum(['runs-on', 'unconfirmed', 'stopped']).optional(),
-      /** Present until a person has cleaned up. */
+      /** Present until an operator runs `cleanup`. */
       halted: haltedSchema.optional(),
-      /** It starts only on nodes with a watchdog. Left out: it demands none. */
+      /** The group starts only on nodes with a watchdog. */
       fence: z.literal('watchdog').optional(),
       /** Beside `fence`: the node is reset whenever a lease ends without an orderly stop. */
       resetAlways: z.literal(true).optional(),
-      /** Left out: none, or it is accepted. */
+      /** Absent if there is no risk, or it is accepted. */
       risk: riskSchema.optional(),
-      /** Left out by coordinators of older versions. */
+      /** Older coordinators omit it. */
       outage: outageSchema.optional(),
-      /** Left out: it has one owner. */
+      /** Absent for a group with a single owner. */
       everywhere: everywhereSchema.optional(),
-      /** All that it is made of, in the order of their start. Left out by coordinators of older versions, and for a group that is configured no more. */
+      /** The configured resources in start order. Absent for a removed group; older coordinators omit it. */
       parts: z.array(partSchema).optional(),
-      /** What its owner reports of them; empty while it runs nowhere. */
+      /** The resource states that the owner reports. Empty while the group runs nowhere. */
       resources: z.array(resourceReportSchema),
-      /** Who would take over. */
+      /** The nodes that might take over. */
       candidates: z.array(candidateSchema),
-      /** The candidate that takes over if the owner is lost with all its groups. Left out: the first eligible one. */
+      /** The candidate that takes over if the owner is lost with all its groups. Default: the first eligible one. */
       successor: nameSchema.optional(),
       /** No node takes over if the owner is lost: the group is `after` this one, which would not run. */
       takeoverWaitsFor: nameSchema.optional(),
@@ -265,36 +267,36 @@ export const statusSchema = z.object({
     z.object({
       state: z.enum(nodeStates),
       lastSeenMs: z.int().nullable(),
-      /** Its reports are overdue, but it is not lost yet. */
+      /** The node's reports are overdue, but it is not lost yet. */
       silent: z.literal(true).optional(),
       joined: z.boolean(),
-      /** Why it does not report, if known. */
+      /** Why the node does not report, if known. */
       note: z.string().optional(),
-      /** Present while it is in maintenance. */
+      /** Present while the node is in maintenance. */
       maintenance: pausedSchema.optional(),
       agentVersion: z.string().nullable(),
-      /** Where it listens for its peers; null: unknown. Left out by older coordinators. */
+      /** The node's peer endpoint; null if unknown. Older coordinators omit it. */
       listens: peerEndpointSchema.pick({ addresses: true, port: true }).nullable().optional(),
       refusals: z.array(
         z.object({
           group: z.string(),
           resource: z.string(),
           reason: z.string(),
-          /** It could start nothing at all. Left out: the refusal is of this resource. */
+          /** The refusal is node-wide, not specific to this resource. */
           ofNode: z.boolean().optional(),
         }),
       ),
-      /** Its strays: what it still has of groups without a lease. These groups are granted to nobody meanwhile. Left out: none. */
+      /** Orphans: resources that are active without a lease. Their groups are not granted meanwhile. */
       leftovers: z.array(z.object({ group: z.string(), resource: z.string(), reason: z.string() })).optional(),
-      /** Its fencing. Left out: unknown. */
+      /** The node's fencing, if known. */
       fuse: fencingSchema.optional(),
-      /** Why it cannot keep leases as short as the document has them. Left out: it can. */
+      /** Present if the node cannot keep leases as short as the document's: the reason. */
       unkeptLease: z.string().optional(),
-      /** Its guard is of another version than its agent: an upgrade is not complete. Left out: the same version, or unknown. */
+      /** The guard's version is known to differ from the agent's: an upgrade is incomplete. */
       oldGuard: z.literal(true).optional(),
-      /** Its agent is too old to look at the checks of its groups. Left out: it does, or they have none. */
+      /** The agent is too old to run the checks that its groups have. */
       unchecked: z.literal(true).optional(),
-      /** The states of its replicated data. Left out: it has none. */
+      /** The states of the node's replicas, if any. */
       copies: z.array(copySchema).optional(),
     }),
   ),
@@ -318,7 +320,7 @@ export const whySchema = z.object({
   owner: nameSchema.nullable(),
   epoch: z.int(),
   reason: z.string().optional(),
-  ...doubtsSchema,
+  ...serviceFields,
   paused: pausedSchema.optional(),
   halted: haltedSchema.optional(),
   /** As in `status`. */

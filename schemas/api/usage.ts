@@ -1,4 +1,4 @@
-/** What a coordinator on Cloudflare has used today; messages/usage.ts has the texts. */
+/** Today's usage of Cloudflare's quotas; messages/usage.ts has the texts. */
 import * as z from 'zod';
 import { MEASURES, PLANS } from '../cloudflare.ts';
 
@@ -13,10 +13,10 @@ const measuredSchema = z.object({
   limit: z.int().nullable(),
 });
 
-/** Of all clusters of the coordinator, by its own count. Other Workers of the account share the limits and are not counted. */
+/** The coordinator's own count over all its clusters. Other Workers of the account share the limits, uncounted. */
 export const usageSchema = z.object({
   plan: z.enum(PLANS),
-  /** The variable CLOUDFLARE_PLAN names no plan, but says this. The free plan is assumed. */
+  /** An invalid value of CLOUDFLARE_PLAN. The free plan is assumed. */
   unknownPlan: z.string().optional(),
   clusters: z.int(),
   resetsAt: z.iso.datetime(),
@@ -26,9 +26,9 @@ export const usageSchema = z.object({
     durationGbS: measuredSchema,
     rowsRead: measuredSchema,
   }),
-  /** The price of a month at this pace on the paid plan, in US dollars. Left out in the first minutes of counting. */
+  /** The price of a month at this pace on the paid plan, in US dollars. Absent in the first minutes of counting. */
   monthlyUsd: z.number().optional(),
-  /** The limit that is reached first at this pace, today or tomorrow. Left out: none, or the plan is paid. */
+  /** The limit that is reached first at this pace, today or tomorrow. Absent if none is, or on the paid plan. */
   exceeds: z.object({ measure: z.enum(MEASURES), at: z.iso.datetime() }).optional(),
   /** The ledger of all clusters did not answer, so the figures may be too low. */
   incomplete: z.literal(true).optional(),

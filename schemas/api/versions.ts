@@ -1,7 +1,7 @@
-/** Which versions the parts of a cluster run. Builds with the same version number differ by their data version or their abilities. */
+/** The versions of a cluster's components. Builds of one version differ in data version or capabilities. */
 import * as z from 'zod';
 
-/** The number of the newest migration of a cluster's database (worker/cluster/migrations/). A coordinator refuses data of a higher version. */
+/** The newest migration in worker/cluster/migrations/. A coordinator refuses data of a higher version. */
 export const DATA_VERSION = 9;
 
 export const releaseSchema = z.object({ version: z.string(), dataVersion: z.int() });
@@ -24,7 +24,7 @@ export const versionsSchema = z.object({
   standbys: z.array(
     z.object({
       host: z.string(),
-      /** Null: it is too old to name its release, or has not asked since the coordinator started. */
+      /** Null if the standby is too old to send its release, or has not polled since the coordinator started. */
       release: releaseSchema.nullable(),
     }),
   ),

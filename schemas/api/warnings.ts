@@ -5,23 +5,23 @@ import { nameSchema } from '../names.ts';
 /** The risk that no node can run a group of the document, accepted by this name. */
 export const UNABLE_RISK = 'may-not-start';
 
-/** What nodes could not run of a group in a document that is not applied yet. */
+/** The preflight result for a group of a document that is not applied yet. */
 export const doubtSchema = z.object({
   cannot: z.array(
     z.object({
       node: z.string(),
       resource: z.string(),
       reason: z.string(),
-      /** It may pass at any time, such as a link that is down. */
+      /** The blocker is transient, such as a link that is down. */
       passes: z.boolean().optional(),
     }),
   ),
   can: z.array(z.string()),
-  /** Resources that nodes would leave out when they start it. */
+  /** Non-critical resources that nodes would start the group without. */
   without: z.array(z.object({ node: z.string(), resource: z.string(), reason: z.string() })).optional(),
   /** Conditions in the group's `needs` that nodes do not meet now. */
   unmet: z.array(z.object({ node: z.string(), need: z.string(), reason: z.string() })).optional(),
-  /** Changed checks that fail now of what runs there. */
+  /** Changed checks that fail against the running resources. */
   failing: z
     .array(z.object({ node: z.string(), resource: z.string(), check: z.string(), reason: z.string() }))
     .optional(),
@@ -34,7 +34,7 @@ export type Doubt = z.infer<typeof doubtSchema>;
 export const riskSchema = z.object({
   /** The name by which a document accepts it. */
   name: z.string(),
-  /** `failover: manual`, and its node is silent: it could run twice if a person moves it now and that node is not off. */
+  /** `failover: manual` with a silent owner: a move now would run the group twice, unless the owner is off. */
   manual: z.literal(true).optional(),
   resources: z.array(
     z.object({
@@ -42,7 +42,7 @@ export const riskSchema = z.object({
       type: z.string(),
       /** What the guard would leave behind, in a few words. */
       why: z.string(),
-      /** The type of resource that does the same and can be taken away. */
+      /** An equivalent resource type that the guard can stop. */
       instead: z.string().optional(),
     }),
   ),
@@ -51,17 +51,17 @@ export type Risk = z.infer<typeof riskSchema>;
 
 /** How the coordinator depends on its own cluster, which then cannot fail over. */
 export const coordinatorPlaceSchema = z.object({
-  /** It runs on the machine of this node. */
+  /** The coordinator runs on the machine of this node. */
   node: nameSchema.optional(),
-  /** Nodes reach it by an address that a group brings along. */
+  /** Nodes reach the coordinator at an address of this group. */
   address: z.object({ address: z.string(), group: z.string() }).optional(),
 });
 export type CoordinatorPlace = z.infer<typeof coordinatorPlaceSchema>;
 
-/** Of the URL only the host: the rest may be a secret. */
+/** Has only the URL's host, because the rest may be a secret. */
 export const disabledWebhookSchema = z.object({ id: z.string(), host: z.string(), reason: z.string() });
 export type DisabledWebhook = z.infer<typeof disabledWebhookSchema>;
 
-/** Another machine keeps a copy of the cluster (`holdfast serve --standby-of`). `behindMs`: for how long it has not asked for what is new. */
+/** A standby coordinator (`holdfast serve --standby-of`). `behindMs` is the time since its last poll. */
 export const knownStandbySchema = z.object({ host: z.string(), behindMs: z.int() });
 export type KnownStandby = z.infer<typeof knownStandbySchema>;

@@ -10,7 +10,7 @@ const at = z.iso.datetime();
 /** Webhooks of one cluster. */
 export const MAX_WEBHOOKS = 20;
 export const MAX_WEBHOOK_URL = 2_000;
-/** A machine's names for itself: a link there opens nowhere else. */
+/** Loopback hosts. A link to one works only on that machine. */
 export const OWN_HOST = /^(localhost|127\.[\d.]+|\[::1\])$/;
 const MAX_WEBHOOK_KEY = 500;
 /** Undelivered notices kept per webhook. Beyond that the oldest are dropped and counted (`dropped`). */
@@ -21,9 +21,9 @@ export const MAX_WEBHOOK_DELIVERED = 200;
 export const MAX_WEBHOOK_ATTEMPTS = 200;
 /** How long a receiver may take to answer one attempt. */
 export const WEBHOOK_TIMEOUT_MS = 10_000;
-/** What of a receiver's answer is kept, bytes. */
+/** The stored prefix of a receiver's response. */
 export const MAX_WEBHOOK_ANSWER_BYTES = 500;
-/** Pauses after attempt 1, 2, …; each with a jitter of a fifth. After the last the webhook is disabled. 21 hours in all. */
+/** Retry delays, 21 hours in all, each with 20% jitter. After the last attempt the webhook is disabled. */
 export const WEBHOOK_RETRY_MS: readonly number[] = [
   2_000,
   10_000,
@@ -35,7 +35,7 @@ export const WEBHOOK_RETRY_MS: readonly number[] = [
   6 * 3_600_000,
   12 * 3_600_000,
 ];
-/** The longest pause that a receiver's Retry-After is granted. */
+/** The upper limit for a receiver's Retry-After. */
 export const MAX_RETRY_AFTER_MS = 3_600_000;
 /** After a rotation the previous secret signs as well, for this time. */
 export const SECRET_OVERLAP_MS = 24 * 3_600_000;
@@ -46,7 +46,7 @@ const laterFormats = ['teams', 'ntfy', 'alertmanager'] as const;
 export const webhookFormats = [...firstFormats, ...laterFormats] as const;
 export type WebhookFormat = (typeof webhookFormats)[number];
 
-/** The default: events that need a person, also that a node could not take over before it has to, and their ends. */
+/** Problems that need an operator, including a node that could not take over, and their resolutions. */
 export const DEFAULT_WEBHOOK_EVENTS = [
   'group.granted',
   'group.running',
@@ -72,21 +72,27 @@ export const DEFAULT_WEBHOOK_EVENTS = [
   'webhook.disabled',
 ] as const satisfies readonly EventKind[];
 
-/** Asks for one notice for each incident, when it is over. */
+/** Subscribes to one notice for each incident, when it is over. */
 export const FAILOVER = 'failover';
-/** Asks for what needs a person, and for its end; for what may end by itself only if it goes on. */
+/** Subscribes to problems that need an operator, and their resolution. Transient ones alert only if they last. */
 export const ATTENTION = 'attention';
 
-const rooms = [...new Set(eventKinds.map((kind) => kind.slice(0, kind.indexOf('.'))))];
-const patterns: readonly string[] = [FAILOVER, ATTENTION, '*', ...rooms.map((room) => `${room}.*`), ...eventKinds];
+const prefixes = [...new Set(eventKinds.map((kind) => kind.slice(0, kind.indexOf('.'))))];
+const patterns: readonly string[] = [
+  FAILOVER,
+  ATTENTION,
+  '*',
+  ...prefixes.map((prefix) => `${prefix}.*`),
+  ...eventKinds,
+];
 
-/** A kind of event, all of a room (`group.*`), all (`*`, without the two words), `failover` or `attention`. */
+/** An event kind, a prefix (`group.*`), `failover`, `attention`, or `*`, which excludes those two. */
 const patternSchema = z.string().superRefine((pattern, issues) => {
   if (patterns.includes(pattern)) return;
   const meant = nearest(pattern, patterns);
   issues.addIssue({
     code: 'custom',
-    message: `“${pattern}” is no kind of event${meant === undefined ? '' : `; did you mean ${meant}?`} (\`*\` is all, \`group.*\` all of groups)`,
+    message: `“${pattern}” is not an event kind${meant === undefined ? '' : `; did you mean ${meant}?`} (\`*\` is all, \`group.*\` all group events)`,
   });
 });
 
@@ -98,7 +104,7 @@ export const createWebhookSchema = z.strictObject({
     .min(1, 'name at least one kind of event')
     .max(eventKinds.length)
     .default([...DEFAULT_WEBHOOK_EVENTS]),
-  /** Receivers on private addresses and by plain HTTP. Only a coordinator of one's own can reach them. */
+  /** Allows private addresses and plain HTTP. Only a self-hosted coordinator can reach them. */
   allowPrivate: z.boolean().default(false),
   /** PagerDuty's integration key (Events API v2); for ntfy and Alertmanager a token, or `user:password`. */
   key: z.string().min(1).max(MAX_WEBHOOK_KEY).optional(),
@@ -108,7 +114,7 @@ export type CreateWebhook = z.infer<typeof createWebhookSchema>;
 export const webhookSchema = z.object({
   id: z.string(),
   url: z.string(),
-  /** Command lines of the first release know no other words: what sends in a later format says `standard` here, and its own in `sendsAs`. */
+  /** Clients of the first release reject other values, so a newer format is `standard` here and named in `sendsAs`. */
   format: z.enum(firstFormats),
   sendsAs: z.enum(laterFormats).optional(),
   events: z.array(z.string()),
@@ -128,7 +134,7 @@ export const webhookSchema = z.object({
 });
 export type Webhook = z.infer<typeof webhookSchema>;
 
-/** How `format` and `sendsAs` of an answer say it. */
+/** Encodes a format as the `format` and `sendsAs` of a response. */
 export function formatInAnswers(format: WebhookFormat): Pick<Webhook, 'format' | 'sendsAs'> {
   const later = laterFormats.find((one) => one === format);
   const first = firstFormats.find((one) => one === format);
@@ -148,23 +154,23 @@ export const webhookCreatedSchema = z.object({
 export const webhookSecretSchema = z.object({
   schema: z.literal('holdfast/webhook-secret/v1'),
   secret: z.string(),
-  /** Until then the secret before it signs as well. */
+  /** Until then the previous secret signs as well. */
   previousUntil: at,
 });
 
 export const deliverySchema = z.object({
-  /** Of the notice: the same in every attempt, as `webhook-id`. */
+  /** The notice's id: the same in every attempt, as `webhook-id`. */
   id: z.string(),
-  /** Of the event that was told; 0 for a test. */
+  /** The event's sequence number; 0 for a test. */
   seq: z.int(),
   kind: z.string(),
   at,
-  /** HTTP status; null when no answer came. */
+  /** The HTTP status; null without a response. */
   status: z.int().nullable(),
   latencyMs: z.int(),
   ok: z.boolean(),
   detail: z.string(),
-  /** The beginning of the receiver's answer, if it refused. */
+  /** The start of an error response's body. */
   said: z.string().optional(),
 });
 export type Delivery = z.infer<typeof deliverySchema>;
@@ -198,21 +204,21 @@ export const noticeSchema = z.object({
   node: nameSchema.optional(),
   resource: nameSchema.optional(),
   epoch: z.int().optional(),
-  /** Of the grant with this epoch: why the group was free, who had it, who has it, and from the last renewal to running. */
+  /** From this epoch's grant: why the lease was free, the old and new owner, and the length of the outage. */
   cause: z.enum(causes).optional(),
   from: nameSchema.nullable().optional(),
   to: nameSchema.optional(),
   outageMs: z.int().nullable().optional(),
   /** Of a `failover`: the incident that is over. */
   incident: z.string().optional(),
-  /** Every group that it concerns, if not `group` alone. The other fields of a `failover` are of the longest outage. */
+  /** All affected groups, if several. The other fields of a `failover` describe the longest outage. */
   groups: z.array(nameSchema).optional(),
-  /** `page`: the coordinator's page about it, for people; the others answer in JSON, and want a token. */
+  /** `page` leads to the dashboard. The other links return JSON and need a token. */
   links: z.object({ events: z.string(), why: z.string().optional(), page: z.string().optional() }),
 });
 export type Notice = z.infer<typeof noticeSchema>;
 
-/** A notice that a node sends itself, of something the coordinator has not heard: without a sequence number, and timed by the node's clock. */
+/** A node's own notice of an event that the coordinator has not received. It is timed by the node's clock. */
 export const nodeNoticeSchema = noticeSchema
   .pick({
     cluster: true,

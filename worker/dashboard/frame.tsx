@@ -27,7 +27,7 @@ export function Frame({ cluster, page, view, children }: Props) {
   return (
     <div class={old === undefined ? undefined : 'old'}>
       <button type="button" class="skip" onClick={toMain}>
-        To the content
+        Skip to content
       </button>
       <header>
         <a class="brand" href={hrefOf(cluster)}>
@@ -82,16 +82,16 @@ function OldNotice({ old, view }: { old: Silence; view: View | undefined }) {
   if (view === undefined)
     return (
       <p class="notice" role="alert">
-        <b>{old.reason}</b> This page goes on asking.
+        <b>{old.reason}</b> This page keeps retrying.
       </p>
     );
   const exposed = Object.entries(view.status.groups).flatMap(([name, group]) => (isExposed(group) ? [name] : []));
   return (
     <p class="notice" role="alert">
-      <b>The coordinator has not been reached for {span(old.lastedMs)}.</b> It is away, or your own network. This is how
-      it was at <Time at={view.status.at} />
-      {exposed.length === 0 ? '; groups go on without it' : `; ${names(exposed)} may have stopped since`}. Actions are
-      off until it answers.
+      <b>The coordinator has not been reached for {span(old.lastedMs)}.</b> It or your network is down. This is how it
+      was at <Time at={view.status.at} />
+      {exposed.length === 0 ? '; groups keep running without it' : `; ${names(exposed)} may have stopped since`}.
+      Actions are off until it answers.
     </p>
   );
 }

@@ -3,7 +3,7 @@ import type { Registry } from './object.ts';
 
 export { Registry } from './object.ts';
 
-/** What the runtime binds (worker/env.ts). */
+/** The registry's bindings (worker/env.ts). */
 export interface RegistryEnv {
   readonly REGISTRY: DurableObjectNamespace<Registry>;
 }

@@ -80,7 +80,7 @@ test('without a configured token nobody is an administrator, and the answer says
   }
 });
 
-test('the test hooks do not exist unless they are opened', async () => {
+test('the test hooks do not exist unless they are enabled', async () => {
   const closed = await startCoordinator({ TEST_HOOKS: '' });
   try {
     assert.equal((await closed.admin('POST', '/v1/test/clock', { offsetMs: 1 })).status, 404);

@@ -21,13 +21,13 @@ export const ADMINISTRATOR: Caller = {
 export function permit(c: RequestContext, { path }: Route, required: Role, caller: Caller): void {
   const { name, role, groups } = caller;
   if (!roleReaches(role, required))
-    throw problem('forbidden', `the token ${name} is of role ${role}; this needs ${required}`);
+    throw problem('forbidden', `the token ${name} has the role ${role}; this needs ${required}`);
   // only the handler can find the group of an operation, so it checks that itself
   if (groups === null || required === 'viewer' || path.includes('/:operation/')) return;
   permitGroup(caller, path.includes('/:group/') ? nameIn(c, 'group') : null);
 }
 
-/** @param group null: the request is not about one group. @throws {ProblemException} `forbidden`, unless the token may change it. */
+/** Throws `forbidden` unless the token may change the group. @param group null for a request that has no group. */
 export function permitGroup({ name, groups }: Caller, group: string | null): void {
   if (groups === null || (group !== null && groups.includes(group))) return;
   throw problem('forbidden', `the token ${name} may act on ${groups.join(', ')} only`);
@@ -52,13 +52,13 @@ export async function holderOf(c: RequestContext, token: string, isScoped: boole
   }
   if (sameBytes(await sha256(utf8(token)), administrator)) return ADMINISTRATOR;
   const presented = await readSecret('hfa1', token);
-  if (presented === null) throw unauthorized('the token is not the right one');
+  if (presented === null) throw unauthorized('the token is not valid');
   if (!isScoped)
-    throw unauthorized('a token of a cluster is good for that cluster alone; this is for the administrator’s');
+    throw unauthorized('a cluster’s token is valid only for that cluster; this needs the administrator’s token');
   // without a token for it, a caller must not learn whether the cluster exists
   const cluster = await clusterOf(c).catch(() => null);
   const holder = cluster === null ? null : unwrap(await cluster.people.holderOf(presented));
-  if (holder === null) throw unauthorized('the token is not one of this cluster, was revoked, or has ended');
+  if (holder === null) throw unauthorized('the token is unknown in this cluster, revoked or expired');
   return holder;
 }
 

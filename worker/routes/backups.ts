@@ -49,7 +49,7 @@ export const backups = {
   /** A node uploads its recovery snapshot of a cluster whose coordinator is lost. */
   async adoptCluster(c, { params, body }) {
     const { cluster: name, revision, document } = body.spare;
-    if (params.cluster !== name) throw problem('invalid-value', `this is kept of the cluster ${name}`);
+    if (params.cluster !== name) throw problem('invalid-value', `this snapshot is of the cluster ${name}`);
     // no preflight check: the nodes already run this document
     const config = revision === 0 ? null : (await parsedDocument(document)).config;
     const cluster = clusterStub(c, name);

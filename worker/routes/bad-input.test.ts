@@ -1,4 +1,4 @@
-/** Harmful requests: each is refused as documented, nothing of it is kept, and renewals go on. */
+/** Harmful requests: each is refused as documented, nothing of it is kept, and renewals continue. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
@@ -165,7 +165,7 @@ describe('a body of 100 MB', () => {
       ok(grown < HUGE_BYTES / 3, `${grown} bytes of memory`);
     });
 
-  test('that is not read, by its length or for want of a token, is answered all the same', async () => {
+  test('that is not read, because of its length or a missing token, still gets a response', async () => {
     // sends only the headers: a client that keeps sending may lose the response
     const rejected = await pour(`PUT ${shop}/config`, { ...bearer, ...yaml }, HUGE_BYTES, 0);
     isProblem(rejected.answer, 413, 'body-too-large');
@@ -220,7 +220,7 @@ const documents: readonly (readonly [what: string, document: string, says: RegEx
 
 describe('a document with', () => {
   for (const [what, document, says] of documents)
-    test(`${what} is refused with what is wrong, at once`, async () => {
+    test(`${what} is refused with the reason, at once`, async () => {
       ok(Buffer.byteLength(document) < MAX_BODY_BYTES, `${Buffer.byteLength(document)} bytes`);
       for (const [method, path] of [
         ['PUT', `${shop}/config`],
@@ -233,7 +233,7 @@ describe('a document with', () => {
       }
     });
 
-  test('bytes that are no UTF-8 is refused as such', async () => {
+  test('invalid UTF-8 is refused as such', async () => {
     for (const bytes of [
       [0xff, 0xfe],
       [0xc3, 0x28],
@@ -266,10 +266,10 @@ describe('JSON', () => {
       problemSchema.parse(answer.body);
     });
 
-  test('with a key twice is told which', async () => {
+  test('with a duplicate key is refused with its name', async () => {
     const answer = await coordinator.admin('POST', '/v1/clusters', '{"name":"third","name":"fourth"}', json);
     isProblem(answer, 400, 'malformed-body');
-    match(answer.body.detail, /“name” stands twice/);
+    match(answer.body.detail, /“name” occurs twice/);
   });
 
   test('may have the same key in two places, and keys in its texts', async () => {

@@ -86,7 +86,7 @@ export async function readJson<T>(c: RequestContext, schema: z.ZodType<T>, limit
   const duplicate = duplicateKey(text);
   // a proxy in between may use the other one of the two values
   if (duplicate !== undefined)
-    throw problem('malformed-body', `“${duplicate}” stands twice in one object; keep one of them`);
+    throw problem('malformed-body', `“${duplicate}” occurs twice in one object; keep one of them`);
   const parsed = parseWith(schema, value);
   // for the audit (audit.ts)
   if (typeof parsed === 'object' && parsed !== null && 'reason' in parsed) c.set('reason', String(parsed.reason));

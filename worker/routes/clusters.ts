@@ -54,7 +54,7 @@ export const clusters = {
     if (isStandby(c.env))
       throw problem(
         'standby',
-        `this coordinator is a standby: make the cluster at ${c.env.STANDBY_OF}. If that one is lost for good, serve without --standby-of from now on`,
+        `this coordinator is a standby: create the cluster at ${c.env.STANDBY_OF}. If that one is lost for good, serve without --standby-of from now on`,
       );
     const hint = location === undefined ? {} : { locationHint: location };
     const cluster = c.env.CLUSTER.get(c.env.CLUSTER.idFromName(name), hint);

@@ -21,7 +21,7 @@ async function put(cluster: string, document: string, revision: number, type = '
   });
 }
 
-test('before the first document the configuration is revision 0, and that is what the first write names', async () => {
+test('the configuration starts at revision 0, which the first write names', async () => {
   await coordinator.createCluster('first');
   const empty = await coordinator.admin('GET', path('first'));
   assert.equal(empty.headers.get('etag'), '"rev-0"');
@@ -77,7 +77,7 @@ test('the history names whose token applied each revision, not who sent the same
   );
 });
 
-test('a plan and a dry run tell what would happen and change nothing', async () => {
+test('a plan and a dry run show the effects and change nothing', async () => {
   await coordinator.createCluster('plan', documentOf('plan', ['alice']));
   const next = documentOf('plan', ['alice'], '192.0.2.99/24');
   const headers = { 'content-type': 'text/yaml' };
@@ -119,7 +119,7 @@ const written: readonly (readonly [how: string, body: (document: string) => stri
   ['a file by `curl --data-binary`', (document) => document, 'application/x-www-form-urlencoded'],
 ];
 for (const [n, [how, body, type]] of written.entries()) {
-  test(`a document is taken as ${how}, and given back as it was meant`, async () => {
+  test(`a document is accepted as ${how}, and round-trips`, async () => {
     const name = `written-${n}`;
     const document = documentOf(name, ['alice']);
     await coordinator.createCluster(name);
@@ -131,7 +131,7 @@ for (const [n, [how, body, type]] of written.entries()) {
   });
 }
 
-test('a document that curl -d has made one line of is refused with what to do', async () => {
+test('a document whose line breaks curl -d removed is refused with advice', async () => {
   await coordinator.createCluster('one-line');
   const text = documentOf('one-line', ['alice']).replaceAll('\n', '');
   const { status, body } = await put('one-line', text, 0, 'application/x-www-form-urlencoded');
@@ -194,7 +194,7 @@ test('If-None-Match: * writes the first document, and no other', async () => {
   assert.equal((await coordinator.admin('PUT', path('create'), document, headers)).status, 412);
 });
 
-test('events are paged, and a waiting reader hears of the next one at once', async () => {
+test('events are paged, and a waiting reader receives the next one at once', async () => {
   await coordinator.createCluster('events');
   const events = '/v1/clusters/events/events';
   const first = await coordinator.admin('GET', `${events}?after=0&limit=1`);

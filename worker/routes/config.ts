@@ -87,7 +87,7 @@ function expectedRevisions(c: RequestContext): readonly number[] | 'any' {
     if (c.req.header('if-none-match')?.trim() === '*') return [0];
     throw problem(
       'if-match-required',
-      'say which revision this replaces: If-Match: "rev-N", N as GET config answers it ("rev-0" before the first), or * for any',
+      'say which revision this replaces: If-Match: "rev-N", N from GET config ("rev-0" before the first), or * for any',
     );
   }
   const revisions = revisionsIn(header);

@@ -38,7 +38,8 @@ export const copy = {
   },
 
   async writeCopy(c, { params, query }) {
-    if (!isStandby(c.env)) throw problem('not-possible', 'this coordinator is no standby: it takes no copy');
+    if (!isStandby(c.env))
+      throw problem('not-possible', 'this coordinator is not a standby, and accepts no replication');
     const name = nameSchema.safeParse(params.cluster);
     const { body } = c.req.raw;
     if (!name.success || body === null) throw problem('invalid-value', 'send the pages of a copy of a cluster');

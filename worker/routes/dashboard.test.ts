@@ -37,7 +37,7 @@ test('the page and its files: nothing inline, nothing from elsewhere, and small'
 const compressed = (text: string) =>
   new Response(new Blob([text]).stream().pipeThrough(new CompressionStream('gzip'))).arrayBuffer();
 
-test('a file that a browser has already is not sent again; what is none is refused', async () => {
+test('a cached file is not sent again, and an unknown file is refused', async () => {
   const first = await get('/assets/app.js');
   await first.body?.cancel();
   const again = await get('/assets/app.js', { 'if-none-match': `W/${first.headers.get('etag')}` });
@@ -70,11 +70,11 @@ test('/status leads to the cluster of its cookie, unless another one is wanted',
   match(await (await get('/status?other', known)).text(), /<form/);
 });
 
-test('/status without a token, or with one that is none, shows the form again with the reason', async () => {
+test('/status without a token, or with an invalid one, shows the form again with the reason', async () => {
   const nobody = await get('/status/shop');
   deepEqual([nobody.status, /value="shop"/.test(await nobody.text())], [401, true]);
   const stranger = await get('/status/shop', { cookie: 'holdfast-shop=hfa1_none' });
-  match(await stranger.text(), /no token of a cluster shop/);
+  match(await stranger.text(), /not valid for cluster shop/);
   equal((await post({ cluster: '"><script>', token: '' })).status, 422);
   doesNotMatch(await (await post({ cluster: '"><script>', token: '' })).text(), /<script>/);
   // the cookie is good for this page alone

@@ -7,7 +7,7 @@ export function tagOf(revision: number): string {
   return `"rev-${revision}"`;
 }
 
-/** @returns the revisions in a condition, `any` for `*`, or undefined if one of its tags is not that of a configuration. */
+/** @returns the revisions in a condition, `any` for `*`, or undefined if a tag is not a revision's. */
 export function revisionsIn(condition: string): readonly number[] | 'any' | undefined {
   if (condition.trim() === '*') return 'any';
   const revisions = condition.split(',').map((tag) => Number(TAG.exec(tag.trim())?.[1]));

@@ -4,7 +4,7 @@ import { parseDocument } from '../../schemas/document/document.ts';
 import { atOnce } from '../../schemas/document/in-parts.ts';
 import { withPositions } from './error-places.ts';
 
-test('what the nodes have against a group is shown at its line', () => {
+test('preflight errors of a group get its line number', () => {
   const lines = [
     'cluster: shop',
     'nodes: [alice]',

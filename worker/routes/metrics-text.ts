@@ -44,7 +44,7 @@ function stateMetric(name: string, help: string, all: Labelled<{ state: string }
   const each = all.flatMap(({ labels, shown }) =>
     states.map((state) => ({ labels: { ...labels, state }, shown: state === shown.state })),
   );
-  return metric(name, `${help}: 1 for the one that it is in.`, each, (is) => is);
+  return metric(name, `${help}: 1 for the current state.`, each, (is) => is);
 }
 
 /** Reasons that mean an operator has taken the node out of service, or has not added it yet. */
@@ -109,51 +109,51 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
     ),
     metric(
       'holdfast_status_notes',
-      'What holdfast status warns of, by kind and by the group or node that it is about.',
+      'The findings of holdfast status, by kind and subject.',
       noteCounts,
       (count) => count,
     ),
     stateMetric('holdfast_group_state', 'The state of a group', groups, groupStates),
     metric(
       'holdfast_group_served',
-      'Whether a group is known to be served; left out for one that was stopped on purpose.',
+      'Whether a group is known to be served; absent if it was stopped on purpose.',
       groups,
       (shown) => (serviceOf(shown) === 'stopped' ? null : serviceOf(shown) === 'served'),
     ),
     metric(
       'holdfast_group_unserved_seconds',
-      'For how long a group has not been served that should be; 0 while it is.',
+      'The length of a group’s current outage; 0 if there is none.',
       groups,
       ({ unservedSince: since }) => (since === undefined ? 0 : secondsBetween(since, status.at)),
     ),
     metric(
       'holdfast_group_last_outage_seconds',
-      'How long the newest outage of a group took that is over; 0: none is known.',
+      'The length of a group’s last finished outage; 0 if none is known.',
       outages,
       (outage) => (outage?.outageMs ?? 0) / 1_000,
     ),
     metric(
       'holdfast_group_last_outage_end_timestamp_seconds',
-      'When the newest outage of a group ended; 0: none is known.',
+      'When a group’s last outage ended; 0 if none is known.',
       outages,
       (outage) => (outage === undefined ? 0 : Date.parse(outage.endedAt) / 1_000),
     ),
     metric(
       'holdfast_group_state_since_timestamp_seconds',
-      'Since when a group is in its state.',
+      'When a group entered its current state.',
       groups,
       ({ since }) => Date.parse(since) / 1_000,
     ),
     metric('holdfast_group_owner_info', 'The node that holds the lease of a group.', owners, (is) => is),
     metric(
       'holdfast_group_successor_info',
-      'The node that would take a group over now; left out: nobody would, or it runs nowhere.',
+      'The node that would take a group over; absent without a successor or an owner.',
       successors,
       (is) => is,
     ),
     metric(
       'holdfast_group_aside_info',
-      'A node of a group that a person keeps out of it (standby, maintenance), or has yet to bring in (not-joined, not-started).',
+      'A candidate that is out of service (standby, maintenance) or not added yet (not-joined, not-started).',
       aside,
       (is) => is,
     ),
@@ -163,31 +163,23 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
       groups,
       ({ epoch }) => epoch,
     ),
-    metric(
-      'holdfast_group_nodes_served',
-      'On how many nodes a group is served that is to run on each of its nodes.',
-      groups,
-      (shown) => (shown.everywhere === undefined ? null : servedBy(shown).length),
+    metric('holdfast_group_nodes_served', 'The number of nodes that serve an everywhere group.', groups, (shown) =>
+      shown.everywhere === undefined ? null : servedBy(shown).length,
     ),
     metric('holdfast_group_paused', 'Whether a group is paused.', groups, ({ paused }) => paused !== undefined),
     metric(
       'holdfast_group_takeover_possible',
-      'Whether a node other than its owner may be granted a group that loses it now; whether one could run it: see successor.',
+      'Whether a lost owner’s lease may be granted to another node; see successor for whether one is eligible.',
       groups,
       ({ outage }) => outage?.takeover ?? null,
     ),
     metric(
       'holdfast_group_survives_coordinator_outage',
-      'Whether an outage of the coordinator that began now would cost a group nothing.',
+      'Whether a group would survive a coordinator outage that began now.',
       groups,
       ({ outage }) => outage?.survives ?? null,
     ),
-    stateMetric(
-      'holdfast_resource_state',
-      'The state of a resource, by the word of the owner of its group',
-      resources,
-      resourceStates,
-    ),
+    stateMetric('holdfast_resource_state', 'The reported state of a resource', resources, resourceStates),
     stateMetric(
       'holdfast_replication_state',
       'The replication state of a database instance',
@@ -196,13 +188,13 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
     ),
     metric(
       'holdfast_replication_position',
-      'The replication position of an instance, in the unit of its database; left out: unknown.',
+      'The replication position of an instance, in the unit of its database; absent if unknown.',
       instances,
       ({ position }) => position ?? null,
     ),
     metric(
       'holdfast_replication_lag',
-      'A lower bound of how far a standby is behind the primary, in the unit of its database; left out: unknown.',
+      'A lower bound of how far a standby is behind the primary, in the unit of its database; absent if unknown.',
       instances,
       ({ lag }) => lag ?? null,
     ),
@@ -213,58 +205,28 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
       nodes,
       (node) => node.maintenance !== undefined,
     ),
-    metric('holdfast_node_silence_seconds', 'For how long a node has not reported.', nodes, ({ lastSeenMs }) =>
+    metric('holdfast_node_silence_seconds', 'The time since a node’s last report.', nodes, ({ lastSeenMs }) =>
       lastSeenMs === null ? null : lastSeenMs / 1_000,
     ),
-    metric(
-      'holdfast_cloudflare_used',
-      'What all clusters of the coordinator have used since 00:00 UTC.',
-      usage,
-      ({ used }) => used,
-    ),
-    metric(
-      'holdfast_cloudflare_forecast',
-      'What they will have used by the next 00:00 UTC.',
-      usage,
-      ({ forecast }) => forecast,
-    ),
-    metric(
-      'holdfast_cloudflare_limit',
-      'What the free plan allows in a day; left out on the paid plan.',
-      usage,
-      ({ limit }) => limit,
-    ),
-    metric('holdfast_config_revision', 'The revision in force.', whole, ({ revision }) => revision),
-    metric('holdfast_events_total', 'Events since the cluster was made.', whole, () => newestEvent),
+    metric('holdfast_cloudflare_used', 'The usage of all clusters since 00:00 UTC.', usage, ({ used }) => used),
+    metric('holdfast_cloudflare_forecast', 'The expected usage by 00:00 UTC.', usage, ({ forecast }) => forecast),
+    metric('holdfast_cloudflare_limit', 'The daily quota; absent on the paid plan.', usage, ({ limit }) => limit),
+    metric('holdfast_config_revision', 'The current revision.', whole, ({ revision }) => revision),
+    metric('holdfast_events_total', 'Events since the cluster was created.', whole, () => newestEvent),
     metric(
       'holdfast_token_end_timestamp_seconds',
-      'When the token ends by which these metrics are read; left out: never.',
+      'When the scraping token expires; absent if it never does.',
       caller === undefined ? [] : [{ labels: { cluster, token: caller.name }, shown: caller }],
       ({ expiresAt }) => (expiresAt === null ? null : Date.parse(expiresAt) / 1_000),
     ),
-    metric(
-      'holdfast_webhook_active',
-      'Whether a webhook delivers; 0: it was disabled.',
-      hooks,
-      ({ state }) => state === 'active',
-    ),
+    metric('holdfast_webhook_active', 'Whether a webhook is enabled.', hooks, ({ state }) => state === 'active'),
     metric(
       'holdfast_webhook_last_attempt_ok',
-      'Whether the newest attempt of a webhook was answered well; left out before the first.',
+      'Whether a webhook’s last attempt succeeded; absent before the first.',
       hooks,
       ({ last }) => last?.ok ?? null,
     ),
-    metric(
-      'holdfast_webhook_pending',
-      'Notices that a webhook has not delivered yet.',
-      hooks,
-      ({ pending }) => pending,
-    ),
-    metric(
-      'holdfast_webhook_dropped_total',
-      'Notices that had to make room for newer ones.',
-      hooks,
-      ({ dropped }) => dropped,
-    ),
+    metric('holdfast_webhook_pending', 'Undelivered notices of a webhook.', hooks, ({ pending }) => pending),
+    metric('holdfast_webhook_dropped_total', 'Notices dropped from a full queue.', hooks, ({ dropped }) => dropped),
   ].join('');
 }

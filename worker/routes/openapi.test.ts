@@ -1,4 +1,4 @@
-/** The coordinator does what openapi.json describes: a client made from it works, and random requests get only described answers. */
+/** The coordinator matches openapi.json: a derived client works, and random requests get only documented responses. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
@@ -18,7 +18,7 @@ const document = (await (await fetch(`${coordinator.origin}/openapi.json`)).json
 
 const ADMIN = 'an-administrator-of-tests';
 
-test('a stranger with the file and a token makes a cluster, configures it, joins a node and moves a group', async () => {
+test('a client with only openapi.json and a token creates and configures a cluster, joins a node and moves a group', async () => {
   const call = clientOf(coordinator.origin, document);
   const at = { cluster: 'stranger' };
   equal((await call('createCluster', { body: { name: 'stranger' }, token: ADMIN })).status, 201);
@@ -191,7 +191,7 @@ function requests(found: Found): fc.Arbitrary<Asked> {
     });
 }
 
-test(`${REQUESTS} requests over every operation: every answer is one that the description names, and none is a failure of the coordinator`, async (t) => {
+test(`${REQUESTS} requests over every operation: every response is documented, and none is an internal error`, async (t) => {
   await coordinator.createCluster('shop', documentOf('shop', ['alice']));
   await coordinator.join('shop', 'alice');
   const operations = operationsOf(document);
@@ -231,7 +231,7 @@ test(`${REQUESTS} requests over every operation: every answer is one that the de
   equal(await auditFault(chain.body.lines), null, 'what was asked is on record as it was written');
 });
 
-test('a body that is too large, header floods and text that is not UTF-8 get an answer of their own', async () => {
+test('a body that is too large, header floods and text that is not UTF-8 get specific responses', async () => {
   const url = `${coordinator.origin}/v1/clusters`;
   const authorization = `Bearer ${ADMIN}`;
   const json_ = { authorization, 'content-type': 'application/json' };

@@ -19,7 +19,7 @@ async function clusterOf(name: string) {
 
 const ALWAYS = { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] };
 
-test('a paused group is granted to nobody, its owner is told to pause, and resume ends both', async () => {
+test('a paused group is not granted, its owner receives the pause, and resume ends both', async () => {
   const { alice, post, status } = await clusterOf('paused');
   assert.equal((await post('groups/web/pause', { reason: 'disk swap' })).status, 200);
   const { paused } = (await status()).groups.web ?? {};
@@ -50,11 +50,11 @@ test('a node in maintenance says so until it is ready again', async () => {
   assert.equal((await status()).nodes.alice?.maintenance, undefined);
 });
 
-test('a pause is refused without a reason, for longer than is meant, and of what is not there', async () => {
+test('a pause is refused without a reason, beyond the limit, and for an unknown target', async () => {
   const { post } = await clusterOf('strict');
   for (const [path, body, code, detail] of [
     ['groups/web/pause', {}, 'invalid-value', /reason/],
-    ['pause', { reason: '   ' }, 'invalid-value', /say why, for whoever finds it paused/],
+    ['pause', { reason: '   ' }, 'invalid-value', /a reason is required/],
     ['pause', { reason: 'x', forMs: PAUSE_MAX_MS + 1 }, 'invalid-value', /forMs/],
     ['nodes/alice/maintenance', { reason: 'x', for: '1h' }, 'invalid-value', /for/],
     ['groups/db/pause', { reason: 'x' }, 'group-unknown', /there are: web/],
@@ -68,7 +68,7 @@ test('a pause is refused without a reason, for longer than is meant, and of what
   }
 });
 
-test('a pause outlives the coordinator’s instance, and ends by itself while there is none', async () => {
+test('a pause survives a coordinator restart, and expires while the coordinator is down', async () => {
   const { post, status } = await clusterOf('lasting');
   await post('pause', { reason: 'network work' });
   await coordinator.evict('lasting', 'close');

@@ -68,7 +68,7 @@ for (const [what, code, ...asked] of cases) {
   });
 }
 
-test('whoever is refused a body while he sends it gets to read why, each time', async () => {
+test('a client whose body is rejected during the upload always receives the reason', async () => {
   const body = 'x'.repeat(3 * MAX_BODY_BYTES);
   const stranger = { method: 'POST', body, headers: { 'content-type': 'application/json' } };
   for (let time = 0; time < 50; time++) {

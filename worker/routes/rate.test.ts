@@ -17,7 +17,7 @@ test('a bucket refills up to its limit, and a clock that goes back takes nothing
   deepEqual([secondsUntil(1, 0, 60), secondsUntil(60, 59.5, 60), secondsUntil(1, 3, 60)], [1, 1, 0]);
 });
 
-test('one token that asks too often is told so and when to come back; another one and the agents are served', async () => {
+test('a token over its rate limit gets Retry-After; other tokens and agents are served', async () => {
   const shop = '/v1/clusters/shop';
   await coordinator.createCluster('shop', documentOf('shop', ['alice']));
   const alice = await coordinator.join('shop', 'alice');

@@ -16,13 +16,13 @@ for (const path of ['status', 'events', 'incidents', 'groups/web/why'])
     assert.deepEqual(Object.keys(mine.body), Object.keys(theirs.body));
   });
 
-test('events are read on from where the last ones ended', async () => {
+test('reading events resumes after the last page', async () => {
   const { body } = await alice.signedPost('read', { path: 'events', limit: 1 });
   const next = await alice.signedPost('read', { path: 'events', after: body.next, wait: 0 });
   assert.deepEqual(next.body, { schema: 'holdfast/events/v1', events: [], next: body.next });
 });
 
-test('an incident or a group that is not there is refused as to a viewer', async () => {
+test('an unknown incident or group is refused as for a viewer', async () => {
   for (const path of ['incidents/last', 'groups/mail/why']) {
     const { status, body } = await alice.signedPost('read', { path });
     const theirs = await coordinator.admin('GET', `/v1/clusters/read/${path}`);
@@ -36,7 +36,7 @@ test('a node reads nothing else, and changes nothing', async () => {
   assert.equal((await alice.signedPost('read', { group: 'web' })).body.code, 'malformed-body');
 });
 
-test('however much people on a node read, its agent can go on with the nonce that it has', async () => {
+test('reads on a node do not invalidate its agent’s nonce', async () => {
   // a node that never reported cannot become lost, which would invalidate its nonces
   const bob = await coordinator.join('read', 'bob');
   const nonce = await bob.nonce();
@@ -44,7 +44,7 @@ test('however much people on a node read, its agent can go on with the nonce tha
   assert.equal((await bob.signedPost('report', bob.report(), nonce)).status, 200);
 });
 
-test('a question that was recorded is not answered again', async () => {
+test('a replayed request is refused', async () => {
   const nonce = await alice.nonce();
   assert.equal((await alice.signedPost('read', { path: 'status' }, nonce)).status, 200);
   assert.equal((await alice.signedPost('read', { path: 'status' }, nonce)).body.code, 'nonce-stale');

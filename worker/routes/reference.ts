@@ -50,7 +50,7 @@ ${
     ? ''
     : html`<h3>Body${requestBody.required ? '' : ' (optional)'}</h3>${contentOf(requestBody.content)}`
 }
-<h3>Answers</h3>
+<h3>Responses</h3>
 <table>${Object.entries(responses).map(
     ([status, { description: means }]) => html`<tr><th scope="row">${status}</th><td>${means}</td></tr>`,
   )}</table>
@@ -71,7 +71,7 @@ export function referencePage() {
 </head>
 <body>
 <h1>${info.title} ${info.version}: HTTP API</h1>
-<p>${info.summary}. For machines: <a href="/openapi.json">openapi.json</a>. Every error is a problem document (RFC 9457), <a href="#schema-Problem">Problem</a>; its <code>code</code> stands beside each status below.</p>
+<p>${info.summary}. For machines: <a href="/openapi.json">openapi.json</a>. Every error is a problem document (RFC 9457), <a href="#schema-Problem">Problem</a>; its <code>code</code> is listed with each status below.</p>
 <nav><ul>${operations.map(
     ({ operationId, method, path, summary }) =>
       html`<li><a href="#${operationId}"><code>${method} ${path}</code></a> ${summary}</li>`,

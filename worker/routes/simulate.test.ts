@@ -98,7 +98,7 @@ test('a simulation changes and stores nothing', async () => {
   for (const one of members) one.socket.close();
 });
 
-test('what each single failure would do, now and after a change', async () => {
+test('predicts each single failure, before and after a change', async () => {
   const members = await smallCluster('each');
   const of = (found: Failures) =>
     found.failures.map(({ node, groups }) => [node, Object.entries(groups).map(([name, { to }]) => [name, to])]);
@@ -115,7 +115,7 @@ test('what each single failure would do, now and after a change', async () => {
   for (const { socket } of members) socket.close();
 });
 
-test('a group is moved or stopped, and a move that cannot be says why', async () => {
+test('simulates a move and a stop, and explains an impossible move', async () => {
   const members = await smallCluster('orders');
   const web = async (whatIf: unknown) => (await simulated('orders', whatIf)).groups.web;
   const moved = await web({ move: [{ group: 'web' }] });
@@ -127,7 +127,7 @@ test('a group is moved or stopped, and a move that cannot be says why', async ()
   for (const { socket } of members) socket.close();
 });
 
-test('what cannot be assumed is refused with the reason, and a bad document with its lines', async () => {
+test('an invalid assumption is refused with the reason, and a bad document with its lines', async () => {
   const members = await smallCluster('refused');
   const refused = async (whatIf: unknown, status: number, code: string) => {
     const answer = await ask('refused', whatIf);

@@ -54,7 +54,7 @@ export const statusPage = {
       return await answer(c, shown(await viewOf(c, caller)));
     } catch (error) {
       if (!(error instanceof ProblemException) || error.refused.code !== 'unauthorized') throw error;
-      const detail = `This is no token of a cluster ${cluster}, or it has ended or was revoked.`;
+      const detail = `This token is not valid for cluster ${cluster}: unknown, expired or revoked.`;
       return await answer(c, form(cluster, detail, '../'), 401);
     }
   },
@@ -106,7 +106,7 @@ function form(cluster = '', problem = '', base = ''): Html {
 <label><span>Token</span><input name="token" type="password" autocomplete="current-password" required></label>
 ${problem === '' ? '' : html`<p class="bad" role="alert">${problem}</p>`}
 <div class="row"><button class="main">Log in</button><small>Forgotten when you close the browser.</small></div>
-</form><p class="soft">This page works without JavaScript, and only shows. <a href="${base || './'}">The whole one</a></p></main>`,
+</form><p class="soft">This page works without JavaScript, and is read-only. <a href="${base || './'}">Full dashboard</a></p></main>`,
   );
 }
 
@@ -120,20 +120,20 @@ function shown(view: View): Html {
   return page(
     `${MARKS[tone]} ${title} · ${status.cluster}`,
     '../',
-    html`<header><b class="brand">${status.cluster}</b><span class="live">${clock(status.at)} UTC <a href="">Look again</a></span></header>
+    html`<header><b class="brand">${status.cluster}</b><span class="live">${clock(status.at)} UTC <a href="">Reload</a></span></header>
 <main>
 <section class="verdict"><span class="mark ${tone}">${MARKS[tone]}</span><h1>${title}</h1><p>${text}</p></section>
 ${
   needs.length === 0
     ? ''
-    : html`<section aria-labelledby="needs"><h2 class="sr" id="needs">What needs you</h2><ul class="needs">${needs.map(
+    : html`<section aria-labelledby="needs"><h2 class="sr" id="needs">Needs attention</h2><ul class="needs">${needs.map(
         (need) =>
           html`<li class="${need.tone}"><div><h3>${MARKS[need.tone]} ${plain(need.title)}</h3>${need.lines.map(
             (line) => html`<p>${plain(line)}</p>`,
           )}${need.note.command === undefined ? '' : html`<p><code>${need.note.command}</code></p>`}</div></li>`,
       )}</ul></section>`
 }
-<section class="card" aria-labelledby="placement"><h2 id="placement">Who runs what</h2>
+<section class="card" aria-labelledby="placement"><h2 id="placement">Placement</h2>
 <table class="rows"><thead><tr><th scope="col">Group</th>${nodes.map((node) => html`<th scope="col">${node}</th>`)}</tr></thead>
 <tbody>${Object.entries(status.groups).map(
       ([name, group]) =>
@@ -146,7 +146,7 @@ ${
 ${
   incidents.length === 0
     ? ''
-    : html`<section class="card" aria-labelledby="lately"><h2 id="lately">Lately</h2><ul class="stack">${incidents
+    : html`<section class="card" aria-labelledby="lately"><h2 id="lately">Recent incidents</h2><ul class="stack">${incidents
         .slice(0, SHOWN_INCIDENTS)
         .map(
           (incident) =>
@@ -155,7 +155,7 @@ ${
             }</small></li>`,
         )}</ul></section>`
 }
-<p class="soft">This page works without JavaScript, and only shows. <a href="../#/${encodeURIComponent(status.cluster)}">The whole one</a>, <a href="../status?other">another cluster</a></p>
+<p class="soft">This page works without JavaScript, and is read-only. <a href="../#/${encodeURIComponent(status.cluster)}">Full dashboard</a>, <a href="../status?other">another cluster</a></p>
 </main>`,
   );
 }

@@ -1,4 +1,4 @@
-/** Answers other than JSON: the stream of events, metrics, the reference. */
+/** Responses other than JSON: the stream of events, metrics, the reference. */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { documentedRoutes } from '../../schemas/api/routes.ts';
@@ -49,7 +49,7 @@ async function follow(count: number, headers: Record<string, string>, query = ''
 const pause = (n: number) => coordinator.admin('POST', `${shop}/groups/web/pause`, { reason: `look ${n}` });
 
 describe('the stream of events', () => {
-  test('tells what happens from now on, each once and in order', async () => {
+  test('sends new events, each once and in order', async () => {
     const received = await follow(3, {}, '', () => {
       void pause(1)
         .then(() => pause(2))
@@ -65,7 +65,7 @@ describe('the stream of events', () => {
     );
   });
 
-  test('goes on after the event that is known, by `after` and by Last-Event-ID, which counts more', async () => {
+  test('resumes at `after` or at Last-Event-ID, which takes precedence', async () => {
     const { body } = await coordinator.admin('GET', `${shop}/events`);
     const [first, second, third] = body.events as ClusterEvent[];
     const after = (await follow(2, {}, `?after=${first?.seq}`)).map(({ id }) => Number(id));
@@ -77,7 +77,7 @@ describe('the stream of events', () => {
     );
   });
 
-  test('an id that is none is refused', async () => {
+  test('an invalid id is refused', async () => {
     const headers = { accept: 'text/event-stream', 'last-event-id': 'x' };
     const { status, body } = await coordinator.admin('GET', `${shop}/events`, undefined, headers);
     deepEqual([status, body.code, body.errors[0].path], [422, 'invalid-value', 'Last-Event-ID']);

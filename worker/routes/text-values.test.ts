@@ -12,7 +12,7 @@ const json = { 'content-type': 'application/json' };
 const coded = { ...json, 'content-encoding': 'utf-8' };
 const form = { 'content-type': 'application/x-www-form-urlencoded' };
 
-describe('is taken as it is meant:', () => {
+describe('is accepted:', () => {
   const cases: readonly (readonly [
     what: string,
     method: string,
@@ -73,8 +73,8 @@ describe('is refused by its name:', () => {
       match((await coordinator.admin(method, shop + path, body)).body.detail, detail);
     });
 
-  test('a path that there is not', async () =>
-    match((await coordinator.admin('GET', '/clusters/shop/status')).body.detail, /\/reference has every path/));
+  test('an unknown path', async () =>
+    match((await coordinator.admin('GET', '/clusters/shop/status')).body.detail, /\/reference lists all paths/));
 });
 
 test('a body that is compressed is refused as such', async () => {

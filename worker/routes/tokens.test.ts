@@ -48,7 +48,7 @@ describe('every route is closed to a role below its own, and open from it on:', 
   }
 });
 
-test('a token that is limited to groups acts on these, looks at everything, and changes nothing else', async () => {
+test('a token that is limited to groups acts on these, reads everything, and changes nothing else', async () => {
   const token = await tokenOf('narrow', 'operator', { groups: ['web'] });
   const group = (name: string) => `/v1/clusters/shop/groups/${name}/pause`;
   equal((await as(token, 'POST', group('web'), { reason: 'disk swap' })).status, 200);
@@ -60,7 +60,7 @@ test('a token that is limited to groups acts on these, looks at everything, and 
   equal((await as(token, 'GET', '/v1/clusters/shop/status')).status, 200);
 });
 
-test('a token that is limited to a group goes on with it under its new name', async () => {
+test('a token that is limited to a group follows its rename', async () => {
   const named = (group: string) => documentOf('renamed', ['alice']).replace('  web:', `  ${group}:`);
   await coordinator.createCluster('renamed', named('web'));
   const wanted = { name: 'narrow', role: 'operator', groups: ['web'] };
@@ -72,7 +72,7 @@ test('a token that is limited to a group goes on with it under its new name', as
   match((await pause('web')).body.detail, /narrow may act on site only/);
 });
 
-test('every token is told whose it is and what it may do', async () => {
+test('every token can read its own name and permissions', async () => {
   const me = '/v1/clusters/shop/me';
   const own = { schema: 'holdfast/me/v1', cluster: 'shop', name: 'administrator', role: 'admin' };
   deepEqual((await coordinator.admin('GET', me)).body, { ...own, groups: null, expiresAt: null });
@@ -83,13 +83,13 @@ test('every token is told whose it is and what it may do', async () => {
   equal((await coordinator.admin('GET', '/v1/clusters/absent/me')).body.code, 'cluster-unknown');
 });
 
-test('a token of one cluster is none of another', async () => {
+test('a token of one cluster is invalid in another', async () => {
   const token = await tokenOf('stranger', 'admin');
   for (const path of ['/v1/clusters/other/status', '/v1/clusters', '/v1/clusters/absent/status'])
     equal((await as(token, 'GET', path)).status, 401, path);
 });
 
-test('one that was revoked, has ended, or is mistyped is refused at once', async () => {
+test('a revoked, expired or mistyped token is refused at once', async () => {
   const token = await tokenOf('brief', 'viewer');
   const status = '/v1/clusters/shop/status';
   equal((await as(token, 'GET', status)).status, 200);
@@ -114,7 +114,7 @@ test('the token itself is not stored', async () => {
   );
 });
 
-test('what was changed is on record: who, what, how it ended, why, and from which revision to which', async () => {
+test('the audit log records caller, request, result, reason and revisions of a change', async () => {
   const token = await tokenOf('carla', 'operator');
   await as(token, 'POST', '/v1/clusters/shop/groups/web/pause', { reason: 'new disk' });
   await as(token, 'PUT', '/v1/clusters/shop/config', documentOf('shop', ['alice', 'bob']));
@@ -132,7 +132,7 @@ test('what was changed is on record: who, what, how it ended, why, and from whic
   ok(!JSON.stringify(entries).includes(token.slice(18, 82)), 'no line has a token');
 });
 
-test('an action that is repeated with its key is done once and answered alike', async () => {
+test('an action repeated with its idempotency key runs once and gets the same response', async () => {
   const stop = '/v1/clusters/shop/groups/web/stop';
   const key = { 'idempotency-key': 'deploy-42' };
   const operations = async () =>
@@ -153,7 +153,7 @@ test('an action that is repeated with its key is done once and answered alike', 
   equal(theirs.headers.get('idempotency-replayed'), null, 'a key is its caller’s own');
 });
 
-test('a key of an action that was refused may be used again; one that nobody knows the end of is not repeated', async () => {
+test('a refused action’s key may be reused; an action with an unknown result is not repeated', async () => {
   const pause = '/v1/clusters/shop/groups/web/pause';
   const key = { 'idempotency-key': 'again' };
   equal((await coordinator.admin('POST', pause, {}, key)).status, 422);

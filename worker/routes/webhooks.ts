@@ -20,7 +20,7 @@ export const webhooks = {
     if (body.allowPrivate && c.get('caller')?.id !== ADMINISTRATOR.id)
       throw problem(
         'forbidden',
-        'allowPrivate is for the administrator’s token: it lets the coordinator speak to its own network',
+        'allowPrivate needs the administrator’s token: it lets the coordinator reach its own network',
       );
     const created = await callWebhooks(c, (object) => object.create(params.cluster, body, originOf(c)));
     c.header('location', `/v1/clusters/${params.cluster}/webhooks/${created.webhook.id}`);

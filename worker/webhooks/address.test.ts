@@ -4,7 +4,7 @@ import { addressProblem, originOfLinks } from './address.ts';
 
 const own = ['https://ha.example.org'];
 
-test('links lead to where people reach the coordinator, also after somebody made a webhook on its own machine', () => {
+test('links keep the public origin after a webhook is created over loopback', () => {
   const local = 'http://127.0.0.1:8443';
   equal(originOfLinks(local, undefined), local);
   equal(originOfLinks(local, 'https://ha.example.org'), 'https://ha.example.org');
@@ -41,15 +41,15 @@ const FORBIDDEN: readonly (readonly [url: string, why: RegExp])[] = [
   ['https://ha.example.org:443/', /coordinator itself/],
   ['https://hooks.example.org:22/', /port 22/],
   ['https://hooks.example.org:6379/', /port 6379/],
-  ['https://localhost/', /no public host/],
-  ['https://LOCALHOST/', /no public host/],
-  ['https://localhost./', /dot at its end|no public host/],
-  ['https://router/', /no public host/],
-  ['https://db.internal/', /no public host/],
-  ['https://printer.local/', /no public host/],
-  ['https://nas.home.arpa/', /no public host/],
-  ['https://metadata.google.internal/', /no public host/],
-  ['https://hooks.example.org./', /dot at its end/],
+  ['https://localhost/', /not a public host/],
+  ['https://LOCALHOST/', /not a public host/],
+  ['https://localhost./', /trailing dot|not a public host/],
+  ['https://router/', /not a public host/],
+  ['https://db.internal/', /not a public host/],
+  ['https://printer.local/', /not a public host/],
+  ['https://nas.home.arpa/', /not a public host/],
+  ['https://metadata.google.internal/', /not a public host/],
+  ['https://hooks.example.org./', /trailing dot/],
   ['https://127.0.0.1/', /loopback/],
   ['https://127.1/', /loopback/],
   ['https://0x7f000001/', /loopback/],
@@ -82,8 +82,8 @@ describe('a receiver that is not public is refused:', () => {
 
 describe('with --allow-private', () => {
   for (const url of ['http://127.0.0.1:9000/hook', 'https://10.0.0.1/', 'http://alerts/', 'http://[::1]:80/'])
-    test(`${url} may be`, () => equal(addressProblem(url, true, own), null));
-  test('other schemes, passwords and the coordinator itself may not', () => {
+    test(`${url} is allowed`, () => equal(addressProblem(url, true, own), null));
+  test('other schemes, passwords and the coordinator itself are refused', () => {
     match(addressProblem('ftp://10.0.0.1/', true, own) ?? '', /not by ftp/);
     match(addressProblem('http://a:b@10.0.0.1/', true, own) ?? '', /password/);
     match(addressProblem('http://10.0.0.9:8443/x', true, ['http://10.0.0.9:8443']) ?? '', /coordinator itself/);

@@ -17,10 +17,10 @@ export function addressProblem(text: string, allowPrivate: boolean, own: readonl
   const plain = url.protocol === 'http:';
   if (!plain && url.protocol !== 'https:') return `a webhook is fetched by https, not by ${url.protocol}//`;
   if (plain && !allowPrivate)
-    return 'plain http can be read and changed on its way: use https, or --allow-private for a receiver on a network of your own';
+    return 'plain http can be read and changed in transit: use https, or --allow-private for a receiver on a network of your own';
   if (url.username !== '' || url.password !== '')
-    return 'a user and password in a URL end up in logs: the receiver knows the coordinator by its signature';
-  if (url.hash !== '') return 'the part behind # is never sent: leave it out';
+    return 'a user and password in a URL end up in logs: the receiver authenticates the coordinator by its signature';
+  if (url.hash !== '') return 'the part after # is never sent: remove it';
   if (own.includes(url.origin)) return 'that is this coordinator itself';
   if (allowPrivate) return null;
   if (!PUBLIC_PORTS.includes(url.port)) return `port ${url.port} is not allowed: 443 or 8443`;
@@ -36,15 +36,15 @@ export function originOfLinks(origin: string, known: string | undefined): string
 }
 
 function hostProblem(hostname: string): string | null {
-  const why = 'a receiver there needs --allow-private and a coordinator of your own';
+  const why = 'a receiver there needs --allow-private and a self-hosted coordinator';
   // URL has already normalised other spellings of an address (0x7f000001, 2130706433, 127.1, ①②⑦.⓪.⓪.①).
   const literal = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
   if (ipaddr.isValid(literal)) {
     const range = ipaddr.process(literal).range();
-    return range === 'unicast' ? null : `${hostname} is no public address (${range}): ${why}`;
+    return range === 'unicast' ? null : `${hostname} is not a public address (${range}): ${why}`;
   }
-  if (hostname.endsWith('.')) return `${hostname}: leave the dot at its end out`;
+  if (hostname.endsWith('.')) return `${hostname}: remove the trailing dot`;
   if (!hostname.includes('.') || LOCAL_ENDINGS.some((ending) => hostname.endsWith(ending)))
-    return `${hostname} is the name of no public host: ${why}`;
+    return `${hostname} is not a public host name: ${why}`;
   return null;
 }

@@ -82,7 +82,7 @@ function outbound(env: Networks, allowPrivate: boolean): typeof fetch {
   return network === undefined ? fetch : network.fetch.bind(network);
 }
 
-/** The first bytes of an answer, in one line; the rest is not read. */
+/** The first bytes of a response, in one line; the rest is not read. */
 async function beginningOf(response: Response): Promise<string> {
   if (response.body === null) return '';
   const reader = response.body.getReader();

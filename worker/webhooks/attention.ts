@@ -100,7 +100,7 @@ function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: 
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;
   if (isRecovering && lastedMs < withinMs)
     return { kind: 'wait', forMs: Math.min(RECHECK_MIN_MS, withinMs - lastedMs) };
-  const detail = service === 'changing' ? `${group.owner ?? 'its node'} still starts it` : group.reason;
+  const detail = service === 'changing' ? `${group.owner ?? 'its node'} is still starting it` : group.reason;
   const drained = drainedFor(group);
   const fix =
     drained === undefined || service === 'changing' ? '' : `: \`holdfast node ready ${drained}\` lets it run there`;
@@ -130,7 +130,7 @@ function lostNode(notice: Notice, status: Status, now: number): Judgement {
   const detail =
     there.length === 0
       ? `does not come back; ${what}`
-      : `does not reach the coordinator; ${namesText(there)} ${there.length === 1 ? 'runs' : 'run'} on there; ${what}`;
+      : `does not reach the coordinator; ${namesText(there)} ${there.length === 1 ? 'keeps' : 'keep'} running there; ${what}`;
   const severity = names.length === 0 ? 'warning' : notice.severity;
   return { kind: 'alert', notice: withSummary({ ...notice, severity, detail }) };
 }

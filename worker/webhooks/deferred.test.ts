@@ -152,7 +152,7 @@ test('a node in maintenance may be cut off; an unserved group still alerts, and 
   matchAll(dead.sent.slice(1), 'shop: failover of db from alice to bob: …', 'shop: alice is lost: …');
 });
 
-test('a machine that is switched off in maintenance is looked at less and less often', async () => {
+test('a node that is powered off in maintenance is rechecked with backoff', async () => {
   const cluster = new Followed({ db: ON, web: ON });
   cluster.handle({ type: 'node-maintenance', node: 'alice', forMs: 60 * MINUTE_MS, reason: 'a new disk' });
   await cluster.advance(5_000);
@@ -194,7 +194,7 @@ test('a group that fails again meanwhile has a notice for each', async () => {
   );
 });
 
-test('a group that a person stops in an outage is no failover, and its alarm ends', async () => {
+test('a group that an operator stops during an outage sends no failover notice, and its alarm is resolved', async () => {
   const cluster = new Followed({ db: ON });
   cluster.kill('alice');
   cluster.kill('bob');

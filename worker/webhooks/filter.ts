@@ -1,4 +1,4 @@
-/** Which events a webhook wants. */
+/** The event filter of a webhook. */
 
 /** @param patterns event kinds, prefixes such as `group.*`, or `*`. */
 export function wants(patterns: readonly string[], kind: string): boolean {

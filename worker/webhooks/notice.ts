@@ -125,7 +125,7 @@ function reasonOf({ cause, from, trigger, triggerDetail = trigger, openedAt }: I
   return readable(triggerDetail, openedAt);
 }
 
-/** What `webhook test` sends. */
+/** The notice that `webhook test` sends. */
 export function testNotice(cluster: string, origin: string, at: string): Notice {
   return {
     schema: 'holdfast/notice/v1',

@@ -80,7 +80,7 @@ test('a webhook gets only the events that it asked for', async (t) => {
   deepEqual([...new Set(kinds(other).map((kind: string) => kind.split('.')[0]))].sort(), ['group', 'node']);
 });
 
-test('a receiver that is down for an hour is tried less and less often, and then gets every event once', async (t) => {
+test('a receiver that is down for an hour is retried with backoff, and then gets every event once', async (t) => {
   const { receiver, webhook } = await clusterOf(t, 'hour');
   await receiver.count(1);
   receiver.answerWith(503);
@@ -154,7 +154,7 @@ test('a receiver that was down gets every event later, in order, each under the 
   ok(kinds(receiver).includes('group.granted'));
 });
 
-test('a webhook whose receiver is gone is disabled, with an event; enabled again it sends what has waited', async (t) => {
+test('a webhook whose receiver is gone is disabled, with an event; enabled again it sends its backlog', async (t) => {
   const { receiver, webhook } = await clusterOf(t, 'gone');
   await receiver.count(1);
   const witness = await Receiver.start();
@@ -203,7 +203,7 @@ test('a webhook is disabled after the last attempt', async (t) => {
   );
   const { deliveries } = (await coordinator.admin('GET', `${webhooksOf('spent')}/${webhook.id}/deliveries`)).body;
   equal(deliveries[0].status, 500);
-  match((await shown('spent', webhook.id)).reason, /10 attempts in vain, the last: answered 500/);
+  match((await shown('spent', webhook.id)).reason, /10 attempts failed, the last: answered 500/);
 });
 
 /** Skips retry delays until the condition holds. */
@@ -218,7 +218,7 @@ const hurried = (cluster: string, what: string, isSo: () => unknown) =>
     { deadlineMs: 60_000, what, everyMs: 200 },
   );
 
-test('a receiver that refuses for good is given up after five attempts, and enabled again it gets what it missed', async (t) => {
+test('five permanent errors disable a webhook, and enabling it delivers the backlog', async (t) => {
   const { receiver, webhook } = await clusterOf(t, 'refusing');
   await receiver.count(1);
   const witness = await Receiver.start();
@@ -228,7 +228,7 @@ test('a receiver that refuses for good is given up after five attempts, and enab
   receiver.received.length = 0;
   await coordinator.apply('refusing', documentOf('refusing', ['alice']));
   await hurried('refusing', 'the other webhook tells of it', () => witness.received.length > 0);
-  match(witness.received[0]?.json.data.detail, /5 attempts in vain, the last: answered 404/);
+  match(witness.received[0]?.json.data.detail, /5 attempts failed, the last: answered 404/);
   equal((await shown('refusing', webhook.id)).state, 'disabled');
   deepEqual(kinds(receiver), [...Array(5).fill(kinds(receiver)[0]), 'test.ping'], 'then whether it takes anything');
   const [missed] = receiver.received;
@@ -243,7 +243,7 @@ test('a receiver that refuses for good is given up after five attempts, and enab
   ok(kinds(receiver).includes('config.applied'));
 });
 
-test('one notice that a receiver refuses costs no other: a short one says so in its place', async (t) => {
+test('a rejected notice is replaced by a short one, and blocks no others', async (t) => {
   const { receiver, webhook } = await clusterOf(t, 'picky');
   await receiver.count(1);
   receiver.answer = (response, { json }) => response.writeHead(json.type === 'config.applied' ? 400 : 204).end();
@@ -262,7 +262,7 @@ test('one notice that a receiver refuses costs no other: a short one says so in 
   await until(() => kinds(receiver).includes('config.applied'), { deadlineMs: 60_000, what: 'the refused one' });
 });
 
-test('later formats: older command lines and coordinators read `standard`; what a receiver asks for arrives', async (t) => {
+test('newer formats appear as `standard` to older releases, and are delivered as configured', async (t) => {
   const { receiver } = await clusterOf(t, 'later');
   const origin = new URL(receiver.url).origin;
   const cases = [

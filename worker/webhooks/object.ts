@@ -1,9 +1,9 @@
 /**
  * The webhooks of one cluster. They have a Durable Object of their own, so that a slow receiver cannot delay a lease.
  *
- * The cluster's event log is the outbox: the cluster writes an event in the same transaction as the change itself. This object copies new
- * events into a queue for each webhook and remembers how far it has read. The cluster wakes it when there are more; its own alarm retries
- * failed deliveries. Each webhook gets every event at least once, in order.
+ * The cluster's event log is the outbox: an event is written in the same transaction as its change. This object copies
+ * new events into a queue for each webhook, and stores its position. The cluster wakes it for new events; its own alarm
+ * retries failed deliveries. Each webhook gets every event at least once, in order.
  */
 import { DurableObject } from 'cloudflare:workers';
 import { type EventCode, type EventFacts, newEvent } from '../../messages/events/index.ts';
@@ -55,7 +55,7 @@ const MAX_REFUSALS = 5;
 /** After a restore, this many of the newest events are sent, possibly for the second time. */
 const RESENT_AFTER_RESTORE = 20;
 
-/** What the runtime binds to the object (worker/env.ts). */
+/** The object's bindings (worker/env.ts). */
 export interface WebhooksEnv extends Networks {
   readonly CLUSTER: DurableObjectNamespace<Cluster>;
   /** `1` on a self-hosted coordinator, where webhooks may opt in to private addresses. */
@@ -79,7 +79,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       write: (pages) =>
         this.#store.takeCopy(pages)
           ? done(null)
-          : refuse('not-possible', 'the webhooks are those of another release, and have to be copied anew'),
+          : refuse('not-possible', 'the webhooks are from another release, and need a full snapshot'),
     });
   }
 
@@ -141,7 +141,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     if (allowPrivate && this.env.PRIVATE_RECEIVERS !== '1')
       return refuse(
         'not-possible',
-        'receivers on private addresses can only be reached by a coordinator of your own (`holdfast serve`)',
+        'receivers on private addresses can only be reached by a self-hosted coordinator (`holdfast serve`)',
       );
     const tooMany = refuse('not-possible', `a cluster has at most ${MAX_WEBHOOKS} webhooks: remove one first`);
     if (this.#store.webhooks().length >= MAX_WEBHOOKS) return tooMany;
@@ -181,8 +181,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const problem = addressProblem(url, allowPrivate, [origin]);
     if (problem !== null) return `url: ${problem}`;
     const { key: wanted, endpoint, urlIs } = FORMATS[format];
-    if (endpoint?.(new URL(url)) === null) return `url: the format ${format} wants ${urlIs}`;
-    if (key === undefined) return wanted?.needed ? `key: the format ${format} wants ${wanted.is}` : null;
+    if (endpoint?.(new URL(url)) === null) return `url: the format ${format} needs ${urlIs}`;
+    if (key === undefined) return wanted?.needed ? `key: the format ${format} needs ${wanted.is}` : null;
     if (wanted === undefined) return `key: the format ${format} has none`;
     return wanted.pattern.test(key) ? null : `key: it must be ${wanted.is}`;
   }
@@ -258,7 +258,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     return this.#store.attemptsBetween(first, last);
   }
 
-  /** Sends a notice that was delivered once more. */
+  /** Sends a delivered notice again. */
   async replay(id: string, message: string): Promise<Result<null>> {
     return this.#known(id, ({ disabled }) => {
       if (disabled !== null)
@@ -395,7 +395,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const spent = !delivery.ok && planned === null;
     const reason = gone
       ? 'the receiver answered 410: it is not there any more'
-      : `${attempts} attempts in vain, the last: ${delivery.detail}`;
+      : `${attempts} attempts failed, the last: ${delivery.detail}`;
     // the event comes first: people must learn that this webhook no longer sends anything
     const disabled = spent && (await this.#recordDisabled(webhook, reason));
     if (this.#store.webhook(id) === null) return;

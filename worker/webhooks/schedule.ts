@@ -25,9 +25,9 @@ export function refusals(deliveries: readonly Pick<Delivery, 'status'>[], attemp
 
 /**
  * @param attempts made so far, the failed one included.
- * @param retryAfterMs what the receiver asked for, null if nothing.
+ * @param retryAfterMs the receiver's Retry-After, or null.
  * @param random from 0 to 1.
- * @returns the pause in ms, or null when it is given up.
+ * @returns the pause in ms, or null after the last attempt.
  */
 export function pauseAfter(attempts: number, retryAfterMs: number | null, random: number): number | null {
   const planned = WEBHOOK_RETRY_MS[attempts - 1];

@@ -358,7 +358,7 @@ export class WebhookStore {
     return times.length === 0 ? null : Math.min(...times);
   }
 
-  /** As the API shows it. */
+  /** The webhook as the API returns it. */
   shown(webhook: Subscription): Webhook {
     const pending = "SELECT count(*) AS pending FROM message WHERE webhook = ? AND state = 'pending'";
     const head = webhook.disabled === null ? this.head(webhook.id) : null;

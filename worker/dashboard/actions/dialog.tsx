@@ -13,9 +13,9 @@ function contentOf(question: Question, view: View, form: Form): DialogContent | 
   if ('group' in question) return groupDialog(question, view, form);
   if ('node' in question) return nodeDialog(question, view, form);
   return {
-    title: 'Take it back?',
-    go: 'Take it back',
-    body: <p>What is not done yet is not done. What is done stays.</p>,
+    title: 'Cancel the operation?',
+    go: 'Cancel operation',
+    body: <p>Remaining steps are skipped. Completed steps are not undone.</p>,
     command: `holdfast op cancel ${question.operation}`,
     request: { path: `/operations/${question.operation}/cancel` },
   };

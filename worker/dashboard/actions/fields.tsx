@@ -22,10 +22,10 @@ export const ExpiryFields = () => (
   <>
     <label>
       <span>Why?</span>
-      <input name="reason" required maxLength={500} placeholder="for whoever finds it so" />
+      <input name="reason" required maxLength={500} placeholder="shown to other operators" />
     </label>
     <label>
-      <span>It ends by itself after</span>
+      <span>Expires after</span>
       <select name="for">
         {LENGTHS.map(([value, text]) => (
           <option key={value} value={value} selected={value === DEFAULT_LENGTH}>
@@ -57,11 +57,7 @@ interface OutcomeProps {
 export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
   const { value, problem } = useAnswer<Simulation>(status.cluster, '/simulate', 0, assumed);
   if (value === undefined)
-    return (
-      <p class="soft">
-        {problem === undefined ? 'Working out what that does …' : `What that does is not known: ${problem}`}
-      </p>
-    );
+    return <p class="soft">{problem === undefined ? 'Simulating …' : `The effect is unknown: ${problem}`}</p>;
   const hit = Object.entries(value.groups).filter(([, { how }]) => how !== 'stays');
   return (
     <>

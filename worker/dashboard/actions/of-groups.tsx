@@ -32,7 +32,7 @@ export function groupDialog(question: OfGroup, view: View, form: Form): DialogCo
         body: (
           <>
             <p>
-              {name} stays exactly as it is: nothing of it is started, stopped, mended or taken over.{' '}
+              {name} stays exactly as it is: nothing of it is started, stopped, repaired or taken over.{' '}
               <b>
                 If {owner} fails meanwhile, {name} stays down.
               </b>
@@ -45,7 +45,7 @@ export function groupDialog(question: OfGroup, view: View, form: Form): DialogCo
         request: post(expiryBody(form)),
       };
     case 'resume': {
-      const text = `${name} is looked after again at once: what has failed meanwhile is mended or taken over.`;
+      const text = `${name} is managed again at once: failures during the pause lead to a repair or a failover.`;
       const body = (
         <>
           <p>{text}</p>
@@ -55,7 +55,7 @@ export function groupDialog(question: OfGroup, view: View, form: Form): DialogCo
       return { title: `End the pause of ${name}?`, go: 'End the pause', body, command, request: post() };
     }
     case 'cleanup': {
-      const text = `The failures of ${name} are forgiven, and every node that failed may start it again. Is the cause mended? If not, it fails once more, and nothing is lost.`;
+      const text = `The failures of ${name} are cleared, and every node that failed may start it again. If the cause is not fixed, it fails again, and nothing is lost.`;
       return { title: `Try ${name} again?`, go: 'Try again', body: <p>{text}</p>, command, request: post() };
     }
     case 'stop':
@@ -112,7 +112,7 @@ function moveDialog(view: View, name: string, group: Group, wanted: string | und
               <span>
                 <b>{candidate.node}</b>{' '}
                 <span class="soft">
-                  {candidate.eligible ? ability(candidate.node, next) : objections(candidate, name, at).join('; ')}
+                  {candidate.eligible ? rankText(candidate.node, next) : objections(candidate, name, at).join('; ')}
                 </span>
               </span>
             </label>
@@ -141,4 +141,4 @@ function moveDialog(view: View, name: string, group: Group, wanted: string | und
   };
 }
 
-const ability = (node: string, next: string | undefined) => (node === next ? 'is next in line' : 'could take it');
+const rankText = (node: string, next: string | undefined) => (node === next ? 'is next in line' : 'could take it');

@@ -60,12 +60,12 @@ export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): Dial
         body: (
           <>
             <p>
-              What it ran starts elsewhere within seconds.{' '}
-              <b>If {node} is still running, two nodes have the same address and write the same data.</b> Look at the
+              Its groups start elsewhere within seconds.{' '}
+              <b>If {node} is still running, two nodes have the same address and write the same data.</b> Check the
               machine itself: its power, not its network.
             </p>
             <label>
-              <span>Type {node} to give your word</span>
+              <span>Type {node} to confirm</span>
               <input name="word" required autocomplete="off" autocapitalize="off" spellcheck={false} />
             </label>
           </>
@@ -85,19 +85,19 @@ function aboutNode(view: View, name: string, runs: readonly string[]): DialogCon
   const isAway = node.state === 'standby' || node.maintenance !== undefined;
   const offers: readonly (readonly [OfNode['kind'], string, string])[] =
     node.state === 'lost'
-      ? [['confirm-dead', 'It is off …', 'what it ran starts elsewhere']]
+      ? [['confirm-dead', 'It is off …', 'its groups start elsewhere']]
       : isAway
         ? [['ready', 'It is ready …', 'it may run groups again']]
         : [
             ['drain', 'Drain it …', 'before a reboot or an upgrade'],
-            ['maintenance', 'Work on it …', 'while it goes on running'],
+            ['maintenance', 'Work on it …', 'while it keeps running'],
           ];
   const contact =
     node.state === 'lost' ? `Silent${node.lastSeenMs === null ? '' : ` for ${span(node.lastSeenMs)}`}.` : 'It answers.';
   const version =
     node.agentVersion === null
       ? ''
-      : ` Holdfast ${node.agentVersion}, ${node.listens?.addresses[0] ?? 'address not told'}.`;
+      : ` Holdfast ${node.agentVersion}, ${node.listens?.addresses[0] ?? 'address unknown'}.`;
   return {
     title: name,
     go: undefined,

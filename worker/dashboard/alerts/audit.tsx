@@ -12,7 +12,7 @@ export function Audit({ view: { status }, version }: { view: View; version: numb
   const key = `${version} ${status.revision}`;
   const { value } = useAnswer<{ entries: AuditEntry[] }>(status.cluster, `/audit?limit=${FETCHED}`, key);
   return (
-    <Card title="Who did what">
+    <Card title="Audit log">
       <ol class="why">
         {auditLines(value?.entries ?? [])
           .slice(0, SHOWN)
@@ -44,10 +44,10 @@ const OF_RECEIVERS: Readonly<Record<string, string>> = {
   test: 'sent a test to a receiver',
   enable: 'tried a receiver again',
   replay: 'sent an alert once more',
-  'rotate-secret': 'made a new secret for a receiver',
+  'rotate-secret': 'rotated the secret of a receiver',
 };
 const OF_NODES: Readonly<Record<string, string>> = {
-  token: 'let join:',
+  token: 'created a join token for',
   standby: 'drained',
   ready: 'made ready',
   maintenance: 'began maintenance of',
@@ -84,9 +84,9 @@ function doneText({ what, after }: AuditEntry): string {
     case 'nodes':
       return method === 'DELETE' ? `removed ${name}` : `${OF_NODES[verb] ?? verb} ${name}`;
     case 'operations':
-      return 'took an operation back';
+      return 'cancelled an operation';
     case 'tokens':
-      return method === 'DELETE' ? 'revoked a token' : 'made a token';
+      return method === 'DELETE' ? 'revoked a token' : 'created a token';
     case 'webhooks':
       if (name === '') return 'added a receiver';
       return method === 'DELETE' ? 'removed a receiver' : (OF_RECEIVERS[verb] ?? `did “${verb}” of a receiver`);

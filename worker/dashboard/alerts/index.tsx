@@ -22,7 +22,7 @@ export function Alerts({ view }: { view: View }) {
     return (
       <>
         <Verdict tone="off" colour="soft" title="Alerts and tokens are for administrators">
-          A token of the role admin shows who is told of a failure, who may do what, and who did it.
+          Receivers, tokens and the audit log need a token with the admin role.
         </Verdict>
         <ThisTab view={view} />
       </>
@@ -48,21 +48,21 @@ interface HeadlineProps {
 }
 
 function Headline({ webhooks, problem }: HeadlineProps) {
-  if (webhooks === undefined) return <Verdict tone="off" colour="soft" title={problem ?? 'Asking who is told …'} />;
+  if (webhooks === undefined) return <Verdict tone="off" colour="soft" title={problem ?? 'Loading receivers …'} />;
   const failing = webhooks.filter(isFailing);
   const [first, second] = failing;
   if (webhooks.length === 0)
     return (
-      <Verdict tone="warn" title="Nobody is told when something fails">
+      <Verdict tone="warn" title="Nobody is notified of failures">
         Add a receiver: Slack, Teams, PagerDuty, ntfy, Alertmanager, or anything that takes HTTP.
       </Verdict>
     );
   if (first === undefined)
     return (
-      <Verdict tone="ok" colour="soft" title="Whoever should know is told">
+      <Verdict tone="ok" colour="soft" title="Alerts are set up">
         {webhooks.some(({ last }) => last !== null)
-          ? 'The last alert was answered.'
-          : 'Nothing was to be told yet. Send a test to see that it arrives.'}
+          ? 'The last alert was delivered.'
+          : 'No alert was sent yet. Send a test to see that it arrives.'}
       </Verdict>
     );
   const rest = webhooks.length - failing.length;
@@ -71,16 +71,16 @@ function Headline({ webhooks, problem }: HeadlineProps) {
       tone="warn"
       title={
         second === undefined
-          ? `${hostOf(first.url)} did not take the last alert`
-          : `${failing.length} receivers did not take the last alert`
+          ? `${hostOf(first.url)} did not accept the last alert`
+          : `${failing.length} receivers did not accept the last alert`
       }
     >
       {rest === 0
-        ? 'So nobody is told. '
+        ? 'So nobody is notified. '
         : rest === 1
           ? 'The other receiver gets every alert. '
           : `The other ${rest} get every alert. `}
-      What is missed is kept and sent later.
+      Missed alerts are queued and sent later.
     </Verdict>
   );
 }

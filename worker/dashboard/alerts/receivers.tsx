@@ -16,7 +16,7 @@ interface Props {
 export function Receivers({ view, webhooks, onChange }: Props) {
   const [isAdding, add] = useState(false);
   return (
-    <Card title="Who is told">
+    <Card title="Receivers">
       <ul class="why ruled">
         {webhooks.map((webhook) => (
           <Receiver key={webhook.id} view={view} webhook={webhook} onChange={onChange} />
@@ -56,14 +56,14 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
         <b>{hostOf(url)}</b> <span class="soft">{sendsAs === 'standard' ? '' : sendsAs}</span>
         <span class="line">
           {last === null ? (
-            'Nothing to tell yet'
+            'No alerts yet'
           ) : (
             <>
               Last alert at <Time at={last.at} now={status.at} />, {last.detail}
             </>
           )}
         </span>
-        {state === 'disabled' ? <span class="line warn">Given up: {reason}</span> : null}
+        {state === 'disabled' ? <span class="line warn">Disabled: {reason}</span> : null}
         {pending === 0 ? null : (
           <span class="line">
             {count(pending, 'alert')} waiting
@@ -107,7 +107,7 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
             return undefined;
           }}
         >
-          <p>It is told nothing any more{pending === 0 ? '' : `, and ${count(pending, 'alert')} for it go unsent`}.</p>
+          <p>It gets no more alerts{pending === 0 ? '' : `, and ${count(pending, 'alert')} for it go unsent`}.</p>
           <Command text={`holdfast webhook delete ${id}`} />
         </FormDialog>
       ) : null}
@@ -202,9 +202,9 @@ function AddReceiver({ cluster, onClose, onAdded }: AddReceiverProps) {
       </FormDialog>
     );
   return (
-    <FormDialog title="Who is to be told?" go="Add it" onFill={fill} onSend={send} onClose={onClose}>
+    <FormDialog title="New receiver" go="Add it" onFill={fill} onSend={send} onClose={onClose}>
       <label>
-        <span>What it is</span>
+        <span>Type</span>
         <select name="format">
           {FORMATS.map(([value, text]) => (
             <option key={value} value={value}>
@@ -214,7 +214,7 @@ function AddReceiver({ cluster, onClose, onAdded }: AddReceiverProps) {
         </select>
       </label>
       <label>
-        <span>Its address</span>
+        <span>URL</span>
         <input name="url" type="url" required placeholder="https://" spellcheck={false} />
       </label>
       {format === 'pagerduty' ? (
@@ -227,7 +227,7 @@ function AddReceiver({ cluster, onClose, onAdded }: AddReceiverProps) {
         <input name="private" type="checkbox" value="yes" />
         It is in a private network (--allow-private)
       </label>
-      <p class="soft">It gets one notice for each failover, and one for whatever needs a person.</p>
+      <p class="soft">It gets one notice for each failover, and one for each problem that needs an operator.</p>
       <Command text={commandFor(url, format, isPrivate !== undefined)} />
     </FormDialog>
   );

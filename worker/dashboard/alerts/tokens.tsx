@@ -9,7 +9,7 @@ import type { View } from '../view.ts';
 import { names, span } from '../words/format.ts';
 
 const MAY: Readonly<Record<Role, string>> = {
-  viewer: 'may look',
+  viewer: 'may read',
   operator: 'may also move, stop and pause',
   admin: 'may do everything',
 };
@@ -28,7 +28,7 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
   const [open, show] = useState<AccessToken | 'new' | undefined>();
   const close = () => show(undefined);
   return (
-    <Card title="Who may">
+    <Card title="Tokens">
       <ul class="why">
         {(value?.tokens ?? []).map((token) => (
           <li key={token.id}>
@@ -47,7 +47,7 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
         ))}
       </ul>
       <button type="button" onClick={() => show('new')}>
-        Make a token …
+        Create a token …
       </button>
       {open === 'new' ? <MakeToken cluster={cluster} onClose={close} onMade={onChange} /> : null}
       {open === undefined || open === 'new' ? null : (
@@ -62,7 +62,7 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
             return undefined;
           }}
         >
-          <p>Whoever uses it is refused from now on.</p>
+          <p>The token is rejected from now on.</p>
           <Command text={`holdfast token revoke ${open.id}`} />
         </FormDialog>
       )}
@@ -76,7 +76,7 @@ function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () 
   if (secret !== undefined)
     return (
       <FormDialog title={`The token of ${name}`} onClose={onClose}>
-        <p>It is shown only now. Whoever gets it puts it into a password manager, with {cluster} as the user name.</p>
+        <p>It is shown only now. Store it in a password manager, with {cluster} as the user name.</p>
         <Command text={secret} what="token" />
       </FormDialog>
     );
@@ -87,13 +87,13 @@ function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () 
     return true;
   };
   return (
-    <FormDialog title="A token for whom?" go="Make it" onFill={fill} onSend={send} onClose={onClose}>
+    <FormDialog title="New token" go="Create it" onFill={fill} onSend={send} onClose={onClose}>
       <label>
         <span>Name</span>
         <input name="name" required autocapitalize="off" autocomplete="off" spellcheck={false} />
       </label>
       <fieldset>
-        <legend class="sr">What it may do</legend>
+        <legend class="sr">Role</legend>
         {roles.map((one) => (
           <label key={one} class="pick">
             <input type="radio" name="role" value={one} defaultChecked={one === 'viewer'} />
@@ -108,9 +108,9 @@ function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () 
   );
 }
 
-/** `ends in 29 days` */
+/** `expires in 29 days` */
 function expiryText(expiresAt: string | null, now: string): string {
-  return expiresAt === null ? 'has no end' : `ends in ${span(Date.parse(expiresAt) - Date.parse(now))}`;
+  return expiresAt === null ? 'does not expire' : `expires in ${span(Date.parse(expiresAt) - Date.parse(now))}`;
 }
 
 /** The token that this tab is logged in with. */

@@ -202,7 +202,7 @@ function ConfigHeadline({ inForce, result, base }: ConfigHeadlineProps) {
   return (
     <Verdict tone={breaks === '' ? 'ok' : 'warn'} title={result.plan.changed ? would : 'This changes nothing'}>
       Nothing is changed yet. {state}
-      {isOvertaken ? `, but you began with revision ${base}: the lines below tell what your text takes back` : ''}.
+      {isOvertaken ? `, but you began with revision ${base}: the lines below show what your text reverts` : ''}.
     </Verdict>
   );
 }
@@ -234,7 +234,7 @@ function Revisions({ cluster, inForce, onGoBack }: RevisionsProps) {
                   'in force'
                 ) : (
                   <button type="button" class="plain" onClick={() => onGoBack(revision)}>
-                    See what going back would do
+                    Plan a rollback
                   </button>
                 )}
               </span>

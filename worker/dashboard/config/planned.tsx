@@ -55,7 +55,7 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
           </button>
         ) : null}
         <button type="button" onClick={onDiscard}>
-          Throw it away
+          Discard
         </button>
         {plan.changed && !isAllowed ? <span class="soft">Only an administrator may apply it.</span> : null}
       </div>
@@ -69,7 +69,7 @@ const KINDS: Readonly<Record<string, string>> = { '+': 'added', '-': 'gone' };
 function Difference({ diff }: { diff: string }) {
   const lines = diff.split('\n').filter((line) => !/^(===|---|\+\+\+|@@|\\)/.test(line));
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, and who has no mouse has to reach it
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, and keyboard users must be able to focus it
     <section class="diff" tabIndex={0} aria-label="Lines that change">
       <pre>
         {lines.map((line, index) => (
@@ -141,7 +141,7 @@ export function Errors({ problem, onShow, onAccept }: ErrorsProps) {
               )}
               {acceptRisk === undefined ? null : (
                 <button type="button" onClick={() => onAccept(acceptRisk)}>
-                  Plan it all the same
+                  Plan anyway
                 </button>
               )}
             </div>

@@ -34,7 +34,7 @@ export async function call<T>(cluster: string, path: string, options: Call = {})
   const { signal = AbortSignal.timeout(TIMEOUT_MS) } = options;
   const response = await send(cluster, path, { ...options, signal });
   const answer = (await response.json().catch(() => undefined)) as T | undefined;
-  if (answer === undefined) throw new CallError('The answer is not one of the coordinator: is a proxy in between?');
+  if (answer === undefined) throw new CallError('The response is not from the coordinator: is a proxy in between?');
   return answer;
 }
 

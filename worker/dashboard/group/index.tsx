@@ -85,7 +85,7 @@ function Candidates({ view, name, group }: Props) {
   const { value: why, problem } = useAnswer<Why>(cluster, `/groups/${encodeURIComponent(name)}/why`, version);
   const next = successor(group);
   return (
-    <Card title="Who may run it">
+    <Card title="Candidates">
       {problem === undefined ? null : <p class="bad">{problem}</p>}
       <ul class="why">
         {group.candidates.map((candidate) => {
@@ -122,11 +122,11 @@ function LastOutage({ view, name }: { view: View; name: string }) {
       </Card>
     );
   return (
-    <Card title={incident.state === 'open' ? 'Since when' : 'The last time it was out'}>
+    <Card title={incident.state === 'open' ? 'Current outage' : 'Last outage'}>
       {story === undefined ? null : <Outages story={story} now={at} only={name} />}
       <p>
         <Link to="incidents" subject={incident.id}>
-          The whole story
+          Incident details
         </Link>
         , <Time at={beganAt(incident)} withDay />
       </p>
@@ -138,7 +138,7 @@ function WithoutCoordinator({ group: { owner, outage } }: Pick<Props, 'group'>) 
   if (owner === null || outage?.windows === undefined) return null;
   return (
     <Card title="If the coordinator is away">
-      <p>{outage.survives ? `It goes on running on ${owner}.` : `It would stop${because(outage.reason)}.`}</p>
+      <p>{outage.survives ? `It keeps running on ${owner}.` : `It would stop${because(outage.reason)}.`}</p>
       {outageWindowsText(outage.windows, owner).map((line) => (
         <p class="soft" key={line}>
           <Rich text={sentence(line)} />
@@ -155,8 +155,8 @@ function Assurance({ view: { status }, name, group: { owner, epoch } }: Props) {
   return (
     <Card title="Why two nodes never run it at once">
       <p>
-        {owner ?? 'The node that has it'} confirms {often} that it still has {name}. When nothing is heard {long}, it
-        has already let go by itself, and only then may another node start it.
+        {owner ?? 'The owner'} confirms {often} that it still has {name}. After no contact {long}, it has already
+        stopped the group, and only then may another node start it.
       </p>
       <p class="soft">
         {name} was handed to a node {epoch === 1 ? 'once' : `${epoch} times`}. Commands and logs call this number its
@@ -206,7 +206,7 @@ function Parts({ group }: { group: Shown }) {
   const parts = group.parts ?? group.resources.map(({ id }) => ({ id, kind: '' }));
   const longest = Math.max(1, ...group.resources.map(({ startMs = 0 }) => startMs));
   return (
-    <Card title="What it is made of">
+    <Card title="Resources">
       <ol class="parts">
         {parts.map(({ id, kind }) => {
           const report = reports.get(id);

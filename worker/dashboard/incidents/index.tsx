@@ -24,13 +24,13 @@ export function Incidents({ view, id }: { view: View; id: string | undefined }) 
   if (wanted === undefined)
     return (
       <Verdict tone="ok" colour="soft" title="No failure on record">
-        When a group is not served, its story is told here: who had it, how long it was out, and why.
+        When a group is not served, this page shows its owners, the length of the outage, and the cause.
       </Verdict>
     );
   if (story === undefined)
     return (
       <>
-        <Verdict tone="off" colour="soft" title={problem ?? 'Asking what happened …'} />
+        <Verdict tone="off" colour="soft" title={problem ?? 'Loading the incident …'} />
         <Others incidents={incidents} shown={wanted} />
       </>
     );
@@ -41,7 +41,7 @@ export function Incidents({ view, id }: { view: View; id: string | undefined }) 
       <Verdict tone={isOpen ? 'bad' : 'ok'} colour={isOpen ? 'bad' : 'soft'} title={storyText(incident)}>
         {day(beganAt(incident))}. {isOpen ? 'Not over yet.' : overText(story)}
       </Verdict>
-      <Card title="Who had it when" hidden>
+      <Card title="Outages" hidden>
         <Outages story={story} now={status.at} />
       </Card>
       <div class="two">
@@ -83,7 +83,7 @@ function Steps({ story }: { story: IncidentStory }) {
             <Time at={begun} />
           </span>
           <span>
-            {silent ? `${from} is heard for the last time` : `${groups.join(' and ')} served for the last time`}
+            {silent ? `${from} reports for the last time` : `${groups.join(' and ')} served for the last time`}
           </span>
         </li>
         {stepsOf(story.timeline).map(({ at, text }) => (
@@ -135,7 +135,7 @@ function Choice({ story, now }: { story: IncidentStory; now: string }) {
   if (decisions.size === 0) return null;
   const nodes = [...new Set([...decisions.values()].map(({ node }) => node))];
   return (
-    <Card title={isOpen ? 'Why nobody?' : `Why ${nodes.join(' and ')}?`}>
+    <Card title={isOpen ? 'Why no node?' : `Why ${nodes.join(' and ')}?`}>
       {isOpen ? null : <p class="soft">As it was when the decision was made:</p>}
       {[...decisions.values()].map(({ group, candidates, node: chosen }) => (
         <div key={group}>
@@ -165,9 +165,9 @@ function Deliveries({ view, story }: { view: View; story: IncidentStory }) {
   const receivers = Map.groupBy(story.alerts, ({ webhook }) => webhook);
   const begun = Date.parse(begunAt(story));
   return (
-    <Card title="Who was told?">
+    <Card title="Notifications">
       {receivers.size === 0 ? (
-        <p>Nobody yet. {value?.webhooks.length === 0 ? <Link to="alerts">Add a receiver</Link> : null}</p>
+        <p>None yet. {value?.webhooks.length === 0 ? <Link to="alerts">Add a receiver</Link> : null}</p>
       ) : null}
       <ul class="why">
         {[...receivers].map(([id, attempts]) => {
@@ -179,7 +179,7 @@ function Deliveries({ view, story }: { view: View; story: IncidentStory }) {
               <small class="line">
                 {first === undefined
                   ? `not reached in ${count(attempts.length, 'attempt')}`
-                  : `told after ${span(Date.parse(first.at) - begun)}`}
+                  : `notified after ${span(Date.parse(first.at) - begun)}`}
               </small>
             </Entry>
           );

@@ -165,8 +165,7 @@ function outageOf(incident: Incident, grants: readonly Decision[], t0: number): 
       const tried = `tried ${count(tries.length, 'time')}, on ${names([...new Set(tries.map(({ node }) => node))])}`;
       return [{ kind: 'nobody', text: tries.length === 0 ? 'no node could run it' : tried }];
     }
-    const why =
-      cause === 'lease-expired' ? `until it was sure that ${from} had let go` : `until ${taken.node} could take it`;
+    const why = cause === 'lease-expired' ? `until the lease of ${from} expired` : `until ${taken.node} could take it`;
     const [stopped, started] = [durationsText(taken.stops), durationsText(starts)];
     return [
       { kind: 'nobody', text: `${seconds(takenMs - beganMs)} ${why}${stopped && `, with its stop: ${stopped}`}` },

@@ -62,7 +62,7 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
       <section class="stack">
         <h2>Where is my token?</h2>
         <p>
-          Somebody who has one makes another for you. It may only look (viewer), also act (operator), or everything
+          An administrator creates one for you. It may only read (viewer), also act (operator), or do everything
           (admin):
         </p>
         <Command
@@ -79,6 +79,7 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
 
 function problemText(error: unknown, cluster: string): string {
   if (!(error instanceof CallError)) return String(error);
-  if (error.problem?.status === 401) return `This is no token of a cluster ${cluster}, or it has ended or was revoked.`;
+  if (error.problem?.status === 401)
+    return `This token is not valid for cluster ${cluster}: unknown, expired or revoked.`;
   return error.message;
 }

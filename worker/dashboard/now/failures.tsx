@@ -20,7 +20,7 @@ export function NextFailure({ view }: { view: View }) {
     const isChanging = groups.some((group) => serviceOf(group) === 'changing');
     return (
       <Card title={title}>
-        <p class="soft">{isChanging ? 'Worked out when nothing changes any more.' : 'Working it out …'}</p>
+        <p class="soft">{isChanging ? 'Simulated once the cluster has settled.' : 'Simulating …'}</p>
       </Card>
     );
   }
@@ -73,7 +73,7 @@ export function NextFailure({ view }: { view: View }) {
         </tbody>
       </table>
       <p class="soft">
-        Before a reboot, drain the machine: press its name above. What it runs then moves at once, and is out for less.
+        Before a reboot, drain the machine: press its name above. Its groups then move at once, with a shorter outage.
       </p>
     </Card>
   );

@@ -21,16 +21,16 @@ export function Now({ view }: { view: View }) {
         {text}{' '}
         {operation === undefined ? null : (
           <Ask view={view} question={{ kind: 'cancel', operation: operation.id }} class="plain">
-            Take it back …
+            Cancel …
           </Ask>
         )}
       </Verdict>
       <Needs view={view} />
-      <Ahead view={view} />
+      <Scheduled view={view} />
       {isEmpty ? null : <Placement view={view} />}
       <div class="two">
         <NextFailure view={view} />
-        <Lately view={view} />
+        <RecentIncidents view={view} />
       </div>
       {view.status.usage === undefined ? null : <UsageToday usage={view.status.usage} />}
     </>
@@ -38,11 +38,11 @@ export function Now({ view }: { view: View }) {
 }
 
 /** A pending rollback and scheduled operations. */
-function Ahead({ view }: { view: View }) {
+function Scheduled({ view }: { view: View }) {
   const { unconfirmed, scheduled = [] } = view.status;
   if (unconfirmed === undefined && scheduled.length === 0) return null;
   return (
-    <Card title="Ahead">
+    <Card title="Scheduled">
       <ul class="stack">
         {unconfirmed === undefined ? null : (
           <li>
@@ -55,7 +55,7 @@ function Ahead({ view }: { view: View }) {
           <li key={operation}>
             <Time at={at} withDay />: {what}.{' '}
             <Ask view={view} question={{ kind: 'cancel', operation }} class="plain">
-              Take it back …
+              Cancel …
             </Ask>
           </li>
         ))}
@@ -67,16 +67,16 @@ function Ahead({ view }: { view: View }) {
 const SHOWN = 3;
 
 /** The most recent incidents. */
-function Lately({ view: { incidents } }: { view: View }) {
+function RecentIncidents({ view: { incidents } }: { view: View }) {
   if (incidents.length === 0)
     return (
-      <Card title="Lately">
+      <Card title="Recent incidents">
         <p>No failure on record.</p>
         <p class="soft">Want to see one? Turn off a node, and look here again.</p>
       </Card>
     );
   return (
-    <Card title="Lately">
+    <Card title="Recent incidents">
       <ul class="stack">
         {incidents.slice(0, SHOWN).map((incident) => (
           <li key={incident.id}>

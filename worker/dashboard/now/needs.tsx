@@ -16,7 +16,7 @@ export function Needs({ view }: { view: View }) {
   return (
     <section aria-labelledby="needs">
       <h2 class="sr" id="needs">
-        What needs you
+        Needs attention
       </h2>
       <List view={view} needs={needs.slice(0, SHOWN)} />
       {rest.length === 0 ? null : (

@@ -21,7 +21,7 @@ export function Placement({ view }: { view: View }) {
   const found = all.filter(([name, group]) => matches(wanted, name, group));
   const width = nodes.length > DESK ? 'few wide' : nodes.length > PHONE ? 'few' : '';
   return (
-    <Card title="Who runs what" hidden>
+    <Card title="Placement" hidden>
       {all.length <= MANY ? null : (
         <label class="find">
           <span class="sr">Find a group, an address or a node</span>

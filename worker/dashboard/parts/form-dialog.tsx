@@ -58,7 +58,7 @@ export function FormDialog({ title, go, isDangerous, isReady = true, onFill, onS
         </p>
         <div class="row end">
           <button type="button" onClick={onClose}>
-            {go === undefined ? 'Close' : 'Leave it'}
+            {go === undefined ? 'Close' : 'Dismiss'}
           </button>
           {go === undefined ? null : (
             <button

@@ -116,7 +116,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
       <div class="row">
         {isNothing ? null : (
           <button type="button" onClick={() => again(asked + 1)}>
-            Work it out again
+            Simulate again
           </button>
         )}
         {drained.map((node) => (
@@ -160,16 +160,12 @@ function Headline({ isNothing, simulation, problem }: HeadlineProps) {
   if (isNothing)
     return (
       <Verdict tone="off" colour="soft" title="What if something fails?">
-        Choose what fails. Nothing is changed: the coordinator only works out what it would do.
+        Choose what fails. Nothing is changed: the coordinator only simulates what it would do.
       </Verdict>
     );
   if (simulation === undefined)
     return (
-      <Verdict
-        tone="busy"
-        colour="soft"
-        title={problem === undefined ? 'Working it out …' : 'That could not be worked out'}
-      >
+      <Verdict tone="busy" colour="soft" title={problem === undefined ? 'Simulating …' : 'The simulation failed'}>
         {problem}
       </Verdict>
     );
@@ -184,7 +180,7 @@ function Headline({ isNothing, simulation, problem }: HeadlineProps) {
       Nothing is changed. Times are those of the last starts and stops.
       {simulation.absence?.goesOn === undefined || simulation.absence.goesOn.length === 0
         ? ''
-        : ` Without the coordinator ${are(simulation.absence.goesOn)} served as long as the nodes see each other, but nobody takes over.`}
+        : ` Without the coordinator ${are(simulation.absence.goesOn)} served as long as the nodes see each other, but nothing fails over.`}
     </Verdict>
   );
 }

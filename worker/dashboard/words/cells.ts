@@ -13,7 +13,7 @@ export interface Cell {
   readonly isAlarm?: boolean;
 }
 
-const NOTHING: Cell = { style: 'none', word: 'not meant for it' };
+const NOTHING: Cell = { style: 'none', word: 'not a candidate' };
 
 export function isDown(group: Group): boolean {
   return serviceOf(group) === 'down' || group.halted?.kind === 'hold';
@@ -29,7 +29,7 @@ export function cellOf(view: View, name: string, node: string): Cell {
   if (!candidate.eligible)
     return { style: 'cannot', word: 'cannot', detail: shortReason(candidate), isAlarm: isDown(group) };
   if (group.state === 'stopped') return { style: 'can', word: 'could run it' };
-  if (staysPut(group, view.status.nodes)) return { style: 'can', word: 'not meanwhile' };
+  if (staysPut(group, view.status.nodes)) return { style: 'can', word: 'no failover now' };
   const next = successor(group);
   if (next !== node) return { style: 'can', word: next === undefined ? 'could run it' : `after ${next}` };
   return { style: 'next', word: 'is next', ...(group.owner === null ? {} : { detail: `if ${group.owner} fails` }) };
@@ -39,7 +39,7 @@ function ownerCell({ status }: View, group: Group): Cell {
   const detail = `for ${shortSpan(Date.parse(status.at) - Date.parse(group.since))}`;
   if (group.state === 'starting' || group.state === 'stopping' || group.state === 'moving')
     return { style: 'changes', word: group.state, detail };
-  if (status.nodes[group.owner ?? '']?.state === 'lost') return { style: 'changes', word: 'nobody knows', detail };
+  if (status.nodes[group.owner ?? '']?.state === 'lost') return { style: 'changes', word: 'unknown', detail };
   if (isDown(group)) return { style: 'cannot', word: 'failed here', isAlarm: true };
   return { style: 'has', word: group.state === 'degraded' ? 'runs in part' : 'runs here', detail };
 }

@@ -1,4 +1,4 @@
-/** The headings of the cluster and of a group: is it served, since when not, and must an operator act? */
+/** The headings of the cluster and of a group: service state, length of an outage, and whether an operator must act. */
 import { isAtWork, title } from '../../../messages/operations.ts';
 import { shareText } from '../../../messages/place.ts';
 import { isServed, lacksSuccessor, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
@@ -29,10 +29,10 @@ export function headlineOf(view: View): Headline {
   const silent = Object.entries(status.nodes).find(([, node]) => node.silent === true);
   if (silent !== undefined) return silentText(view, silent[0], silent[1].lastSeenMs);
   const unheard = groups.filter(([, group]) => serviceOf(group) === 'unheard');
-  if (unheard.length > 0) return unheardText(unheard);
+  if (unheard.length > 0) return noContactText(unheard);
   const { level, text } = verdictOf(status);
   if (status.revision === 0 || groups.length === 0)
-    return { tone: 'off', title: 'Nothing is configured yet', text: 'Say what is meant to run, on the page Config.' };
+    return { tone: 'off', title: 'Nothing is configured yet', text: 'Define the groups on the Config page.' };
   const stopped = groups.filter(([, { state }]) => state === 'stopped').map(([name]) => name);
   // Name stopped groups, so that nobody takes them for an outage.
   const onPurpose = stopped.length === 0 ? '' : `${are(stopped)} stopped on purpose`;
@@ -78,12 +78,12 @@ function notServed(view: View, down: readonly (readonly [string, Group])[], all:
 }
 
 /** For groups whose owner is lost while a pause or maintenance prevents failover. */
-function unheardText(unheard: readonly (readonly [string, Group])[]): Headline {
+function noContactText(unheard: readonly (readonly [string, Group])[]): Headline {
   const groups = names(unheard.map(([name]) => name));
   const owners = [...new Set(unheard.flatMap(([, { owner }]) => owner ?? []))];
   return {
     tone: 'warn',
-    title: `Nobody knows whether ${groups} ${unheard.length === 1 ? 'is' : 'are'} served`,
+    title: `It is unknown whether ${groups} ${unheard.length === 1 ? 'is' : 'are'} served`,
     text: `${are(owners)} silent, and nobody takes over during a pause or maintenance.`,
   };
 }
@@ -151,7 +151,7 @@ function nextFailure(view: View): string {
     ([, group]) => isServed(group.state) && lacksSuccessor(group),
   );
   if (alone.length > 0) return `No other node could take over ${names(alone.map(([name]) => name))}.`;
-  return view.failures === undefined ? '' : 'It can wait: if one more thing fails, everything is still served.';
+  return view.failures === undefined ? '' : 'It can wait: after one more failure, everything is still served.';
 }
 
 function failsAsWell(fatal: ReturnType<typeof lostBy>, also: string): string {
@@ -180,7 +180,7 @@ function but(view: View, verdict: string): string {
   if (drained.length > 0) return `but ${are(drained)} drained`;
   const needs = needsOf(view).length;
   if (needs === 0) return `but ${verdict}`;
-  return needs === 1 ? 'but 1 thing needs a look' : `but ${needs} things need a look`;
+  return needs === 1 ? 'but 1 finding needs attention' : `but ${needs} findings need attention`;
 }
 
 export function groupHeadline(name: string, group: Group, view: View): Headline {
@@ -251,5 +251,5 @@ function ended({ status, operations }: View, of?: string): string {
   if (last === undefined) return '';
   const what = ` The ${title({ ...last, node: last.kind === 'standby' ? last.node : null, ...(last.restart && { restart: {} }) })}`;
   if (last.state === 'succeeded') return `${what} is done.`;
-  return last.state === 'cancelled' ? `${what} was taken back.` : `${what} failed: ${localTimes(last.progress)}.`;
+  return last.state === 'cancelled' ? `${what} was cancelled.` : `${what} failed: ${localTimes(last.progress)}.`;
 }

@@ -76,7 +76,7 @@ function stepText(event: MergedEvent): string {
     case 'node.maintenance':
       return `${node} goes into maintenance`;
     case 'group.lease-expired':
-      return `It is certain that ${node} has let go of ${what}: another node may start ${it}`;
+      return `The lease of ${node} on ${what} expires: another node may start ${it}`;
     case 'group.granted':
       return `${node} takes ${what}`;
     case 'group.running':

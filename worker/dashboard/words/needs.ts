@@ -93,7 +93,7 @@ function textOf(status: Status, { code, subject, render }: Note, subjects: reado
   }
   if (code === 'maintenance' && maintenance !== undefined) {
     const title = `${subject} is in maintenance until ${clock(maintenance.until, status.at)}`;
-    return { title, lines: [`“${maintenance.reason}”. Nobody takes over what it runs.`] };
+    return { title, lines: [`“${maintenance.reason}”. Its groups do not fail over.`] };
   }
   const { title, detail } = render(subjects, PAGE);
   return { title: local(title), lines: detail === '' ? [] : [local(detail)] };
@@ -115,8 +115,8 @@ function lostText(
   const [alone, exposed, there] = [having('no-takeover'), having('outage'), having('degraded')];
   const advice =
     there.length === 0
-      ? 'Look at the machine: its power, its network, its agent.'
-      : `${names(there)} ${there.length === 1 ? 'runs' : 'run'} on there, as other nodes still hear it. Look at its way to the coordinator.`;
+      ? 'Check the machine: its power, its network, its agent.'
+      : `${names(there)} ${there.length === 1 ? 'keeps' : 'keep'} running there, as its peers still reach it. Check its connection to the coordinator.`;
   const lines = [
     ...(isNew ? [`${storyText(last)}, out for ${span(last.outageMs ?? 0)} at most.`] : []),
     why === undefined ? advice : `${sentence(text, status)}.`,

@@ -29,7 +29,7 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
   standby: 'drained',
   lost: 'silent',
   'not-started': 'not started',
-  unheard: 'not heard yet',
+  unheard: 'no report yet',
   'agent-ended': 'no agent',
   'failed-here': 'failed here',
   quarantine: 'just restarted',
@@ -43,14 +43,14 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
   'not-apart': 'kept apart',
   'manual-failover': 'by hand only',
   'not-voter': 'was cut off',
-  promised: 'keeps out',
+  promised: 'promised',
   'copy-unknown': 'data unknown',
   'copy-unfit': 'data incomplete',
   'copy-behind': 'data behind',
   'split-brain': 'split brain',
 };
 
-/** The first objection in two words. */
+/** The first blocker in two words. */
 export function shortReason({ reasons }: Candidate): string {
   const [first] = reasons.filter(isObjection);
   if (first === undefined) return 'see why';

@@ -1,10 +1,10 @@
-/** What an alarm is about, and which events end it: for receivers that keep alarms open. */
+/** The subject of an alarm and the events that resolve it, for receivers that keep alarms open. */
 
 import { paramsOf } from '../../../messages/events/index.ts';
 import { withCode } from '../../../messages/legacy/events.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
 
-/** Events that end the alarm about the same group, node or copy. */
+/** Events that end the alarm about the same group, node or replica. */
 const ENDING: readonly string[] = [
   'group.running',
   'group.stopped',

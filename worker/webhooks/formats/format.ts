@@ -1,6 +1,6 @@
 import type { Notice } from '../../../schemas/api/webhook.ts';
 
-/** Whom a notice is sent to. */
+/** The receiver of a notice. */
 export interface Recipient {
   readonly url: string;
   /** The integration key or access token, if one was given. */
@@ -29,7 +29,7 @@ export interface Format {
   readonly urlIs?: string;
 }
 
-/** A token or `user:password`, for what is sent as authorization. */
+/** A token or `user:password`, for the Authorization header. */
 export const CREDENTIALS = {
   needed: false,
   pattern: /^[\x21-\x7e]+$/,

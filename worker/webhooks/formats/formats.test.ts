@@ -40,7 +40,7 @@ test('standard: the notice is the data, its kind the type, without hyphens', () 
   ok(FORMATS.standard.signed);
 });
 
-test('slack: one line to read at a glance, and the facts below; what means something to Slack is escaped', () => {
+test('slack: a summary line with the facts below, and control characters escaped', () => {
   const sly = { ...running, summary: '<!channel> a & b' };
   const body = bodyOf('slack', sly) as { text: string; blocks: { elements?: { text: string }[] }[] };
   equal(body.text, ':white_check_mark: &lt;!channel&gt; a &amp; b');
@@ -50,7 +50,7 @@ test('slack: one line to read at a glance, and the facts below; what means somet
   );
 });
 
-test('pagerduty: trouble opens an alarm about the group, running again closes the same one', () => {
+test('pagerduty: a failure triggers an alarm for the group, and recovery resolves it', () => {
   const opened = bodyOf('pagerduty', failedOver, 'k'.repeat(32)) as Record<string, unknown>;
   const closed = bodyOf('pagerduty', running, 'k'.repeat(32)) as Record<string, unknown>;
   equal(opened.event_action, 'trigger');
@@ -100,7 +100,7 @@ const failover: Notice = {
   groups: ['db', 'web'],
 };
 
-test('pagerduty: a failover that is over is a change, which calls nobody and leaves no alarm open', () => {
+test('pagerduty: a finished failover is a change event, which pages nobody and leaves no alarm open', () => {
   const url = 'https://events.pagerduty.com/v2/enqueue';
   const { endpoint } = FORMATS.pagerduty;
   equal(endpoint?.(new URL(url), 'failover'), 'https://events.pagerduty.com/v2/change/enqueue');
@@ -125,14 +125,14 @@ test('a failover reads well in the formats for people', () => {
   match((bodyOf('slack', failover) as { text: string }).text, /^:warning: shop: failover of db, web from alice to bob/);
 });
 
-test('pagerduty: nobody is woken by good news that ends nothing', () => {
+test('pagerduty: an info event that resolves nothing is not sent', () => {
   const { takes } = FORMATS.pagerduty;
   equal(takes({ kind: 'config.applied', severity: 'info' }), false);
   equal(takes({ kind: 'group.running', severity: 'info' }), true);
   equal(takes({ kind: 'node.lost', severity: 'error' }), true);
 });
 
-test('what one taps leads to the page about it, in every format for people', () => {
+test('every format for people links to the dashboard', () => {
   const told = withPage(running);
   match(JSON.stringify(bodyOf('slack', told)), /<https:\/\/ha\.example\.org\/#\/shop\/groups\/web\|Open in Holdfast>/);
   const pagerduty = bodyOf('pagerduty', told) as { client_url: string; links: { href: string }[] };
@@ -143,7 +143,7 @@ test('what one taps leads to the page about it, in every format for people', () 
   for (const alert of bodyOf('alertmanager', told) as { generatorURL: string }[]) equal(alert.generatorURL, page);
 });
 
-test('teams: a card as its workflows take it; nothing in a text is taken for Markdown', () => {
+test('teams: an Adaptive Card whose text is not parsed as Markdown', () => {
   const body = bodyOf('teams', { ...running, detail: '**up** [here](http://x)' }) as {
     type: string;
     attachments: { contentType: string; contentUrl: null; content: Record<string, unknown> }[];
@@ -172,7 +172,7 @@ test('ntfy: the topic is in the URL, and the message is published at the server'
   equal(Buffer.byteLength(long.message), 996, 'whole letters, below the limit');
 });
 
-test('alertmanager: an alert ends by its labels, which stay the same whoever runs the group', () => {
+test('alertmanager: an alert is resolved by its labels, which do not depend on the owner', () => {
   type Alert = { labels: Record<string, string>; startsAt?: string; endsAt: string };
   const alertsOf = (notice: Notice) => bodyOf('alertmanager', notice) as Alert[];
   const firing = (notice: Notice) => alertsOf(notice).filter(({ endsAt }) => Date.parse(endsAt) > now);

@@ -1,4 +1,4 @@
-/** A few words about a notice, as the title of a message on a phone. */
+/** The short title of a notice, for a phone. */
 
 import { withTimestamps } from '../../../messages/free-text.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
@@ -18,7 +18,7 @@ const PHRASES: Readonly<Record<string, Phrase>> = {
   'group.granted': ({ what, where }) => `${where} takes ${what}`,
   'group.waiting': ({ what, is }) => `${what} ${is} not served`,
   'group.failed': ({ what, is }) => `${what} ${is} not served`,
-  'group.degraded': ({ what, is }) => `${what} ${is} not whole`,
+  'group.degraded': ({ what, is }) => `${what} ${is} degraded`,
   'group.stopped': ({ what, is }) => `${what} ${is} stopped`,
   'group.held': ({ what, is }) => `${what} ${is} on hold`,
   'node.lost': ({ where }) => `${where} is lost`,
@@ -32,8 +32,8 @@ const PHRASES: Readonly<Record<string, Phrase>> = {
   'agent.guard-lost': ({ where }) => `${where} has lost its guard`,
   'coordinator.limit-near': () => 'Cloudflare’s free plan is running out',
   'coordinator.restored': () => 'the coordinator was restored',
-  'invariant.broken': () => 'Holdfast has met a bug of its own',
-  'copy.current': ({ what, where }) => `the copy of ${what} on ${where} is complete again`,
+  'invariant.broken': () => 'Holdfast has detected an internal bug',
+  'copy.current': ({ what, where }) => `the replica of ${what} on ${where} is up to date again`,
   'agent.watchdog-free': ({ where }) => `${where} has its watchdog again`,
   'copy.split-brain': ({ what }) => `${what}: split brain`,
   'operation.finished': (notice) => {
