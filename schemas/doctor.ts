@@ -29,27 +29,32 @@ export type Check =
   | 'history'
   | 'webhooks';
 
-/** `unknown`: it could not be checked, and the detail says why. */
+/** `unknown`: the check could not run, and the detail says why. */
 export type Level = 'ok' | 'warning' | 'error' | 'unknown';
 
 export interface Finding {
   readonly check: Check;
   readonly level: Level;
-  /** What it is about: `web/nginx`, a node, a file. */
+  /** For example `web/nginx`, a node, a file. */
   readonly subject: string;
   readonly detail: string;
-  /** What to do: a command that can be copied, or several lines where a file has to be changed. */
+  /** A command to copy, or several lines if a file has to be changed. */
   readonly fix?: string;
 }
 
-type Say = (subject: string, detail: string, fix?: string) => Finding[];
+type MakeFinding = (subject: string, detail: string, fix?: string) => Finding[];
 
 /** @returns a function for each level, which makes a list of one finding of this check. */
-export function sayer(check: Check): Readonly<Record<Level, Say>> {
-  const say =
-    (level: Level): Say =>
+export function sayer(check: Check): Readonly<Record<Level, MakeFinding>> {
+  const withLevel =
+    (level: Level): MakeFinding =>
     (subject, detail, fix) => [{ check, level, subject, detail, ...(fix === undefined ? {} : { fix }) }];
-  return { ok: say('ok'), warning: say('warning'), error: say('error'), unknown: say('unknown') };
+  return {
+    ok: withLevel('ok'),
+    warning: withLevel('warning'),
+    error: withLevel('error'),
+    unknown: withLevel('unknown'),
+  };
 }
 
 /** @returns the problems, or `healthy` if there are none. */

@@ -1,37 +1,37 @@
 /**
  * Every limit and every time of Holdfast, in one place, with the relations between them checked.
  *
- * A lease is safe if its owner has stopped the group before another node may start it. The letters (L, S, W, δ, M, g, ρ) and the
- * inequalities I1–I6 are those of docs/protocol.md.
+ * A lease is safe if its owner has stopped the group before another node may start it. The letters (L, S, W, δ, M, g,
+ * ρ) and the inequalities I1–I6 are those of docs/protocol.md.
  * All times are milliseconds unless the name says otherwise.
  */
 
-/** Version of the protocol between agent and coordinator. They work together with the same major and minors at most one apart. */
+/** The protocol version. Agent and coordinator are compatible with the same major and minors at most one apart. */
 export const PROTOCOL_MAJOR = 1;
 export const PROTOCOL_MINOR = 0;
 
 /** ρ: the largest rate error of any clock that the protocol tolerates (1 ms per second). */
 export const CLOCK_RATE_ERROR = 1e-3; // mutant: takeover-length/rate-error
 
-/** W of the guard: how late it may be scheduled, real-time priority and locked memory assumed. Measured below 5 ms; the rest is margin. */
+/** W of the guard: its scheduling delay with real-time priority and locked memory. Measured below 5 ms, plus margin. */
 export const GUARD_LATENESS_MS = 150;
 
 /** The usual pause between two stored alarms of the coordinator: each is one row written. */
 export const BACKSTOP_ALARM_MS = 30_000;
-/** How long the first renewal of a tick waits for those of the other live nodes, so that one row serves them all; longer if they are far away. */
+/** How long a tick's renewals are batched, so that one row serves all live nodes. Longer for distant nodes. */
 export const RENEWAL_GATHER_MS = 40;
-/** The same for a cluster of this timing: with short leases nobody can wait so long. */
+/** The batch window for this timing: short leases need a shorter one. */
 export function gatherMs({ renewMs }: Pick<LeaseTiming, 'renewMs'>): number {
   return Math.min(RENEWAL_GATHER_MS, Math.floor(renewMs / 8));
 }
-/** The same for repeated reports: short, because their senders have less time left. */
+/** The batch window for repeated reports: short, because their senders have less time left. */
 export const RETRY_GATHER_MS = 2;
 /** A long poll is answered after this time at the latest (the platform ends an incoming request after 30 s). */
 export const LONG_POLL_MS = 25_000;
 
 /** Leases in one message between agents, so that it fits into one datagram without fragments. */
 export const MAX_PROMISES_PER_MESSAGE = 10;
-/** Leases in an ask: beside ten of the longest names there is no room for what is asked of abstentions. */
+/** Leases in one promise request: ten of the longest names would leave no room for the abstention fields. */
 export const LEASES_PER_ASK = 9;
 /** One message between agents, bytes: below the smallest MTU in use. */
 export const MAX_PEER_MESSAGE_BYTES = 1_400;
@@ -45,7 +45,7 @@ export const MAX_ABSTAIN_AFTER_MS = 86_400_000;
 
 /** Longest span of time and highest epoch in a message, so that arithmetic and dates stay valid. */
 export const MAX_SPAN_MS = 10 * 365 * 86_400_000;
-/** Longest time that a timer of Node takes; with a longer one it fires at once. */
+/** The longest delay of a Node timer. A longer one fires at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 export const MAX_EPOCH = 2 ** 40;
 /** Highest epoch that a node may report: below the maximum, so that a higher one can always be granted. */
@@ -56,7 +56,7 @@ export const MAX_EPOCH_STEP = 2 ** 20;
 export const MAX_NODES = 16;
 export const MAX_GROUPS = 200;
 export const MAX_RESOURCES_PER_GROUP = 32;
-/** Routes of one address, and rules. */
+/** Routes, and rules, of one address. */
 export const MAX_WAYS = 16;
 export const MAX_ABILITIES = 32;
 export const MAX_NAME_LENGTH = 63;
@@ -77,9 +77,9 @@ export const REQUESTS_PER_MINUTE = 3_000;
 export const MAX_COUNTED_TOKENS = 1_000;
 /** One message of an agent, bytes. */
 export const MAX_AGENT_MESSAGE_BYTES = 128 * 1024;
-/** Output kept of one action of a resource, bytes: the end of it, where the reason stands. */
+/** The stored tail of a resource action's output, which usually has the reason. */
 export const MAX_OUTPUT_BYTES = 4096;
-/** A reason, or the detail of an event, characters: longer ones are cut where they are made. */
+/** Characters of a reason or an event's detail. Longer texts are truncated at their source. */
 export const MAX_DETAIL_LENGTH = 2_000;
 /** Events that an agent queues while it cannot report; the oldest are dropped first and the drop is itself reported. */
 export const MAX_QUEUED_EVENTS = 500;
@@ -94,26 +94,23 @@ export const MAX_EVENTS_PER_PAGE = 500;
 export const JOIN_TOKEN_DEFAULT_TTL_MS = 30 * 60_000;
 export const JOIN_TOKEN_MAX_TTL_MS = 24 * 3_600_000;
 
-/** How often a resource's `check` looks, and how often in a row it must fail or succeed to change the verdict. */
+/** The probe interval of a `check`, and the consecutive failures or successes that change its result. */
 export const CHECK_PACE = { everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 1, graceMs: 60_000 };
-/**
- * How long a service whose check has failed may take to stop, unless the document says so: it serves nobody, and systemd would wait 90 s before it kills
- * one that hangs.
- */
+/** The default stop timeout of a service whose check failed. It serves nobody, and systemd would wait 90 s. */
 export const UNANSWERING_STOP_MS = 20_000;
 /** As `CHECK_PACE`, for the `needs` of a group. They cost a group its node, not a restart, so they may be quick. */
 export const NEED_PACE = { everyMs: 1_000, timeoutMs: 1_000, fall: 3, rise: 2, graceMs: 0 };
 /**
- * After a group has left an owner that did not meet its needs, the next node must have met them for this time before the same happens again. The time
- * doubles with each such move, and all is forgotten when there was none for `NEEDS_FORGET_MS`, which is also the longest.
+ * After a move for unmet needs, the next target must have met them for this long before another such move. The time
+ * doubles with each move up to `NEEDS_FORGET_MS`, and resets after that long without one.
  */
 export const NEEDS_STEADY_MS = 5_000;
 export const NEEDS_FORGET_MS = 10 * 60_000;
-/** An event says that a node does not meet the needs of a group after `NEEDS_STEADY_MS`, and that it does again after this time. */
+/** Unmet needs cause an event after `NEEDS_STEADY_MS`, and their recovery after this time. */
 export const NEEDS_CALM_MS = 60_000;
 /**
- * So long a node must have run a group that runs everywhere, after it has taken down what ran for a change, before the next node does the same: a service may
- * well start, and end a moment later for what the change has broken.
+ * In a rollout, a restarted instance must run this long before the next node gets the slot: a broken change may let a
+ * service start and fail a moment later.
  */
 export const CHANGE_STEADY_MS = 5_000;
 /** Conditions in the `needs` of one group. */
@@ -129,8 +126,8 @@ export const INCIDENT_TOGETHER_MS = 15_000;
 export const MAX_FAILURE_COUNT = 100;
 export const MAX_MONITORS_IN_A_ROW = 20;
 /**
- * A node that gave a group up may try again after this time, which doubles each time. The count is reset when the group has run there for the
- * failure window, or RETRY_FORGET_MS after the last wait ended.
+ * The retry backoff of a node that gave a group up; it doubles each time. It resets when the group has run there for
+ * the failure window, or RETRY_FORGET_MS after the last wait.
  */
 export const RETRY_FIRST_MS = 30_000;
 export const RETRY_LAST_MS = 30 * 60_000;
@@ -143,26 +140,26 @@ export function retryMs(count: number): number {
 
 /** A refusal is reported as an event again if the node had not repeated it for this time, or had withdrawn it. */
 export const REFUSAL_FORGET_MS = 10 * 60_000;
-/** A node that reports but does not claim a group meant for it is passed over after this time, if another node can take the group. */
+/** A node that reports but does not claim its group is passed over after this time, if another node is eligible. */
 export const TAKE_PATIENCE_MS = 30_000;
 /** How long a restore waits, from a node's first report, for that of its instances (C7). */
 export const INSTANCE_REPORT_TIMEOUT_MS = 30_000;
 /**
- * The first grant of a group waits until every living node of its `on` list has checked whether the group runs there already, at most this
- * long. Shorter than TAKE_PATIENCE_MS.
+ * The longest wait of a group's first grant for all live nodes in `on` to probe whether it already runs there. Shorter
+ * than CLAIM_TIMEOUT_MS.
  */
 export const FIRST_LOOK_MS = 20_000;
 /** Pause before a resource that is not critical is started again: doubles from the first to the last. */
 export const UNCRITICAL_BACKOFF_FIRST_MS = 2_000;
 export const UNCRITICAL_BACKOFF_LAST_MS = 5 * 60_000;
 
-/** How long a drill lasts; one may also go on over a holiday. */
+/** The length of a coordinator drill. The maximum covers a holiday. */
 export const DRILL_DEFAULT_MS = 2 * 60_000;
 export const DRILL_MAX_MS = 14 * 86_400_000;
 /** How long the drill of a group leaves it on the other node. */
 export const DRILL_STAY_DEFAULT_MS = 10_000;
 export const DRILL_STAY_MAX_MS = 86_400_000;
-/** How long the drill of a group waits for groups to come up again, and for the way back to open. */
+/** How long a group drill waits for groups to recover, and for the move back to become possible. */
 export const DRILL_PATIENCE_MS = 10 * 60_000;
 
 /** How far ahead an operation may be scheduled, and how many may wait at once. */
@@ -174,10 +171,10 @@ export const SCHEDULE_GRACE_MS = 5 * 60_000;
 export const CONFIRM_MIN_MS = 1_000;
 export const CONFIRM_MAX_MS = 86_400_000;
 
-/** After this time a pause of a group or the maintenance of a node ends by itself. */
+/** The expiry of a group's pause or a node's maintenance. */
 export const PAUSE_DEFAULT_MS = 60 * 60_000;
 export const PAUSE_MAX_MS = 30 * 86_400_000;
-/** The rest that a node reports for a group that it leaves running (O6): without an end, and so that T_C of it still fits into a message. */
+/** The pause extension for a group that a node leaves running (O6): endless in effect, but its T_C fits a message. */
 export const ABANDONED_MS = MAX_SPAN_MS / 2;
 export const MAX_PAUSE_REASON = 500;
 export const MAX_LABELS = 32;
@@ -190,8 +187,8 @@ export const RESTART_BACKOFF_FIRST_MS = 50;
 export const RESTART_BACKOFF_LAST_MS = 5_000;
 
 /**
- * How long the link of an address may be down before its group is given up: as long as a switch port takes to come back after the cable was
- * unplugged for a moment. When the link stays down, the group fails over this much later.
+ * The grace period for an address's link: long enough for a switch port to recover from a briefly unplugged cable. If
+ * the link stays down, it delays the failover by as much.
  */
 export const LINK_PATIENCE_MS = 2_000;
 
@@ -200,9 +197,9 @@ export const ANNOUNCE_AFTER_MS: readonly number[] = [0, 200, 1_000, 2_000, 5_000
 export const ANNOUNCE_EVERY_MS = 45_000;
 /** How long an address conflict probe listens for an answer. */
 export const CONFLICT_PROBE_MS = 100;
-/** An answer that was asked for ahead counts for so long. */
+/** How long the result of an advance conflict probe is valid. */
 export const CONFLICT_FRESH_MS = 1_000;
-/** A node that waits for a lease gets ready for the start this long before it may claim the group: a conflict probe and a look at the interfaces fit in. */
+/** A node prepares a start this long before it may claim the group: enough to probe for conflicts and interfaces. */
 export const PREPARE_MS = 200;
 
 /** Time-outs of the actions of a resource and the pause between its monitors, ms. */
@@ -222,32 +219,32 @@ export const OPERATION_TIMES = {
   /** The times of heartbeat agents would be too short for a database. */
   service: { startMs: 100_000, stopMs: 100_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
   ocf: { startMs: 20_000, stopMs: 20_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
-  /** A start outlasts the time in which DRBD notices that the old Primary is gone (ping-int 10 s and some). Changes are told as events. */
+  /** A start outlasts DRBD's detection of a lost Primary (just over ping-int, 10 s). Changes arrive as events. */
   drbd: { startMs: 60_000, stopMs: 60_000, monitorMs: 10_000, monitorIntervalMs: 10_000 },
-  /** Start and stop are the agent's promote and demote, with its times. The instance tells when its role changes. */
+  /** Start and stop are the agent's promote and demote, with its times. The instance reports role changes. */
   promote: { startMs: 120_000, stopMs: 120_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
   /** `onStart` and `onStop`. Nothing is monitored: a script has run, or has not. */
   script: { startMs: 20_000, stopMs: 20_000, monitorMs: 10_000, monitorIntervalMs: 600_000 },
 } as const satisfies Record<string, OperationTimes>;
 
-/** A planned unmount: processes that use the file system get SIGTERM, and SIGKILL this much later (or after half of the stop's time-out). */
+/** In a planned unmount, the delay from SIGTERM to SIGKILL for the file system's users; at most half the timeout. */
 export const MOUNT_TERM_MS = 5_000;
 /** How long an unmount is retried when the file system is busy and no process is found that uses it. */
 export const MOUNT_UNEXPLAINED_MS = 5_000;
 /** Pause between two tries to unmount. */
 export const MOUNT_RETRY_MS = 25;
 
-/** Disks that a node tells the identity of: one for each mount of the largest document that makes sense. */
+/** Disk identities in a node's report: one for each mount of the largest realistic document. */
 export const MAX_DISKS = 400;
 export const MAX_DISK_IDS = 6;
 
 /** Groups with a promotable OCF agent: the attributes of each go with every reply. */
 export const MAX_PROMOTABLE = 8;
-/** The attributes of one of them, as JSON; the length of a name or a value; the writes that a node keeps until the coordinator has stored them. */
+/** Per promotable group: the attributes' size as JSON, the length of a name or value, and unacknowledged writes. */
 export const MAX_ATTRIBUTE_BYTES = 12 * 1024;
 export const MAX_ATTRIBUTE_LENGTH = 128;
 export const MAX_ATTRIBUTE_WRITES = 16;
-/** Between two probes of a database's replication state; while the coordinator waits for a position; and how long one may take. */
+/** The replication probe's usual interval, its interval while the coordinator awaits a position, and its timeout. */
 export const REPLICATION_PROBE_MS = 2_000;
 export const REPLICATION_WATCH_MS = 250;
 export const REPLICATION_PROBE_TIMEOUT_MS = 5_000;
@@ -269,15 +266,15 @@ export const MAX_COPIES_BYTES = 24 * 1024;
 export const COPY_LOOK_MS = 10_000;
 /** How long a DRBD resource that has just been brought up may wait for its peers before it is promoted without them. */
 export const COPY_CONNECT_MS = 4_000;
-/** Before a document is applied, its nodes are asked whether they could run it: how long a node may check, and how long the coordinator waits. */
+/** The timeouts of a document's preflight: on the node, and on the coordinator. */
 export const EXAMINE_MS = 3_000;
 export const EXAMINE_ANSWER_MS = 4_000;
-/** The longest wait where a node is asked about several documents in turn: shorter than the time-out of commands. */
+/** The longest wait if a node has several preflights queued. Shorter than the command line's timeout. */
 export const EXAMINE_LONGEST_MS = 12_000;
-/** Size of a node's answer: characters of all reasons, and their number. It must fit into a report beside the leases. */
+/** Limits of a preflight result, which shares a report with the leases: characters and number of reasons. */
 export const MAX_EXAMINED_CHARACTERS = 8_000;
 export const MAX_EXAMINED_REFUSALS = 64;
-/** How long one question of the fence-peer handler waits for the coordinator's answer before it is asked again; the handler itself waits twice as long (node-agent/drbd-handler). */
+/** The retry interval of a fence-peer request. The handler (node-agent/drbd-handler) waits twice as long. */
 export const FENCE_ANSWER_MS = 4_000;
 
 /** The times of one cluster's leases. Every host measures them on its own CLOCK_BOOTTIME. */
@@ -286,15 +283,15 @@ export interface LeaseTiming {
   readonly leaseMs: number;
   /** Pause between renewals. */
   readonly renewMs: number;
-  /** A renewal without an answer is repeated after this time … */
+  /** A renewal without a reply is repeated after this time … */
   readonly retryMs: number;
-  /** … this many times without the lease coming to harm (k). */
+  /** … this many times without endangering the lease (k). */
   readonly retries: number;
   /** S: the forced stop begins this long before the deadline. */
   readonly stopMs: number;
   /** W of the guard: it acts this long, and δ, before the deadline. With a reset behind the guard: the guard's part of S. */
   readonly fuseMs: number;
-  /** W of the watchdog, its time-out; left out: this node has none. */
+  /** W of the watchdog, its time-out; absent if this node has none. */
   readonly watchdogMs?: number | undefined;
   /** δ: how long the forced release takes, plus the pause between pets. */
   readonly resetMs: number;
@@ -311,8 +308,8 @@ export interface LeaseTiming {
 type TimingInput = Omit<LeaseTiming, 'takeoverMs' | 'promiseMs'>;
 
 /**
- * An agent that is told to end takes its leases for at least so long: the next one needs its time to start, 0.9 s on a busy machine, and after an upgrade
- * more. The coordinator waits for as long as the last report says.
+ * The minimum lease of an agent that is asked to exit. Its successor needs 0.9 s to start on a busy machine, and more
+ * after an upgrade. The coordinator honours the length in the last report.
  */
 export const SUCCESSOR_LEASE_MS = 4_000;
 
@@ -371,16 +368,16 @@ export const LEASE_PROFILES = {
   lan: complete({
     leaseMs: 700,
     renewMs: 120,
-    // half of the answers came within 32 ms, nine of ten within 45, the last after 169
+    // reply latency: median 32 ms, 90th percentile 45 ms, maximum 169 ms
     retryMs: 60,
     retries: 2,
-    // when a lease was renewed, 399 ms of it were left at least. W and δ, and 180 ms for the agent: the guard ends an agent that is not done by then,
-    // and all groups of the node lose their leases before the next agent has started
+    // At least 399 ms were left at each renewal. This is W and δ, plus 180 ms for the agent. The guard kills an agent
+    // that takes longer, and all groups of the node then lose their leases before the next agent starts.
     stopMs: 300,
-    // the guard began at most 3 ms late, and had taken an address away within 3 ms
+    // the guard began at most 3 ms late, and removed an address within 3 ms
     fuseMs: 70,
     resetMs: 50,
-    // nothing was ever left at the end of a lease
+    // no resource was ever active at a lease's expiry
     coordinatorMarginMs: 60,
     promiseMarginMs: 50,
   }),
@@ -395,7 +392,7 @@ export const MIN_RENEW_MS = 120;
 /** Agents of the first release refuse a timing below these (`SHORT_LEASES` in wire/abilities.ts). */
 const FIRST_MIN_LEASE_MS = 1_500;
 const FIRST_MIN_RENEW_MS = 250;
-/** How often a renewal may be repeated, as told to a node. */
+/** The upper limit of `retries` in a timing that is sent to a node. */
 export const MAX_RETRIES = 100;
 
 /**
@@ -418,12 +415,12 @@ export function customTiming(leaseMs: number, renewMs: number): LeaseTiming {
   });
 }
 
-/** Is the lease so short that only a coordinator nearby and a quick disk can keep it? */
+/** True if the lease is so short that it needs a nearby coordinator and a fast disk. */
 export function isShort({ leaseMs, renewMs }: Pick<LeaseTiming, 'leaseMs' | 'renewMs'>): boolean {
   return leaseMs < FIRST_MIN_LEASE_MS || renewMs < FIRST_MIN_RENEW_MS;
 }
 
-/** @returns why the timing breaks the protocol, with the sum written out and a profile that would fit; undefined if it holds. */
+/** @returns the violated inequality with its numbers and a profile that fits; undefined if the timing is valid. */
 export function timingProblem(t: LeaseTiming): string | undefined {
   if (t.leaseMs < MIN_LEASE_MS || t.leaseMs > MAX_LEASE_MS)
     return `ttl ${t.leaseMs} ms is outside ${MIN_LEASE_MS}..${MAX_LEASE_MS} ms; the profiles are lan (0.7 s), fast (1.8 s), default (4 s) and wan (15 s)`;
@@ -444,7 +441,7 @@ for (const [name, timing] of Object.entries(LEASE_PROFILES)) {
   if (problem !== undefined) throw new Error(`lease profile ${name}: ${problem}`);
 }
 
-/** After this time without the coordinator, a renewal and its repetition are unanswered on both owner and voter. No voter abstains sooner (A1). */
+/** After this time a renewal and its retry are unanswered on both owner and voter. No voter abstains sooner (A1). */
 export function noticesOutageMs({ renewMs, retryMs }: Pick<LeaseTiming, 'renewMs' | 'retryMs'>): number {
   return renewMs + 2 * retryMs;
 }

@@ -180,7 +180,7 @@ describe('a coordinator that does not answer', () => {
     const args = ['join', `${stub.url}/shop`, '--name', 'bob', '--state-dir', stateDir, '--token-file', '-'];
     const cut = await ran(args, { stdin: testCluster.token });
     assert.equal(cut.exit, 112);
-    assert.match(cut.err, /\nNext: run the same join again: with the key/);
+    assert.match(cut.err, /\nNext: run the same join again: the token is accepted again/);
     await stub.close();
     const { exit, err } = await ran(args, { stdin: testCluster.token });
     await rm(stateDir, { recursive: true });

@@ -185,5 +185,5 @@ it('shows groups that run without their voters, and groups that wait for a lost 
   );
   assert.match(text, /^web .* abstaining: alice was the last owner$/m);
   const ended = localText({ ...known, groups: [{ ...web, phase: null, promisedTo: null, abstainsFrom: null }] });
-  assert.match(ended, /^web does not run here, .*: stays down until the coordinator is back$/m);
+  assert.match(ended, /^web does not run here, .*: it stays down until the coordinator is back$/m);
 });

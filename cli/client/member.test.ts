@@ -83,10 +83,7 @@ test('reports an older coordinator, and an agent that does not respond', async (
   const { here } = await node(t, () => undefined);
   const { exit, err } = await ran(['status', ...here]);
   assert.equal(exit, 77);
-  assert.match(
-    err,
-    /^The agent on this machine does not answer either: .*\nError: .* is an older version .*\nNext: /,
-  );
+  assert.match(err, /^The agent on this machine does not answer either: .*\nError: .* is an older version .*\nNext: /);
 });
 
 test('a removed node reports its removal and falls back to the local status', async (t) => {

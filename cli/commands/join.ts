@@ -35,7 +35,7 @@ interface JoinOptions {
 
 const ADVICE = {
   unreachable: 'check the URL and the network, and run the same join again: the token has not been used',
-  unknown: 'run the same join again: with the key that this machine has made, the token is taken once more',
+  unknown: 'run the same join again: the token is accepted again with this machine’s key',
 } as const;
 
 /** Error codes that mean the state directory is unusable. */
@@ -51,8 +51,8 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   const policy = await policyText(options.allow);
   const reset = resetChoice(options.reset ?? 'none', options.watchdog);
   if ('problem' in reset) throw new CliError(EXIT.usage, reset.problem);
-  const obstacle = resetObstacle(reset);
-  if (obstacle !== undefined) throw new CliError(EXIT.refused, obstacle.what, { next: obstacle.next });
+  const blocker = resetObstacle(reset);
+  if (blocker !== undefined) throw new CliError(EXIT.refused, blocker.what, { next: blocker.next });
   const lan = options.lanAddress === undefined ? undefined : lanAddress(options.lanAddress);
   const { url, cluster, node, token } = await invitation();
   warnIfPlain(url, io);
@@ -89,12 +89,12 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   } else {
     if (reset.kind !== 'none')
       io.note(
-        `${resetFile(stateDir)} says that this machine is reset (--reset=${reset.kind}) when something held cannot be taken away`,
+        `${resetFile(stateDir)} says that this machine is reset (--reset=${reset.kind}) if a resource cannot be stopped`,
       );
     io.note(
       result.policy === 'written'
         ? `${path} says what this node may be asked to run`
-        : `${path} was there and is kept as it is${notAllowed(options.allow, stateDir)}`,
+        : `${path} already exists and is unchanged${notAllowed(options.allow, stateDir)}`,
     );
     io.note(
       `its agent listens for the other nodes on UDP port ${lan?.port ?? PEER_PORT} of ${lan?.address ?? 'every address'}; let that through between the nodes`,
@@ -134,7 +134,7 @@ function whatNext(unit: UnitStart | undefined, stateDir: string, guardOptions: r
       return 'systemd does not run here: the agent starts at the next boot (holdfast.service)';
     case 'failed':
       throw new CliError(EXIT.refused, `this machine has joined, but its agent does not start: ${unit.why}`, {
-        next: 'journalctl -u holdfast -n 20 says why; when that is mended: systemctl enable --now holdfast',
+        next: 'journalctl -u holdfast -n 20 says why; when that is fixed: systemctl enable --now holdfast',
       });
     default:
       return unit satisfies never;
@@ -206,16 +206,16 @@ export const registerJoin: Register = (program, action) => {
     .option(...RESET_OPTION)
     .option(...WATCHDOG_OPTION)
     .option('--state-dir <dir>', 'where key, identity and policy are kept', DEFAULT_STATE_DIR)
-    .description('Make this machine a node: makes a key pair, enrols it with a join token, writes its files')
+    .description('Make this machine a node: create a key pair, enrol it with a join token, and write its files')
     .addHelpText(
       'after',
       `
-The token of \`holdfast node token create\` names coordinator, cluster and node, and pins the coordinator's certificate. It is good once. Other users of
+The token of \`holdfast node token create\` names coordinator, cluster and node, and pins the coordinator's certificate. It is valid once. Other users of
 this machine can see arguments: where that matters, give the token on standard input or in a file.
 
-Agents promise each other over the LAN to keep out of what another runs, so that services go on while the coordinator is away. For that each
+Agents promise each other over the LAN not to start each other's groups, so that services keep running while the coordinator is away. For that each
 listens on UDP port ${PEER_PORT} of every address, or where --lan-address says; a firewall has to let it through between the nodes, both ways.
-Without it everything works but that.
+Only those promises need the port.
 
 Examples:
   holdfast join hfj1_…

@@ -55,8 +55,8 @@ test('an invalid file is not rewritten, and a file that others can write is not 
   equal(refused.exit, 1);
   match(refused.err, /policy\.yaml:1: unknown key alow; did you mean allow\?/);
   writeFileSync(join(dir, 'policy.last.yaml'), MINE, { mode: 0o600 });
-  match((await policy('allow', 'service=redis')).err, /unknown key alow.*\nNext: mend .*run the same command again/);
-  match((await policy('show')).err, /^! .*unknown key alow.*policy\.last\.yaml holds$/m);
+  match((await policy('allow', 'service=redis')).err, /unknown key alow.*\nNext: fix .*run the same command again/);
+  match((await policy('show')).err, /^! .*unknown key alow.*policy\.last\.yaml applies$/m);
   equal(readFileSync(path, 'utf8'), 'alow: {}\n');
   chmodSync(path, 0o666);
   match((await policy('show')).err, /can be written by group or others; chmod go-w/);
@@ -77,7 +77,7 @@ test('blanks around the sign are ignored; a full disk is reported', async () => 
   match(readFileSync(path, 'utf8'), /\[nginx\.service, redis\]/);
   // nothing can be written where a directory is in the way
   mkdirSync(join(dir, '.policy.yaml.new'));
-  match((await policy('allow', 'service=memcached')).err, /Next: mend that, then run the same command again/);
+  match((await policy('allow', 'service=memcached')).err, /Next: fix that, then run the same command again/);
 });
 
 for (const [what, mine] of Object.entries({

@@ -21,7 +21,7 @@ export const ALLOW_FORMS = `${TYPE_FORMS}, ocf=provider:type, ocf=provider:type:
 async function inForce(path: string) {
   return await policyInForce(path).catch((error: unknown) => {
     if (!(error instanceof PolicyError)) throw error;
-    throw new CliError(EXIT.refused, error.message, { next: `mend ${path}; until then this node runs nothing` });
+    throw new CliError(EXIT.refused, error.message, { next: `fix ${path}; until then this node runs nothing` });
   });
 }
 
@@ -41,7 +41,7 @@ async function show(setting: Setting, { stateDir }: { readonly stateDir: string 
     line,
     params: Object.fromEntries([...params].map(([name, { values }]) => [name, values.map(({ value }) => value)])),
   }));
-  if (mistake !== undefined) setting.io.note(`! ${mistake.message}; until that is mended, ${from} holds`);
+  if (mistake !== undefined) setting.io.note(`! ${mistake.message}; until that is fixed, ${from} applies`);
   const allow = {
     ...Object.fromEntries(lists.map(({ list, values }) => [list, values])),
     ocf: Object.fromEntries(agents.map(({ agent, params }) => [agent, params])),
@@ -51,7 +51,7 @@ async function show(setting: Setting, { stateDir }: { readonly stateDir: string 
   const rows = lists.map(({ list, values, by, own }) => [
     list,
     values.join(', ') || 'nothing',
-    by === undefined ? (own ? 'left out: what this node has' : '') : `line ${by}`,
+    by === undefined ? (own ? 'default: this node’s own' : '') : `line ${by}`,
   ]);
   const ocf = agents.map(({ agent, line, params }) => [
     'ocf',
@@ -82,7 +82,7 @@ async function allow(
   );
   // a missing file is recreated from the active policy; an invalid one must be repaired by its administrator
   if (mistake !== undefined && mode !== undefined)
-    throw new CliError(EXIT.refused, mistake.message, { next: `mend ${path}, then run the same command again` });
+    throw new CliError(EXIT.refused, mistake.message, { next: `fix ${path}, then run the same command again` });
   const text = await added(before ?? renderPolicy([]), wanted, path);
   const changed = text !== before || mode === undefined;
   if (changed) await write(path, text, mode ?? 0o644);
@@ -114,14 +114,16 @@ async function write(path: string, text: string, mode: number): Promise<void> {
     throw new CliError(EXIT.refused, textOf(error), {
       next: isElsewhere
         ? 'run it as root, on a machine that has joined (`holdfast join`)'
-        : 'mend that, then run the same command again; until then what was allowed before holds',
+        : 'fix that, then run the same command again; until then the previous policy applies',
       cause: error,
     });
   });
 }
 
 export const registerPolicy: Register = (program, action) => {
-  const family = program.command('policy').description('What this node may be asked to run: its policy.yaml');
+  const family = program
+    .command('policy')
+    .description('Show or extend policy.yaml, which limits what this node may run');
   const stateDir = ['--state-dir <dir>', 'where `holdfast join` put the policy', DEFAULT_STATE_DIR] as const;
   family
     .command('show')
@@ -137,7 +139,7 @@ export const registerPolicy: Register = (program, action) => {
     .addHelpText(
       'after',
       `
-As \`--allow\` of \`holdfast join\`. The rest of policy.yaml stays as it is, with its comments; the agent reads it at once. To take something away,
+As \`--allow\` of \`holdfast join\`. The rest of policy.yaml stays as it is, with its comments; the agent reads it at once. To remove a rule,
 edit the file. Run it on the node, as root.
 
 Examples: holdfast policy allow service=nginx 'mount=/srv/*'

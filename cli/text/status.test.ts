@@ -207,10 +207,7 @@ describe('the effect of a coordinator outage', () => {
       text({ survives: false, reason: 'bob listens for no peers' }),
       /\noutage {4}if the coordinator fails now, it stops: bob listens for no peers\n/,
     );
-    assert.match(
-      text(alone),
-      /no promises\ntakeover {2}no automatic takeover: alice is its only voter.*bob is lost/,
-    );
+    assert.match(text(alone), /no promises\ntakeover {2}no automatic takeover: alice is its only voter.*bob is lost/);
     assert.match(text({ ...alone, settling: true }), /\n\(not settled yet/);
   });
 });

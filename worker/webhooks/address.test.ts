@@ -36,7 +36,7 @@ const FORBIDDEN: readonly (readonly [url: string, why: RegExp])[] = [
   ['http://hooks.example.org/', /plain http/],
   ['https://user:secret@hooks.example.org/', /password in a URL/],
   ['https://user@127.0.0.1/', /password in a URL/],
-  ['https://hooks.example.org/#x', /behind #/],
+  ['https://hooks.example.org/#x', /after #/],
   ['https://ha.example.org/v1/clusters', /coordinator itself/],
   ['https://ha.example.org:443/', /coordinator itself/],
   ['https://hooks.example.org:22/', /port 22/],

@@ -215,7 +215,7 @@ test('an owner cut off from the coordinator alerts once, after five minutes, nam
   await cluster.advance(2 * MINUTE_MS);
   matchAll(
     cluster.sent,
-    'shop: alice is lost: does not reach the coordinator; db and web run on there; every group has another node',
+    'shop: alice is lost: does not reach the coordinator; db and web keep running there; every group has another node',
   );
 });
 

@@ -341,9 +341,9 @@ test('a wrong webhook is refused with the reason, and not stored', async () => {
     [{ url: 'https://hooks.example.org/', format: 'fax' }, /format/],
     [
       { url: 'https://events.pagerduty.com/v2/enqueue', format: 'pagerduty' },
-      /key: the format pagerduty wants the integration key/,
+      /key: the format pagerduty needs the integration key/,
     ],
-    [{ url: 'https://ntfy.sh/', format: 'ntfy' }, /url: the format ntfy wants that of a topic/],
+    [{ url: 'https://ntfy.sh/', format: 'ntfy' }, /url: the format ntfy needs that of a topic/],
     [{ url: 'https://ntfy.sh/ops', format: 'ntfy', key: 'a b' }, /key: it must be an access token/],
     [{ url: 'https://hooks.example.org/', key: 'k'.repeat(32) }, /key: the format standard has none/],
   ];
