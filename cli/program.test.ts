@@ -20,7 +20,7 @@ describe('an invalid command line is refused with exit code 64', () => {
     ['move db --wait soon', /--wait: “soon” is not a duration/],
     [
       'group pause db',
-      /say why with --reason, for whoever finds it so\.\nNext: holdfast group pause db --reason "disk swap" --for 1h/,
+      /--reason is required: other operators will see it\.\nNext: holdfast group pause db --reason "disk swap" --for 1h/,
     ],
     ['group pause --all --for 2h', /Next: holdfast group pause --all --reason "disk swap" --for 2h/],
     ['group pause --reason x', /name a group, or --all for every group/],

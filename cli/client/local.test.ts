@@ -89,7 +89,7 @@ db     running  4      3.1s   bob alice carol  nginx running
 web    running  2      -      bob
 mail   stopped  2      -      -
 
-PEER   LAST CONTACT
+PEER   HEARD
 alice  0.4s ago
 carol  not since the agent started`,
   );

@@ -215,7 +215,7 @@ function noteOf({ promisedTo, abstainsFrom, reason, resources = [] }: LocalGroup
 function peerTable(peers: readonly (readonly [string, number | null])[]): string {
   const heard = (agoMs: number | null) => (agoMs === null ? 'not since the agent started' : `${lasting(agoMs)} ago`);
   return table(
-    ['PEER', 'LAST CONTACT'],
+    ['PEER', 'HEARD'],
     peers.map(([node, agoMs]) => [node, heard(agoMs)]),
   );
 }

@@ -40,7 +40,7 @@ policy
 agent
   ok       agent: runs
 
-2 errors, 1 in order`,
+2 errors, 1 ok`,
   );
 });
 
@@ -48,6 +48,6 @@ test('the summary counts problems and unknown results', () => {
   assert.equal(summary(ok('a', 'b')), 'nothing is wrong (1 finding)');
   assert.equal(
     summary([...ok('a', 'b'), ...warning('a', 'b'), ...unknown('a', 'b')]),
-    '1 warning, 1 could not be looked at, 1 in order',
+    '1 warning, 1 could not be checked, 1 ok',
   );
 });

@@ -117,7 +117,7 @@ test('a token that is cut off anywhere, or changed, is refused without being sho
   ]) {
     const { exit, err } = await holdfast(['join', part, ...state]);
     notEqual(exit, 0);
-    match(err, /no complete join token|cut off/);
+    match(err, /not a complete join token|truncated/);
     doesNotMatch(err, /[0-9a-f]{20}/);
   }
   match(
@@ -161,7 +161,7 @@ test('plain HTTP on its port refuses tokens, sends browsers on, and tells its he
   const plain = `http://${url.host}`;
   const { exit, err } = await ran(['cluster', 'list', '--url', plain], { env: { HOLDFAST_TOKEN: 'x' } });
   equal(exit, EXIT.notAllowed);
-  match(err, /takes tokens by TLS only: use https:/);
+  match(err, /accepts tokens only over TLS: use https:/);
   const page = await fetch(`${plain}/status`, { headers: { accept: 'text/html' }, redirect: 'manual' });
   equal(page.headers.get('location'), `${url.origin}/status`);
   equal((await fetch(`${plain}/healthz`)).status, 200);
@@ -178,7 +178,7 @@ test('a port that is known to speak TLS gets tokens by TLS, however its URL is w
   const { run, saved } = await elsewhere('known');
   const plain = `http://${url.host}`;
   match((await holdfast(['cluster', 'list', '--url', url.host])).out, /^shop /m);
-  match((await run('cluster', 'list', '--url', plain)).err, /by TLS only/);
+  match((await run('cluster', 'list', '--url', plain)).err, /only over TLS/);
   await run('context', 'set', '--url', url.href);
   for (const text of [url.host, plain]) match((await run('cluster', 'list', '--url', text)).out, /^shop /m);
   await run('context', 'set', '--url', plain);
@@ -244,7 +244,7 @@ test('nodes that are sent to http get that URL, and the context keeps TLS', asyn
   await run('context', 'set', '--url', url.href, '--cluster', 'manual');
   const { out, err } = await run('node', 'set-url', `http://${url.host}`, '--json', '--wait', '0s');
   equal(JSON.parse(out).url, `http://${url.host}/`);
-  match(err, /commands go on using TLS/);
+  match(err, /commands keep using TLS/);
   equal(await saved(), url.href);
 });
 

@@ -1,12 +1,10 @@
-/**
- * Decisions of placement and their reasons. The coordinator stores them with every grant and refusal; messages/reasons.ts has the texts.
- */
+/** Placement decisions and their reasons, stored with each grant and refusal. messages/reasons.ts has the texts. */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 
 const at = z.iso.datetime();
 
-/** A new coordinator has taken the place of a lost one, and waits for nodes to go over to it. `later`: this one has kept something later than it began with. */
+/** A replacement coordinator awaits its nodes. `later`: a node with a newer recovery snapshot than the adopted one. */
 export const gathersSchema = z.object({ later: nameSchema.optional() });
 
 const refusalCodeSchema = z.enum([
@@ -16,7 +14,7 @@ const refusalCodeSchema = z.enum([
   'node-unavailable',
   /** The node does not meet the entry of `needs` that `resource` names. */
   'need-unmet',
-  /** The same for an entry that only one node at a time meets. */
+  /** The same for a leader-only entry. */
   'not-leader',
   /** The group is `with` an everywhere group that is down on the node, or about to be. */
   'companion-down',
@@ -73,7 +71,7 @@ export const reasonSchema = z.discriminatedUnion('rule', [
     resource: z.string(),
     detail: z.string(),
     since: at,
-    /** When it may be tried again. */
+    /** When the node may retry. */
     until: at.optional(),
   }),
   z.object({ rule: z.literal('quarantine'), remainingMs: z.int() }),
@@ -86,21 +84,21 @@ export const reasonSchema = z.discriminatedUnion('rule', [
   z.object({ rule: z.literal('no-watchdog'), has: z.enum(['guard', 'sysrq']).nullable() }),
   z.object({ rule: z.literal('fuse-unfit'), detail: z.string() }),
   z.object({ rule: z.literal('not-with'), group: nameSchema, owner: nameSchema.nullable() }),
-  /** `givesWay`: this group gives way to that one, which `runs` on the node, or `comes` there. */
+  /** `givesWay`: this group yields to that one, which `runs` on the node, or `comes` there. */
   z.object({ rule: z.literal('not-apart'), group: nameSchema, givesWay: z.enum(['runs', 'comes']).optional() }),
   z.object({ rule: z.literal('manual-failover') }),
   /** The owner may keep running by the promises of these, so only these may take over. */
   z.object({
     rule: z.literal('not-voter'),
     voters: z.array(nameSchema),
-    /** The owner is proven dead, but had not confirmed its lease: these may still run the group. Empty: they are not on record. */
+    /** The owner is dead with an unconfirmed lease, so these nodes may still run the group. Empty if unknown. */
     earlierOwners: z.array(nameSchema).optional(),
   }),
-  /** The node has promised the owner, which the coordinator does not hear, to keep out of this epoch. Only shown; placement does not use it. */
+  /** The node has promised this epoch to an owner that is cut off. Display only; placement ignores it. */
   z.object({ rule: z.literal('promised'), owner: nameSchema, epoch: z.int() }),
-  /** Of the group: it is granted to nobody while voters report promises to its owner. */
+  /** The group is not granted while voters report promises to its owner. */
   z.object({ rule: z.literal('lives-on-promises'), owner: nameSchema, voters: z.array(nameSchema) }),
-  /** Its copy of the data is unknown, incomplete, or lacks writes. */
+  /** The node's replica is unknown, incomplete, or lacks writes. */
   z.object({ rule: z.literal('copy-unknown'), resource: z.string() }),
   z.object({ rule: z.literal('copy-unfit'), resource: z.string(), disk: z.string(), detail: z.string().optional() }),
   z.object({
@@ -121,14 +119,14 @@ export const reasonSchema = z.discriminatedUnion('rule', [
   z.object({ rule: z.literal('copy'), resource: z.string(), disk: z.string(), replicas: z.int(), weight: z.int() }),
   /** `runs`: resources that ran there before the group had an owner. */
   z.object({ rule: z.literal('owner'), weight: z.int().optional(), runs: z.array(z.string()).optional() }),
-  /** `unmetBy`: no operator moves it, but its owner, which does not meet its needs, gives it back for this node. */
+  /** `unmetBy`: the move is automatic, because this owner does not meet the group's needs. */
   z.object({
     rule: z.literal('target'),
     operation: z.string(),
     weight: z.int().optional(),
     unmetBy: nameSchema.optional(),
   }),
-  /** `near`: the entry is that of `near` which names this group. `displaces`: these groups would give way on the node. */
+  /** `near`: the preference comes from this group in `near`. `displaces`: groups that would be preempted. */
   z.object({
     rule: z.literal('prefer'),
     entry: z.string(),
@@ -167,7 +165,7 @@ export const reasonSchema = z.discriminatedUnion('rule', [
     gathers: gathersSchema.optional(),
   }),
   z.object({ rule: z.literal('epochs-unreported') }),
-  /** `looking`: the group never had an owner, and these nodes still check whether it runs there. */
+  /** `looking`: the group never had an owner, and these nodes still probe whether it runs there. */
   z.object({
     rule: z.literal('instance-new'),
     waitingFor: z.array(nameSchema),
@@ -181,10 +179,10 @@ export const candidateSchema = z.object({
   node: nameSchema,
   eligible: z.boolean(),
   chosen: z.boolean(),
-  /** Sum of the weights of its reasons; the eligible node with the highest is chosen. Left out in decisions of older versions. */
+  /** The sum of the weights; the eligible node with the highest wins. Absent in decisions of older versions. */
   score: z.int().optional(),
   reasons: z.array(reasonSchema),
-  /** Uncritical resources that would not start there. Left out: none, or unknown. */
+  /** Non-critical resources that would not start there, if any are known. */
   lacks: z.array(z.object({ resource: z.string(), reason: z.string() })).optional(),
 });
 export type Candidate = z.infer<typeof candidateSchema>;
@@ -209,9 +207,9 @@ export const decisionSchema = z.object({
   /** Of a grant: when the previous owner's last renewal arrived, when the group was reported running. */
   lastRenewalAt: at.nullable(),
   runningAt: at.nullable(),
-  /** Of a grant: when the group was last served. Left out: never before, or an older version decided. */
+  /** Of a grant: when the group was last served. Absent if it never was, or if an older version decided. */
   lastServedAt: at.optional(),
-  /** Of a grant: how long the resources took to start, in order, and before that to stop on the previous owner. Left out: unknown. */
+  /** Of a grant: the measured start time of each resource, in order, and the stop times on the previous owner. */
   starts: z.array(z.object({ resource: nameSchema, ms: z.int() })).optional(),
   stops: z.array(z.object({ resource: nameSchema, ms: z.int() })).optional(),
   /** The node that served it then: later owners may not have served it. */

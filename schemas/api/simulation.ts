@@ -1,4 +1,4 @@
-/** `simulate`: what would become of each group if something happened. */
+/** `simulate`: the predicted effect of a scenario on each group. */
 import * as z from 'zod';
 import { MAX_GROUPS, MAX_NODES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
@@ -8,22 +8,22 @@ import { UNABLE_RISK } from './warnings.ts';
 
 const movedSchema = z.strictObject({ group: nameSchema, to: nameSchema.optional() });
 
-/** What to assume, all at once. At least one of it must be given. */
+/** The assumptions, which apply together. At least one is required. */
 export const simulateSchema = z
   .strictObject({
     /** These nodes lose power. */
     down: z.array(nameSchema).max(MAX_NODES).default([]),
-    /** These are drained. */
+    /** These nodes are drained. */
     standby: z.array(nameSchema).max(MAX_NODES).default([]),
     /** The coordinator goes away and stays away. */
     coordinatorDown: z.boolean().default(false),
-    /** These groups are moved; `to` left out: to the next in line. */
+    /** These groups are moved; `to` defaults to the next in line. */
     move: z.array(movedSchema).max(MAX_GROUPS).default([]),
-    /** These are stopped. */
+    /** These groups are stopped. */
     stop: z.array(nameSchema).max(MAX_GROUPS).default([]),
     /** This document (YAML) is applied. */
     document: z.string().optional(),
-    /** Also where no node could run a group of it. */
+    /** Accepts a document with a group that no node could run. */
     acceptRisk: z.literal(UNABLE_RISK).optional(),
   })
   .refine(
@@ -33,9 +33,8 @@ export const simulateSchema = z
   );
 
 /**
- * What becomes of a group: it is not touched; it is interrupted and stays where it is; its owner stops it and another node starts it;
- * another takes it when the lease has run out; it was not served and will be; it is stopped because that is what is wanted; it is
- * not served although it should be.
+ * `restarts`: interrupted in place. `moves`: handed over by its owner. `fails-over`: taken over after lease expiry.
+ * `starts`: not served before. `stops`: stopped on purpose. `down`: not served although it should be.
  */
 const simulatedEnds = ['stays', 'restarts', 'moves', 'fails-over', 'starts', 'stops', 'down'] as const;
 export type SimulatedEnd = (typeof simulatedEnds)[number];
@@ -67,12 +66,12 @@ export const simulationSchema = z.object({
     coordinatorDown: z.boolean(),
     document: z.boolean(),
   }),
-  /** How far it was simulated, and whether nothing changes any more by then. */
+  /** The simulated time, and whether the cluster has settled by then. */
   simulatedMs: z.int(),
   settled: z.boolean(),
   /**
-   * With `coordinatorDown`. Groups in `goesOn` live on by the promises of their voters. What does not: an absence below `unnoticedMs` is
-   * not noticed, after `stoppedMs` at the latest it is stopped, as is a group in `goesOn` one of whose voters is lost within its `windows`.
+   * With `coordinatorDown`. Groups in `goesOn` keep running on promises. The others tolerate an outage below
+   * `unnoticedMs` and stop by `stoppedMs`, as does a group in `goesOn` that loses a voter within `windows`.
    */
   absence: z
     .object({
@@ -99,7 +98,7 @@ export const simulationSchema = z.object({
 });
 export type Simulation = z.infer<typeof simulationSchema>;
 
-/** What each single failure would do now: of every node that is not lost, and of the coordinator. */
+/** The effect of each single failure: of every node that is not lost, and of the coordinator. */
 export const failuresSchema = z.object({
   schema: z.literal('holdfast/failures/v1'),
   cluster: nameSchema,
@@ -107,14 +106,14 @@ export const failuresSchema = z.object({
   revision: z.int(),
   failures: z.array(
     z.object({
-      /** What fails; null: the coordinator, which stays away. */
+      /** The failed node; null for a lasting coordinator outage. */
       node: nameSchema.nullable(),
-      /** The groups that would be interrupted; `to`: who would serve it then, null: nobody. The fields are those of a simulation. */
+      /** The interrupted groups, as in a simulation. `to` is the new owner, if any. */
       groups: z.record(
         z.string(),
         impactSchema.extend({
           to: nameSchema.nullable(),
-          /** Why nobody would serve it. */
+          /** Why the group would not be served. */
           reason: z.string().optional(),
         }),
       ),

@@ -152,7 +152,7 @@ testRefusals('slips', {
   'a full-width colon': [
     'cluster：shop\nnodes: [alice]\n',
     '1',
-    /^a colon and a space stand between key and value$/,
+    /^separate key and value with a colon and a space$/,
     'cluster: shop',
   ],
   'a name with a full stop after it': ['cluster: shop.\nnodes: [alice]\n', '1', /“shop\.”/, 'shop'],
@@ -227,7 +227,7 @@ describe('keepalived keywords', () => {
     test(`${command} as a script: ${need ?? 'it belongs into the policy'}`, () => {
       const result = parseDocument(after(`    needs: [{ script: "${command}" }]\n${address}`));
       const [{ detail = '', suggestion } = {}] = result.ok ? [] : result.errors;
-      match(detail, /only the name of a script stands here/);
+      match(detail, /expected the name of a script/);
       equal(suggestion, undefined, 'a command is no name with other letters');
       equal(/write `([^`]+)` in its place$/.exec(detail)?.[1], need);
       if (need !== undefined) configOf(after(`    needs: [{ ${need} }]\n${address}`));

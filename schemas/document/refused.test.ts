@@ -37,7 +37,7 @@ testRefusals('syntax', {
   'an equals sign': [
     'cluster = shop\nnodes: [alice, bob]\n',
     '1',
-    /^a colon and a space stand between key and value$/,
+    /^separate key and value with a colon and a space$/,
     'cluster: shop',
   ],
   'two documents': ['cluster: a\n---\ncluster: b\n', '2', /one document/],

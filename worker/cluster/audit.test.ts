@@ -50,16 +50,16 @@ test('concurrent actions form one chain, and each is done once', async () => {
 
 test('the check names a line that was changed, removed or added in the database', async () => {
   const tampering: Record<string, readonly [statement: string, seq: number, detail: RegExp]> = {
-    'who-t': ["UPDATE audit SET who = 'nobody' WHERE seq = 3", 3, /not as it was written/],
-    'first-t': ["UPDATE audit SET what = 'GET /' WHERE seq = 1", 1, /not as it was written/],
-    'last-t': ['UPDATE audit SET status = 500 WHERE seq = 8', 8, /not as it was written/],
-    'time-t': ['UPDATE audit SET at = at - 1 WHERE seq = 4', 4, /not as it was written/],
+    'who-t': ["UPDATE audit SET who = 'nobody' WHERE seq = 3", 3, /its content does not match its hash/],
+    'first-t': ["UPDATE audit SET what = 'GET /' WHERE seq = 1", 1, /its content does not match its hash/],
+    'last-t': ['UPDATE audit SET status = 500 WHERE seq = 8', 8, /its content does not match its hash/],
+    'time-t': ['UPDATE audit SET at = at - 1 WHERE seq = 4', 4, /its content does not match its hash/],
     'gone-t': ['DELETE FROM audit WHERE seq IN (3, 4)', 5, /lines from 3 to 4, before it, are missing/],
-    'bare-t': ['UPDATE audit SET hash = NULL WHERE seq = 6', 6, /no hash, and stands after line 5/],
+    'bare-t': ['UPDATE audit SET hash = NULL WHERE seq = 6', 6, /no hash, but follows line 5/],
     'more-t': [
       "INSERT INTO audit (at, who, who_id, role, what) VALUES (1, 'x', 'x', 'admin', 'POST /x')",
       9,
-      /no hash, and stands after line 8/,
+      /no hash, but follows line 8/,
     ],
   };
   for (const [name, [statement, seq, detail]] of Object.entries(tampering)) {
