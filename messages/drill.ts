@@ -13,17 +13,17 @@ export function untold({ groups }: Pick<Drilled, 'groups'>): string[] {
   return Object.keys(groups).filter((name) => groups[name]?.verdict === 'unknown');
 }
 
-/** `would have stopped after 12.4s: bob did not promise to keep out` */
+/** `would have stopped after 12.4s: bob gave no promise` */
 export function fateText({ verdict, afterMs, wanted, reason, needs }: DrilledGroup): string {
   switch (verdict) {
     case 'goes-on':
-      return `goes on${because(reason)}${needs === undefined ? '' : `; not without ${namesText(needs)}, whose agents are too old to abstain`}`;
+      return `keeps running${because(reason)}${needs === undefined ? '' : `; not without ${namesText(needs)}, whose agents are too old to abstain`}`;
     case 'stops': {
       const after = afterMs === undefined ? '' : ` after ${lasting(afterMs)}`;
       return `${wanted === true ? 'stops' : 'would have stopped'}${after}${because(reason)}`;
     }
     case 'unknown':
-      return `cannot be told${because(reason)}`;
+      return `has no result${because(reason)}`;
     case 'idle':
       return `did not run${because(reason)}`;
     default:
@@ -38,5 +38,5 @@ export function drilledText(drilled: Pick<Drilled, 'groups'>): string {
     const group = groups[name];
     return group === undefined ? [] : [`${name} ${fateText(group)}`];
   });
-  return lines.length === 0 ? 'every group that is to go on would have gone on' : someOf(lines, '; ');
+  return lines.length === 0 ? 'every group that should survive would have kept running' : someOf(lines, '; ');
 }

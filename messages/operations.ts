@@ -1,4 +1,4 @@
-/** Operations in words, for events, the command line and the dashboard. */
+/** Texts for operations, shared by events, the command line and the dashboard. */
 import type { Operation, Trial } from '../schemas/api/api.ts';
 
 /** The action and its target: `move of db to bob`. */

@@ -1,4 +1,4 @@
-/** Where a group runs, in words. */
+/** Texts for the location of a group. */
 import type { Status } from '../schemas/api/api.ts';
 
 type Placed = Pick<Status['groups'][string], 'owner' | 'everywhere'>;

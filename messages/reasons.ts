@@ -19,9 +19,9 @@ function refusalReasonText(reason: RefusalReason, { group = 'the group', node }:
       return `${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
     }
     case 'abstains-rejoined':
-      return `keeps out, as ${detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
+      return `abstains, as ${detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
     case 'abstains':
-      return `keeps out, as ${detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
+      return `abstains, as ${detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
     case 'not-promotable':
       return `cannot be promoted: ${detail}`;
     case 'needs-unknown':
@@ -41,7 +41,7 @@ function refusalReasonText(reason: RefusalReason, { group = 'the group', node }:
   }
 }
 
-/** C6: what keeps a group whose dead owner had not confirmed its lease. */
+/** C6: explains why a group stays blocked if its dead owner had not confirmed the lease. */
 export function unconfirmedText(voters: readonly string[], earlierOwners: readonly string[]): string {
   const earlier = earlierOwners.length === 0 ? 'an earlier owner' : earlierOwners.join(' or ');
   const proofs = earlierOwners.map((node) => `\`holdfast confirm-dead ${node}\``).join(' and ');
@@ -52,7 +52,7 @@ export function unconfirmedText(voters: readonly string[], earlierOwners: readon
   return [`the last owner had not confirmed its lease, so ${earlier} may still run the group`, ...remedies].join('; ');
 }
 
-/** @returns the command that removes the reason, to type as it stands; undefined if no single one does. */
+/** @returns the command that removes the reason, or undefined if no single command does. */
 export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' }: About = {}): string | undefined {
   switch (reason.rule) {
     case 'not-joined':
@@ -118,7 +118,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'quarantine':
       return `restarted; may activate in ${(reason.remainingMs / 1000).toFixed(1)} s`;
     case 'outdated-config':
-      return `works by revision ${reason.revision}, not yet ${reason.wanted}`;
+      return `uses revision ${reason.revision}, not yet ${reason.wanted}`;
     case 'declared-dead':
       return `was declared dead ${reason.since} and has not restarted since`;
     case 'maintenance':
@@ -128,7 +128,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'no-watchdog':
       return `has no watchdog${reason.has === 'sysrq' ? ', only a reset by sysrq' : ''}, and ${group} starts only on nodes that have one (\`fence\`, or a disk that is shared)`;
     case 'fuse-unfit':
-      return `cannot use the watchdog that it is to have, so it starts nothing: ${reason.detail}`;
+      return `cannot use its configured watchdog, so it starts nothing: ${reason.detail}`;
     case 'not-with':
       return reason.owner === null
         ? `has to wait for ${reason.group}, with which it runs and which runs nowhere`
@@ -142,20 +142,20 @@ export function reasonText(reason: Reason, about: About = {}): string {
       if (reason.earlierOwners !== undefined)
         return `has to wait: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
       return reason.voters.length === 0
-        ? 'was no voter when the owner was last heard of, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
-        : `was no voter when the owner was last heard of (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
+        ? 'was not a voter at the owner’s last report, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
+        : `was not a voter at the owner’s last report (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
     case 'promised':
-      return `has promised ${reason.owner}, which asks it and runs the group, to keep out of epoch ${reason.epoch}; it takes over when that asks no more`;
+      return `has promised ${reason.owner}, which still runs the group, not to take over epoch ${reason.epoch}; it takes over when the owner stops asking`;
     case 'lives-on-promises':
-      return `${reason.owner} runs the group, unheard by the coordinator, by the promise of ${reason.voters.join(', ')}`;
+      return `${reason.owner} runs the group, without contact to the coordinator, on the promise of ${reason.voters.join(', ')}`;
     case 'copy-unknown':
-      return `has not told the state of ${reason.resource} yet`;
+      return `has not reported the state of ${reason.resource} yet`;
     case 'copy-unfit':
-      return `has no complete copy: ${reason.resource} is ${reason.disk} here${reason.detail === undefined ? '' : `; ${reason.detail}`}`;
+      return `has no complete replica: ${reason.resource} is ${reason.disk} here${reason.detail === undefined ? '' : `; ${reason.detail}`}`;
     case 'copy-behind':
       return `may lack writes: ${reason.owner}, which wrote last, had it as ${reason.connection}, ${reason.disk} for ${reason.resource}; when it has caught up it may take the group, or by ${command}`;
     case 'split-brain':
-      return `its copy of ${reason.resource} and that of ${reason.other} have diverged (split brain): ${reason.detail}; choose whose writes are lost, on that node: ${command}`;
+      return `its replica of ${reason.resource} and that of ${reason.other} have diverged (split brain): ${reason.detail}; choose whose writes are lost, on that node: ${command}`;
     case 'copy':
       return `${reason.resource} is ${reason.disk} here, ${reason.replicas} of its peers connected and UpToDate`;
     case 'prefer':
@@ -174,7 +174,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'group-paused':
       return `the group is paused until ${reason.until} (${reason.detail}); ${command} ends it`;
     case 'group-halted':
-      return `${reason.resource} failed on ${reason.node} (${reason.since}): ${reason.detail}; by its policy a person decides: ${command} starts it again`;
+      return `${reason.resource} failed on ${reason.node} (${reason.since}): ${reason.detail}; its failure policy waits for an operator: ${command} starts it again`;
     case 'waits-for':
       return `waits for ${reason.group}, which ${stateText(reason.state)}${reason.detail === undefined ? '' : ` (${reason.detail})`}`;
     case 'group-removed':
@@ -182,7 +182,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'lease-runs':
       return `the lease of ${reason.owner} may run for another ${reason.remainingMs} ms by the ${reason.clock}’s clock`;
     case 'renewal-not-newest':
-      return 'asked before it had heard of the newest renewal';
+      return 'claimed it before learning of the newest renewal';
     case 'owner-has-it':
       return 'holds a valid lease on it';
     case 'owner-let-lapse':
@@ -190,13 +190,13 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'better-candidate':
       return reason.runs === undefined
         ? `${reason.node} ranks higher`
-        : `${reason.runs.join(', ')} of it runs on ${reason.node} already, which ${reason.detail ?? 'cannot take it'}; mend that, and it is taken over as it is, or stop it there; \`holdfast move ${group} --to NODE\` starts it elsewhere all the same, and then it is stopped on ${reason.node}`;
+        : `${reason.runs.join(', ')} of it runs on ${reason.node} already, which ${reason.detail ?? 'cannot take it'}; fix that, and it is adopted in place, or stop it there; \`holdfast move ${group} --to NODE\` starts it elsewhere all the same, and then it is stopped on ${reason.node}`;
     case 'restored':
       return `${restoredText(reason)}, or ${command}`;
     case 'instance-new':
       if (reason.looking === true)
-        return `${reason.waitingFor.join(', ')} may run it already and has yet to look; that is waited for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;
-      return `the coordinator started anew; by what it may have forgotten, ${reason.waitingFor.join(', ')} may still run it; it waits for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;
+        return `${reason.waitingFor.join(', ')} may run it already and has not probed it yet; waiting for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;
+      return `the coordinator restarted and may have lost a grant, so ${reason.waitingFor.join(', ')} may still run it; it waits for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;
     case 'epochs-unreported':
       return 'has not yet reported the epochs it has seen';
     default:
@@ -206,24 +206,24 @@ export function reasonText(reason: Reason, about: About = {}): string {
 
 /** @returns the reasons in one line, each with its weight. */
 export function reasonsText(reasons: readonly Reason[], about: About): string {
-  const words = reasons.map((reason) => {
+  const texts = reasons.map((reason) => {
     const weight = 'weight' in reason ? reason.weight : undefined;
     return weight === undefined || (weight === 0 && reason.rule === 'prefer')
       ? reasonText(reason, about)
       : `${reasonText(reason, about)} +${weight}`;
   });
-  return words.join('; ');
+  return texts.join('; ');
 }
 
-const FOR_A_NODE: ReadonlySet<Reason['rule']> = new Set(['copy', 'owner', 'target', 'prefer', 'preference']);
+const SCORING_RULES: ReadonlySet<Reason['rule']> = new Set(['copy', 'owner', 'target', 'prefer', 'preference']);
 
-/** @returns whether it is a reason against a node, or against the group as a whole. */
-export const isObjection = ({ rule }: Reason): boolean => !FOR_A_NODE.has(rule);
+/** True if the reason rules out a node, or blocks the whole group. */
+export const isObjection = ({ rule }: Reason): boolean => !SCORING_RULES.has(rule);
 
-/** As {@link reasonsText}, but where several things speak against a node, a line for each, and one for what speaks for it. */
+/** Like {@link reasonsText}, but several violations get a line each, followed by one line for the scores. */
 export function reasonLines(reasons: readonly Reason[], about: About): string[] {
-  const objections = reasons.filter(isObjection);
-  if (objections.length < 2) return [reasonsText(reasons, about)];
-  const rest = reasons.filter(({ rule }) => FOR_A_NODE.has(rule));
-  return [...objections.map((one) => reasonText(one, about)), ...(rest.length === 0 ? [] : [reasonsText(rest, about)])];
+  const violations = reasons.filter(isObjection);
+  if (violations.length < 2) return [reasonsText(reasons, about)];
+  const rest = reasons.filter(({ rule }) => SCORING_RULES.has(rule));
+  return [...violations.map((one) => reasonText(one, about)), ...(rest.length === 0 ? [] : [reasonsText(rest, about)])];
 }

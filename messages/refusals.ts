@@ -4,10 +4,10 @@ import type { Reason, RefusalCode, RefusalReason } from '../schemas/api/decision
 import { LEGACY_FLAGS, refusalCode } from './legacy/reasons.ts';
 import { noteOf, type Wording } from './note.ts';
 
-/** Stands for the group in a refusal that reports a mistake in the node's policy. */
+/** The group name in a refusal that reports an error in the node's policy. */
 export const POLICY_FILE = 'policy.yaml';
 
-/** Stands for group and resource in a refusal of a node that could start nothing at all. */
+/** The group and resource name in the refusal of a node that cannot start any resource. */
 export const ANY_START = { group: 'any', resource: 'start' } as const;
 
 export function refuses(code: RefusalCode, resource: string, detail: string): RefusalReason {
@@ -24,9 +24,7 @@ export const UNMET = ['need-unmet', 'not-leader', 'companion-down'] as const;
 
 type Refusal = Status['nodes'][string]['refusals'][number];
 
-/**
- * Removes repetitions: a refusal of the node as a whole is reported for each group and shown once.
- */
+/** Removes duplicates: a node-wide refusal is reported for each group, but shown once. */
 export function refusalsShown<T extends Refusal>(refusals: readonly T[]): T[] {
   const seen = new Set<string>();
   return refusals.filter(({ ofNode, reason }) => {
@@ -37,17 +35,17 @@ export function refusalsShown<T extends Refusal>(refusals: readonly T[]): T[] {
   });
 }
 
-/** @param runs groups that the node has now. */
+/** @param runs the groups that the node owns. */
 export function refusalWording({ group, resource, reason, ofNode }: Refusal, runs: readonly string[]): Wording {
   if (ofNode !== true) return { predicate: `refuses ${group}/${resource}`, cause: reason };
-  const effect = `${runs.join(', ')} ${runs.length === 1 ? 'goes' : 'go'} on there, and once stopped could not start there again`;
+  const effect = `${runs.join(', ')} ${runs.length === 1 ? 'keeps' : 'keep'} running there, and once stopped could not start there again`;
   return { predicate: 'could start nothing', cause: reason, effect: runs.length === 0 ? undefined : effect };
 }
 
 export const refusalText = (refusal: Refusal, runs: readonly string[]): string =>
   noteOf(refusalWording(refusal, runs)).text;
 
-/** @returns the groups of which the node is the owner. */
+/** @returns the groups that the node owns. */
 export function runsOn(node: string, groups: Status['groups']): string[] {
   return Object.entries(groups).flatMap(([name, { owner }]) => (owner === node ? [name] : []));
 }

@@ -53,17 +53,17 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
     case 'outdated-config':
     case 'epochs-unreported':
     case 'instance-new':
-      return 'nothing: it passes by itself in a moment';
+      return 'nothing: this clears by itself in a moment';
     case 'leaving':
       return 'it has to come back from its shutdown';
     case 'refuses':
       return refusalRemedy(reason, command);
     case 'failed-here':
-      return `when ${reason.resource} is mended: ${command}${reason.until === undefined ? '' : `, or by itself ${reason.until}`}`;
+      return `when ${reason.resource} is repaired: ${command}${reason.until === undefined ? '' : `, or by itself ${reason.until}`}`;
     case 'no-watchdog':
-      return `it has to have a watchdog: on ${node}, \`--reset=watchdog\` in reset.env of its state directory, with \`holdfast doctor\` to say what there is; or, for a disk that is shared, \`acceptRisk\` in the document`;
+      return `it has to have a watchdog: on ${node}, \`--reset=watchdog\` in reset.env of its state directory, with \`holdfast doctor\` to list the available ones; or, for a disk that is shared, \`acceptRisk\` in the document`;
     case 'fuse-unfit':
-      return `its watchdog has to fit the lease, or to be given up there (\`--reset=none\`): \`holdfast doctor\` on ${node}`;
+      return `its watchdog has to fit the lease, or be disabled there (\`--reset=none\`): \`holdfast doctor\` on ${node}`;
     case 'not-with':
       return reason.owner === null
         ? `${reason.group} has to run here`
@@ -73,15 +73,15 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
       return `${reason.group} has to leave: ${command}`;
     case 'not-voter':
       if (reason.earlierOwners !== undefined) return unconfirmedText(reason.voters, reason.earlierOwners);
-      return 'its owner has to report again, or an operator to say that it is off: `holdfast confirm-dead OWNER`';
+      return 'its owner has to report again, or an operator has to confirm that it is off: `holdfast confirm-dead OWNER`';
     case 'promised':
-      return `${reason.owner} has to stop asking it to keep out: when it is down, or hears from the coordinator that it is to give the group back`;
+      return `${reason.owner} has to stop asking for its promise: when it is down, or the coordinator orders it to release the group`;
     case 'lives-on-promises':
-      return `${reason.owner} has to be down, or to hear from the coordinator`;
+      return `${reason.owner} has to be down, or to reach the coordinator`;
     case 'owner-let-lapse':
       return 'it has to renew its lease again, or another node takes over';
     case 'copy-unknown':
-      return `its agent has to tell of ${reason.resource}; \`holdfast doctor\` on the node says what DRBD lacks there`;
+      return `its agent has to report the state of ${reason.resource}; \`holdfast doctor\` on the node says what DRBD lacks there`;
     case 'copy-unfit':
       return `${reason.resource} has to be UpToDate there: \`drbdadm status\` on the node`;
     case 'copy-behind':
@@ -120,18 +120,18 @@ function refusalRemedy(reason: RefusalReason, command: string): string {
     case 'not-promotable':
       return 'its instance has to run, and to catch up with the promoted one';
     case 'needs-unknown':
-      return 'it has to say whether it meets the needs: it does in a moment, or lacks a newer agent';
+      return 'it has to report whether it meets the needs: it does in a moment, unless its agent is too old';
     case 'need-unmet':
     case 'not-leader':
     case 'companion-down':
-      return `\`${reason.resource}\` has to be well there: ${reason.detail}`;
+      return `\`${reason.resource}\` has to pass there: ${reason.detail}`;
     case 'node-unavailable':
-      return 'that has to be mended there; the node sees it within seconds';
+      return 'that has to be repaired there; the node detects it within seconds';
     case 'resource-unavailable':
     case 'disk-in-use':
     case 'reset-unsupported':
     case 'agent-too-old':
     case 'no-lease-needed':
-      return `its administrator has to allow or mend ${reason.resource} there, \`holdfast doctor\` says how; it is looked at again every ten seconds`;
+      return `its administrator has to allow or repair ${reason.resource} there, \`holdfast doctor\` says how; it is checked again every ten seconds`;
   }
 }

@@ -23,10 +23,10 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
       ...waitingFor,
       ...(revision === undefined
         ? []
-        : [`the newest document (the nodes work by revision ${revision}: \`holdfast apply\`)`]),
+        : [`the newest document (the nodes use revision ${revision}: \`holdfast apply\`)`]),
       ...(later === undefined
         ? []
-        : [`what ${later} has kept, which is later (\`holdfast coordinator adopt URL\` there)`]),
+        : [`the newer recovery snapshot on ${later} (\`holdfast coordinator adopt URL\` there)`]),
     ].join(', ') || 'the wait to end'
   );
 }

@@ -1,4 +1,4 @@
-/** Predicates on a group's status: is it served, would it fail over, would it survive a coordinator outage? */
+/** Predicates on a group's status: service, failover, and survival of a coordinator outage. */
 import type { GroupState, Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
 import type { GroupReport } from '../schemas/wire/report.ts';
@@ -103,22 +103,22 @@ export function ruledOut(group: Group): string | undefined {
   // Without another voter, a manual move is impossible too.
   if (hasNoTakeover(group)) return undefined;
   if (group.takeoverWaitsFor !== undefined) return `not without ${group.takeoverWaitsFor}`;
-  const waiting = group.candidates.filter((candidate) => candidate.node !== group.owner && meantToWait(candidate));
+  const waiting = group.candidates.filter((candidate) => candidate.node !== group.owner && isExcludedByRule(candidate));
   if (waiting.length === 0) return undefined;
   const leaders = waiting.flatMap(({ reasons }) =>
     reasons.flatMap((reason) => (reason.rule === 'not-with' ? [reason.group] : [])),
   );
   if (leaders.length > 0) return `with ${[...new Set(leaders)].join(', ')}`;
-  return waiting.some(({ reasons }) => reasons.some(isOfLeader)) ? 'the next leader' : 'by hand';
+  return waiting.some(({ reasons }) => reasons.some(isLeaderOnly)) ? 'the next leader' : 'by hand';
 }
 
 /** True for an unmet leader-only condition. */
-const isOfLeader = (reason: Reason) => hasCode(reason, 'not-leader');
+const isLeaderOnly = (reason: Reason) => hasCode(reason, 'not-leader');
 
 /** True if the node is ineligible only because of `with`, `failover: manual` or a leader-only condition. */
-function meantToWait({ reasons }: Group['candidates'][number]): boolean {
+function isExcludedByRule({ reasons }: Group['candidates'][number]): boolean {
   const byRule = (reason: Reason) =>
-    reason.rule === 'not-with' || reason.rule === 'manual-failover' || isOfLeader(reason);
+    reason.rule === 'not-with' || reason.rule === 'manual-failover' || isLeaderOnly(reason);
   const inFavour = (reason: Reason) => 'weight' in reason;
   return reasons.some(byRule) && reasons.every((reason) => byRule(reason) || inFavour(reason));
 }

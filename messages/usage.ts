@@ -63,7 +63,7 @@ export function exceedsWording(
   return {
     title: `Cloudflare’s free plan runs out ${when}`,
     cause: `it allows ${amountText(limit)} ${NAMES[measure]} a day, and ${amountText(used)} are used`,
-    effect: `from then until 00:00 UTC what runs goes on, but ${stress('nothing fails over')}`,
+    effect: `from then until 00:00 UTC groups keep running, but ${stress('nothing fails over')}`,
     fix: { advice: usageAdvice(usage) },
   };
 }
@@ -76,5 +76,5 @@ export function usageAdvice({ exceeds, monthlyUsd = PAID_A_MONTH.baseUsd }: Usag
 /** The message for a caller if the error means that a limit of Cloudflare's free plan is exhausted. */
 export function usedUpText(error: Error): string | undefined {
   if (!/Durable Objects free tier/.test(error.message)) return undefined;
-  return 'a daily limit of Cloudflare’s free plan is used up: until 00:00 UTC what runs goes on, but nothing fails over; the Workers Paid plan lifts the limit (docs/cloudflare.md)';
+  return 'a daily limit of Cloudflare’s free plan is used up: until 00:00 UTC groups keep running, but nothing fails over; the Workers Paid plan lifts the limit (docs/cloudflare.md)';
 }

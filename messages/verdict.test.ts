@@ -16,7 +16,7 @@ interface Expected {
 const paused = { since: healthy.at, until: '2026-11-22T10:00:00.000Z', reason: 'new disk' };
 const withOutage = (differs: Partial<typeof outage>) => clusterWith({ outage: { ...outage, ...differs } });
 const stopped = { ...db, state: 'stopped', owner: null } as const;
-const unsafe = { survives: false, reason: 'bob listens for no peers' };
+const unsafe = { survives: false, reason: 'bob does not listen for peers' };
 const strayOf = (resource: string) => ({
   leftovers: [{ group: 'db', resource, reason: 'its stop has not ended yet' }],
 });
@@ -148,7 +148,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
     {
       level: 'DEGRADED',
       text: '1 of 1 group not safe from an outage of the coordinator (db), every group is served',
-      notes: ['an outage of the coordinator would stop db: bob listens for no peers -> holdfast status db'],
+      notes: ['an outage of the coordinator would stop db: bob does not listen for peers -> holdfast status db'],
     },
   ],
   'which is no warning where the document says so': [withOutage({ ...unsafe, requires: 'uplink' }), { level: 'OK' }],
@@ -217,7 +217,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
     clusterWith({}, { bob: { fuse: { kind: 'watchdog', timeoutMs: 2_000, problem: 'watchdog 2000 + reset 200' } } }),
     {
       text: /1 of 2 nodes without a watchdog that works/,
-      notes: [/^bob cannot use the watchdog .* starts nothing: watchdog 2000 \+ reset 200 ->/],
+      notes: [/^bob cannot use its configured watchdog .* starts nothing: watchdog 2000 \+ reset 200 ->/],
     },
   ],
   'an agent that makes no checks runs what has one, which is a warning': [
@@ -225,7 +225,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
     {
       level: 'DEGRADED',
       text: /1 of 2 nodes with an agent that makes no checks \(bob\), every group is served/,
-      notes: ['bob does not look at checks: its agent is of an older version -> upgrade the agent of bob'],
+      notes: ['bob does not run health checks: its agent is of an older version -> upgrade the agent of bob'],
     },
   ],
   'a guard is of another version than its agent': [
@@ -268,7 +268,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
   ],
   'a stray of the owner itself: its lease is running out': [
     clusterWith({}, { alice: strayOf('pool') }),
-    { level: 'DEGRADED', notes: [/^alice still has pool .*nobody is given it meanwhile/] },
+    { level: 'DEGRADED', notes: [/^alice still has pool .*which blocks the group on every node/] },
   ],
   'a stray while the owner is still starting': [
     clusterWith({ state: 'starting' }, { bob: strayOf('nginx') }),

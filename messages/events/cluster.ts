@@ -20,13 +20,13 @@ function evidenceText(evidence: StaleDataEvidence): string {
     case 'history':
       return `knows another history of this cluster (${evidence.history})`;
     case 'generation':
-      return `has heard of generation ${evidence.generation} of the coordinator’s data, which ends before it`;
+      return `has seen generation ${evidence.generation} of the coordinator’s data, which ends before it`;
     case 'epoch':
       return `has seen epoch ${evidence.seen} of ${evidence.lease}, the data ends at ${evidence.stored}`;
     case 'members':
       return `knows ${evidence.members.join(', ')} as ${evidence.members.length === 1 ? 'a member' : 'members'} of the cluster`;
     case 'revision':
-      return `works by revision ${evidence.seen} of the configuration, the data ends at ${evidence.stored}`;
+      return `uses revision ${evidence.seen} of the configuration, the data ends at ${evidence.stored}`;
     case 'membership':
       return 'has joined, or changed its key, since it was saved';
   }
@@ -41,9 +41,7 @@ type Webhook = { id: string; host: string };
 
 export const CLUSTER_EVENTS = {
   'cluster.created': info((p: { cluster: string }) => `cluster ${p.cluster}`),
-  'cluster.key-changed': info(
-    (p: { oldKey: string }) => `nodes are to know this cluster by another key than ${p.oldKey}`,
-  ),
+  'cluster.key-changed': info((p: { oldKey: string }) => `the cluster has a new key, which replaces ${p.oldKey}`),
   'config.applied': info(
     (p: { revision: number; groups: number; nodes: number }) =>
       `revision ${p.revision}: ${count(p.groups, 'group')} on ${count(p.nodes, 'node')}`,
@@ -52,47 +50,47 @@ export const CLUSTER_EVENTS = {
     (p: { revision: number; from: string }) => `revision ${p.revision}: renamed from ${p.from}`,
   ),
 
-  'coordinator.started': info((p: { until: string }) => `started anew; leases held before may run until ${p.until}`),
+  'coordinator.started': info((p: { until: string }) => `restarted; earlier leases may be valid until ${p.until}`),
   'coordinator.clock-stepped/back': warning(
-    (p: { byMs: number }) => `the coordinator’s clock stepped back by ${p.byMs} ms; every wait counts anew from now`,
+    (p: { byMs: number }) => `the coordinator’s clock stepped back by ${p.byMs} ms; all timers restart`,
   ),
   'coordinator.clock-stepped/forward': warning(
     (p: { byMs: number }) =>
-      `the coordinator stood still, or its clock leapt forward, for ${p.byMs} ms or more; every wait counts anew from now`,
+      `the coordinator was suspended, or its clock jumped forward, for ${p.byMs} ms or more; all timers restart`,
   ),
   'coordinator.limit-near': warning((p: { usage: Usage }) => `${exceedsText(p.usage)}; ${usageAdvice(p.usage)}`),
 
   'coordinator.restored/backup': warning(
     (p: { takenAt: string; revision: number }) =>
-      `the backup of ${p.takenAt} was restored, with revision ${p.revision} of the configuration. What runs goes on; nothing is granted until every node has reported`,
+      `the backup of ${p.takenAt} was restored, with revision ${p.revision} of the configuration. Running groups keep running; nothing is granted until every node has reported`,
   ),
   'coordinator.restored/adopted': warning(
     (p: { revision: number; waitingFor: Names; webhooksLost: boolean }) =>
-      `this coordinator takes the place of one that is lost, with revision ${p.revision} of the configuration. What runs goes on; nothing is renewed or granted until ${p.waitingFor.join(', ')} have gone over to it, or \`holdfast cluster confirm-history\`${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
+      `this coordinator replaces a lost one, with revision ${p.revision} of the configuration. Running groups keep running; nothing is renewed or granted until ${p.waitingFor.join(', ')} have switched to it, or \`holdfast cluster confirm-history\`${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
   ),
   'coordinator.restored/nodes-switched': info(
-    'every node has gone over to this coordinator: leases are renewed, and soon granted, again',
+    'every node has switched to this coordinator: renewals resume now, and grants shortly',
   ),
   'coordinator.restored/stale-data': error(
     (p: { node: string; evidence: StaleDataEvidence }) =>
-      `the coordinator’s data is older than what the nodes have seen: ${p.node} ${evidenceText(p.evidence)}. What runs goes on; nothing is granted until every node has reported, or \`holdfast cluster confirm-history\`. If only ${p.node} says so and is wrong, \`holdfast node remove ${p.node}\``,
+      `the coordinator’s data is older than what the nodes have seen: ${p.node} ${evidenceText(p.evidence)}. Running groups keep running; nothing is granted until every node has reported, or \`holdfast cluster confirm-history\`. If only ${p.node} says so and is wrong, \`holdfast node remove ${p.node}\``,
   ),
   'coordinator.restored/stale-config': error(
     (p: { node: string; seen: number; stored: number }) =>
-      `${p.node} works by revision ${p.seen} of the configuration, the restored data ends at ${p.stored}. The nodes keep theirs, and nothing is granted, until the newest document is applied (\`holdfast apply\`), or \`holdfast cluster confirm-history\` puts revision ${p.stored} in force again`,
+      `${p.node} uses revision ${p.seen} of the configuration, the restored data ends at ${p.stored}. The nodes keep theirs, and nothing is granted, until the newest document is applied (\`holdfast apply\`), or \`holdfast cluster confirm-history\` puts revision ${p.stored} in force again`,
   ),
   'coordinator.restored/unknown-owner': warning(
     (p: { node: string; epoch: number }) =>
-      `${p.node} runs it in epoch ${p.epoch}, which the coordinator’s data did not know: it goes on there`,
+      `${p.node} runs it in epoch ${p.epoch}, which the coordinator’s data did not know: it keeps running there`,
   ),
   'coordinator.restored/unknown-instance': warning(
-    (p: { node: string }) => `${p.node} runs it, which the coordinator’s data did not know: it goes on`,
+    (p: { node: string }) => `${p.node} runs it, which the coordinator’s data did not know: it keeps running`,
   ),
   'coordinator.restored/confirmation-revoked': error((p: { reason: string }) => p.reason),
   'coordinator.history-confirmed/nodes': info('every node has reported; grants continue above the highest epoch seen'),
   'coordinator.history-confirmed/operator': warning(
     (p: { unreported: Names }) =>
-      `an operator confirmed the restored data; not heard: ${p.unreported.join(', ') || 'none'}. Epochs continue above the highest seen`,
+      `an operator confirmed the restored data; no report from: ${p.unreported.join(', ') || 'none'}. Epochs continue above the highest seen`,
   ),
 
   'operation.finished': info(

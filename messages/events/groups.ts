@@ -43,18 +43,18 @@ type Failure = { node: string; resource: string };
 
 function cleanupText({ failures, halt }: { failures: readonly Failure[]; halt: Failure | null }): string {
   const cleared = failures.map(({ node, resource }) => `${node} (${resource})`);
-  if (halt !== null) cleared.push(`${halt.resource} on ${halt.node}, which a person was to decide on`);
-  return cleared.length === 0 ? 'no node had given it up' : `forgiven: ${cleared.join(', ')}`;
+  if (halt !== null) cleared.push(`${halt.resource} on ${halt.node}, which was waiting for an operator`);
+  return cleared.length === 0 ? 'no failures to clear' : `cleared: ${cleared.join(', ')}`;
 }
 
 /** `interrupts`: the progress of a start that the move cuts short. */
 type Move = { node: string; from: string | undefined; interrupts: string | undefined; acceptsLoss: boolean };
 
 export const interruptionText = ({ node, from, interrupts }: Move): string =>
-  interrupts === undefined ? '' : `; its start on ${from} was not over (${interrupts}), and begins anew on ${node}`;
+  interrupts === undefined ? '' : `; its start on ${from} was not over (${interrupts}), and starts over on ${node}`;
 
 function moveText(move: Move): string {
-  const loss = move.acceptsLoss ? '; what was written elsewhere and is not in its copy may be lost' : '';
+  const loss = move.acceptsLoss ? '; writes that its replica lacks may be lost' : '';
   return `from ${move.from ?? 'nowhere'} to ${move.node}${interruptionText(move)}${loss}`;
 }
 
@@ -62,7 +62,7 @@ export const restartScopeText = (only: string | undefined): string =>
   only === undefined ? 'it' : `${only}, with what depends on it`;
 
 export const unclaimedText = (forMs: number): string =>
-  `it reports, and for ${formatDuration(forMs)} it has not taken the group that it was to take`;
+  `it reports, and for ${formatDuration(forMs)} it has not claimed the group assigned to it`;
 
 type Peer = { host: string; connection: string; disk: string };
 
@@ -77,20 +77,20 @@ export const GROUP_EVENTS = {
   'group.granted': info(grantText),
   'group.released': info(releaseText),
   'group.lease-expired': error((p: { forMs: number }) => `not renewed for ${p.forMs} ms: free to be taken over`),
-  'group.lease-expired/declared-dead': error('freed by an operator’s word'),
+  'group.lease-expired/declared-dead': error('freed by `holdfast confirm-dead`'),
 
   'group.running': info('every resource is up'),
   'group.degraded': warning(reasonOr('up without all of its resources')),
   'group.degraded/unmanaged': error(
-    (p: { down: Names }) => `not served: ${p.down.join(', ')} does not run, and nobody starts it meanwhile`,
+    (p: { down: Names }) => `not served: ${p.down.join(', ')} does not run, and is not restarted while unmanaged`,
   ),
   'group.waiting': warning(reasonOr('no node can run it now')),
   'group.failed': error(reasonOr('no node is left that could run it')),
   'group.stopped': info('stopped'),
-  'group.stopped/removed': info('removed from the configuration, and no node has anything of it'),
+  'group.stopped/removed': info('removed from the configuration, and stopped on every node'),
   'group.held': error(
     (p: { group: string; reason: string }) =>
-      `${p.reason}; nothing of it is touched until \`holdfast group cleanup ${p.group}\``,
+      `${p.reason}; the group is unmanaged until \`holdfast group cleanup ${p.group}\``,
   ),
   'group.failed-on-node': error((p: { reason: string; output: string }) =>
     p.output === '' ? p.reason : `${p.reason}\n${p.output}`,
@@ -98,7 +98,7 @@ export const GROUP_EVENTS = {
   'group.failed-on-node/unclaimed': error((p: { forMs: number }) => `${unclaimedText(p.forMs)}; another node takes it`),
   'group.retried': info(
     (p: { node: string; failures: number; failedAt: string; reason: string }) =>
-      `${p.node} may try again; it gave it up ${p.failures === 1 ? 'once' : `${p.failures} times`}, last at ${p.failedAt}: ${p.reason}`,
+      `${p.node} may try again; the group failed there ${p.failures === 1 ? 'once' : `${p.failures} times`}, last at ${p.failedAt}: ${p.reason}`,
   ),
 
   'group.cleaned-up': info(cleanupText),
@@ -118,13 +118,13 @@ export const GROUP_EVENTS = {
   ),
   'group.move-requested/bootstrap': warning(
     (p: { node: string }) =>
-      `it is bootstrapped from the data on ${p.node}; what was written elsewhere and is not in that copy may be lost`,
+      `it is bootstrapped from the data on ${p.node}; writes that this replica lacks may be lost`,
   ),
 
   'copy.current': info(replicaText),
   'copy.behind': warning(replicaText),
   'copy.split-brain': error(
     (p: { name: string; sides: string }) =>
-      `split brain: ${p.sides}; nothing is thrown away by itself, \`holdfast drbd resolve-split-brain ${p.name}\` on the node whose writes may be lost`,
+      `split brain: ${p.sides}; no data is discarded automatically; run \`holdfast drbd resolve-split-brain ${p.name}\` on the node whose writes may be lost`,
   ),
 } satisfies Catalogue;

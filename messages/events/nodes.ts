@@ -5,7 +5,7 @@ import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
 /** @param earlier the proof is about earlier incarnations only. @param blocked why each other group is not free. */
 function declaredDeadText({ earlier, freed, blocked }: { earlier: boolean; freed: Names; blocked: Names }): string {
-  const proof = `an operator confirms that ${earlier ? 'what held its leases before' : 'it'} is powered off`;
+  const proof = `an operator confirms that ${earlier ? 'the previous holder of its leases' : 'it'} is powered off`;
   return [proof, ...(freed.length === 0 ? [] : [`freed: ${freed.join(', ')}`]), ...blocked].join('; ');
 }
 
@@ -20,7 +20,7 @@ function orphanText(p: Orphan & { owner: string | undefined; ownerServes: boolea
 
 export const NODE_EVENTS = {
   'node.token-created': info(
-    (p: { node: string; until: string }) => `a join token for ${p.node}, good once until ${p.until}`,
+    (p: { node: string; until: string }) => `a join token for ${p.node}, valid for one use until ${p.until}`,
   ),
   'node.joined': info('joined'),
   'node.rejoined': info('joined again with a new key'),
@@ -30,11 +30,11 @@ export const NODE_EVENTS = {
   'node.rekeyed': info('it signs with another key from now on'),
   'node.trusts-another-key': error(
     (p: { key: string }) =>
-      `it knows this cluster by key ${p.key}, which is none of its own: the coordinator's data, or that machine, was put back to an older state; join it again`,
+      `it knows this cluster by key ${p.key}, which the cluster does not have: the coordinator's data, or that machine, was restored to an older state; join it again`,
   ),
   'node.identity-conflict': error(
     (p: { node: string }) =>
-      `two agents speak as ${p.node}: the second is held off. A cloned disk or state directory? Join the clone under a name of its own`,
+      `two agents report as ${p.node}: the second is rejected. A cloned disk or state directory? Join the clone under a name of its own`,
   ),
   'node.removed': warning((p: { groups: Names }) =>
     p.groups.length === 0 ? 'removed' : `removed while it ran ${p.groups.join(', ')}`,
@@ -49,18 +49,18 @@ export const NODE_EVENTS = {
     (p: { forMs: number }) => `its agent ended ${p.forMs} ms ago and has not started again`,
   ),
   'node.returned': info((p: { node: string }) => `${p.node} reports again`),
-  'node.leaving': info((p: { node: string }) => `${p.node} is shutting down: what it runs is handed over`),
+  'node.leaving': info((p: { node: string }) => `${p.node} is shutting down: its groups are handed over`),
   'node.declared-dead': warning(declaredDeadText),
 
   'node.standby': info('drained: its groups move away'),
   'node.maintenance': warning(
-    (p: { until: string; reason: string }) => `until ${p.until}: ${p.reason}; what it runs stays as it is`,
+    (p: { until: string; reason: string }) => `until ${p.until}: ${p.reason}; its groups are unmanaged`,
   ),
   'node.ready': info('may run groups again'),
   'node.ready/maintenance-ended': info('its maintenance is over: may run groups again'),
   'node.ready/maintenance-expired': info((p: { reason: string }) => `the maintenance ended by itself (${p.reason})`),
   'node.ready/drain-aborted': warning(
-    (p: { blockedBy: string }) => `its drain is called off, because ${p.blockedBy} could not be handed over`,
+    (p: { blockedBy: string }) => `its drain is cancelled, because ${p.blockedBy} could not be handed over`,
   ),
 
   'node.refuses': warning((p: { reason: string }) => p.reason),
@@ -75,7 +75,7 @@ export const NODE_EVENTS = {
     (p: { leaseMs: number; reason: string }) => `cannot keep leases of ${p.leaseMs} ms: ${p.reason}`,
   ),
   'node.accepts': info('refuses nothing any more'),
-  'node.accepts/non-critical': info('could run its groups with all their parts again'),
+  'node.accepts/non-critical': info('can run all resources of its groups again'),
   'node.accepts/needs': info('meets the needs of its groups again'),
   'node.accepts/lease': info((p: { leaseMs: number }) => `can keep leases of ${p.leaseMs} ms again`),
   'node.accepts/orphan-stopped': info((p: { group: string }) => `nothing of ${p.group} is left there`),

@@ -58,7 +58,7 @@ export const CLUSTER_FINDINGS = {
     severity: 'warning',
     find: ({ status }) => status.disabledWebhooks,
     text: ({ id, host, reason }, { stress }) => ({
-      title: `the webhook to ${host} is disabled, and ${stress('tells nothing')} any more`,
+      title: `the webhook to ${host} is disabled, and ${stress('sends nothing')} any more`,
       cause: reason,
       fix: { advice: `repair the receiver, then: holdfast webhook enable ${id}` },
     }),
@@ -75,7 +75,7 @@ export const CLUSTER_FINDINGS = {
     text: ({ host, behindMs }) => ({
       title: `the standby coordinator at ${host} has copied nothing for ${lasting(behindMs)}, and would take over with data as old as that`,
       fix: {
-        advice: `see what it says: journalctl -u holdfast-coordinator, on ${host}; if that is gone for good: holdfast coordinator forget-standby ${host}`,
+        advice: `read its log: journalctl -u holdfast-coordinator, on ${host}; if that is gone for good: holdfast coordinator forget-standby ${host}`,
       },
     }),
     summary: 'a standby coordinator is silent',

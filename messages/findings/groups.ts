@@ -1,4 +1,4 @@
-/** Findings about one group: is it served now, and would it survive the next failure? */
+/** Findings about one group: its present service, and its readiness for the next failure. */
 import type { Reason } from '../../schemas/api/decisions.ts';
 import type { GroupStatus, Status } from '../../schemas/api/status.ts';
 import { lasting } from '../../schemas/duration.ts';
@@ -31,7 +31,7 @@ export const GROUP_FINDINGS = {
     text: ({ resource, node, reason }, { name, is, stress }) => ({
       predicate: `${is} ${stress('on hold')}`,
       cause: `${resource} failed on ${node} (${reason})`,
-      effect: 'nothing of it is touched until a person decides',
+      effect: 'the group is unmanaged until an operator decides',
       fix: run('cleanup', name),
     }),
     summary: 'on hold',
@@ -46,7 +46,7 @@ export const GROUP_FINDINGS = {
     find: ({ group: { halted } }) => halted?.kind === 'stop' && failureOf(halted),
     text: ({ resource, node, reason }, { name, verb }) => ({
       predicate: `${verb('has', 'have')} failed`,
-      cause: `${resource} failed on ${node} (${reason}) and it starts nowhere until a person decides`,
+      cause: `${resource} failed on ${node} (${reason}) and it starts nowhere until an operator decides`,
       fix: run('cleanup', name),
     }),
     doctor: false,
@@ -70,7 +70,7 @@ export const GROUP_FINDINGS = {
           cause: reason,
           fix,
         };
-      const cause = `${inactive.resources.join(', ')} does not run on ${inactive.node}, and nobody starts it meanwhile`;
+      const cause = `${inactive.resources.join(', ')} does not run on ${inactive.node}, and is not restarted while unmanaged`;
       return { predicate: `${is} not served`, cause, fix };
     },
     summary: ({ group }) => group.halted?.kind !== 'hold' && 'not served',
@@ -94,7 +94,7 @@ export const GROUP_FINDINGS = {
       return service === 'unheard' && { node: group.owner, unheardMs: group.unheardMs ?? 0, until, reason };
     },
     text: ({ node, unheardMs, until, reason }, { name, verb }) => ({
-      predicate: `${verb('was', 'were')} left alone on ${node}, of which nothing has been heard for ${lasting(unheardMs)}`,
+      predicate: `${verb('was', 'were')} left unmanaged on ${node}, which has not reported for ${lasting(unheardMs)}`,
       cause: `it may run there still${until === undefined ? '' : `, and is not touched until ${until} (${reason})`}`,
       fix: run('why', name),
     }),
@@ -102,8 +102,8 @@ export const GROUP_FINDINGS = {
     redundant: ({ owner }) => owner?.silent === true,
     doctor({ group }, { node, unheardMs }) {
       const silence = `which has not answered for ${(unheardMs / 1_000).toFixed(1)} s`;
-      const unmanaged = group.state === 'waiting' ? ', and may run there still, as it is to be left as it is' : '';
-      return { detail: `ran on ${node} when that was last heard of, ${silence}${unmanaged}` };
+      const unmanaged = group.state === 'waiting' ? ', and may run there still, because it is unmanaged' : '';
+      return { detail: `ran on ${node} at the last contact with that node, ${silence}${unmanaged}` };
     },
     blocksUpgrade: unlessServed,
   }),
@@ -194,12 +194,12 @@ export const GROUP_FINDINGS = {
       paused && { ...windowOf(paused, status), configured: candidates.length > 0 },
     text: ({ configured, ...window }, { name, is }) => ({
       predicate: `${is} paused ${windowText(window)}`,
-      effect: configured ? 'nobody takes it over meanwhile' : 'it is no longer configured, and stops when that ends',
+      effect: configured ? 'it does not fail over meanwhile' : 'it is no longer configured, and stops when that ends',
       fix: run('resume', name),
     }),
     summary: 'paused',
     blocksUpgrade: ({ name }) => ({
-      detail: 'is paused, so nobody would take it over',
+      detail: 'is paused, so it would not fail over',
       fix: `holdfast group resume ${name}`,
     }),
   }),
@@ -277,7 +277,7 @@ export const GROUP_FINDINGS = {
       if (params.onlyVoter) return { title: `no automatic takeover of ${names}`, cause: params.reason, fix };
       const causes = [
         ...params.ineligible.map(({ node, reason }) => `${node} ${reasonText(reason, { group: name, node })}`),
-        ...params.abstaining.map((node) => `${node} keeps out since the coordinator was away`),
+        ...params.abstaining.map((node) => `${node} abstains since a coordinator outage`),
       ];
       const title = `no other node could take ${names} over from ${params.owner}`;
       return { title, cause: someOf(causes, '; ') || undefined, fix };

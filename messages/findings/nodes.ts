@@ -51,14 +51,14 @@ export const NODE_FINDINGS = {
     find: ({ node, status }) => node.maintenance && windowOf(node.maintenance, status),
     text: (window, { name }) => ({
       predicate: `is in maintenance ${windowText(window)}`,
-      effect: 'nobody takes over what it runs',
+      effect: 'its groups do not fail over',
       fix: run('ready', name),
     }),
     summary: 'in maintenance',
     doctor: ({ node }) => node.joined && !neverStarted(node) && {},
     blocksUpgrade: ({ name, node }) =>
       hasStarted(node) && {
-        detail: 'is in maintenance, so nobody would take over what it runs',
+        detail: 'is in maintenance, so its groups would not fail over',
         fix: `holdfast node ready ${name}`,
       },
   }),
@@ -76,7 +76,7 @@ export const NODE_FINDINGS = {
       }),
     text({ group, resource, reason, owner, served }, { name, stress }) {
       const twice = served ? stress('runs it as well') : 'may run it as well';
-      const meanwhile = owner === null ? 'nobody is given it meanwhile' : `${owner} ${twice}`;
+      const meanwhile = owner === null ? 'which blocks the group on every node' : `${owner} ${twice}`;
       return {
         predicate: `still has ${resource} of ${group} without a lease, ${meanwhile}`,
         cause: reason,
@@ -173,7 +173,7 @@ export const NODE_FINDINGS = {
     kind: 'watchdog',
     find: ({ node }) => isOnline(node) && node.fuse?.problem !== undefined && { reason: node.fuse.problem },
     text: ({ reason }, { name }) => ({
-      predicate: 'cannot use the watchdog that it is to have, and starts nothing',
+      predicate: 'cannot use its configured watchdog, and starts nothing',
       cause: reason,
       fix: { command: 'holdfast doctor', on: name },
     }),
@@ -201,7 +201,7 @@ export const NODE_FINDINGS = {
     find: ({ node }) => isOnline(node) && node.oldGuard && {},
     text: (_, { name }) => ({
       title: `the guard of ${name} is of another version than its agent`,
-      fix: { advice: `systemctl restart holdfast, on ${name}, replaces it; why it does not: holdfast doctor, there` },
+      fix: { advice: `systemctl restart holdfast, on ${name}, replaces it; if that fails: holdfast doctor, there` },
     }),
     summary: 'with a guard of another version',
     doctor: false,
@@ -212,7 +212,7 @@ export const NODE_FINDINGS = {
     severity: 'warning',
     find: ({ node }) => isOnline(node) && node.unchecked && {},
     text: (_, { name }) => ({
-      predicate: 'does not look at checks',
+      predicate: 'does not run health checks',
       cause: 'its agent is of an older version',
       fix: { advice: `upgrade the agent of ${name}` },
     }),
@@ -237,8 +237,8 @@ export const NODE_FINDINGS = {
     find: ({ node, status }) =>
       node.listens === null && hasStarted(node) && isOnline(node) && Object.keys(status.nodes).length > 1 && {},
     text: (_, { name }) => ({
-      predicate: 'listens for no other nodes',
-      cause: 'an outage of the coordinator would stop what it runs, and what it votes for',
+      predicate: 'does not listen for peers',
+      cause: 'an outage of the coordinator would stop the groups that it runs or votes for',
       fix: { advice: `on ${name}: holdfast doctor` },
     }),
   }),

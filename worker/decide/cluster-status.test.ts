@@ -8,7 +8,7 @@ import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
 const { leaseMs } = LEASE_PROFILES.default;
 
-test('status shows the owner for as long as it may hold the lease, and its epoch for ever', () => {
+test('status shows the owner while it may hold the lease, and keeps showing the epoch', () => {
   const cluster = TestCluster.running('alice');
   cluster.wait(TAKEOVER_MS - 1, ['bob']);
   equal(statusOf(cluster.state, cluster.now).groups.db?.owner, 'alice');
@@ -17,7 +17,7 @@ test('status shows the owner for as long as it may hold the lease, and its epoch
   deepEqual([owner, epoch], [null, 1]);
 });
 
-test('status shows every node: the configured that never joined, the lost, the removed that are still named', () => {
+test('status lists configured nodes that never joined, are lost or were removed', () => {
   const cluster = new TestCluster();
   cluster.handle({ type: 'node-standby', node: 'bob', operation: 'o' });
   cluster.handle({ type: 'node-remove', node: 'carol', force: true });
@@ -33,7 +33,7 @@ test('status shows every node: the configured that never joined, the lost, the r
   );
 });
 
-test('a node whose agent never ran is no lost node: it has yet to be started', () => {
+test('a node whose agent never ran is shown as not started', () => {
   const cluster = new TestCluster();
   cluster.handle({ type: 'enrol', node: 'dave', publicKey: 'k' });
   const { dave } = statusOf(cluster.state, cluster.now).nodes;
@@ -48,7 +48,7 @@ test('a node whose agent never ran is no lost node: it has yet to be started', (
   });
 });
 
-test('a healthy node is not lost because the coordinator has just started, one that was lost stays so', () => {
+test('a coordinator start neither marks a healthy node lost nor revives a lost one', () => {
   const cluster = TestCluster.running('alice');
   cluster.tickAfter(leaseMs + 1, ['alice', 'bob']);
   cluster.restart();
@@ -59,7 +59,7 @@ test('a healthy node is not lost because the coordinator has just started, one t
   cluster.wait(leaseMs, ['alice']);
   cluster.tickAfter(1);
   deepEqual(states(), ['ready', 'lost', 'lost']);
-  match(cluster.events[0]?.detail ?? '', /^no report since the coordinator started 4001 ms ago/);
+  deepEqual([cluster.events[0]?.code, cluster.events[0]?.params], ['node.lost/never-reported', { forMs: 4001 }]);
 });
 
 test('a restart of the coordinator does not end a move to a node that had no time to report', () => {
@@ -72,7 +72,7 @@ test('a restart of the coordinator does not end a move to a node that had no tim
   equal(cluster.group().target, null);
 });
 
-test('what speaks against a node is told with its name once', () => {
+test('a violation names its node only once', () => {
   const cluster = TestCluster.running('alice', config({ db: ['alice', 'bob'] }));
   for (const node of ['bob', 'alice']) cluster.handle({ type: 'node-standby', node, operation: node });
   cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
@@ -86,7 +86,7 @@ test('what speaks against a node is told with its name once', () => {
   equal(objectionText([{ ...valid, reasons: [...valid.reasons] }], 'db'), 'bob holds a valid lease on it');
 });
 
-test('status says while a restored coordinator holds back, and for whom it waits', () => {
+test('status shows the nodes that a restored coordinator waits for', () => {
   const cluster = new TestCluster();
   cluster.restart();
   cluster.report('bob', { epochs: { db: 3 } });
@@ -96,24 +96,24 @@ test('status says while a restored coordinator holds back, and for whom it waits
   match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /waiting for alice, carol/);
 });
 
-test('why names who takes over from a lost owner, or that nobody can', () => {
+test('why names the successor of a lost owner, or the lack of one', () => {
   const stored = { lastGrant: null, refusals: [] };
   const cluster = TestCluster.running('alice');
   cluster.wait(leaseMs + 1, ['bob']);
   match(
     whyOf(cluster.state, 'db', cluster.now, stored)?.reason ?? '',
-    /alice is lost; when its lease has run out, bob takes over/,
+    /alice is lost; when its lease has expired, bob takes over/,
   );
   cluster.handle({ type: 'node-standby', node: 'bob', operation: 'o' });
   match(whyOf(cluster.state, 'db', cluster.now, stored)?.reason ?? '', /no other node can take it/);
 });
 
-test('why of an unknown group is nothing', () => {
+test('why returns null for an unknown group', () => {
   const cluster = new TestCluster();
   equal(whyOf(cluster.state, 'web', cluster.now, { lastGrant: null, refusals: [] }), null);
 });
 
-test('why of a group that has had no owner yet shows no grant of an earlier group of its name', () => {
+test('why omits the grant of an earlier group with the same name', () => {
   const cluster = new TestCluster();
   const lastGrant = { group: 'db', epoch: 4 } as Decision;
   equal(whyOf(cluster.state, 'db', cluster.now, { lastGrant, refusals: [] })?.lastGrant, null);

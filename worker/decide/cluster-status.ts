@@ -1,4 +1,4 @@
-/** The answers to `status` and `why`, made of the decisions themselves. The sentences for their reasons are in messages/reasons.ts. */
+/** Builds the responses of `status` and `why` from the same functions that make the decisions. */
 
 import { refusalsShown } from '../../messages/refusals.ts';
 import type { NodeState, Part, Status, Why } from '../../schemas/api/api.ts';
@@ -32,12 +32,12 @@ import { uncheckedNodes } from './status/unchecked.ts';
 
 type Shown = Status['groups'][string];
 
-/** @param failedAt by group, when its open incident began. */
+/** @param failedAt the start of each group's open incident. */
 export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMap<string, number>): Status {
   const { durable } = state;
   const { renewMs, takeoverMs } = timingOf(state);
   const groups: Status['groups'] = {};
-  // as the document has them: after a start of the coordinator the records are in another order
+  // Use the document's order, because the order of the records changes when the coordinator restarts.
   const configured = Object.keys(durable.config?.groups ?? {});
   for (const groupName of new Set([...configured, ...Object.keys(durable.groups)])) {
     const group = durable.groups[groupName];
@@ -53,7 +53,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       ...(shown.reason === undefined ? {} : { reason: shown.reason }),
       ...unservedOf(state, group, shown.state, now, failedAt?.get(group.name)),
       ...doubtsOf(state, group, now),
-      ...asideOf(state, group, now),
+      ...pauseAndHaltOf(state, group, now),
       ...cutOffOf(state, group, now),
       ...fenceOf(state, group, now),
       ...everywhereOf(state, group, now),
@@ -86,7 +86,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       ...(unchecked.has(name) ? { unchecked: true } : {}),
       ...(record?.copies === undefined || record.copies.length === 0 ? {} : { copies: [...record.copies] }),
       ...nodeNote(state, name),
-      ...(maintenance === undefined ? {} : { maintenance: maintenance }),
+      ...(maintenance === undefined ? {} : { maintenance }),
     };
   }
   return {
@@ -111,7 +111,7 @@ const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
   }),
 );
 
-/** A group that runs everywhere needs neither coordinator nor takeover. */
+/** An `everywhere` group has no `outage`, because it needs neither coordinator nor failover. */
 function everywhereOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'everywhere' | 'outage'> {
   return isEverywhere(state, group)
     ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) }
@@ -123,7 +123,7 @@ function isEverywhere(state: ClusterState, { name, everywhere }: GroupRecord): b
   return config === undefined ? everywhere !== undefined : config.everywhere === true;
 }
 
-/** What the group demands for fencing, and what could run twice without it. */
+/** The fencing that the group requires, and the resources that could run twice without fencing. */
 function fenceOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'fence' | 'resetAlways' | 'risk'> {
   const { fence, resetAlways } = state.durable.config?.groups[group.name] ?? {};
   const risk = riskNow(state, group, now);
@@ -134,14 +134,14 @@ function fenceOf(state: ClusterState, group: GroupRecord, now: number): Pick<Sho
   };
 }
 
-/** What the coordinator will do by the clock. */
+/** The scheduled operations and the pending rollback. */
 function timedOf({ durable }: ClusterState): Pick<Status, 'scheduled' | 'unconfirmed'> {
   const scheduled = upcoming(durable);
   const unconfirmed = onTrial(durable)?.trial;
   return { ...(scheduled.length === 0 ? {} : { scheduled }), ...(unconfirmed === undefined ? {} : { unconfirmed }) };
 }
 
-/** All nodes as placement ranks them now, and which of them have promised to keep out. */
+/** The current ranking of all nodes, with a `promised` reason for those that have promised not to take over. */
 function candidatesOf(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
   if (runsEverywhere(state, group.name)) return nodesAsCandidates(state, group, now);
   const candidates = rank(state, group, now);
@@ -157,10 +157,10 @@ function candidatesOf(state: ClusterState, group: GroupRecord, now: number): Can
 }
 
 /** Whether the group is paused or waits for a cleanup. */
-function asideOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'paused' | 'halted'> {
+function pauseAndHaltOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'paused' | 'halted'> {
   const paused = pausedOf(group.pause, now);
   const aside = paused === undefined ? {} : { paused };
-  // a hold ends with the lease
+  // A hold ends with the lease.
   if (group.halt === null || (group.halt.kind === 'hold' && ownerOf(state, group, now) === undefined)) return aside;
   const { at, ...halted } = group.halt;
   return { ...aside, halted: { ...halted, since: iso(at) } };
@@ -190,14 +190,14 @@ function leaseOf(state: ClusterState, name: string): Pick<Status['nodes'][string
   return why === undefined ? {} : { unkeptLease: why };
 }
 
-/** The strays of a node that reports. */
+/** The node's orphans, unless it is lost. */
 function leftoversOf(state: ClusterState, name: string, now: number): Pick<Status['nodes'][string], 'leftovers'> {
   const leftovers = lostSince(state, name, now) === undefined ? (liveNode(state, name)?.leftovers ?? []) : [];
   if (leftovers.length === 0) return {};
   return { leftovers: leftovers.map(({ group, resource, reason }) => ({ group, resource, reason })) };
 }
 
-/** Why a node does not report, where its state does not say it. */
+/** Why a node does not report, if its state does not show that. */
 function nodeNote(state: ClusterState, name: string): Pick<Status['nodes'][string], 'note'> {
   const record = state.durable.nodes[name];
   if (record === undefined || record.removed) return {};
@@ -226,15 +226,15 @@ export function whyOf(
     epoch: group.lease?.epoch ?? 0,
     ...(shown.reason === undefined ? {} : { reason: shown.reason }),
     ...doubtsOf(state, group, now),
-    ...asideOf(state, group, now),
+    ...pauseAndHaltOf(state, group, now),
     ...(isEverywhere(state, group) ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) } : {}),
     candidates: candidatesOf(state, group, now),
-    lastGrant: isOfNow(stored.lastGrant, group) ? stored.lastGrant : null,
+    lastGrant: isCurrentGrant(stored.lastGrant, group) ? stored.lastGrant : null,
     refusals: [...stored.refusals],
   };
 }
 
-/** Is this the grant of the present lease? An earlier group may have had the name, and restored data may lack the grant (C7). */
-function isOfNow(grant: Decision | null, { lease }: GroupRecord): boolean {
+/** False for the grant of an earlier lease: group names can be reused, and restored data may lack a grant (C7). */
+function isCurrentGrant(grant: Decision | null, { lease }: GroupRecord): boolean {
   return lease !== null && (grant?.epoch ?? 0) >= lease.epoch;
 }

@@ -1,4 +1,4 @@
-/** Which nodes are asked about a new document, and what follows from their answers. */
+/** Preflight of a new document: the requests to nodes, and the evaluation of their replies. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { doubtText } from '../../../messages/warnings.ts';
@@ -30,7 +30,7 @@ function having(...resources: readonly GroupConfig['resources'][number][]): Conf
   return shop({ resources: address === undefined ? [] : [address, ...resources] });
 }
 
-/** Where these nodes have agents that can look. */
+/** Gives these nodes agents that support preflight. */
 function cluster(able: readonly string[] = NODES): TestCluster {
   const made = new TestCluster(shop());
   for (const node of able) made.report(node, { abilities: [EXAMINES] });
@@ -55,14 +55,14 @@ const asked = ({ state, now }: TestCluster, next: Config) => [...inquire(state, 
 const judge = ({ state, now }: TestCluster, next: Config, answers: Readonly<Record<string, Examined>>): Findings =>
   findingsOf(inquire(state, next, now), new Map(Object.entries(answers)));
 
-describe('nodes are asked', () => {
-  test('only what their agents can read: over one unknown key they would drop the whole reply', () => {
+describe('preflight requests', () => {
+  test('omit keys that the agent does not know, because it would drop the whole reply', () => {
     const made = cluster(['bob', 'carol']);
     made.report('alice', { abilities: [EXAMINES, CHECKS] });
     const { questions } = inquire(made.state, having({ ...NGINX, check: CHECK }), made.now);
-    const told = (node: string) => questions.get(node)?.[0]?.resources.map((one) => 'check' in one);
+    const sent = (node: string) => questions.get(node)?.[0]?.resources.map((one) => 'check' in one);
     deepEqual(
-      [told('alice'), told('bob')],
+      [sent('alice'), sent('bob')],
       [
         [false, true],
         [false, false],
@@ -70,7 +70,7 @@ describe('nodes are asked', () => {
     );
   });
 
-  test('not about resources of a type that their agents do not know, for the same reason', () => {
+  test('omit resource types that the agent does not know', () => {
     const script = declare({ type: 'script', id: 'scripts', onStart: 'announce' });
     const { questions } = inquire(cluster().state, having(NGINX, script), cluster().now);
     deepEqual(
@@ -79,12 +79,12 @@ describe('nodes are asked', () => {
     );
   });
 
-  test('about what is new or changed, and by whom it would run; about nothing else', () => {
+  test('cover only new and changed groups, on their own nodes', () => {
     const made = cluster();
     deepEqual(asked(made, shop()), []);
     deepEqual(asked(made, shop({ fence: 'watchdog' })), [], 'its rules are no business of theirs');
     deepEqual(asked(made, having(NGNIX)), NODES);
-    deepEqual(asked(made, having({ ...NGINX, check: CHECK })), NODES, 'a node may not be allowed to look');
+    deepEqual(asked(made, having({ ...NGINX, check: CHECK })), NODES, 'a node may not be allowed to run the check');
     deepEqual(asked(made, shop({ on: ['bob', 'carol'] })), ['bob', 'carol']);
     const { db } = shop().groups;
     if (db === undefined) throw new Error('no group');
@@ -92,13 +92,13 @@ describe('nodes are asked', () => {
     deepEqual(asked(made, more), ['bob']);
   });
 
-  test('only where the group does not run by the same declarations already', () => {
+  test('skip a node that already runs the same declarations', () => {
     const made = served(cluster());
     deepEqual(asked(made, shop({ on: ['carol', 'bob', 'alice'] })), [], 'the same nodes in another order');
     deepEqual(asked(made, shop({ on: ['alice', 'bob'] })), ['bob']);
   });
 
-  test('not where nobody could answer, so that nobody waits', () => {
+  test('skip nodes that cannot reply', () => {
     deepEqual(asked(cluster([]), having(NGNIX)), [], 'agents of older versions only');
     deepEqual(asked(cluster(['bob']), having(NGNIX)), ['bob']);
     const made = cluster();
@@ -117,11 +117,11 @@ describe('the needs of a group', () => {
     ],
   };
 
-  test('are looked at when they change, also where the group runs', () => {
+  test('are probed when they change, even on the owner', () => {
     deepEqual(asked(served(cluster()), shop({ needs })), NODES);
   });
 
-  test('refuse no document, whoever does not meet them: that is told', () => {
+  test('cause a warning if unmet, but never a refusal', () => {
     const { refused, doubts, foretold } = judge(cluster(), shop({ needs }), { alice: unmet, bob: unmet, carol: unmet });
     deepEqual(refused, []);
     ok(doubts.db !== undefined);
@@ -136,7 +136,7 @@ describe('the needs of a group', () => {
   });
 });
 
-test('a changed check that fails now is told for the node where the resource runs, and nowhere else', () => {
+test('a changed check that fails is reported only for the node that runs the resource', () => {
   const made = served(cluster(), [EXAMINES, CHECKS]);
   const check = 'script answers';
   const fails: Examined = {
@@ -152,7 +152,7 @@ test('a changed check that fails now is told for the node where the resource run
 });
 
 describe('a document is refused', () => {
-  test('when no node could run a group of it, with the reasons and with what was meant', () => {
+  test('if no node can run a group, with the reasons and a suggestion', () => {
     const { refused } = judge(cluster(), having(NGNIX), {
       alice: refusing(NGNIX),
       bob: refusing(NGNIX, 'nginx'),
@@ -179,7 +179,7 @@ describe('a document is refused', () => {
     equal(path({ onStart: 'announce', onStop: 'withdraw' }), 'groups.db');
   });
 
-  test('not when one node can: that is told, by names', () => {
+  test('unless one node can run the group; a warning names the others', () => {
     const { refused, doubts } = judge(cluster(), having(NGNIX), {
       alice: refusing(NGNIX),
       bob: sound,
@@ -193,7 +193,7 @@ describe('a document is refused', () => {
     );
   });
 
-  test('not for the silence of a node: it may be able to', () => {
+  test('unless a silent node might run the group', () => {
     for (const made of [cluster(['alice', 'bob']), cluster()]) {
       const { refused, doubts } = judge(made, having(NGNIX), { alice: refusing(NGNIX), bob: refusing(NGNIX) });
       deepEqual(refused, []);
@@ -204,7 +204,7 @@ describe('a document is refused', () => {
     }
   });
 
-  test('but what is served is not taken from its node for one of whom nothing is known', () => {
+  test('if a served group would have to move to an unchecked node', () => {
     const made = served(cluster(['alice']));
     const { refused } = judge(made, having(NGNIX), { alice: refusing(NGNIX) });
     match(refused[0]?.detail ?? '', /^alice cannot run it: .*; bob was not asked: its agent is of an older version/);
@@ -216,7 +216,7 @@ describe('a document is refused', () => {
     );
   });
 
-  test('that takes what is served from its node, for nodes of which none is there', () => {
+  test('if a served group would have to move and all its new nodes are absent', () => {
     const made = served(cluster());
     const toDave = { ...shop({ on: ['dave'] }), nodes: [...NODES, 'dave'] };
     const [mistake] = judge(made, toDave, {}).refused;
@@ -228,7 +228,7 @@ describe('a document is refused', () => {
     deepEqual(judge(cluster(), toDave, {}).refused, [], 'it does not run');
   });
 
-  test('not for what runs already, nor for what nobody could run before', () => {
+  test('unless the resource already runs, or no node could run it before', () => {
     const made = served(cluster());
     const next = having(NGINX, unit('more'));
     const { refused, doubts } = judge(made, next, {
@@ -244,13 +244,13 @@ describe('a document is refused', () => {
   });
 });
 
-describe('what may pass', () => {
+describe('a transient blocker', () => {
   const hindered = (declared: { readonly id: string }): Examined => ({
     ...sound,
     refusals: [{ group: 'db', resource: declared.id, reason: 'the link of eth0 is down', passes: true }],
   });
 
-  test('on one node is no reason to refuse a document by which an outage is ended', () => {
+  test('on one node does not refuse a document that may end an outage', () => {
     const answers = { alice: refusing(NGNIX), bob: hindered(NGNIX), carol: refusing(NGNIX) };
     const { refused, doubts } = judge(cluster(), having(NGNIX), answers);
     deepEqual(refused, []);
@@ -270,7 +270,7 @@ describe('what may pass', () => {
     );
   });
 
-  test('of what a group can do without is told, and keeps it from no node', () => {
+  test('of a non-critical resource causes a warning, and rules out no node', () => {
     const spare = declare({ type: 'service', unit: 'ngnix.service', policy: { ...DEFAULT_POLICY, critical: false } });
     const all = { alice: hindered(spare), bob: hindered(spare), carol: sound };
     const { refused, doubts } = judge(served(cluster()), having(NGINX, spare), all);
@@ -281,7 +281,7 @@ describe('what may pass', () => {
     );
   });
 
-  test('of what a group can do without keeps it from no node that lacks it, and is refused where none has it', () => {
+  test('differs from a missing non-critical resource, which is refused only if no node has it', () => {
     const spare = declare({ type: 'service', unit: 'ngnix.service', policy: { ...DEFAULT_POLICY, critical: false } });
     const lacking = { ...sound, refusals: refusing(spare).refusals.map((one) => ({ ...one, absent: true })) };
     const some = judge(cluster(), having(NGINX, spare), { alice: lacking, bob: lacking, carol: sound });
@@ -293,7 +293,7 @@ describe('what may pass', () => {
     );
   });
 
-  test('ends no service: what is served now is not given up for what nobody could start now', () => {
+  test('on every node refuses a document that would stop a served group', () => {
     const made = served(cluster());
     const all = { alice: hindered(NGNIX), bob: hindered(NGNIX), carol: hindered(NGNIX) };
     const [mistake] = judge(made, having(NGNIX), all).refused;
@@ -303,31 +303,31 @@ describe('what may pass', () => {
   });
 });
 
-describe('an address that a stranger answers for', () => {
+describe('an address conflict', () => {
   const address = declare({ type: 'vip', address: '192.0.2.99/24' });
   const hearing: Examined = {
     ...sound,
     refusals: [{ group: 'db', resource: address.id, reason: 'it is in use by 02:…', passes: true, taken: true }],
   };
 
-  test('is asked for only where no node has it by the document in force', () => {
+  test('is probed only for addresses that the current document lacks', () => {
     const made = cluster();
     deepEqual(inquire(made.state, having(address), made.now).free, ['address 192.0.2.99']);
   });
 
-  test('is told, and refused where it would end what is served', () => {
+  test('causes a warning, or a refusal if a served group would stop', () => {
     const all = { alice: hearing, bob: hearing, carol: hearing };
     const { refused, doubts } = judge(cluster(), having(address), all);
     deepEqual([refused, doubts.db?.cannot.length], [[], 3]);
     match(judge(served(cluster()), having(address), all).refused[0]?.detail ?? '', /cannot start it now: it is in use/);
   });
 
-  test('is no stranger’s where one of the nodes has it, as when it is taken over from keepalived', () => {
+  test('is ignored if a node holds the address, as in a migration from keepalived', () => {
     deepEqual(judge(cluster(), having(address), { alice: sound, bob: hearing, carol: hearing }).doubts, {});
   });
 });
 
-test('of an answer that did not get to the end, what was not looked at is unknown', () => {
+test('groups that an incomplete reply did not check are unknown', () => {
   const made = cluster();
   const { refused, doubts } = judge(made, having(NGNIX), {
     alice: { ...sound, judged: 0 },
@@ -338,7 +338,7 @@ test('of an answer that did not get to the end, what was not looked at is unknow
   deepEqual(doubts.db?.unknown, [{ node: 'alice', reason: 'it has not answered in time' }]);
 });
 
-test('nothing is said of a group that all can run, or of which nobody was asked', () => {
+test('a group causes no warning if all nodes can run it, or none was asked', () => {
   deepEqual(judge(cluster(), having(NGNIX), { alice: sound, bob: sound, carol: sound }).doubts, {});
   deepEqual(judge(cluster([]), having(NGNIX), {}).doubts, {});
 });

@@ -1,6 +1,6 @@
 /**
- * Could the nodes run a new document? They are asked about its new and changed groups before anything is stopped for it (`inquire`), and their answers are
- * judged (`findingsOf`). Nothing of this is stored, and no claim depends on it.
+ * Preflight of a new document. Before anything stops, nodes are asked whether they can run its new and changed groups
+ * (`planPreflight`, `evaluatePreflight`). Nothing is stored, and no claim depends on the result.
  */
 
 import { isServed } from '../../../messages/takeover.ts';
@@ -25,38 +25,38 @@ import { formerNames } from './successors.ts';
 interface Subject {
   readonly group: GroupConfig;
   readonly before: GroupConfig | undefined;
-  /** Its node, if it is served now. */
+  /** The owner, if the group is served now. */
   readonly servedBy: string | undefined;
-  /** Its nodes that serve it now, also those without a lease. */
+  /** All nodes that serve the group now, with or without a lease. */
   readonly serving: readonly string[];
 }
 
 export interface Inquiry {
   readonly subjects: readonly Subject[];
-  /** By node: the groups that it is asked about. Without the nodes that cannot be asked. */
+  /** The groups to check, for each node that can be asked. */
   readonly questions: ReadonlyMap<string, readonly NodeGroup[]>;
-  /** The addresses among them that no node has yet. */
+  /** Their addresses that the current document does not declare. */
   readonly free: readonly string[];
   /** Nodes that cannot be asked, and why. */
   readonly silent: ReadonlyMap<string, string>;
-  /** Those of them that are not there, so they could start nothing. */
+  /** The subset of `silent` that is lost or has not joined, and so cannot start anything. */
   readonly absent: ReadonlySet<string>;
 }
 
-/** What a node has said of a group of the document. */
+/** One node's preflight result for one group. */
 export interface Judged {
-  /** Why it would refuse the group; empty: it could run it. */
+  /** Empty if the node can run the group. */
   readonly refusals: readonly Refusal[];
-  /** What it would run the group without. */
+  /** The non-critical resources that would not start. */
   readonly lacks: Lacking['parts'];
-  /** What it does not meet of the group's needs. */
+  /** The group's needs that the node does not meet. */
   readonly unmet: Standing['unmet'];
 }
-/** By node and group. A group that the node has not answered about is missing. */
+/** By node and group. Groups without a reply are absent. */
 export type Foretold = ReadonlyMap<string, ReadonlyMap<string, Judged>>;
 
 export interface Findings {
-  /** Groups that no node could run, as mistakes of the document. */
+  /** Document errors for the groups that no node can run. */
   readonly refused: readonly ProblemError[];
   readonly doubts: Readonly<Record<string, Doubt>>;
   readonly foretold: Foretold;
@@ -67,7 +67,7 @@ export function inquire(state: ClusterState, config: Config, now: number): Inqui
   const subjects = Object.values(config.groups).flatMap((group) => {
     const name = former.get(group.name) ?? group.name;
     const before = state.durable.config?.groups[name];
-    if (before !== undefined && !isTouched(before, group)) return [];
+    if (before !== undefined && !isChanged(before, group)) return [];
     const owner = servedBy(state, name);
     const serving = before?.everywhere === true ? servingNodes(state, name, now) : owner === undefined ? [] : [owner];
     return [{ group, before, servedBy: owner, serving }];
@@ -75,7 +75,7 @@ export function inquire(state: ClusterState, config: Config, now: number): Inqui
   const nodes = [...new Set(subjects.flatMap(({ group }) => group.on))];
   const silent = new Map(
     nodes.flatMap((node) => {
-      const silence = absenceOf(state, node, now) ?? inability(state, node);
+      const silence = absenceOf(state, node, now) ?? missingCapability(state, node);
       return silence === undefined ? [] : [[node, silence] as const];
     }),
   );
@@ -105,8 +105,8 @@ function servedBy({ durable }: ClusterState, name: string): string | undefined {
 const declares = (group: GroupConfig | undefined, resource: ResourceDeclaration) =>
   group?.resources.some((one) => isSame(one, resource) && areEqual(one.check, resource.check)) === true;
 
-/** Has the group other resources or nodes than before? */
-function isTouched(before: GroupConfig, after: GroupConfig): boolean {
+/** True if the group's nodes or needs differ, or a resource is new or changed. */
+function isChanged(before: GroupConfig, after: GroupConfig): boolean {
   const nodes = new Set([...before.on, ...after.on]);
   return (
     nodes.size !== before.on.length ||
@@ -125,9 +125,9 @@ function absenceOf(state: ClusterState, node: string, now: number): string | und
   return record.agentVersion === null ? 'its agent has never run' : 'it does not report';
 }
 
-function inability({ durable }: ClusterState, node: string): string | undefined {
+function missingCapability({ durable }: ClusterState, node: string): string | undefined {
   const isAble = supports(durable.nodes[node], EXAMINES);
-  return isAble ? undefined : 'its agent is of an older version, which cannot tell';
+  return isAble ? undefined : 'its agent is of an older version, without preflight checks';
 }
 
 /** A node is asked about whole groups, because a resource may need the others. */
@@ -138,7 +138,7 @@ function questionsFor(
   subjects: readonly Subject[],
 ): NodeGroup[] {
   const known = new Map(subjects.map((subject) => [subject.group.name, subject]));
-  const { abilities = [] } = durable.nodes[node] ?? {};
+  const { abilities: capabilities = [] } = durable.nodes[node] ?? {};
   return nodeGroups(config, node)
     .filter(({ name, resources }) => {
       const subject = known.get(name);
@@ -146,16 +146,16 @@ function questionsFor(
       return hasOtherNeeds(subject.before, subject.group) || !resources.every((one) => runsAt(node, one, subject));
     })
     .map((group) => {
-      const known = group.resources.filter((one) => knowsType(abilities, one));
-      return { ...group, resources: known.map((one) => asKnownBy(abilities, one)) };
+      const known = group.resources.filter((one) => knowsType(capabilities, one));
+      return { ...group, resources: known.map((one) => asKnownBy(capabilities, one)) };
     });
 }
 
-/** Does the resource run on this node already, as it is declared now? */
+/** True if the resource already runs on the node with the same declaration. */
 const runsAt = (node: string, resource: ResourceDeclaration, { before, servedBy }: Subject): boolean =>
   servedBy === node && declares(before, resource);
 
-/** Does the resource run on this node, and is only its check another one? */
+/** True if the resource runs on the node and only its check changes. */
 function hasOtherCheck(node: string, id: string, { group, before, serving }: Subject): boolean {
   const after = group.resources.find((one) => one.id === id);
   const same = after && before?.resources.find((one) => isSame(one, after));
@@ -170,10 +170,10 @@ export function findingsOf(inquiry: Inquiry, answers: ReadonlyMap<string, Examin
   for (const subject of inquiry.subjects) {
     const doubt = doubtOf(subject, inquiry, answers);
     for (const node of new Set([...doubt.can, ...doubt.cannot.map((one) => one.node)])) {
-      const told = foretold.get(node) ?? new Map<string, Judged>();
-      foretold.set(node, told.set(subject.group.name, judgedBy(node, subject, doubt, answers.get(node))));
+      const reported = foretold.get(node) ?? new Map<string, Judged>();
+      foretold.set(node, reported.set(subject.group.name, resultOf(node, subject, doubt, answers.get(node))));
     }
-    if (isRefused(subject, doubt)) refused.push(...mistakesIn(subject.group, doubt, answers));
+    if (isRefused(subject, doubt)) refused.push(...errorsIn(subject.group, doubt, answers));
     else if (isAbandoned(subject, inquiry)) refused.push(abandonment(subject, doubt));
     const isUnanswered = doubt.can.length === 0 && doubt.unknown.some(({ node }) => inquiry.questions.has(node));
     const isPartly = [doubt.without, doubt.unmet, doubt.failing].some((one) => one !== undefined);
@@ -182,8 +182,8 @@ export function findingsOf(inquiry: Inquiry, answers: ReadonlyMap<string, Examin
   return { refused, doubts, foretold };
 }
 
-/** What a forecast assumes of the node. A resource that is nowhere, and that the group can do without, does not keep the group from a node. */
-function judgedBy(
+/** The result that a forecast assumes. A missing non-critical resource does not rule out the node. */
+function resultOf(
   node: string,
   { group }: Subject,
   { cannot, without = [], unmet = [] }: Doubt,
@@ -191,14 +191,15 @@ function judgedBy(
 ): Judged {
   const needed = new Set(group.resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
   const against = cannot.filter((one) => one.node === node);
-  const isSpare = (resource: string) => !needed.has(resource) && isAbsent(answer, group.name, resource);
+  const isOptionalAndAbsent = (resource: string) => !needed.has(resource) && isAbsent(answer, group.name, resource);
   return {
     refusals: against
-      .filter(({ resource }) => !isSpare(resource))
+      .filter(({ resource }) => !isOptionalAndAbsent(resource))
       .map(({ resource, reason }) => ({ group: group.name, resource, reason })),
-    lacks: [...against.filter(({ resource }) => isSpare(resource)), ...without.filter((one) => one.node === node)].map(
-      ({ resource, reason }) => ({ resource, reason }),
-    ),
+    lacks: [
+      ...against.filter(({ resource }) => isOptionalAndAbsent(resource)),
+      ...without.filter((one) => one.node === node),
+    ].map(({ resource, reason }) => ({ resource, reason })),
     unmet: unmet.filter((one) => one.node === node).map(({ need, reason }) => ({ need, reason })),
   };
 }
@@ -210,10 +211,10 @@ function doubtOf(subject: Subject, { questions, silent }: Inquiry, answers: Read
   const { group } = subject;
   const doubt: Doubt = { cannot: [], can: [], unknown: [] };
   const needed = new Set(group.resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
-  // what none of them has was most likely typed wrongly
+  // A resource that no node has is probably a typo.
   const isNowhere = (id: string) =>
     group.on.every((node) => silent.has(node) || isAbsent(answers.get(node), group.name, id));
-  // a node that hears no stranger where another does has the address itself, as when it is taken over from keepalived
+  // If another node sees no address conflict, it holds the address itself, as in a migration from keepalived.
   const isOnOther = (node: string, id: string) =>
     group.on.some((other) => {
       const answer = other === node ? undefined : answers.get(other);
@@ -224,16 +225,16 @@ function doubtOf(subject: Subject, { questions, silent }: Inquiry, answers: Read
     const place = questions.get(node)?.findIndex(({ name }) => name === group.name) ?? -1;
     const answer = answers.get(node);
     const running = new Set(group.resources.filter((one) => runsAt(node, one, subject)).map(({ id }) => id));
-    const told = (answer?.refusals ?? []).filter(
+    const reported = (answer?.refusals ?? []).filter(
       (one) => one.group === group.name && !(one.taken === true && isOnOther(node, one.resource)),
     );
-    const unmet = told.flatMap(({ need, reason }) => (need === undefined ? [] : [{ node, need, reason }]));
+    const unmet = reported.flatMap(({ need, reason }) => (need === undefined ? [] : [{ node, need, reason }]));
     if (unmet.length > 0) doubt.unmet = [...(doubt.unmet ?? []), ...unmet];
-    const failing = told.flatMap(({ resource, check, reason }) =>
+    const failing = reported.flatMap(({ resource, check, reason }) =>
       check !== undefined && hasOtherCheck(node, resource, subject) ? [{ node, resource, check, reason }] : [],
     );
     if (failing.length > 0) doubt.failing = [...(doubt.failing ?? []), ...failing];
-    const against = told.filter(
+    const against = reported.filter(
       ({ need, check, resource }) => need === undefined && check === undefined && !running.has(resource),
     );
     const refusals = against.filter(
@@ -265,8 +266,9 @@ function doubtOf(subject: Subject, { questions, silent }: Inquiry, answers: Read
 }
 
 /**
- * Is the document refused because no node could run the group? Not if an unknown node might, or one with an obstacle that may pass: documents are changed to
- * end outages. But a group that is served is not stopped for such a hope. Nor is a document refused for resources that no node could run before.
+ * True if the document is refused because no node can run the group. Documents are changed to end outages, so an
+ * unchecked node or a transient blocker gets the benefit of the doubt, unless a served group would have to stop.
+ * Resources that no node could run before do not count.
  */
 function isRefused({ group, before, servedBy }: Subject, { cannot: all, can, unknown }: Doubt): boolean {
   if (all.length === 0 || can.length > 0) return false;
@@ -278,7 +280,7 @@ function isRefused({ group, before, servedBy }: Subject, { cannot: all, can, unk
   return unknown.length === 0 && !cannot.every(isOld);
 }
 
-/** Would the group leave the node that serves it, while none of its new nodes is there? */
+/** True if the group would leave the node that serves it while all its new nodes are absent. */
 const isAbandoned = ({ group, servedBy }: Subject, { absent }: Inquiry): boolean =>
   servedBy !== undefined && !group.on.includes(servedBy) && group.on.every((node) => absent.has(node));
 
@@ -293,15 +295,15 @@ function abandonment({ group, servedBy }: Subject, doubt: Doubt): ProblemError {
 const unaskedText = ({ unknown }: Doubt): string =>
   unknown.map(({ node, reason }) => `; ${node} was not asked: ${reason}`).join('');
 
-/** Where the document has the resource, below its group. */
-function placeIn(resource: ResourceDeclaration, index: number): (string | number)[] {
+/** The resource's path in the document, relative to its group. */
+function pathOf(resource: ResourceDeclaration, index: number): (string | number)[] {
   if (resource.type !== 'script') return ['resources', index];
   const [word, other] = (['onStart', 'onStop'] as const).filter((one) => resource[one] !== undefined);
   return word === undefined || other !== undefined ? [] : [word];
 }
 
-/** One mistake for each resource that nodes could not run, with their reasons. */
-function mistakesIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<string, Examined>): ProblemError[] {
+/** One error for each resource that nodes cannot run, with their reasons. */
+function errorsIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<string, Examined>): ProblemError[] {
   const { cannot } = doubt;
   const lasting = cannot.filter(({ passes }) => passes !== true);
   return group.resources.flatMap((resource, index) => {
@@ -317,7 +319,7 @@ function mistakesIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<strin
       .find((one) => one.group === group.name && one.resource === id && one.meant !== undefined)?.meant;
     return [
       {
-        path: pathText(['groups', group.name, ...placeIn(resource, index)]),
+        path: pathText(['groups', group.name, ...pathOf(resource, index)]),
         detail: `${reasons.join('; ')}${unaskedText(doubt)}`,
         ...(meant === undefined ? {} : { suggestion: meant }),
         acceptRisk: UNABLE_RISK,

@@ -3,36 +3,36 @@ import { dependenceOf, type ResourceDeclaration, thingNames } from '../../../sch
 import { RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
 import { takenDown } from '../../../schemas/wire/restarts.ts';
 
-/** Each in the order in which they stand in the group. */
+/** Each list is in the group's order. */
 export interface MemberChange {
-  /** Left out. */
+  /** Removed resources. */
   readonly stops: readonly ResourceDeclaration[];
-  /** New. */
+  /** Added resources. */
   readonly starts: readonly ResourceDeclaration[];
-  /** As the new document has them: changed, under another id, or to be stopped for what changes before them. */
+  /** The new declarations of resources that are changed, renamed, or restarted because an earlier one changes. */
   readonly restarts: readonly ResourceDeclaration[];
 }
 
-/** @param abilities of the node that runs the group. */
+/** @param capabilities of the node that runs the group. */
 export function memberChange(
   before: readonly ResourceDeclaration[],
   after: readonly ResourceDeclaration[],
-  abilities: readonly string[] = [],
+  capabilities: readonly string[] = [],
 ): MemberChange {
   const changed = changedMembers(before, after);
-  // a changed resource is a new one to the node, although it has the same id
+  // The node treats a changed resource as a new one, although the id is the same.
   const members = (all: readonly ResourceDeclaration[], revision: string) =>
     all.map((one) => ({ key: changed.has(one.id) ? `${one.id} ${revision}` : one.id, dependence: dependenceOf(one) }));
   const [old, now] = [members(before, 'old'), members(after, 'new')];
   const first = old.findIndex(({ key }, index) => now[index]?.key !== key);
-  const down = abilities.includes(RESTARTS_FEWEST)
+  const down = capabilities.includes(RESTARTS_FEWEST)
     ? takenDown(old, now)
     : new Set(first < 0 ? [] : old.slice(first).map(({ key }) => key));
   const stopped = new Set(before.filter((_, index) => down.has(old[index]?.key ?? '')).map(({ id }) => id));
   const ids = new Set(after.map(({ id }) => id));
   const left = before.filter(({ id }) => stopped.has(id) && !ids.has(id));
   const added = after.filter(({ id }) => changed.has(id) && !stopped.has(id));
-  // its owner knows a resource by its id, and stops it under the old one first
+  // The owner identifies resources by id, so it stops a renamed resource under the old id first.
   const renamed = new Set(added.filter((one) => left.some((old) => isRenamed(old, one))));
   return {
     stops: left.filter((old) => !added.some((one) => isRenamed(old, one))),
@@ -42,13 +42,13 @@ export function memberChange(
 }
 
 function isRenamed(before: ResourceDeclaration, after: ResourceDeclaration): boolean {
-  // an owner gets another `promote` only when the group of the instances is renamed (roles/changes.ts)
+  // An owner's `promote` changes only when the group of the instances is renamed (role-changes.ts).
   if (before.type === 'promote' && after.type === 'promote') return true;
-  const things = thingNames(before);
-  return isSame({ ...before, id: after.id }, after) || thingNames(after).some((thing) => things.includes(thing));
+  const keys = thingNames(before);
+  return isSame({ ...before, id: after.id }, after) || thingNames(after).some((key) => keys.includes(key));
 }
 
-/** Resources that are new, left out or different, by their ids. */
+/** The ids of added, removed and changed resources. */
 export function changedMembers(
   before: readonly ResourceDeclaration[],
   after: readonly ResourceDeclaration[],
@@ -58,7 +58,7 @@ export function changedMembers(
   return new Set([...old.keys(), ...now.keys()].filter((id) => !isSame(old.get(id), now.get(id))));
 }
 
-/** Are they the same, but for times, failure policy, patience and check? Those change without a restart. */
+/** Equality without times, failure policy, `patienceMs` and check, which all change without a restart. */
 export function isSame(a: ResourceDeclaration | undefined, b: ResourceDeclaration | undefined): boolean {
   const bare = { times: undefined, policy: undefined, patienceMs: undefined, check: undefined };
   return areEqual({ ...a, ...bare }, { ...b, ...bare });
@@ -73,7 +73,7 @@ export function areEqual(a: unknown, b: unknown): boolean {
   return Object.keys({ ...one, ...other }).every((key) => areEqual(one[key], other[key]));
 }
 
-/** What happens on its owner, in one line. */
+/** The owner's actions in one line. */
 export function changeText({ stops, starts, restarts }: MemberChange, owner: string): string {
   const part = (verb: string, members: readonly ResourceDeclaration[]) =>
     members.length === 0 ? [] : [`${verb} ${members.map(({ id }) => id).join(' and ')}`];

@@ -34,7 +34,7 @@ const cases: [what: string, before: Rules | undefined, after: Rules | undefined,
     leased,
     everywhere,
     'restarts',
-    'starts on bob and carol; then alice gives back its lease and starts it again',
+    'starts on bob and carol; then alice releases its lease and starts it again',
   ],
   [
     'a group that is to have an owner',
@@ -54,7 +54,7 @@ for (const [what, before, after, effect, detail] of cases)
     deepEqual([found?.effect, found?.detail], [effect, detail]);
   });
 
-test('a plan of a group that is to run everywhere, whose owner cannot do that: it goes on by its lease', () => {
+test('a group that becomes `everywhere` keeps its lease if the owner’s agent is too old', () => {
   const cluster = settledEverywhere({ web: leased });
   cluster.agent('alice').told = { abilities: [] };
   cluster.runFor(SOON_MS);

@@ -1,4 +1,4 @@
-/** What a new document does to a group that runs everywhere, before it or after. */
+/** The effect of a new document on a group that is, or becomes, an `everywhere` group. */
 
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
@@ -11,9 +11,8 @@ import { areEqual, changedMembers, changeText, memberChange } from './members.ts
 type Effect = Omit<Plan['effects'][number], 'group'>;
 
 /**
- * @param record of the group until now.
- * @param owner by a lease.
- * @returns undefined: it runs everywhere neither by the one document nor by the other.
+ * @param owner the holder of the group's lease.
+ * @returns undefined unless one of the two documents declares the group `everywhere`.
  */
 export function effectEverywhere(
   state: ClusterState,
@@ -40,13 +39,13 @@ export function effectEverywhere(
     const others = able.filter((node) => node !== owner);
     if (!able.includes(owner)) return staysLeased(state, owner, others, before, after);
     const first = others.length === 0 ? '' : `${startsOn(others)}; then `;
-    const detail = `${first}${owner} gives back its lease and starts it again${without}`;
+    const detail = `${first}${owner} releases its lease and starts it again${without}`;
     return { effect: 'restarts', detail, interrupts: others.length === 0 };
   }
   return changeEverywhere(state, record, has, before, after, without);
 }
 
-/** The owner's agent cannot run it without a lease. */
+/** The effect if the owner's agent is too old to run the group without a lease. */
 function staysLeased(
   { durable }: ClusterState,
   owner: string,
@@ -88,7 +87,7 @@ function changeEverywhere(
       effect: 'settings',
       detail: `${namesText(differing)} changed; an operator has stopped the group: it stays down${listed}`,
     };
-  // agents that can do this restart the fewest
+  // Agents that support `everywhere` also support minimal restarts.
   const change = memberChange(before.resources, after.resources, state.durable.nodes[stay[0] ?? '']?.abilities);
   if (change.restarts.length > 0 && stay.length > 0)
     return {
@@ -104,7 +103,7 @@ function changeEverywhere(
 const startsOn = (nodes: readonly string[]) => `starts on ${nodes.length === 0 ? 'no node yet' : namesText(nodes)}`;
 const verb = (nodes: readonly string[], word: string) => (nodes.length === 1 ? `${word}s` : word);
 
-/** What the first start of a group waits for, to stand behind its place; '' for nothing. */
+/** A suffix that names the groups that must start first. Empty if there are none. */
 export function afterText(group: GroupConfig): string {
   const orders = ordersOf(group).filter((order) => holdsFor(order, 'start'));
   const [firm = [], optional = []] = [undefined, true].map((kind) =>

@@ -11,7 +11,7 @@ function planned(cluster: ClusterWithAgents, groups: Groups): Record<string, str
   return Object.fromEntries(effects.map(({ group, effect, detail }) => [group, `${effect}: ${detail}`]));
 }
 
-test('the plan of a new group names what it waits for, and to whom it gives way', () => {
+test('the plan of a new group names the groups that it waits for and yields to', () => {
   const looselyAfter = [
     { group: 'db', optional: true },
     { group: 'disk', only: 'start' },
@@ -30,7 +30,7 @@ test('the plan of a new group names what it waits for, and to whom it gives way'
   equal(plan.proxy, 'created: starts on alice, bob and carol, once db and disk are up');
 });
 
-test('the plan names the groups that will give way, also to one that has to wait first', () => {
+test('the plan names preempted groups, even if the preempting group must wait first', () => {
   const claimants: Groups[] = [
     { db: { on: ['alice'] } },
     { db: { on: ['alice'], after: ['disk'] }, disk: {} },
@@ -53,7 +53,7 @@ test('the plan names the groups that will give way, also to one that has to wait
   }
 });
 
-test('nothing is said to give way to a group that is after a stopped one, and that is named as the cause', () => {
+test('a group that is `after` a stopped group preempts none, and the plan names the cause', () => {
   const cluster = settledEverywhere({ batch: {}, disk: {} });
   cluster.handle({ type: 'group-stop', group: 'disk', operation: 'stop' });
   const plan = planned(cluster, { batch, disk: {}, db: { on: ['alice'], after: ['disk'] } });

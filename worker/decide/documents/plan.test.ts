@@ -71,7 +71,7 @@ const changes: [what: string, next: Config, effect: string, detail: RegExp, grou
     'that it demands a watchdog, which its owner lacks',
     with_({ fence: 'watchdog' }),
     'settings',
-    /^no restart; from now on it starts only on nodes with a watchdog; alice, .* has none: it goes on there$/,
+    /^no restart; from now on it starts only on nodes with a watchdog; alice, .* has none: it keeps running there$/,
   ],
   [
     'that its node is reset always',
@@ -90,7 +90,7 @@ for (const [what, next, effect, detail, group = 'db'] of changes)
     match(found?.detail ?? '', detail);
   });
 
-test('a group under another name is planned as renamed, and what goes to another group as moved', () => {
+test('the plan recognises renamed groups, and resources that change their group', () => {
   const [ip] = db.resources;
   const other = { ...NO_RULES, on: ['alice', 'bob'] };
   const shop = {
@@ -125,7 +125,7 @@ test('a group under another name is planned as renamed, and what goes to another
   );
 });
 
-test('a group that leaves its node goes where it failed by what the document corrects', () => {
+test('a group may move to a node where it failed if the document corrects the failed resource', () => {
   const cluster = clusterRunning({ web: 'alice bob: nginx mysql' }, { alice: ['web'] });
   const why = { resource: 'mysql', severity: 'hard', reason: 'no such file' } as const;
   const failure = { ...why, at: 0, count: 1, until: 1e15 };
@@ -137,7 +137,7 @@ test('a group that leaves its node goes where it failed by what the document cor
   match(planned('bob: nginx mysql'), /cannot start elsewhere yet: bob .*no such file/);
 });
 
-test('what goes to a group that leaves the node, or is stopped, does not go on there', () => {
+test('a resource does not keep running if its new group leaves the node or is stopped', () => {
   const cluster = clusterRunning({ db: 'alice: mysql', web: 'alice bob: nginx' }, { alice: ['db', 'web'] });
   cluster.report('alice', { abilities: [PASSES_THINGS], leases: renewals(['db', 'web']) });
   const planned = (on: string) =>
@@ -175,7 +175,7 @@ test('a group that never had an owner is planned where it runs already, as its n
   equal(planned(), 'mail changed; ip of it runs on bob already, to be taken over there as it is');
 });
 
-test('what hurts stands first, and the same text changes nothing', () => {
+test('disruptive effects come first, and an identical text changes nothing', () => {
   const cluster = new TestCluster(config({ db: ['alice'], web: ['alice'] }));
   const plan = planChange(cluster.state, 'a: 1\n', 'a: 1', config({ db: ['alice'] }));
   deepEqual(
@@ -268,7 +268,7 @@ test('a new group that no node can start is planned with the reasons', () => {
   match(planChange(cluster.state, '', 'x', wanted).effects[0]?.detail ?? '', /^starts on bob/);
 });
 
-test('a new group with needs is planned by what the nodes have answered', () => {
+test('a new group with needs is placed by the preflight results', () => {
   const cluster = new TestCluster(config({}));
   for (const node of ['alice', 'bob']) cluster.report(node, { abilities: [TELLS_NEEDS] });
   const wanted = config({ db: ['alice', 'bob'] });
@@ -285,7 +285,7 @@ test('a new group with needs is planned by what the nodes have answered', () => 
   match(planned('alice', 'bob'), /^cannot start yet: no node meets its needs$/);
 });
 
-test('what is split off or merged goes on where it runs, and interrupts nothing', () => {
+test('splitting or merging groups interrupts no resource', () => {
   const one = documentOf({ db: 'alice bob: disk mysql' });
   const two = documentOf({ db: 'alice bob: disk', sql: 'alice bob: mysql' });
   const planned = (before: Config, next: Config) => {
@@ -305,7 +305,7 @@ test('what is split off or merged goes on where it runs, and interrupts nothing'
   deepEqual([gone?.effect, gone?.interrupts], ['removed', true]);
 });
 
-test('a paused group is stopped or started anew when the pause is over', () => {
+test('a paused group is stopped or restarted when the pause ends', () => {
   const cluster = TestCluster.running('alice', before);
   cluster.handle({ type: 'pause', group: 'db', forMs: 60_000, reason: 'a new disk' });
   const detailOf = (next: Config) => planChange(cluster.state, 'a', 'b', next).effects[0]?.detail ?? '';
@@ -314,7 +314,7 @@ test('a paused group is stopped or started anew when the pause is over', () => {
   equal(detailOf(with_({ requires: 'uplink' })).includes('not yet'), false);
 });
 
-test('only what rests on something else restarts, where the owner can do that; elsewhere all from the first difference on', () => {
+test('only dependent resources restart; an older agent restarts all from the first difference', () => {
   const all = ['ip', 'disk', 'web'] as const;
   const members = {
     ip: mail,

@@ -31,30 +31,30 @@ import { formerNames, succeed } from './successors.ts';
 type Effect = Plan['effects'][number];
 const order: readonly Effect['effect'][] = ['removed', 'moves', 'restarts', 'created', 'settings', 'unchanged'];
 
-/** `waits`: not done while the group is paused or on hold. */
+/** `waits`: the change is deferred while the group is paused or on hold. */
 type Expected = Effect & { readonly waits?: true };
 
-/** Without the comparison of the two texts, which takes too long for the Durable Object. */
+/** A plan without the text diff, which is too slow for the Durable Object. */
 export type PlannedChange = Omit<Plan, 'diff'>;
 
 /**
- * @param current the document in force, '' if there is none. @param next the new one, and `config` what it parses to.
- * @param foretold what its nodes have answered about it.
+ * @param current the current document, or '' if there is none. @param next the new one, which parses to `config`.
+ * @param preflight the nodes' results for the new document.
  */
 export function planChange(
   state: ClusterState,
   current: string,
   next: string,
   config: Config,
-  foretold: Foretold = new Map(),
+  preflight: Foretold = new Map(),
 ): PlannedChange {
   const { revision, config: before } = state.durable;
   const now = state.volatile.lastEventAt;
   const former = formerNames(state, config);
   const heirs = new Map([...former].map(([heir, name]) => [name, heir]));
   const named = succeed(state, config, now).state;
-  const states = { state: named, after: withDurable(named, { config }), foretold };
-  const travels = travelsOf(state, named, config, heirs);
+  const states = { state: named, after: withDurable(named, { config }), foretold: preflight };
+  const travels = transfersOf(state, named, config, heirs);
   const effects: Effect[] = [];
   const risks: NonNullable<Plan['risks']> = {};
   for (const group of Object.values(config.groups)) {
@@ -71,12 +71,12 @@ export function planChange(
       ...(old === undefined || old.name === group.name ? [] : [`renamed from ${old.name}`]),
       ...travels.filter(({ from, to }) => from === old?.name || to === group.name).map(({ text }) => text),
     ];
-    const isNews = notes.length > 0 && effect.effect === 'unchanged';
-    const rest = isNews ? 'no restart' : effect.detail;
-    const late = isNews || waits !== true ? [] : delay(named, group.name, now);
+    const hasOnlyNotes = notes.length > 0 && effect.effect === 'unchanged';
+    const rest = hasOnlyNotes ? 'no restart' : effect.detail;
+    const late = hasOnlyNotes || waits !== true ? [] : delay(named, group.name, now);
     effects.push({
       ...effect,
-      ...(isNews ? { effect: 'settings' } : {}),
+      ...(hasOnlyNotes ? { effect: 'settings' } : {}),
       detail: [...notes, rest, ...late].join('; '),
     });
   }
@@ -121,34 +121,34 @@ function delay(state: ClusterState, group: string, now: number): string[] {
   return kept === undefined ? [] : [`not yet: ${reasonText(kept, { group })}`];
 }
 
-interface Travel {
-  /** As the document in force calls its group. */
+interface Transfer {
+  /** The group's name in the current document. */
   readonly from: string;
   readonly to: string;
   readonly text: string;
-  /** As the two documents declare it. */
+  /** The resource's old and new declaration. */
   readonly was: ResourceDeclaration;
   readonly is: ResourceDeclaration;
-  /** Where it stays, and runs on; undefined: it is stopped. */
+  /** The node on which the resource keeps running. Undefined if it is stopped. */
   readonly goesOn: string | undefined;
 }
 
 /** Resources that change their group. */
-function travelsOf(
+function transfersOf(
   state: ClusterState,
   named: ClusterState,
   next: Config,
   heirs: ReadonlyMap<string, string>,
-): Travel[] {
+): Transfer[] {
   const homes = new Map(
     Object.values(state.durable.config?.groups ?? {}).flatMap(({ name, resources }) =>
-      resources.flatMap((was) => thingNames(was).map((thing) => [thing, { from: name, was }] as const)),
+      resources.flatMap((was) => thingNames(was).map((key) => [key, { from: name, was }] as const)),
     ),
   );
   return Object.values(next.groups).flatMap(({ name: to, resources }) =>
-    resources.flatMap((resource): Travel[] => {
+    resources.flatMap((resource): Transfer[] => {
       const home = thingNames(resource)
-        .map((thing) => homes.get(thing))
+        .map((key) => homes.get(key))
         .find((known) => known !== undefined);
       if (home === undefined) return [];
       const { from, was } = home;
@@ -174,13 +174,13 @@ function ownerNow(record: GroupRecord | undefined): string | undefined {
   return lease === null || lease.released ? undefined : lease.owner;
 }
 
-/** Does the group have this resource, under whatever id? */
+/** True if the group has this resource, under any id. */
 function declares(group: GroupConfig | undefined, resource: ResourceDeclaration): boolean {
-  const things = declaredThings(group);
-  return thingNames(resource).some((thing) => things[thing] !== undefined);
+  const keys = declaredThings(group);
+  return thingNames(resource).some((key) => keys[key] !== undefined);
 }
 
-/** The cluster with the new document, and what its nodes have answered about it. */
+/** The cluster with the new document, and the preflight results. */
 interface Next {
   readonly after: ClusterState;
   readonly foretold: Foretold;
@@ -191,7 +191,7 @@ function effectOn(
   before: GroupConfig | undefined,
   after: GroupConfig | undefined,
   group: string,
-  states: Next & { readonly state: ClusterState; readonly travels: readonly Travel[] },
+  states: Next & { readonly state: ClusterState; readonly travels: readonly Transfer[] },
 ): Expected {
   const owner = ownerNow(record);
   const everywhere = effectEverywhere(states.state, record, owner, before, after);
@@ -216,13 +216,13 @@ function effectOn(
     return moves(
       `${owner} is no longer in its \`on\` list: stops there, ${nextPlace(corrected(record, before, after), states)}`,
     );
-  const ruled = owner === undefined ? undefined : ruledAway(group, owner, states);
+  const ruled = owner === undefined ? undefined : evictionText(group, owner, states);
   if (ruled !== undefined) return moves(ruled);
   const isEqual = areEqual(before, after);
   const settings = isEqual
     ? ''
-    : `${goesBack(record, after, states.after)}${outlives(before, after)}${demands(before, after, owner, states.after)}`;
-  // as the owner is told them: what differs on other nodes changes nothing there
+    : `${failbackText(record, after, states.after)}${requiresText(before, after)}${fenceText(before, after, owner, states.after)}`;
+  // Compare the owner's view: differences on other nodes do not affect it.
   const told = ({ resources }: GroupConfig) =>
     resources.filter(isLeft).map((one) => (owner === undefined ? one : onNode(one, owner)));
   const [old, now] = [told(before), told(after)];
@@ -254,7 +254,7 @@ function deferredText(
   return awaited.length === 0 ? '' : `; starts wait for ${listed(awaited)}`;
 }
 
-/** Of a group without an owner. What runs of it although it never had one is taken over there. */
+/** For a group without an owner. If it never had one, running resources are adopted in place. */
 function unownedText(record: GroupRecord | undefined, changed: ReadonlySet<string>, after: ClusterState): string {
   const now = after.volatile.lastEventAt;
   const places = record === undefined ? [] : rank(after, record, now);
@@ -269,50 +269,50 @@ function unownedText(record: GroupRecord | undefined, changed: ReadonlySet<strin
 function firstPlace(group: GroupConfig, next: Next): string {
   const first = afterText(group);
   const { apart, givesWayTo = [] } = group;
-  const way = givesWayTo.length === 0 ? '' : `, giving way to ${listed(givesWayTo)}`;
-  const never = apart.length === 0 ? '' : `, never beside ${apart.join(' or ')}${way}`;
+  const yielding = givesWayTo.length === 0 ? '' : `, giving way to ${listed(givesWayTo)}`;
+  const never = apart.length === 0 ? '' : `, never beside ${apart.join(' or ')}${yielding}`;
   if (group.with.length > 0) return `starts where ${listed(group.with)} runs${never}${first}`;
   const now = next.after.volatile.lastEventAt;
   const { best, against } = placesOf(newGroup(group.name, now), next);
-  // nothing gives way to it while it is held back, so what is against its nodes would name the wrong cause
+  // A blocked group preempts no other, so the violations of its nodes would name the wrong cause.
   if (best === undefined && outlookOf(next.after, now).heldBack.has(group.name))
     return `cannot start yet; starts later${never}${first}`;
   if (best === undefined) return `cannot start yet: ${against}`;
   return `starts on ${best}, or on the next of its nodes that can${never}${first}`;
 }
 
-/** Of a group that leaves its node. */
+/** Where a group starts after leaving its node. */
 function nextPlace(record: GroupRecord, next: Next): string {
   const { best, against } = placesOf(record, next);
   return best === undefined ? `and cannot start elsewhere yet: ${against}` : `starts on ${best}`;
 }
 
-/** The best of its nodes that can run it, or what is against them. */
+/** The best eligible node, or the violations of all nodes. */
 function placesOf(
   record: GroupRecord,
-  { after, foretold }: Next,
+  { after, foretold: preflight }: Next,
 ): { readonly best?: string; readonly against?: string } {
   const candidates = rank(after, record, after.volatile.lastEventAt).map((candidate) => {
-    const told = foretold.get(candidate.node)?.get(record.name);
+    const told = preflight.get(candidate.node)?.get(record.name);
     const isAnswered = (reason: Reason) =>
       reason.rule === 'refuses' &&
       (hasCode(reason, 'needs-unknown') || told?.unmet.some(({ need }) => need === reason.resource) === true);
     const unmet = (told?.unmet ?? []).map(({ need, reason }) => refuses('need-unmet', need, reason));
     const others = candidate.reasons.filter(
-      (reason) => !PASSING.has(reason.rule) && (told === undefined || !isAnswered(reason)),
+      (reason) => !TRANSIENT.has(reason.rule) && (told === undefined || !isAnswered(reason)),
     );
     return { ...candidate, reasons: [...unmet, ...others] };
   });
   const able = candidates.filter(({ reasons }) => reasons.every((reason) => 'weight' in reason));
   const [best] = able.toSorted((a, b) => (b.score ?? 0) - (a.score ?? 0));
   if (best !== undefined) return { best: best.node };
-  // the warnings of the plan have the reasons
+  // The plan's warnings already list the unmet needs.
   const isUnmet = candidates.every(({ reasons }) => reasons.some((reason) => hasCode(reason, ...UNMET)));
   return { against: isUnmet ? 'no node meets its needs' : objectionText(candidates, record.name) };
 }
 
-/** Reasons that end when a node has started or has heard of the document. */
-const PASSING: ReadonlySet<Reason['rule']> = new Set([
+/** Violations that end once a node has started or has received the document. */
+const TRANSIENT: ReadonlySet<Reason['rule']> = new Set([
   'not-started',
   'unheard',
   'quarantine',
@@ -321,7 +321,7 @@ const PASSING: ReadonlySet<Reason['rule']> = new Set([
   'copy-unknown',
 ]);
 
-/** Of a new group that takes over what runs. */
+/** For a new group that adopts running resources. */
 function staysText(group: GroupConfig, node: string, isLeft: (resource: ResourceDeclaration) => boolean): string {
   const started = group.resources.filter(isLeft).map(({ id }) => id);
   return `keeps running on ${node}${started.length === 0 ? '' : `, which starts ${listed(started)}`}`;
@@ -330,7 +330,7 @@ function staysText(group: GroupConfig, node: string, isLeft: (resource: Resource
 const listed = (names: readonly string[]) => names.join(' and ');
 
 /** @returns why a changed rule makes the group leave its node, and where it goes; undefined if none does. */
-function ruledAway(
+function evictionText(
   name: string,
   owner: string,
   { state, after }: { readonly state: ClusterState; readonly after: ClusterState },
@@ -345,7 +345,7 @@ function ruledAway(
   return `${why}: stops on ${owner}, ${next === undefined ? 'and waits until it can start elsewhere' : `starts on ${next}`}`;
 }
 
-function goesBack(record: GroupRecord | undefined, { failbackMs }: GroupConfig, after: ClusterState): string {
+function failbackText(record: GroupRecord | undefined, { failbackMs }: GroupConfig, after: ClusterState): string {
   if (record === undefined || failbackMs === null) return '';
   const node = betterNode(after, record, after.volatile.lastEventAt);
   return node === undefined
@@ -353,16 +353,16 @@ function goesBack(record: GroupRecord | undefined, { failbackMs }: GroupConfig, 
     : `; moves to ${node} when that has been able to run it for ${formatDuration(failbackMs)} (failback)`;
 }
 
-/** `requires`, where it changes. */
-function outlives(before: GroupConfig, { requires }: GroupConfig): string {
+/** Describes a change of `requires`. */
+function requiresText(before: GroupConfig, { requires }: GroupConfig): string {
   if (before.requires === requires) return '';
   return requires === 'uplink'
     ? '; from now on it stops when its node loses the coordinator'
-    : '; from now on it goes on when its node loses the coordinator, while its voters keep out';
+    : '; from now on it keeps running when its node loses the coordinator, while its voters promise not to take over';
 }
 
-/** `fence`, where it changes. A group is not stopped because its owner lacks a watchdog. */
-function demands(
+/** Describes a change of `fence`. A group is not stopped because its owner lacks a watchdog. */
+function fenceText(
   before: GroupConfig,
   { fence, resetAlways }: GroupConfig,
   owner: string | undefined,
@@ -373,9 +373,9 @@ function demands(
       ? ''
       : resetAlways === true
         ? '; from now on its node is reset whenever its lease ends without an orderly stop'
-        : '; from now on its node is reset only where something of it is left';
+        : '; from now on its node is reset only if a resource fails to stop';
   if (before.fence === fence) return always;
   if (fence === 'guard') return '; from now on it demands no watchdog';
   const lacks = owner !== undefined && durable.nodes[owner]?.fuse?.kind !== 'watchdog';
-  return `; from now on it starts only on nodes with a watchdog${lacks ? `; ${owner}, where it runs, has none: it goes on there` : ''}${always}`;
+  return `; from now on it starts only on nodes with a watchdog${lacks ? `; ${owner}, where it runs, has none: it keeps running there` : ''}${always}`;
 }

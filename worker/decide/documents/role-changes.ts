@@ -1,6 +1,6 @@
 /**
- * Changes of the document that would get round the promotion scores or the lease of a promoted instance, or end the last copy of the data. They have to
- * wait for a stop, however the document comes into force: by `apply`, a rollback, the end of a trial, or the confirmation of restored data.
+ * Blocks changes that would bypass promotion scores or a promoted instance's lease, or destroy the last replica, until
+ * the group is stopped. This covers `apply`, rollbacks, the end of a trial and the confirmation of restored data.
  */
 import type { Config } from '../../../schemas/document/config.ts';
 import { promotableOf, promotedBy } from '../../../schemas/document/promotion.ts';
@@ -19,15 +19,15 @@ import { withDurable } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import { formerNames } from './successors.ts';
 
-/** @returns why this document cannot follow the one in force now, and what to do. */
+/** @returns why this document cannot replace the current one now, and what to do. */
 export function obstacleToPromotion(state: ClusterState, next: Config, now: number): string | undefined {
   const groups = Object.values(next.groups);
   if (groups.every((group) => promotableOf(group) === undefined)) return undefined;
   const former = formerNames(state, next);
   const declared = (name: string | undefined) => (name === undefined ? undefined : state.durable.config?.groups[name]);
 
-  /** Scores are asked at a grant, and an owner starts a new resource without one. */
-  function ofPromoter(name: string, instances: string): string | undefined {
+  /** Promotion scores are checked at a grant, but an owner starts an added resource without a new grant. */
+  function promoterBlocker(name: string, instances: string): string | undefined {
     const [was, instancesWere] = [former.get(name), former.get(instances)];
     if (was !== undefined && [instances, instancesWere].some((one) => promotes(state, was, one))) return undefined;
     const owner = was === undefined ? undefined : ownerNamed(state, was, now);
@@ -35,15 +35,15 @@ export function obstacleToPromotion(state: ClusterState, next: Config, now: numb
       return `${was} was removed, and ${owner} has not stopped it yet: apply this when \`holdfast status\` no longer shows it`;
     if (owner !== undefined)
       return `${name} would promote ${instances} on ${owner}, where it runs, even if that instance lacks writes: \`holdfast group stop ${was}\` first, or put \`promote\` into a new group`;
-    // a lease covers the promotion by the name of the instances, so it would not hold the new group back
+    // A lease covers the promotion under the instances' old name, so it would not block the new group.
     const earlier =
       instancesWere === undefined || instancesWere === instances ? undefined : promoterOf(state, instancesWere);
     if (earlier === undefined || ownerNamed(state, earlier.name, now) === undefined) return undefined;
     return `${instancesWere} is renamed while its promotion goes from ${earlier.name} to ${name}, so two instances could be promoted: apply one change at a time`;
   }
 
-  /** Agents name their attributes by the id, so a standby with the new one would not hear that it has fallen behind. */
-  function ofInstances(name: string): string | undefined {
+  /** OCF agents name attributes by resource id, so a standby with a new id would not learn that it is behind. */
+  function instanceIdBlocker(name: string): string | undefined {
     const was = former.get(name);
     const after = promotableOf(next.groups[name])?.id;
     const before =
@@ -56,15 +56,15 @@ export function obstacleToPromotion(state: ClusterState, next: Config, now: numb
 
   return groups
     .flatMap((group) => [
-      ofInstances(group.name),
-      ofDroppedNodes(state, former.get(group.name), group.on, now),
-      ...promotedBy(group).map((one) => ofPromoter(group.name, one)),
+      instanceIdBlocker(group.name),
+      droppedNodeBlocker(state, former.get(group.name), group.on, now),
+      ...promotedBy(group).map((one) => promoterBlocker(group.name, one)),
     ])
-    .find((obstacle) => obstacle !== undefined);
+    .find((blocker) => blocker !== undefined);
 }
 
-/** The instance on a node that the document drops is stopped, which ends data that is only in its memory. */
-function ofDroppedNodes(state: ClusterState, was: string | undefined, on: readonly string[], now: number) {
+/** Dropping a node stops its instance, which destroys data that exists only in its memory. */
+function droppedNodeBlocker(state: ClusterState, was: string | undefined, on: readonly string[], now: number) {
   const { groups, nodes, config } = state.durable;
   const database = was === undefined ? undefined : groups[was];
   if (database === undefined || !isDatabase(database)) return undefined;
@@ -76,16 +76,16 @@ function ofDroppedNodes(state: ClusterState, was: string | undefined, on: readon
   return node && `keep ${node} in \`on\` until there is a primary: ${lastCopyText(database.name, node, promoter.name)}`;
 }
 
-/** True if the group promotes these instances now. C7: what its owner reports counts before a document that may be old. */
+/** True if the group promotes these instances now. C7: the owner's report overrides a stale document. */
 function promotes(state: ClusterState, name: string, instances: string | undefined): boolean {
   const { groups, config } = state.durable;
   const { lease = null } = groups[name] ?? {};
   const reported = hasOlderConfig(state) && lease?.released === false && lease.things;
-  const things = reported || declaredThings(config?.groups[name]);
-  return instances !== undefined && thingNames({ type: 'promote', group: instances }).every((thing) => thing in things);
+  const keys = reported || declaredThings(config?.groups[name]);
+  return instances !== undefined && thingNames({ type: 'promote', group: instances }).every((key) => key in keys);
 }
 
-/** C7: the id by which the instances run, while the nodes have a later document than this data. */
+/** C7: the resource id that the instances report, while the nodes have a newer document than the coordinator. */
 function reportedId(state: ClusterState, name: string, wanted: string | undefined, now: number): string | undefined {
   if (!hasOlderConfig(state)) return undefined;
   const reported = Object.keys(state.volatile.nodes).flatMap(
@@ -96,17 +96,17 @@ function reportedId(state: ClusterState, name: string, wanted: string | undefine
   return ids.find((id) => id === wanted) ?? ids.find((id) => !declared.has(id));
 }
 
-/** C7: why the restored document cannot take the place of the later one by which the nodes work. */
+/** C7: why the restored document cannot replace the newer one that the nodes use. */
 export function obstacleToRestored(state: ClusterState, now: number): string | undefined {
   const { config, revision } = state.durable;
   // mutant: promotion/confirm-history
-  const obstacle = config !== null && hasOlderConfig(state) ? obstacleToPromotion(state, config, now) : undefined;
+  const blocker = config !== null && hasOlderConfig(state) ? obstacleToPromotion(state, config, now) : undefined;
   return (
-    obstacle && `the restored revision ${revision} cannot be put in force: ${obstacle}; or apply the newest document`
+    blocker && `the restored revision ${revision} cannot be put in force: ${blocker}; or apply the newest document`
   );
 }
 
-/** Takes a confirmation back that came before the nodes had reported what stands against it. */
+/** Revokes `confirm-history` if later reports show that the restored document is unsafe. */
 export function holdRestore(state: ClusterState, now: number): Outcome {
   const { restored } = state.durable;
   const reason = restored?.confirmed === true ? obstacleToRestored(state, now) : undefined;

@@ -25,7 +25,7 @@ const documents: [string, Record<string, string>, Record<string, string>, Record
   ['a group called otherwise', { db: 'a b' }, { database: 'a b' }, { database: 'db' }],
   ['one that has changed as well', { db: 'a b' }, { database: 'b c' }, { database: 'db' }],
   ['two that have changed names', { x: 'a', y: 'b' }, { x: 'b', y: 'a' }, { x: 'y', y: 'x' }],
-  ['a name that is kept and consists of other things', { db: 'a' }, { db: 'b' }, { db: 'db' }],
+  ['a name that is kept and has other resources', { db: 'a' }, { db: 'b' }, { db: 'db' }],
   ['two that are put together', { x: 'a', y: 'b c' }, { x: 'a b c' }, { x: 'x' }],
   ['one that is divided', { db: 'a b c' }, { one: 'a', two: 'b c' }, { two: 'db' }],
   ['one that is divided and keeps its name', { db: 'a b c' }, { db: 'a', two: 'b c' }, { db: 'db' }],
@@ -33,14 +33,14 @@ const documents: [string, Record<string, string>, Record<string, string>, Record
   ['groups that have nothing to do with each other', { x: 'a' }, { y: 'b' }, {}],
 ];
 
-describe('which group of a new document is which', () => {
+describe('matching the groups of a new document', () => {
   for (const [what, before, after, former] of documents)
     test(what, () => {
       const cluster = new TestCluster(documentOf(before));
       deepEqual(Object.fromEntries(formerNames(cluster.state, documentOf(after))), former);
     });
 
-  test('what a group has yet to let go of is part of another one already', () => {
+  test('a resource that a group has yet to release counts for its new group', () => {
     const cluster = new TestCluster(documentOf({ db: 'a b', log: 'c' }));
     const claims = ['db', 'log'].map((group) => ({ group, renewal: null, seenForMs: TAKEOVER_MS }));
     equal(cluster.report('alice', { claims }).grants.length, 2);
@@ -49,7 +49,7 @@ describe('which group of a new document is which', () => {
     deepEqual(Object.fromEntries(formerNames(cluster.state, next)), { log: 'log', mail: 'db' });
   });
 
-  test('200 groups with 32 resources each are told apart quickly', () => {
+  test('200 groups with 32 resources each are matched quickly', () => {
     const many = (prefix: string) =>
       documentOf(
         Object.fromEntries(
@@ -64,8 +64,8 @@ describe('which group of a new document is which', () => {
   });
 });
 
-describe('a group that is called otherwise', () => {
-  test('keeps its lease, by which nodes go on knowing it, and what people have said of it', () => {
+describe('a renamed group', () => {
+  test('keeps its lease name and the state that operators have set', () => {
     const cluster = new TestCluster(documentOf({ db: 'a' }));
     const epoch = cluster.runOn('alice');
     cluster.handle({ type: 'pause', group: 'db', forMs: 60_000, reason: 'work' });
@@ -108,12 +108,12 @@ describe('a group that is called otherwise', () => {
       cluster.report('alice', { leases: [{ group: 'db', epoch, voters: 1 }] }).leases.map(({ verdict }) => verdict),
       ['renewed'],
     );
-    // epochs are told by the names of leases, and say nothing of data that is older
+    // Epochs are reported by lease name, so they do not suggest stale data.
     cluster.report('carol', { epochs: { db: epoch, 'db-2': 1 } });
     equal(cluster.state.durable.restored, null);
   });
 
-  test('and was left out makes way for another of its name until it is given back', () => {
+  test('that was removed frees its name for a new group, and stays until it is released', () => {
     const cluster = new TestCluster(documentOf({ x: 'a', y: 'b' }));
     const { grants } = cluster.report('alice', {
       claims: ['x', 'y'].map((group) => ({ group, renewal: null, seenForMs: TAKEOVER_MS })),

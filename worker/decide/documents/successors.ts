@@ -1,4 +1,4 @@
-/** Recognises renamed groups in a new document. A group with the same things is the same group: it keeps its lease and its state, and runs on. */
+/** Applies a document. A renamed group is recognised by its exclusive keys, and keeps its lease and state. */
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Things } from '../../../schemas/resources/index.ts';
 import { hasOlderConfig, nextRevision } from '../leases/history.ts';
@@ -11,17 +11,16 @@ import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { corrected } from '../placement/failure.ts';
 import { keepPrerequisites } from '../placement/prerequisites.ts';
 
-interface Likeness {
+interface Overlap {
   readonly heir: string;
   readonly name: string;
-  /** The number of things that both have. One that the known group is about to let go of counts half. */
+  /** The number of shared exclusive keys. A key that the existing group is about to release counts half. */
   readonly count: number;
 }
 
 /**
- * A group that shares a thing with the one that had its name is the same. Of the others, those with most in common are. A group that has nothing in common
- * with any keeps its name.
- * @returns by group of the new document: its name until now. New groups are missing.
+ * Matches new groups to existing ones: first by name and a shared key, then by most shared keys, then by name alone.
+ * @returns the current name of each group of the new document. New groups are absent.
  */
 export function formerNames(state: ClusterState, next: Config): ReadonlyMap<string, string> {
   const former = new Map<string, string>();
@@ -31,37 +30,37 @@ export function formerNames(state: ClusterState, next: Config): ReadonlyMap<stri
     former.set(heir, name);
     heirs.set(name, heir);
   };
-  const alike = likenesses(state, next);
+  const alike = overlaps(state, next);
   for (const { heir, name } of alike) if (heir === name) inherit(heir, name);
   for (const { heir, name } of alike.toSorted((a, b) => b.count - a.count)) inherit(heir, name);
   for (const name of Object.keys(next.groups)) if (state.durable.groups[name] !== undefined) inherit(name, name);
   return former;
 }
 
-/** All pairs of a new and a known group that have something in common. */
-function likenesses(state: ClusterState, next: Config): Likeness[] {
+/** All pairs of a new and an existing group that share an exclusive key. */
+function overlaps(state: ClusterState, next: Config): Overlap[] {
   const { durable } = state;
-  const havers = new Map<string, Map<string, number>>();
-  const has = (name: string, things: Things, weight: number) => {
-    for (const thing of Object.keys(things)) havers.set(thing, (havers.get(thing) ?? new Map()).set(name, weight));
+  const holders = new Map<string, Map<string, number>>();
+  const has = (name: string, keys: Things, weight: number) => {
+    for (const key of Object.keys(keys)) holders.set(key, (holders.get(key) ?? new Map()).set(name, weight));
   };
-  const told = toldAfterRestore(state);
+  const reported = reportedKeys(state);
   for (const { name, lease } of Object.values(durable.groups)) {
-    if (told.has(name)) continue;
+    if (reported.has(name)) continue;
     has(name, lease?.things ?? {}, 1 / 2);
     has(name, declaredThings(durable.config?.groups[name]), 1);
   }
-  for (const [name, things] of told) for (const thing of Object.keys(things)) havers.set(thing, new Map([[name, 1]]));
+  for (const [name, keys] of reported) for (const key of Object.keys(keys)) holders.set(key, new Map([[name, 1]]));
   return Object.values(next.groups).flatMap((group) => {
     const counts = new Map<string, number>();
-    for (const thing of Object.keys(declaredThings(group)))
-      for (const [name, weight] of havers.get(thing) ?? []) counts.set(name, (counts.get(name) ?? 0) + weight);
+    for (const key of Object.keys(declaredThings(group)))
+      for (const [name, weight] of holders.get(key) ?? []) counts.set(name, (counts.get(name) ?? 0) + weight);
     return [...counts].map(([name, count]) => ({ heir: group.name, name, count }));
   });
 }
 
-/** C7: by group, what its owner says that it has, while nodes work by a later document than this data. That counts before the stale document. */
-function toldAfterRestore(state: ClusterState): ReadonlyMap<string, Things> {
+/** C7: the keys that each group's owner reports. They override the document while the nodes have a newer one. */
+function reportedKeys(state: ClusterState): ReadonlyMap<string, Things> {
   const { durable, volatile } = state;
   if (!hasOlderConfig(state)) return new Map();
   return new Map(
@@ -72,13 +71,13 @@ function toldAfterRestore(state: ClusterState): ReadonlyMap<string, Things> {
   );
 }
 
-/** @returns by old name: the new one. A removed group gets another name if a new group has its name. */
+/** Maps old names to new ones. A removed group is renamed too if another group takes its name. */
 function newNames(state: ClusterState, next: Config): ReadonlyMap<string, string> {
   const heirs = new Map([...formerNames(state, next)].map(([heir, name]) => [name, heir]));
   return namesAfter(state, heirs, next);
 }
 
-/** @param heirs by old name: the group of `next` that has its lease. */
+/** @param heirs maps an old name to the group of `next` that inherits its lease. */
 export function namesAfter(
   state: ClusterState,
   heirs: ReadonlyMap<string, string>,
@@ -95,7 +94,7 @@ export function namesAfter(
   return names;
 }
 
-/** The records for the groups of a new document, and for removed groups until they are given back. */
+/** The records for the groups of a new document. Removed groups stay until they are released. */
 export function succeed(
   before: ClusterState,
   next: Config,
@@ -112,7 +111,7 @@ export function succeed(
   return { state: withDurable(state, { groups }), renamed };
 }
 
-/** For a forecast of a document: the same cluster, as if its groups and leases had always had the names of that document. */
+/** For forecasts: the cluster as if its groups and leases had always had the names in `next`. */
 export function calledAnew(state: ClusterState, next: Config | null): ClusterState {
   const renamed = next === null ? new Map<string, string>() : newNames(state, next);
   const records = Object.values(state.durable.groups);
@@ -146,8 +145,8 @@ export function calledAnew(state: ClusterState, next: Config | null): ClusterSta
 }
 
 /**
- * Prepares the stored groups for the next document. Their leases keep their names, and go on covering their resources (C8).
- * @param renamed by old name: the new one.
+ * Prepares the stored groups for the next document. Leases keep their names and still cover their resources (C8).
+ * @param renamed maps old names to new ones.
  */
 export function withGroupsCarriedOver(
   state: ClusterState,
@@ -157,12 +156,12 @@ export function withGroupsCarriedOver(
   const records = Object.values(state.durable.groups).map((record) => {
     const name = renamed.get(record.name) ?? record.name;
     const kept = keepPrerequisites(state, keepThings(state, record, next.groups[name]), next.groups[name]);
-    return [name, name === record.name ? kept : called(kept, name)] as const;
+    return [name, name === record.name ? kept : renameRecord(kept, name)] as const;
   });
   return withNames(withDurable(state, { groups: Object.fromEntries(records) }), renamed);
 }
 
-function called(record: GroupRecord, name: string): GroupRecord {
+function renameRecord(record: GroupRecord, name: string): GroupRecord {
   const { id: _same, ...rest } = record;
   const id = leaseName(record);
   return id === name ? { ...rest, name } : { ...rest, name, id }; // mutant: lease-name
@@ -235,7 +234,7 @@ export function onApply(state: ClusterState, config: Config, now: number): Outco
   };
 }
 
-/** Old names of groups that had to give them up to new groups. */
+/** The names that other groups have taken from removed groups. */
 function replacedBy(config: Config, renamed: ReadonlyMap<string, string>): string[] {
   return [...renamed].flatMap(([from, to]) => (config.groups[to] === undefined ? [from] : []));
 }

@@ -8,7 +8,7 @@ import { ClusterWithAgents, ruled } from '../testing/cluster-with-agents.ts';
 
 const { leaseMs } = LEASE_PROFILES.default;
 
-describe('an action that is not possible is refused whole, with the reason and what to do', () => {
+describe('an impossible action is refused atomically, with the reason and the fix', () => {
   const move = (to: string | null): CoordinatorEvent => ({ type: 'move', group: 'db', to, operation: 'o' });
   const stop: CoordinatorEvent = { type: 'group-stop', group: 'db', operation: 'o' };
   const standby = (node: string): CoordinatorEvent => ({ type: 'node-standby', node, operation: 'o' });
@@ -40,7 +40,7 @@ describe('an action that is not possible is refused whole, with the reason and w
       ['the death of a node that evidently lives', dead('alice'), 'node-alive', /0 ms ago/],
       ['joining under the name of a living node', enrol('alice'), 'node-exists', /node remove alice/],
       [
-        'joining as one more than can be told of each other',
+        'joining beyond the node limit',
         enrol('n17'),
         'too-many-nodes',
         /16 nodes are joined, and 16 is the limit.*node remove/,
@@ -70,16 +70,16 @@ describe('an action that is not possible is refused whole, with the reason and w
   });
 });
 
-test('a move that fails says what has failed there', () => {
+test('a failed move names the resource that failed on the target', () => {
   const ended: string[] = [];
-  class Heard extends ClusterWithAgents {
+  class RecordingCluster extends ClusterWithAgents {
     override handle(event: CoordinatorEvent): Outcome {
       const outcome = super.handle(event);
       for (const one of outcome.effects) if (one.kind === 'operation') ended.push(one.operation.progress);
       return outcome;
     }
   }
-  const cluster = new Heard(ruled({ db: { on: ['alice', 'bob'] } }));
+  const cluster = new RecordingCluster(ruled({ db: { on: ['alice', 'bob'] } }));
   cluster.runFor(5_000);
   cluster.failingStarts.add('db/bob');
   cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
@@ -88,7 +88,7 @@ test('a move that fails says what has failed there', () => {
 });
 
 describe('a node', () => {
-  test('that is lost may join again with a new key, and is unheard of until it reports', () => {
+  test('that is lost may rejoin with a new key, and has no contact until it reports', () => {
     const cluster = new TestCluster();
     cluster.wait(leaseMs + 1);
     equal(cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'new' }).refused, undefined);
@@ -110,7 +110,7 @@ describe('a node', () => {
     match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /^alice was removed; .*bob takes over$/);
   });
 
-  test('in standby keeps its mode over a join under another key, no: joining again makes it ready', () => {
+  test('that is drained becomes ready when it rejoins with another key', () => {
     const cluster = new TestCluster();
     cluster.handle({ type: 'node-standby', node: 'alice', operation: 'o' });
     cluster.wait(leaseMs + 1);
@@ -118,16 +118,16 @@ describe('a node', () => {
     equal(cluster.state.durable.nodes.alice?.mode, 'ready');
   });
 
-  test('that is declared dead is named with what its word freed', () => {
+  test('that is declared dead gets an event that lists the freed groups', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(2_001);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     equal(cluster.eventKinds[0], 'node.declared-dead');
-    match(cluster.events[0]?.detail ?? '', /freed: db/);
+    deepEqual(cluster.events[0]?.params?.freed, ['db']);
     equal(cluster.state.durable.nodes.alice?.declaredDead?.incarnation, 'alice-1');
   });
 
-  test('that is declared dead is shown as that, with when it was last seen, also when nothing was heard of it', () => {
+  test('that is declared dead is shown as such with its last contact, even if it never reported', () => {
     const cluster = new TestCluster();
     cluster.claim('alice');
     cluster.wait(2_001, ['bob', 'carol']);
@@ -153,11 +153,11 @@ describe('a node', () => {
     cluster.wait(1_000);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     equal(cluster.state.durable.nodes.alice?.declaredDead?.incarnation, 'alice-1');
-    equal(cluster.lease().provenDeadAt, proof, 'the wait of an unconfirmed proof does not begin anew');
+    equal(cluster.lease().provenDeadAt, proof, 'the wait of an unconfirmed proof does not restart');
   });
 });
 
-test('that an operator stops and starts a group is told of', () => {
+test('stopping and starting a group each emit an event', () => {
   const cluster = TestCluster.running('alice');
   cluster.handle({ type: 'group-stop', group: 'db', operation: 'op1' });
   equal(cluster.eventKinds[0], 'group.stop-requested');
@@ -165,18 +165,18 @@ test('that an operator stops and starts a group is told of', () => {
   equal(cluster.eventKinds[0], 'group.start-requested');
 });
 
-test('an event that has much to list is cut, so that it can be read like any other', () => {
+test('a long event is truncated so that it stays readable', () => {
   const cluster = new TestCluster();
   const epoch = cluster.runOn('alice');
   const failure = { resource: 'db', severity: 'hard', reason: 'r'.repeat(1_900), output: 'o'.repeat(4_000) } as const;
   cluster.report('alice', { releases: [{ group: 'db', epoch, failure }] });
-  const told = cluster.events.find(({ kind }) => kind === 'group.failed-on-node');
-  equal(told?.detail.length, MAX_DETAIL_LENGTH);
-  match(told?.detail ?? '', /o…$/);
+  const event = cluster.events.find(({ kind }) => kind === 'group.failed-on-node');
+  equal(event?.detail.length, MAX_DETAIL_LENGTH);
+  match(event?.detail ?? '', /o…$/);
 });
 
 describe('a new configuration', () => {
-  test('counts a revision up, keeps what is known of its groups and tells every node', () => {
+  test('increments the revision, keeps the state of groups and is sent to every node', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'apply', config: config({ db: ['alice', 'bob'], web: ['bob'] }) });
     equal(cluster.state.durable.revision, 2);

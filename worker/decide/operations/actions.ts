@@ -1,4 +1,4 @@
-/** Actions of operators: all of them are dispatched here, and the simple ones on groups done. An action is refused or done as a whole. */
+/** Dispatches operators' actions, and implements the simple ones. An action is applied or refused atomically. */
 import { isServed } from '../../../messages/takeover.ts';
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { obstacleToRestored } from '../documents/role-changes.ts';
@@ -83,9 +83,9 @@ function onDesired(
   now: number,
 ): Outcome {
   const stop = action.type === 'group-stop';
-  const { clean, effects: cleanup } = decided(group, stop, now);
-  const first = stop && clean.halt !== null ? undefined : inTheWay(withGroup(state, clean), clean, now);
-  if (first !== undefined) return refuse(state, 'not-possible', first);
+  const { clean, effects: cleanup } = settleFailures(group, stop, now);
+  const blocker = stop && clean.halt !== null ? undefined : inTheWay(withGroup(state, clean), clean, now);
+  if (blocker !== undefined) return refuse(state, 'not-possible', blocker);
   const { name } = group;
   const next = withGroup(
     state,
@@ -100,10 +100,10 @@ function onDesired(
   return { state: withOperation(next, { id: action.operation, group: name, node: null, ...begun }, now), effects };
 }
 
-/** An operator's decision also settles failures: stopping a group ends a hold, and starting one that is down is a cleanup. */
-function decided(group: GroupRecord, stop: boolean, now: number): ReturnType<typeof cleanUp> {
+/** Stopping a group ends its hold, and starting a group that is down clears its failures. */
+function settleFailures(group: GroupRecord, stop: boolean, now: number): ReturnType<typeof cleanUp> {
   if (!stop) return isServed(group.shown) || !hasFailed(group) ? { clean: group, effects: [] } : cleanUp(group, now);
-  // its failures stay until it is started
+  // Failures stay until the group is started.
   return { clean: { ...group, halt: group.halt?.kind === 'hold' ? null : group.halt }, effects: [] };
 }
 
@@ -118,7 +118,7 @@ function cleanUp(group: GroupRecord, now: number) {
   return { clean, effects: [event(now, 'group.cleaned-up', { group: group.name, failures, halt })] };
 }
 
-/** Also for a group that was removed from the configuration: a hold keeps it on its node. */
+/** Also accepts a group that was removed from the configuration, because a hold keeps it on its node. */
 function onCleanup(state: ClusterState, name: string, now: number): Outcome {
   const group = state.durable.groups[name];
   if (group === undefined) return unknownGroup(state, name);
@@ -130,10 +130,10 @@ function onConfirmHistory(state: ClusterState, now: number): Outcome {
   const { restored } = state.durable;
   if (restored === null)
     return refuse(state, 'not-possible', 'nothing is held back: the coordinator’s history is not in doubt');
-  const obstacle = obstacleToRestored(state, now);
-  if (obstacle !== undefined) return refuse(state, 'not-possible', obstacle);
+  const blocker = obstacleToRestored(state, now);
+  if (blocker !== undefined) return refuse(state, 'not-possible', blocker);
   return {
-    // the wait for leases that this data does not know goes on (endRestore)
+    // `endRestore` still waits for leases that the restored data does not know.
     state: withDurable(state, { restored: { ...restored, confirmed: true } }),
     effects: [event(now, 'coordinator.history-confirmed/operator', { unreported: yetToReport(state) })],
   };
@@ -148,8 +148,8 @@ function renewed(before: Pause | null, { forMs, reason }: { forMs: number; reaso
   return { since: inForce(before, now)?.since ?? now, until: now + forMs, reason };
 }
 
-/** One group with the rest of its database, or all. Also groups that were removed from the configuration and still run. */
-function meant(state: ClusterState, name: string | null): readonly GroupRecord[] {
+/** The named group and the other groups of its database, or all groups. Includes removed groups that still run. */
+function selectGroups(state: ClusterState, name: string | null): readonly GroupRecord[] {
   const { groups } = state.durable;
   if (name === null) return Object.values(groups);
   // mutant: promotion/pause
@@ -157,7 +157,7 @@ function meant(state: ClusterState, name: string | null): readonly GroupRecord[]
 }
 
 function onPause(before: ClusterState, action: Event<'pause'>, now: number): Outcome {
-  const groups = meant(before, action.group);
+  const groups = selectGroups(before, action.group);
   if (groups.length === 0)
     return action.group === null
       ? refuse(before, 'not-possible', 'there is no group to pause: none is configured')
@@ -169,9 +169,9 @@ function onPause(before: ClusterState, action: Event<'pause'>, now: number): Out
   });
 }
 
-/** Does nothing for groups that are not paused. Refused for one that is kept as it is for another reason. */
+/** Ignores groups that are not paused, but is refused for a group that is unmanaged for another reason. */
 function onResume(before: ClusterState, action: Event<'resume'>, now: number): Outcome {
-  const groups = meant(before, action.group);
+  const groups = selectGroups(before, action.group);
   if (groups.length === 0 && action.group !== null) return unknownGroup(before, action.group);
   const paused = groups.filter(({ pause }) => pause !== null);
   const { state, effects } = inTurn(before, paused, (current, group) => ({
@@ -181,8 +181,10 @@ function onResume(before: ClusterState, action: Event<'resume'>, now: number): O
   const [only] = groups;
   if (state !== before || action.group === null || only === undefined) return { state, effects };
   const other = handsOff(before, only, now);
-  const first = other === undefined ? undefined : requiredFirst(only.name, other);
-  return first === undefined ? { state, effects } : refuse(before, 'not-possible', `it is not paused, but ${first}`);
+  const blocker = other === undefined ? undefined : requiredFirst(only.name, other);
+  return blocker === undefined
+    ? { state, effects }
+    : refuse(before, 'not-possible', `it is not paused, but ${blocker}`);
 }
 
 function onMaintenance(

@@ -1,7 +1,7 @@
 /**
- * A coordinator takes the place of a lost one (decision 0028). It begins with what a node has kept, or with an older copy of the same data, and learns the rest
- * from the reports of all nodes, as after a restore (C7). The lost one may live on for some of them, so it renews and grants nothing before every node
- * listens to this one alone, or an operator has vouched for the missing.
+ * Replaces a lost coordinator (decision 0028). The new one starts from a node's recovery snapshot or an older copy of
+ * the data, and learns the rest from reports, as after a restore (C7). The old one may still serve some nodes, so
+ * nothing is renewed or granted until every node has switched, or an operator has vouched for the missing nodes.
  */
 
 import { restoredWaitsFor } from '../../../messages/restored.ts';
@@ -28,15 +28,15 @@ export function onAdopt(
 ): Outcome {
   const { spare, epochs } = adoption;
   const { durable } = before;
-  const standing = standingOf(before, adoption);
-  if (standing === 'of-another')
+  const kind = classifyAdoption(before, adoption);
+  if (kind === 'of-another')
     return refuse(
       before,
       'cluster-exists',
       `another cluster ${durable.cluster} is here already, with ${Object.keys(durable.nodes).length} nodes of its own; nothing was changed. Start the new coordinator with an empty data directory`,
     );
-  if (standing === 'here') return { state: before, effects: [] };
-  const known = withWriterLost(takesSpare(before, adoption).spare ? withSpare(before, spare, config, now) : before);
+  if (kind === 'here') return { state: before, effects: [] };
+  const known = withWriterLost(takesSpare(before, adoption).spare ? withSnapshot(before, spare, config, now) : before);
   const restored = {
     since: now,
     reported: [],
@@ -47,9 +47,9 @@ export function onAdopt(
   const highestEpochs = { ...known.durable.highestEpochs };
   for (const [lease, epoch] of Object.entries(epochs))
     highestEpochs[lease] = Math.max(highestEpochs[lease] ?? 0, epoch);
-  const told = toldGeneration(adoption);
-  const isAhead = eraOf(durable.generation) > eraOf(told);
-  const generation = isAhead ? durable.generation : nextEra(Math.max(told, durable.generation));
+  const reported = reportedGeneration(adoption);
+  const isAhead = eraOf(durable.generation) > eraOf(reported);
+  const generation = isAhead ? durable.generation : nextEra(Math.max(reported, durable.generation));
   const state = withDurable(known, { history: spare.history, generation, highestEpochs, restored });
   const webhooksLost = isEmpty(before) && spare.webhooks;
   const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
@@ -57,14 +57,14 @@ export function onAdopt(
   return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
 }
 
-const toldGeneration = ({ spare, coordinator }: Adoption) =>
+const reportedGeneration = ({ spare, coordinator }: Adoption) =>
   Math.max(coordinator?.generation ?? 0, readVersion(spare.version).generation);
 
 /**
- * What the adoption means to this coordinator. `here`: it has taken over already, or never was another. `later`: it still gathers, and began with an earlier spare.
+ * `here`: this coordinator is already in charge. `later`: it still awaits nodes, and started from an earlier snapshot.
  * `new`: it is empty, or has a copy of the data.
  */
-function standingOf(state: ClusterState, adoption: Adoption): 'of-another' | 'here' | 'later' | 'new' {
+function classifyAdoption(state: ClusterState, adoption: Adoption): 'of-another' | 'here' | 'later' | 'new' {
   const { durable, volatile } = state;
   const { spare, coordinator } = adoption;
   if (isEmpty(state)) return 'new';
@@ -72,41 +72,41 @@ function standingOf(state: ClusterState, adoption: Adoption): 'of-another' | 'he
   const began = gathers({ durable }) ? durable.restored?.gathers?.spare : undefined;
   if (began !== undefined && isLaterSpare(spare.version, began)) return 'later';
   const isKnown = coordinator?.instance === volatile.instance;
-  return isKnown || eraOf(durable.generation) > eraOf(toldGeneration(adoption)) ? 'here' : 'new';
+  return isKnown || eraOf(durable.generation) > eraOf(reportedGeneration(adoption)) ? 'here' : 'new';
 }
 
 const isEmpty = ({ durable }: ClusterState) => durable.revision === 0 && Object.keys(durable.nodes).length === 0;
 
-/** @returns whether the spare is to be taken over, and whether its document with it. What this coordinator has of the same revision may be later than that. */
+/** Whether to adopt the snapshot, and its document. At equal revisions the coordinator's own data may be newer. */
 export function takesSpare(
   state: ClusterState,
   adoption: Adoption,
 ): { readonly spare: boolean; readonly document: boolean } {
-  const standing = standingOf(state, adoption);
+  const kind = classifyAdoption(state, adoption);
   const { revision } = state.durable;
-  const isNewer = (standing === 'new' || standing === 'later') && adoption.spare.revision > revision;
-  const isAsNew = adoption.spare.revision === revision && (standing === 'later' || isEmpty(state));
+  const isNewer = (kind === 'new' || kind === 'later') && adoption.spare.revision > revision;
+  const isAsNew = adoption.spare.revision === revision && (kind === 'later' || isEmpty(state));
   return { spare: isNewer || isAsNew, document: isNewer };
 }
 
-/** The lost coordinator may have stored since that an owner wrote on without its peers (placement/copies.ts). */
+/** The lost coordinator may since have recorded that an owner wrote without its peers (placement/copies.ts). */
 export function withWriterLost(state: ClusterState): ClusterState {
   const groups = Object.entries(state.durable.groups).map(([name, group]) => [name, { ...group, writerLost: true }]);
   return withDurable(state, { groups: Object.fromEntries(groups) });
 }
 
-/** Puts what the spare says in the place of what is known. What nodes have told of themselves stays. */
-function withSpare(stored: ClusterState, spare: Spare, told: Durable['config'], now: number): ClusterState {
-  const config = spare.revision === stored.durable.revision ? stored.durable.config : told;
+/** Overwrites the stored state with the snapshot, but keeps the facts that nodes have reported about themselves. */
+function withSnapshot(stored: ClusterState, spare: Spare, reported: Durable['config'], now: number): ClusterState {
+  const config = spare.revision === stored.durable.revision ? stored.durable.config : reported;
   const named = config === null ? stored : withNamesOf(stored, spare, config);
-  // C3: another key may be another machine, without the promises of the one before
+  // C3: a different key may be a different machine, which does not know its predecessor's promises.
   const before = spare.nodes
     .filter(({ name, publicKey }) => (named.durable.nodes[name]?.publicKey ?? publicKey) !== publicKey)
     .reduce((state, { name }) => withBarred(state, name), named);
   const { durable } = before;
   const nodes: Record<string, NodeRecord> = {};
   const { at } = readVersion(spare.version);
-  // it was removed since, unless it joined later
+  // A node that the snapshot lacks was removed, unless it joined later.
   for (const node of Object.values(durable.nodes))
     nodes[node.name] = { ...node, removed: node.removed || memberSince(node) <= at };
   for (const { name, publicKey, mode, maintenance = null, endpoint } of spare.nodes) {
@@ -116,7 +116,7 @@ function withSpare(stored: ClusterState, spare: Spare, told: Durable['config'], 
         : { ...newNode(name, publicKey, now), memberChangedAt: now };
     nodes[name] = { ...known, removed: false, mode, maintenance, endpoint: known.endpoint ?? endpoint ?? null };
   }
-  // the leases of the others end as those of any group that has left the document
+  // Groups that the snapshot lacks keep their records, and their leases end like those of any removed group.
   const groups = { ...durable.groups };
   for (const { name, lease = name, desired, pause = null } of spare.groups) {
     if (config?.groups[name] === undefined) continue;
@@ -135,7 +135,7 @@ function withSpare(stored: ClusterState, spare: Spare, told: Durable['config'], 
   return withDurable(before, { config, revision: spare.revision, nodes, groups });
 }
 
-/** Gives each stored group the name that the spare has for its lease. A group that the spare does not list keeps its lease. */
+/** Renames each stored group to the snapshot's name for its lease. Unlisted groups keep their leases. */
 function withNamesOf(state: ClusterState, spare: Spare, config: Config): ClusterState {
   const heirs = new Map<string, string>();
   for (const { name, lease = name } of spare.groups) {
@@ -147,7 +147,7 @@ function withNamesOf(state: ClusterState, spare: Spare, config: Config): Cluster
   return withGroupsCarriedOver(state, namesAfter(state, heirs, config), config);
 }
 
-/** While it gathers: what the report has told is learned, and nothing else done. Agents of earlier versions do not know the problem, and get an answer that says nothing. */
+/** The reply while nodes are awaited. Older agents do not know the problem `gathering`, and get an empty reply. */
 export function answerGathering(state: ClusterState, { abilities }: Report): Outcome {
   const waits = restoredWaitsFor(missingSinceRestore(state));
   const detail = `a new coordinator has taken over, and waits for ${waits}`;
@@ -155,8 +155,7 @@ export function answerGathering(state: ClusterState, { abilities }: Report): Out
   return { state, effects: [], verdicts: { problem, leases: [], grants: [], refused: [] } };
 }
 
-// What a coordinator is to do by the clock. Data that replaces its own may lack some of that, and then people have to
-// hear of it.
+// Replacing the coordinator's data can lose scheduled operations and a pending rollback. Operators are notified.
 
 type Timed = NonNullable<Spare['timed']>;
 
@@ -167,7 +166,7 @@ export function timedOf(durable: Durable): Timed {
   return [...timed, { operation: tried.id, what: `the rollback of the unconfirmed revision ${tried.trial.revision}` }];
 }
 
-/** An event for each of these that the data lacks. Those that it has end by themselves, as after any restore. */
+/** An event for each operation that the data lacks. The others fail by themselves, as after any restore. */
 export function forgotten(timed: Timed, { operations }: Durable, now: number): Effect[] {
   return timed
     .filter(({ operation }) => !Object.hasOwn(operations, operation))

@@ -24,7 +24,7 @@ function restore(cluster: ClusterWithAgents, backup: ClusterState): void {
   cluster.runFor(TAKEOVERS_MS);
 }
 
-/** Its owner runs it on for an hour, unheard. */
+/** The owner keeps running the group for an hour without contact. */
 function pauseAndCutOff(cluster: ClusterWithAgents, group: string): void {
   cluster.handle({ type: 'pause', group, forMs: 3_600_000, reason: 'new switch' });
   cluster.runFor(SOON_MS);
@@ -45,7 +45,7 @@ test('an owner that is cut off in a pause keeps its group, although the backup k
   deepEqual([cluster.state.durable.restored, holders(cluster, 'db')], [null, ['alice']]);
 });
 
-test('so does a removed one, of a group that is newer than the backup', () => {
+test('a removed owner keeps a paused group that is newer than the backup', () => {
   const { cluster, backup } = backedUp();
   cluster.handle({ type: 'apply', config: LATER });
   cluster.runFor(TAKEOVERS_MS);
@@ -57,7 +57,7 @@ test('so does a removed one, of a group that is newer than the backup', () => {
   deepEqual([cluster.state.durable.restored, holders(cluster, 'web')], [null, ['bob']]);
 });
 
-test('nothing stops that was added, moved or started since, and a failover follows', () => {
+test('groups added, moved or started since the backup keep running, and fail over', () => {
   const { cluster } = backedUp();
   cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
   cluster.standby('bob');
@@ -86,12 +86,12 @@ test('a move that was under way in the backup, and was cancelled, does not begin
   deepEqual(cluster.log, []);
 });
 
-test('a cluster is not deleted while a node has something left, also of a group that is gone', () => {
+test('a cluster is not deleted while a node has an orphan, even of a removed group', () => {
   const cluster = settled({ db: {} });
   cluster.agent('bob').told = {
     leftovers: [{ group: 'db', resources: ['ip'], reason: 'its stop fails', forMs: 9_000 }],
   };
   cluster.handle({ type: 'apply', config: ruled({}) });
   cluster.runFor(SOON_MS);
-  match(deletionProblem(cluster.state, false, cluster.now) ?? '', /bob still has something of db/);
+  match(deletionProblem(cluster.state, false, cluster.now) ?? '', /bob still has an orphan of db/);
 });

@@ -1,6 +1,6 @@
 /**
- * C7 for a backup that an operator restores (decision 0032). The coordinator knows that this data is old, so it needs no node to prove that: it grants nothing
- * until every node has reported.
+ * C7 for a backup that an operator restores (decision 0032). The data is known to be old, so no node has to prove that.
+ * Nothing is granted until every node has reported.
  */
 import { nextEra } from '../../../schemas/wire/spare.ts';
 import { freeName } from '../documents/successors.ts';
@@ -15,10 +15,9 @@ import { withWriterLost } from './adoption.ts';
 import { withBarred } from './node-actions.ts';
 
 /**
- * @param backup the cluster as the backup has it.
- * @param present the same cluster as this coordinator has it now; null: it does not have it.
+ * @param present the coordinator's current data of the same cluster, if any.
  * @param takenAt when the backup was taken.
- * @returns what to store before the coordinator starts with it.
+ * @returns the data to store before the coordinator starts.
  */
 export function restoredFrom(backup: ClusterState, present: Durable | null, takenAt: number, now: number): Durable {
   const merged = present === null ? backup : withLeasesOf(withMembersOf(backup, present), present, now);
@@ -33,22 +32,23 @@ export function restoredFrom(backup: ClusterState, present: Durable | null, take
   };
   const generation = Math.max(durable.generation, present?.generation ?? 0);
   if (present !== null && !gathers({ durable: present })) return { ...durable, generation, restored };
-  // C9: the coordinator that wrote the backup may still serve some nodes. A node with a later spare than this version is named for `coordinator adopt`.
+  // C9: the backup's coordinator may still serve some nodes. A node with a later recovery snapshot than this version is
+  // suggested for `coordinator adopt`.
   const spare = `${backup.durable.generation}.${takenAt}.${'0'.repeat(16)}`;
   return { ...durable, generation: nextEra(generation), restored: { ...restored, gathers: { spare } } };
 }
 
-/** Revisions that nodes may work by. */
+/** Revisions that nodes may be using. */
 const revisionsOf = (durable: Durable | null) => [durable?.revision ?? 0, durable?.restored?.revision ?? 0];
 
-/** Lease times that owners may count by. */
+/** Lease durations that owners may be relying on. */
 function leaseTimesOf(durable: Durable | null): number[] {
   if (durable === null) return [];
   const leases = Object.values(durable.groups).map(({ lease }) => lease?.leaseMs ?? 0);
   return [durable.config?.timing.leaseMs ?? 0, durable.restored?.longestLeaseMs ?? 0, ...leases];
 }
 
-/** Membership never goes back: a node that joined, changed its key, was removed or declared dead since the backup stays so. */
+/** Membership is never rolled back: joins, key changes, removals and `confirm-dead` since the backup are kept. */
 function withMembersOf(backup: ClusterState, present: Durable): ClusterState {
   let state = backup;
   for (const node of Object.values(present.nodes)) {
@@ -61,8 +61,8 @@ function withMembersOf(backup: ClusterState, present: Durable): ClusterState {
 }
 
 /**
- * Leases never go back, and no epoch is granted twice. An owner that is cut off cannot report its lease, and may rely on it for a whole pause (O6): only
- * the present data knows that.
+ * Leases are never rolled back, and no epoch is granted twice. A partitioned owner cannot report its lease, yet may
+ * rely on it for a whole pause (O6). Only the current data records that.
  */
 function withLeasesOf(backup: ClusterState, present: Durable, now: number): ClusterState {
   const highestEpochs = { ...backup.durable.highestEpochs };
@@ -84,7 +84,7 @@ function withLeasesOf(backup: ClusterState, present: Durable, now: number): Clus
   return withDurable(state, { highestEpochs });
 }
 
-/** For a group that the backup lacks: as if it had left the document. */
+/** A record for a group that the backup lacks, as if it had been removed from the document. */
 function recordFor({ durable }: ClusterState, group: GroupRecord, now: number): GroupRecord {
   const name = freeName(group.name, new Set(Object.keys(durable.groups)));
   return { ...newGroup(name, now), ...(name === leaseName(group) ? {} : { id: leaseName(group) }) };
@@ -93,10 +93,10 @@ function recordFor({ durable }: ClusterState, group: GroupRecord, now: number): 
 function withLeaseOf(state: ClusterState, saved: GroupRecord, { lease, run, alone }: GroupRecord): ClusterState {
   const savedEpoch = saved.lease?.epoch ?? 0;
   if (lease === null || lease.epoch < savedEpoch) return withGroup(state, saved); // mutant: backup-drops-leases
-  // a move of the backup has arrived or was cancelled long ago
+  // A move in the backup has long since finished or been cancelled.
   const group: GroupRecord = { ...saved, lease, run, target: null, ...(alone === undefined ? {} : { alone }) };
   if (lease.released || lease.epoch === savedEpoch) return withGroup(state, group);
-  // what was granted after the backup goes on, as when its owner reports it (history.ts)
+  // A group granted after the backup keeps running, as if its owner had reported the lease (history.ts).
   const failures = withoutKeys(saved.failures, [lease.owner]);
   const granted = withGroup(state, { ...group, desired: 'started', pause: null, halt: null, failures });
   const owner = state.durable.nodes[lease.owner];

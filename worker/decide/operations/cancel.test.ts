@@ -20,9 +20,9 @@ const orderOf = (cluster: TestCluster) => {
 };
 const cancel = (cluster: TestCluster) => cluster.handle({ type: 'cancel', operation: 'op' });
 
-describe('what is taken back before the owner has let go', () => {
+describe('cancelling before the owner has released the group', () => {
   for (const kind of ['move', 'stop', 'standby'] as const)
-    test(`${kind}: the owner is ordered to release, then to run on`, () => {
+    test(`${kind}: the release order is withdrawn`, () => {
       const cluster = running(kind);
       equal(orderOf(cluster), 'release');
       equal(cancel(cluster).refused, undefined);
@@ -33,23 +33,23 @@ describe('what is taken back before the owner has let go', () => {
     });
 });
 
-describe('what is taken back when the owner has let go', () => {
+describe('cancelling after the owner has released the group', () => {
   for (const kind of ['move', 'stop'] as const)
-    test(`${kind}: the group goes where it would by itself`, () => {
+    test(`${kind}: normal placement applies`, () => {
       const cluster = running(kind);
       cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
       if (kind === 'stop') {
         equal(ended(cluster)?.state, 'succeeded');
-        match(cancel(cluster).refused?.detail ?? '', /no operation op is running/);
+        equal(cancel(cluster).refused?.code, 'operation-unknown');
         return;
       }
       equal(cancel(cluster).refused, undefined);
-      match(ended(cluster)?.progress ?? '', /where it would by itself/);
+      match(ended(cluster)?.progress ?? '', /normal placement/);
       equal(cluster.claim('alice').grants[0]?.epoch, 2, 'the first of its list again');
     });
 });
 
-describe('what cannot be taken back is refused, and goes on', () => {
+describe('cancelling is refused for', () => {
   test('a move that has arrived', () => {
     const cluster = running('move');
     cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
@@ -66,7 +66,7 @@ describe('what cannot be taken back is refused, and goes on', () => {
     equal(cluster.state.durable.operations.op?.state, 'running');
   });
 
-  test('what never was', () => {
+  test('an unknown operation', () => {
     equal(new TestCluster().handle({ type: 'cancel', operation: 'op' }).refused?.code, 'operation-unknown');
   });
 });

@@ -1,4 +1,4 @@
-/** Cancels an operation: what it has done by then stays, the rest is not done. */
+/** Cancels an operation. Completed steps are not undone. */
 
 import { drilledText } from '../../../messages/drill.ts';
 import { isUpcoming } from '../../../messages/operations.ts';
@@ -14,14 +14,14 @@ import { finish } from './operations.ts';
 export function onCancel(state: ClusterState, id: string, now: number): Outcome {
   const operation = state.durable.operations[id];
   if (operation === undefined) return refuse(state, 'operation-unknown', `no operation ${id} is running`);
-  const undone = takeBack(state, operation, now);
+  const undone = undo(state, operation, now);
   if ('refused' in undone) return refuse(state, 'not-possible', undone.refused);
   return finish(undone.state, { ...operation, state: 'cancelled', progress: undone.progress }, now);
 }
 
 type Undone = { readonly state: ClusterState; readonly progress: string } | { readonly refused: string };
 
-function takeBack(state: ClusterState, operation: Operation, now: number): Undone {
+function undo(state: ClusterState, operation: Operation, now: number): Undone {
   const { id, kind, group: name, node, drill, roundTrip, trial } = operation;
   if (isUpcoming(operation)) return { state, progress: 'it had not begun; nothing was changed' };
   if (trial !== undefined)
@@ -31,14 +31,14 @@ function takeBack(state: ClusterState, operation: Operation, now: number): Undon
   if (drill !== undefined) return { state, progress: `it ended early; until then ${drilledText(drill)}` };
   if (kind === 'standby') {
     const record = state.durable.nodes[node ?? ''];
-    if (record === undefined) return { refused: `${node} is no node any more` };
+    if (record === undefined) return { refused: `${node} is no longer a node` };
     return {
       state: withNode(state, { ...record, mode: 'ready' }),
-      progress: `${node} may run groups again; what has left it stays where it is`,
+      progress: `${node} may run groups again; groups that have moved away do not return`,
     };
   }
   const group = state.durable.groups[name ?? ''];
-  if (group === undefined) return { refused: `${name} is no group any more` };
+  if (group === undefined) return { refused: `${name} is no longer a group` };
   const owner = currentOwner(state, group, now);
   const isMoving = group.target?.operation === id && owner !== node;
   if (roundTrip !== undefined && !isMoving)
@@ -52,15 +52,15 @@ function takeBack(state: ClusterState, operation: Operation, now: number): Undon
         return { refused: `${name} has arrived on ${owner ?? node}; \`holdfast move ${name}\` moves it on` };
       return {
         state: withGroup(state, { ...group, target: null }),
-        progress: owner === undefined ? 'it goes where it would by itself' : `${owner} keeps it`,
+        progress: owner === undefined ? 'normal placement chooses its node' : `${owner} keeps it`,
       };
     case 'stop':
       return {
         state: withGroup(state, { ...group, desired: 'started' }),
-        progress: owner === undefined ? 'it is started where it would be by itself' : `${owner} keeps it`,
+        progress: owner === undefined ? 'it starts again on the best node' : `${owner} keeps it`,
       };
     case 'start':
-      return { refused: `a start is not taken back; \`holdfast group stop ${name}\` stops it` };
+      return { refused: `a start cannot be cancelled; \`holdfast group stop ${name}\` stops it` };
     default:
       return kind satisfies never;
   }

@@ -21,21 +21,21 @@ function cluster(abilities: Readonly<Record<string, readonly string[]>> = {}): C
 const drill = (all: ClusterWithAgents, forMs = MINUTE_MS, operation = 'op') =>
   all.handle({ type: 'drill', forMs, operation });
 
-/** The agent of the node tells this from now on. */
-function tells(all: ClusterWithAgents, node: string, told: Partial<DrillFindings> = {}): void {
+/** The node's agent reports this from now on. */
+function reports(all: ClusterWithAgents, node: string, findings: Partial<DrillFindings> = {}): void {
   const agent = all.agent(node);
   if (agent.told.abilities?.includes(DRILLS) !== true) return;
-  agent.told = { ...agent.told, drill: { id: 'op', forMs: 1_000, isOver: false, stops: [], ...told } };
+  agent.told = { ...agent.told, drill: { id: 'op', forMs: 1_000, isOver: false, stops: [], ...findings } };
 }
 
-/** Both have judged to the end. */
+/** Both owners have finished the drill. */
 function ends(all: ClusterWithAgents, stops: Partial<Record<string, DrillFindings['stops']>> = {}): Operation {
-  for (const node of ['alice', 'bob']) tells(all, node, { stops: stops[node] ?? [] });
+  for (const node of ['alice', 'bob']) reports(all, node, { stops: stops[node] ?? [] });
   all.round();
   let ended: Operation | undefined;
   for (const node of ['alice', 'bob']) {
-    tells(all, node, { isOver: true, stops: stops[node] ?? [] });
-    told(all, node);
+    reports(all, node, { isOver: true, stops: stops[node] ?? [] });
+    orderFor(all, node);
     ended = endOf(all) ?? ended;
   }
   if (ended === undefined) throw new Error('it has not ended');
@@ -45,8 +45,8 @@ function ends(all: ClusterWithAgents, stops: Partial<Record<string, DrillFinding
 const endOf = (all: ClusterWithAgents): Operation | undefined =>
   all.effects.flatMap((effect) => (effect.kind === 'operation' ? [effect.operation] : []))[0];
 
-/** What the coordinator tells the node of a drill. */
-function told(all: ClusterWithAgents, node: string): DrillOrder | undefined {
+/** The drill order that the node receives. */
+function orderFor(all: ClusterWithAgents, node: string): DrillOrder | undefined {
   const agent = all.agent(node);
   const leases = [...agent.groups].map(([group, { epoch }]) => ({ group, epoch }));
   return all.report(node, { ...agent.told, leases }).drill;
@@ -55,39 +55,40 @@ function told(all: ClusterWithAgents, node: string): DrillOrder | undefined {
 const running = (all: ClusterWithAgents) => all.state.durable.operations.op;
 
 describe('a drill', () => {
-  test('ends when every owner has judged to the end, with what each has found', () => {
+  test('ends with the results of all owners when they have finished', () => {
     const all = cluster();
     equal(drill(all).refused, undefined);
     all.runFor(MINUTE_MS);
-    equal(running(all)?.state, 'running', 'nobody has told yet');
+    equal(running(all)?.state, 'running', 'no owner has reported yet');
     const ended = ends(all);
     deepEqual(
       [ended.state, ended.drill?.groups],
       ['succeeded', { db: { verdict: 'goes-on', node: 'alice' }, web: { verdict: 'goes-on', node: 'bob' } }],
     );
-    match(ended.progress, /every group .* would have gone on/);
-    match(all.events.find(({ kind }) => kind === 'operation.finished')?.detail ?? '', /^drill succeeded: /);
+    match(ended.progress, /every group .* would have kept running/);
+    const { type, state } = all.events.find(({ code }) => code === 'operation.finished')?.params ?? {};
+    deepEqual([type, state], ['drill', 'succeeded']);
   });
 
-  test('names what would have stopped, when and why, and warns of it', () => {
+  test('warns of the groups that would have stopped, with time and cause', () => {
     const all = cluster();
     drill(all);
     const ended = ends(all, { alice: [{ group: 'db', afterMs: 12_400, silent: ['bob'] }] });
     equal(ended.state, 'failed');
-    equal(ended.progress, 'db would have stopped after 12s: bob did not promise to keep out');
+    equal(ended.progress, 'db would have stopped after 12s: bob gave no promise');
     equal(all.events.find(({ kind }) => kind === 'operation.finished')?.severity, 'warning');
   });
 
-  test('is told to every agent that can judge, for as long as it lasts, and to no other', () => {
+  test('is sent only to agents that support it, for as long as it lasts', () => {
     const all = cluster({ carol: [] });
-    equal(told(all, 'alice'), undefined);
+    equal(orderFor(all, 'alice'), undefined);
     drill(all);
     all.runFor(10 * SECOND_MS);
-    deepEqual(told(all, 'alice'), { id: 'op', leftMs: 50 * SECOND_MS, abstainers: ['alice', 'bob'] });
-    equal(told(all, 'carol'), undefined);
+    deepEqual(orderFor(all, 'alice'), { id: 'op', leftMs: 50 * SECOND_MS, abstainers: ['alice', 'bob'] });
+    equal(orderFor(all, 'carol'), undefined);
     all.handle({ type: 'cancel', operation: 'op' });
     match(endOf(all)?.progress ?? '', /ended early/);
-    equal(told(all, 'alice'), undefined);
+    equal(orderFor(all, 'alice'), undefined);
   });
 
   test('names voters that must not be lost, as their agents cannot abstain', () => {
@@ -96,21 +97,21 @@ describe('a drill', () => {
     deepEqual(ends(all).drill?.groups.db, { verdict: 'goes-on', node: 'alice', needs: ['bob'] });
   });
 
-  test('cannot tell of a group whose owner has an older agent', () => {
+  test('has no result for a group whose owner has an older agent', () => {
     const all = cluster({ bob: [] });
     drill(all);
     const ended = ends(all);
     equal(ended.state, 'failed');
-    equal(ended.progress, 'web cannot be told: the agent of bob is too old');
+    equal(ended.progress, 'web has no result: the agent of bob is too old');
   });
 
-  test('goes on through a restart of the coordinator', () => {
+  test('survives a restart of the coordinator', () => {
     const all = cluster();
     drill(all);
-    tells(all, 'alice', { stops: [{ group: 'db', afterMs: 5_000, silent: ['bob'] }] });
+    reports(all, 'alice', { stops: [{ group: 'db', afterMs: 5_000, silent: ['bob'] }] });
     all.round();
     all.restart();
-    tells(all, 'alice');
+    reports(all, 'alice');
     all.runFor(10 * SECOND_MS);
     equal(running(all)?.state, 'running');
     equal(
@@ -120,21 +121,21 @@ describe('a drill', () => {
     );
   });
 
-  test('has its findings also when the coordinator was away until after its end', () => {
+  test('keeps its results if a coordinator outage outlasts it', () => {
     const all = cluster();
     drill(all);
     all.now += 10 * MINUTE_MS;
     all.restart();
-    for (const node of ['alice', 'bob']) tells(all, node, { forMs: MINUTE_MS, isOver: true });
+    for (const node of ['alice', 'bob']) reports(all, node, { forMs: MINUTE_MS, isOver: true });
     let ended: Operation | undefined;
     for (const node of ['alice', 'bob']) {
-      told(all, node);
+      orderFor(all, node);
       ended = endOf(all) ?? ended;
     }
     deepEqual([ended?.state, ended?.drill?.groups.db?.verdict], ['succeeded', 'goes-on']);
   });
 
-  test('goes on through a planned move, and is over when nothing runs any more', () => {
+  test('continues through a planned move, and ends when no group runs', () => {
     const all = cluster();
     drill(all);
     all.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
@@ -146,7 +147,7 @@ describe('a drill', () => {
     equal(running(all), undefined);
   });
 
-  test('goes on when a node that runs nothing is lost', () => {
+  test('continues when an idle node is lost', () => {
     const all = cluster();
     drill(all);
     all.kill('carol');
@@ -155,7 +156,7 @@ describe('a drill', () => {
   });
 });
 
-test('a group is told of by its document where no lease decides', () => {
+test('the verdict follows from the document if it does not depend on a lease', () => {
   const all = settled({
     db: { on: ['alice'] },
     uplink: { on: ['alice'], requires: 'uplink' },
@@ -197,7 +198,7 @@ describe('a DRBD peer that is lost meanwhile freezes the writes', () => {
       has('bob', [copy('b', 'a', 'Connected')]);
       all.round();
       drill(all);
-      tells(all, 'alice');
+      reports(all, 'alice');
       all.runFor(5 * SECOND_MS);
       has('alice', [copy('a', 'b', 'Connecting')]);
       all.round();
@@ -207,7 +208,7 @@ describe('a DRBD peer that is lost meanwhile freezes the writes', () => {
     });
 });
 
-describe('a real failure breaks it off', () => {
+describe('a real failure aborts the drill', () => {
   const failures: Readonly<Record<string, (all: ClusterWithAgents) => void>> = {
     'an owner that is lost': (all) => all.kill('alice'),
     'a group that fails': (all) => all.fail('db'),
@@ -231,7 +232,7 @@ describe('a real failure breaks it off', () => {
         ended ??= endOf(all);
       }
       equal(ended?.state, 'cancelled');
-      match(ended?.progress ?? '', /broken off .* because something has failed: .*db/);
+      match(ended?.progress ?? '', /aborted .* because of a real failure: .*db/);
     });
 });
 
@@ -247,14 +248,14 @@ describe('refused', () => {
       /a drill is under way, first, .*holdfast op cancel first/,
     ],
     'too short to find anything': [cluster, 4_000, /a lease lasts 4s .* the shortest is 5s/],
-    'no groups': [() => settled({}), MINUTE_MS, /nobody runs a group/],
+    'no groups': [() => settled({}), MINUTE_MS, /no node runs a group/],
     'old agents': [() => cluster({ alice: [], bob: [] }), MINUTE_MS, /agents of alice and bob are too old/],
   };
   for (const [what, [make, forMs, why]] of Object.entries(refused))
     test(what, () => match(drill(make(), forMs).refused?.detail ?? '', why));
 });
 
-/** What the nodes are told, and where everything runs, in a story made from this seed. */
+/** The replies and placements of a random scenario. */
 function story(seed: number, withDrill: boolean): { told: unknown[]; drills: number } {
   const chance = random(seed);
   const all = cluster();
@@ -277,7 +278,7 @@ function story(seed: number, withDrill: boolean): { told: unknown[]; drills: num
     else if (what < 0.5) all.handle({ type: pick(['group-stop', 'group-start'] as const), group, operation });
     else if (what < 0.55) all.restart(`i${step}`);
     else if (what < 0.6 && all.place(group) !== '') all.fail(group);
-    if (withDrill) tells(all, node, { isOver: step % 3 === 0, stops: [{ group, afterMs: step }] });
+    if (withDrill) reports(all, node, { isOver: step % 3 === 0, stops: [{ group, afterMs: step }] });
     all.runFor(SECOND_MS);
     const { durable, volatile } = all.state;
     const { operations: _operations, ...rest } = durable;
@@ -286,7 +287,7 @@ function story(seed: number, withDrill: boolean): { told: unknown[]; drills: num
   return { told, drills };
 }
 
-test('nothing that is granted, renewed or stopped depends on a drill: the same stories with and without one', () => {
+test('a drill changes no grant, renewal or stop in random scenarios', () => {
   let drills = 0;
   for (let seed = 1; seed <= 5; seed++) {
     const drilled = story(seed, true);

@@ -1,6 +1,6 @@
 /**
- * Drills: would each group go on if the coordinator were away? For the time of a drill the agents judge their leases as if it were, and tell what they would
- * have stopped (node-agent/leases/keeper/drill.ts). Nothing that is granted, renewed or ordered depends on a drill: only `operations` know of it.
+ * A drill tests whether each group would survive a coordinator outage. Agents simulate one and report the groups they
+ * would have stopped (node-agent/leases/keeper/drill.ts). No grant, renewal or order depends on a drill.
  */
 
 import { drilledText, untold, wouldStop } from '../../../messages/drill.ts';
@@ -26,7 +26,7 @@ type Drill = Operation & { readonly drill: Drilled };
 
 const isDrill = (operation: Operation): operation is Drill => operation.drill !== undefined;
 
-const underWay = ({ operations }: Durable): Drill | undefined => Object.values(operations).find(isDrill);
+const activeDrill = ({ operations }: Durable): Drill | undefined => Object.values(operations).find(isDrill);
 
 const startOf = ({ startedAt }: Operation): number => Date.parse(startedAt);
 
@@ -36,14 +36,14 @@ export function onDrill(
   now: number,
 ): Outcome {
   const refused = (detail: string) => refuse(state, 'not-possible', detail);
-  const other = underWay(state.durable);
+  const other = activeDrill(state.durable);
   if (other !== undefined)
     return refused(
-      `a drill is under way, ${other.id}, and there is one at a time; \`holdfast op cancel ${other.id}\` ends it`,
+      `a drill is under way, ${other.id}, and only one can run at a time; \`holdfast op cancel ${other.id}\` ends it`,
     );
   if (state.durable.restored !== null)
     return refused(
-      'the coordinator’s data was restored, and nothing is granted before every node has reported: that is no time for a drill',
+      'the coordinator’s data was restored, and nothing is granted before every node has reported: run the drill after that',
     );
   const { leaseMs, renewMs } = timingOf(state);
   if (forMs < leaseMs + renewMs)
@@ -51,12 +51,12 @@ export function onDrill(
       `a lease lasts ${formatDuration(leaseMs)} without any answer, so a drill of ${formatDuration(forMs)} would find nothing; the shortest is ${formatDuration(leaseMs + renewMs)}`,
     );
   const configs = Object.values(state.durable.config?.groups ?? {});
-  const groups = Object.fromEntries(configs.map((config) => [config.name, outlook(state, config, now)]));
+  const groups = Object.fromEntries(configs.map((config) => [config.name, initialVerdict(state, config, now)]));
   const owners = configs.flatMap(({ name }) => (groups[name]?.verdict === 'unknown' ? (groups[name].node ?? []) : []));
   if (owners.length === 0)
-    return refused('nobody runs a group whose lease an outage could end, so there is nothing to find out');
+    return refused('no node runs a group whose lease an outage could end, so there is nothing to test');
   if (!owners.some((node) => supports(state.durable.nodes[node], DRILLS)))
-    return refused(`the agents of ${namesText([...new Set(owners)])} are too old to tell; upgrade them`);
+    return refused(`the agents of ${namesText([...new Set(owners)])} are too old for drills; upgrade them`);
   const judged = configs.flatMap(({ name }) => (groups[name]?.verdict === 'unknown' ? [name] : []));
   const drill: Drilled = { forMs, done: [], ...windowsOfGroups(state, judged), groups };
   const progress = progressText(drill, now);
@@ -66,8 +66,8 @@ export function onDrill(
   };
 }
 
-/** What can be said of a group before its owner has judged it. */
-function outlook(state: ClusterState, { name, everywhere, requires }: GroupConfig, now: number): DrilledGroup {
+/** The group's verdict before its owner has reported one. */
+function initialVerdict(state: ClusterState, { name, everywhere, requires }: GroupConfig, now: number): DrilledGroup {
   if (everywhere === true)
     return { verdict: 'goes-on', node: null, reason: 'it runs on each of its nodes, and needs no lease' };
   const group = state.durable.groups[name];
@@ -75,12 +75,12 @@ function outlook(state: ClusterState, { name, everywhere, requires }: GroupConfi
   if (node === undefined) return { verdict: 'idle', node: null };
   if (requires === 'uplink') {
     const { leaseMs, stopMs } = timingOf(state);
-    const reason = 'as its document wants (`requires: uplink`)';
+    const reason = 'as configured (`requires: uplink`)';
     return { verdict: 'stops', node, afterMs: leaseMs - stopMs, wanted: true, reason };
   }
   if (!supports(state.durable.nodes[node], DRILLS))
     return { verdict: 'unknown', node, reason: `the agent of ${node} is too old` };
-  return { verdict: 'unknown', node, reason: `${node} has told nothing` };
+  return { verdict: 'unknown', node, reason: `${node} has not reported yet` };
 }
 
 function progressText(drill: Drilled, began: number): string {
@@ -88,26 +88,26 @@ function progressText(drill: Drilled, began: number): string {
   return `as if the coordinator were away, until ${iso(began + drill.forMs)}${found}`;
 }
 
-/** For the reply to this node; undefined: there is no drill. */
+/** The drill order in the reply to this node, if a drill is running. */
 export function drillFor(state: ClusterState, node: string, now: number): DrillOrder | undefined {
-  const operation = underWay(state.durable);
+  const operation = activeDrill(state.durable);
   if (operation === undefined) return undefined;
   const { forMs } = operation.drill;
-  // the clock may have stepped since the beginning
+  // The clock may have stepped since the drill began.
   const leftMs = Math.min(forMs, Math.max(0, startOf(operation) + forMs - now));
   const after = (ms: number) => Object.keys(state.durable.nodes).filter((one) => abstentionDelayMs(state, one) === ms);
   const noticedMs = noticesOutageMs(timingOf(state));
   const afterMs = abstainAfterMs(state) ?? 0;
-  // an older agent knows no delay, and judges as if such voters did not abstain
+  // An older agent does not know the delay, and assumes that such voters never abstain.
   const isDelayed = afterMs > noticedMs && supports(state.durable.nodes[node], DELAYS_ABSTENTION);
   const delayed = isDelayed ? { delayed: { nodes: after(afterMs), afterMs } } : {};
   return { id: operation.id, leftMs, abstainers: after(noticedMs), ...delayed };
 }
 
 /**
- * The last step of every event, when everything else is decided: notes what an agent has found, and ends the drill when every owner has judged to the end, or
- * something really fails.
- * @param report left out: no node has reported.
+ * Runs last for every event. Records an agent's results, and ends the drill when every owner has finished or a real
+ * failure occurs.
+ * @param report undefined if the event is not a report.
  */
 export function followDrill(
   before: ClusterState,
@@ -115,17 +115,17 @@ export function followDrill(
   report: Report | undefined,
   now: number,
 ): Outcome {
-  const operation = underWay(state.durable);
+  const operation = activeDrill(state.durable);
   if (operation === undefined) return { state, effects: [] };
-  const told = report?.drill?.id === operation.id ? asPeopleSay(state.durable, report) : undefined;
-  const drill = told === undefined ? operation.drill : withFindings(before, state, operation, told, now);
+  const reported = report?.drill?.id === operation.id ? asPeopleSay(state.durable, report) : undefined;
+  const drill = reported === undefined ? operation.drill : withFindings(before, state, operation, reported, now);
   const next = advance(state, { ...operation, drill }, now);
   if (next.state !== 'running') return finish(state, next, now);
   if (next.progress === operation.progress && isEqual(drill, operation.drill)) return { state, effects: [] };
   return { state: withChanged(state, next), effects: [] };
 }
 
-/** What an agent would have stopped stays so, whoever runs the group later. */
+/** The verdict `stops` is final, even if the group changes its owner. */
 function withFindings(
   before: ClusterState,
   state: ClusterState,
@@ -150,15 +150,15 @@ function withFindings(
   }
   for (const { group: name, afterMs, silent = [] } of stops) {
     if (!isOpen(name)) continue;
-    const reason = silent.length === 0 ? undefined : `${namesText(silent)} did not promise to keep out`;
+    const reason = silent.length === 0 ? undefined : `${namesText(silent)} gave no promise`;
     groups[name] = { verdict: 'stops', node, afterMs, ...(reason === undefined ? {} : { reason }) };
   }
   return { ...drill, done: isOver && !drill.done.includes(node) ? [...drill.done, node] : drill.done, groups };
 }
 
 /**
- * A Primary that loses a peer writes nothing before the coordinator has noted it (placement/copies.ts), unless that peer abstains.
- * @param afterMs the time since the beginning.
+ * A DRBD Primary that loses a peer freezes writes until the coordinator records the loss, unless the peer abstains.
+ * @param afterMs the time since the drill began.
  */
 function frozenBy(
   before: ClusterState,
@@ -186,18 +186,18 @@ function frozenBy(
 function advance(state: ClusterState, operation: Drill, now: number): Operation {
   const { drill } = operation;
   const began = startOf(operation);
-  const mishap =
+  const failure =
     state.durable.restored !== null
       ? 'the coordinator’s data was restored'
       : Object.keys(drill.groups)
           .filter((name) => drill.groups[name]?.node !== null)
-          .map((name) => mishapOf(state, name, began))
+          .map((name) => failureOf(state, name, began))
           .find((what) => what !== undefined);
-  if (mishap !== undefined) {
-    const progress = `broken off after ${lasting(now - began)}, because something has failed: ${mishap}; until then ${drilledText(drill)}`;
+  if (failure !== undefined) {
+    const progress = `aborted after ${lasting(now - began)}, because of a real failure: ${failure}; until then ${drilledText(drill)}`;
     return { ...operation, state: 'cancelled', progress };
   }
-  const judges = Object.values(state.durable.groups).flatMap((group) => {
+  const owners = Object.values(state.durable.groups).flatMap((group) => {
     const owner = drill.groups[group.name] === undefined ? undefined : currentOwner(state, group, now);
     return owner === undefined ||
       !supports(state.durable.nodes[owner], DRILLS) ||
@@ -205,13 +205,13 @@ function advance(state: ClusterState, operation: Drill, now: number): Operation 
       ? []
       : [owner];
   });
-  if (judges.some((node) => !drill.done.includes(node))) return { ...operation, progress: progressText(drill, began) };
-  const isWell = wouldStop(drill).length + untold(drill).length === 0;
-  return { ...operation, state: isWell ? 'succeeded' : 'failed', progress: drilledText(drill) };
+  if (owners.some((node) => !drill.done.includes(node))) return { ...operation, progress: progressText(drill, began) };
+  const hasPassed = wouldStop(drill).length + untold(drill).length === 0;
+  return { ...operation, state: hasPassed ? 'succeeded' : 'failed', progress: drilledText(drill) };
 }
 
-/** What has really become of the group since then, if its owner has not given it back in order. */
-function mishapOf({ durable }: ClusterState, name: string, since: number): string | undefined {
+/** A real failure of the group since that time. An orderly release does not count. */
+function failureOf({ durable }: ClusterState, name: string, since: number): string | undefined {
   const { lease = null, failures = {} } = durable.groups[name] ?? {};
   const [failed] = Object.entries(failures).filter(([, { at }]) => at >= since);
   if (failed !== undefined) return `${name} on ${failed[0]}`;

@@ -53,7 +53,7 @@ test('a group that follows it and does not start there is a finding, and both re
   deepEqual(cluster.places, { db: 'alice', web: 'alice' });
 });
 
-test('the other node cannot start it: that is the finding, and the group runs at home', () => {
+test('a failed start on the target is a finding, and the group returns', () => {
   const cluster = Cluster.settled({ db: { on: ['carol', 'bob', 'alice'] } });
   cluster.handle({ type: 'move', group: 'db', to: 'alice', operation: 'first' });
   cluster.runFor(SOON_MS);
@@ -64,15 +64,15 @@ test('the other node cannot start it: that is the finding, and the group runs at
   equal(cluster.place('db'), 'alice', 'not on carol, which took it over');
 });
 
-for (const mishap of ['fail', 'kill'] as const)
-  test(`it does not stay up there (${mishap}): a finding`, () => {
+for (const fault of ['fail', 'kill'] as const)
+  test(`a group that does not stay up on the target (${fault}) is a finding`, () => {
     const cluster = away();
-    cluster[mishap](mishap === 'fail' ? 'db' : 'bob');
+    cluster[fault](fault === 'fail' ? 'db' : 'bob');
     cluster.runFor(STAY_MS + TAKEOVERS_MS);
     match(cluster.outcome(), /^failed: db did not stay up on bob.* db is on alice$/);
   });
 
-test('its home is lost meanwhile: the group stays where it runs', () => {
+test('the group stays on the target if its original node is lost', () => {
   const cluster = away();
   cluster.kill('alice');
   cluster.runLong(STAY_MS + DRILL_PATIENCE_MS);
@@ -80,14 +80,14 @@ test('its home is lost meanwhile: the group stays where it runs', () => {
   deepEqual(cluster.log, ['-db alice', '+db bob']);
 });
 
-test('the coordinator restarts meanwhile: the drill goes on', () => {
+test('the drill survives a restart of the coordinator', () => {
   const cluster = away();
   cluster.restart();
   cluster.runFor(STAY_MS + SOON_MS);
   deepEqual([cluster.operation().state, cluster.log], ['succeeded', THERE_AND_BACK]);
 });
 
-test('what an operator orders meanwhile wins, and the drill does not move the group back', () => {
+test('an operator’s command overrides the drill, which does not move the group back', () => {
   const orders = [
     [{ type: 'move', group: 'db', to: 'carol', operation: 'mine' }, 'carol'],
     [{ type: 'group-stop', group: 'db', operation: 'mine' }, ''],
@@ -119,7 +119,7 @@ test('a drill may be scheduled', () => {
   deepEqual([cluster.operation().state, cluster.log], ['succeeded', THERE_AND_BACK]);
 });
 
-test('a follower that the document keeps off the other node is no reason to interrupt anything', () => {
+test('a drill is refused if the document keeps a colocated group off the target', () => {
   const cluster = Cluster.settled({ db: {}, web: { with: ['db'], on: ['alice'] } });
   match(cluster.handle({ ...order, operation: 'op' }).refused?.detail ?? '', /web runs with db and could not follow/);
 });
@@ -144,7 +144,7 @@ test('a coordinator that was away for hours does not interrupt the group again',
   cluster.now += 6 * 3_600_000;
   cluster.restart();
   cluster.runFor(TAKEOVERS_MS);
-  match(cluster.outcome(), /^failed: it could not move back: its time was over/);
+  match(cluster.outcome(), /^failed: it could not move back: the coordinator missed the deadline/);
   equal(cluster.place('db'), 'bob');
 });
 

@@ -1,6 +1,6 @@
 /**
- * The drill of a group: moves it to another node, watches it there, moves it back, and keeps what it measured as the operation's report. The
- * coordinator runs all of it, so the group also returns if the command that began the drill has ended.
+ * A group drill moves the group to another node, monitors it there, moves it back, and records the timings. The
+ * coordinator drives every step, so the group returns even if the command line has exited.
  */
 
 import { unwellIn } from '../../../messages/checks.ts';
@@ -21,12 +21,12 @@ import { groupState } from '../status/group-state.ts';
 import { onHarmlessMove, onMove, refusalByDocument } from './move.ts';
 import { advance, finish } from './operations.ts';
 
-/** A group that follows the drilled one finds its node within this time, or has none. */
+/** A dependent group that is still waiting after this time is assumed to have no node. */
 const PLACED_WITHIN_MS = 30_000;
 
 type Drill = Operation & { readonly roundTrip: RoundTrip };
 
-function underWay({ durable }: ClusterState): Drill[] {
+function activeDrills({ durable }: ClusterState): Drill[] {
   return Object.values(durable.operations).filter((one): one is Drill => one.roundTrip !== undefined && isAtWork(one));
 }
 
@@ -42,7 +42,7 @@ export function onGroupDrill(
 ): Outcome {
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
-  const other = underWay(state).find((one) => one.group === group.name);
+  const other = activeDrills(state).find((one) => one.group === group.name);
   if (other !== undefined)
     return refuse(
       state,
@@ -50,13 +50,9 @@ export function onGroupDrill(
       `a drill of ${group.name} is under way; \`holdfast op wait ${other.id}\` follows it`,
     );
   const home = currentOwner(state, group, now);
-  const trouble = troubleOf(state, group, now);
-  if (home === undefined || trouble !== undefined)
-    return refuse(
-      state,
-      'not-possible',
-      `${trouble ?? `${group.name} runs nowhere`}; a drill needs a group that runs well`,
-    );
+  const problem = problemOf(state, group, now);
+  if (home === undefined || problem !== undefined)
+    return refuse(state, 'not-possible', `${problem ?? `${group.name} runs nowhere`}; a drill needs a healthy group`);
   const moved = onHarmlessMove(state, group, { to, operation: id }, now);
   const operation = moved.state.durable.operations[id];
   if (moved.refused !== undefined || operation === undefined) return moved;
@@ -71,21 +67,21 @@ function dependantsOf(state: ClusterState, name: string, found = new Set<string>
   return found;
 }
 
-/** What keeps the group from running well; undefined: nothing. */
-function troubleOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+/** Why the group is unhealthy, or undefined if it is healthy. */
+function problemOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   const where = owner === undefined ? '' : ` on ${owner}`;
   const { state: shown, reason } = groupState(state, group, now);
   if (shown !== 'running') return `${group.name} is ${shown}${where}${because(reason)}`;
-  const unwell = unwellIn(group.run?.resources ?? []);
-  return unwell === undefined ? undefined : `${group.name} runs${where}, but ${unwell}`;
+  const unhealthy = unwellIn(group.run?.resources ?? []);
+  return unhealthy === undefined ? undefined : `${group.name} runs${where}, but ${unhealthy}`;
 }
 
 export function followGroupDrills(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
-  for (const { id } of underWay(before)) {
-    // one phase may end in the same event in which it began
+  for (const { id } of activeDrills(before)) {
+    // A phase may begin and end in the same event.
     for (let drill = drillOf(state, id); drill !== undefined; ) {
       const outcome = follow(state, drill, now);
       state = outcome.state;
@@ -97,19 +93,18 @@ export function followGroupDrills(before: ClusterState, now: number): Outcome {
   return { state, effects };
 }
 
-const drillOf = (state: ClusterState, id: string) => underWay(state).find((one) => one.id === id);
+const drillOf = (state: ClusterState, id: string) => activeDrills(state).find((one) => one.id === id);
 
 function follow(state: ClusterState, drill: Drill, now: number): Outcome {
   const group = state.durable.groups[drill.group ?? ''];
-  const brokenOff = (why: string) =>
-    finish(state, { ...drill, state: 'cancelled', progress: `broken off: ${why}` }, now);
-  if (state.durable.restored !== null) return brokenOff('the coordinator’s data was restored');
+  const abort = (why: string) => finish(state, { ...drill, state: 'cancelled', progress: `aborted: ${why}` }, now);
+  if (state.durable.restored !== null) return abort('the coordinator’s data was restored');
   if (group === undefined || state.durable.config?.groups[group.name] === undefined)
-    return brokenOff('the group is no longer in the configuration');
-  if (group.desired === 'stopped') return brokenOff(`somebody has stopped ${group.name}`);
+    return abort('the group is no longer in the configuration');
+  if (group.desired === 'stopped') return abort(`an operator has stopped ${group.name}`);
   if (group.target !== null && group.target.operation !== drill.id)
-    return brokenOff(`another operation moves ${group.name} to ${group.target.node}`);
-  if (state.durable.nodes[drill.node ?? '']?.mode === 'standby') return brokenOff(`somebody has drained ${drill.node}`);
+    return abort(`another operation moves ${group.name} to ${group.target.node}`);
+  if (state.durable.nodes[drill.node ?? '']?.mode === 'standby') return abort(`an operator has drained ${drill.node}`);
   const { phase } = drill.roundTrip;
   if (phase === 'out' || phase === 'back') return followMove(state, drill, group, now);
   return isVouchedFor(state, now) ? followStay(state, drill, group, now) : { state, effects: [] };
@@ -118,8 +113,8 @@ function follow(state: ClusterState, drill: Drill, now: number): Outcome {
 function followMove(state: ClusterState, drill: Drill, group: GroupRecord, now: number): Outcome {
   const { roundTrip } = drill;
   const { state: how, progress } = advance(state, drill, now);
-  if (how === 'running' && now >= patientUntil(drill)) {
-    const finding = `the move to ${drill.node} has not arrived within ${lasting(DRILL_PATIENCE_MS)}, and goes on without the drill: ${progress}`;
+  if (how === 'running' && now >= deadlineOf(drill)) {
+    const finding = `the move to ${drill.node} has not arrived within ${lasting(DRILL_PATIENCE_MS)}, and continues without the drill: ${progress}`;
     return end(state, drill, [...roundTrip.findings, finding], currentOwner(state, group, now), now);
   }
   if (how === 'running')
@@ -144,7 +139,7 @@ function followMove(state: ClusterState, drill: Drill, group: GroupRecord, now: 
   return changed(state, drill, progress, { ...next, moves: [...next.moves, move], findings });
 }
 
-/** Waits until the group and those that depend on it are up and the stay is over. Then it moves the group back, or ends the drill. */
+/** Waits for the end of the stay, and for the group and its dependants to be up. Then moves back, or ends the drill. */
 function followStay(state: ClusterState, drill: Drill, group: GroupRecord, now: number): Outcome {
   const { phase, stayMs, home, along } = drill.roundTrip;
   const since = Date.parse(drill.roundTrip.since);
@@ -157,19 +152,19 @@ function followStay(state: ClusterState, drill: Drill, group: GroupRecord, now: 
     );
   const stayUntil = phase === 'away' && found.size === 0 ? since + stayMs : since;
   if (now < stayUntil) return going(`${group.name} runs on ${owner}, and moves back at ${iso(stayUntil)}`);
-  const hasTime = now < patientUntil(drill);
+  const hasTime = now < deadlineOf(drill);
   const others = along
     .flatMap((name) => state.durable.groups[name] ?? [])
     .filter(({ desired }) => desired === 'started');
   const coming = [group, ...others].filter((one) => isComingUp(one, now - Math.max(since, group.since)));
   if (coming.length > 0 && hasTime) return going(`waiting for ${coming.map(({ name }) => name).join(', ')} to come up`);
-  const unwell = [...(found.size === 0 ? [group] : []), ...others.filter(({ shown }) => !isServed(shown))];
-  for (const trouble of unwell.flatMap((one) => troubleOf(state, one, now) ?? [])) found.add(trouble);
+  const unhealthy = [...(found.size === 0 ? [group] : []), ...others.filter(({ shown }) => !isServed(shown))];
+  for (const problem of unhealthy.flatMap((one) => problemOf(state, one, now) ?? [])) found.add(problem);
   if (phase === 'home' || owner === home || owner === undefined) return end(state, drill, [...found], owner, now);
   const back = onMove(state, group, { to: home, operation: drill.id }, now);
   if (!hasTime) {
-    // hours later, nobody expects another interruption
-    const why = back.refused?.detail ?? 'its time was over before the coordinator got to it';
+    // Hours later, nobody expects another interruption.
+    const why = back.refused?.detail ?? 'the coordinator missed the deadline';
     return end(state, drill, [...found, `it could not move back: ${why}`], owner, now);
   }
   if (back.refused !== undefined) return going(`waiting to move back: ${back.refused.detail}`);
@@ -182,7 +177,7 @@ function isComingUp({ shown }: GroupRecord, afterMs: number): boolean {
   return shown === 'waiting' ? afterMs < PLACED_WITHIN_MS : !isServed(shown) && shown !== 'failed';
 }
 
-function patientUntil({ roundTrip: { phase, since, stayMs } }: Drill): number {
+function deadlineOf({ roundTrip: { phase, since, stayMs } }: Drill): number {
   return Date.parse(since) + (phase === 'away' ? stayMs : 0) + DRILL_PATIENCE_MS;
 }
 
@@ -201,13 +196,13 @@ function changed(state: ClusterState, drill: Drill, progress: string, roundTrip 
   return { state: isSame ? state : withChanged(state, { ...drill, progress, roundTrip }), effects: [] };
 }
 
-/** When a stay or a wait is over. */
+/** The future deadlines of all group drills. */
 export function groupDrillTimes(state: ClusterState, now: number): number[] {
-  return underWay(state)
+  return activeDrills(state)
     .flatMap((drill) => {
       const since = Date.parse(drill.roundTrip.since);
       const changedAt = Math.max(since, state.durable.groups[drill.group ?? '']?.since ?? since);
-      return [since + drill.roundTrip.stayMs, changedAt + PLACED_WITHIN_MS, patientUntil(drill)];
+      return [since + drill.roundTrip.stayMs, changedAt + PLACED_WITHIN_MS, deadlineOf(drill)];
     })
     .filter((at) => at > now);
 }

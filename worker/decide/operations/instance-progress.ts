@@ -1,4 +1,4 @@
-/** How far an operator's command about a group that runs everywhere has come. */
+/** The progress of an operation on an `everywhere` group. */
 
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';

@@ -1,4 +1,4 @@
-/** Begins the planned move of a group, or says why it cannot move. */
+/** Starts or refuses the planned move of a group. */
 
 import { interruptionText } from '../../../messages/events/groups.ts';
 import { reasonText } from '../../../messages/reasons.ts';
@@ -25,7 +25,7 @@ import { strandedByMove } from './stranded.ts';
 
 type Move = Pick<Extract<CoordinatorEvent, { type: 'move' }>, 'to' | 'operation' | 'acceptsLoss'>;
 
-/** Refuses a move that the document rules out, whatever state the cluster is in. Undefined: it allows the move. */
+/** Refuses a move that the document rules out, regardless of the cluster's state. */
 export function refusalByDocument(state: ClusterState, name: string, to: string | null): Outcome | undefined {
   const { nodes = [], groups = {} } = state.durable.config ?? {};
   if (runsEverywhere(state, name))
@@ -44,11 +44,11 @@ function cannotTake(
   state: ClusterState,
   group: string,
   node: string,
-  against: readonly Reason[],
+  violations: readonly Reason[],
   to: string | null,
 ): Outcome {
-  const why = against.map((reason) => reasonText(reason, { group, node })).join('; ');
-  return refuse(state, 'not-possible', `${node} cannot take ${group}: it ${why}${instead(against, to)}`);
+  const why = violations.map((reason) => reasonText(reason, { group, node })).join('; ');
+  return refuse(state, 'not-possible', `${node} cannot take ${group}: it ${why}${adviceText(violations, to)}`);
 }
 
 export function onMove(
@@ -64,8 +64,8 @@ export function onMove(
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
   const owner = currentOwner(state, group, now);
-  const first = inTheWay(state, group, now);
-  if (first !== undefined) return refuse(state, 'not-possible', first);
+  const blocker = inTheWay(state, group, now);
+  if (blocker !== undefined) return refuse(state, 'not-possible', blocker);
   if (group.desired === 'stopped')
     return refuse(state, 'not-possible', `${group.name} is stopped; \`holdfast group start ${group.name}\` first`);
   if (group.target !== null)
@@ -88,18 +88,18 @@ export function onMove(
     return refuse(
       state,
       'not-possible',
-      `no other node can take ${group.name}: ${others.length === 0 ? 'its `on` list names only its owner' : why}${instead(others[0]?.reasons, to)}`,
+      `no other node can take ${group.name}: ${others.length === 0 ? 'its `on` list names only its owner' : why}${adviceText(others[0]?.reasons, to)}`,
     );
   }
   if (acceptsLoss === true && owner !== undefined && target !== owner)
     return refuse(
       state,
       'not-possible',
-      `${owner} has ${group.name}, and its copy is the newest: let ${target} catch up, or let ${owner} lose the lease first; newer writes are only given up when nobody has the group`,
+      `${owner} has ${group.name}, and its replica is the newest: let ${target} catch up, or let ${owner} lose the lease first; newer writes are only given up when nobody has the group`,
     );
   if (target === owner) return refuse(state, 'not-possible', `${group.name} already runs on ${target}`);
   const loss = acceptsLoss === undefined ? {} : { acceptsLoss };
-  // who accepts a loss has decided on this node, whatever has failed there before
+  // Accepting a loss selects this node, regardless of earlier failures there.
   const failures =
     acceptsLoss === true && databasesOf(state, group.name).length > 0
       ? withoutKeys(group.failures, [target])
@@ -109,11 +109,11 @@ export function onMove(
     failures,
     target: { node: target, operation: id, aboveEpoch: group.lease?.epoch ?? 0, ...loss },
   };
-  const against = objections(state, aimed, target, now, { asked: true, outlook: outlookOf(state, now) }).filter(
+  const violations = objections(state, aimed, target, now, { asked: true, outlook: outlookOf(state, now) }).filter(
     (reason) => acceptsLoss === undefined || !endsWithStart(state, group, target, reason, now),
   );
-  if (against.length > 0) return cannotTake(state, group.name, target, against, to);
-  // for instance, a database that recovers begins anew
+  if (violations.length > 0) return cannotTake(state, group.name, target, violations, to);
+  // A move interrupts a long start: a database's crash recovery, for example, starts over.
   const { run, lease } = group;
   const interrupts = run?.state === 'starting' && run.epoch === lease?.epoch ? run.reason : undefined;
   const about = { group: group.name, node: target };
@@ -125,7 +125,7 @@ export function onMove(
   };
 }
 
-/** C7: restored data may hold a consent to a loss that has been used since. It does not cover the writes after that. */
+/** C7: restored data may hold a consent to data loss that was already used. It does not cover later writes. */
 export function dropAcceptedLosses(before: ClusterState, now: number): Outcome {
   const { restored, groups, operations } = before.durable;
   if (restored === null) return { state: before, effects: [] };
@@ -141,13 +141,13 @@ export function dropAcceptedLosses(before: ClusterState, now: number): Outcome {
   });
 }
 
-/** True if the node's instance only waits for standbys to detach, which the accepted loss ends, and the reason is that it does not run. */
+/** True if the violation only stems from an instance that waits for standbys to detach. Accepting a loss ends that. */
 function endsWithStart(state: ClusterState, { name }: GroupRecord, node: string, reason: Reason, now: number): boolean {
   const isHeld = databasesOf(state, name).some((database) => startHeldFor(state, database, node, now).length > 0);
   return isHeld && hasCode(reason, 'not-promotable', ...UNMET);
 }
 
-/** The same, but refused if a group that runs `with` this one could not follow it. */
+/** Like {@link onMove}, but refused if the move would leave another group without a node. */
 export function onHarmlessMove(state: ClusterState, group: GroupRecord, move: Move, now: number): Outcome {
   const moved = onMove(state, group, move, now);
   const to = moved.refused === undefined ? moved.state.durable.groups[group.name]?.target?.node : undefined;
@@ -155,8 +155,8 @@ export function onHarmlessMove(state: ClusterState, group: GroupRecord, move: Mo
   return stranded === undefined ? moved : refuse(state, 'not-possible', stranded);
 }
 
-/** The first advice there is for these reasons. */
-function instead(against: readonly Reason[] | undefined, to: string | null): string {
-  const advice = (against ?? []).map((reason) => adviceFor(reason, to)).find((text) => text !== undefined);
+/** The advice for the first violation that has any. */
+function adviceText(violations: readonly Reason[] | undefined, to: string | null): string {
+  const advice = (violations ?? []).map((reason) => adviceFor(reason, to)).find((text) => text !== undefined);
   return advice === undefined ? '' : `; ${advice}`;
 }

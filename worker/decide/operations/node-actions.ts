@@ -82,12 +82,12 @@ export function onRekey(state: ClusterState, node: NodeRecord, publicKey: string
   };
 }
 
-/** C7: when its membership changed now; later than its last change, also if the clock has stepped back. */
+/** C7: the timestamp of a membership change. It always increases, even if the clock has stepped back. */
 function changedAfter(node: NodeRecord, now: number): number {
   return Math.max(now, memberSince(node) + 1);
 }
 
-/** Another machine joins under this name, without the promises of the one before. */
+/** Excludes the node as a voter: a new machine with this name does not know its predecessor's promises. */
 export function withBarred(before: ClusterState, name: string): ClusterState {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
@@ -120,13 +120,13 @@ export function onReady(state: ClusterState, record: NodeRecord, now: number): O
 }
 
 /** O6: a removed node cannot report that it has stopped a paused group, so others wait until the pause ends. */
-function ofPaused(state: ClusterState, owned: readonly string[], now: number): string {
+function pausedText(state: ClusterState, owned: readonly string[], now: number): string {
   const paused = Object.values(state.durable.groups).filter(
     ({ name, lease }) => owned.includes(name) && lease?.rest !== undefined,
   );
   if (paused.length === 0) return '';
   if (paused.some(({ lease }) => isAbandoned(lease)))
-    return '; what it left running, only after `holdfast confirm-dead`';
+    return '; groups that it left running, only after `holdfast confirm-dead`';
   const until = now + Math.max(...paused.map((group) => remainingMs(state, group, now)));
   return `; ${paused.map(({ name }) => name).join(', ')} not before ${iso(until)}, because of a pause: end that first`;
 }
@@ -140,10 +140,10 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
     return refuse(
       state,
       'node-owns-groups',
-      `${name} runs ${owned.join(', ')}; \`holdfast node drain ${name}\` moves them away first, --force removes it now (its groups move when its leases have run out${ofPaused(state, owned, now)})`,
+      `${name} runs ${owned.join(', ')}; \`holdfast node drain ${name}\` moves them away first, --force removes it now (its groups move when its leases have expired${pausedText(state, owned, now)})`,
     );
   const forgotten = { maintenance: null, lost: false, refusals: [], lacks: [], copies: [] };
-  // what it has stopped needs no proof of its death
+  // Stopped instances need no `confirm-dead`.
   const stopped = Object.keys(state.durable.groups).filter((group) => !unleased.includes(group));
   return {
     state: withNode(withoutInstances(withWriterCopies(state, name), name, stopped), {
@@ -156,7 +156,7 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
   };
 }
 
-/** Groups that this node has, or may still have. */
+/** The groups that the node owns, or may still own. */
 function ownedGroups(state: ClusterState, node: string, now: number): string[] {
   return Object.values(state.durable.groups)
     .filter((group) => currentOwner(state, group, now) === node)
@@ -164,17 +164,17 @@ function ownedGroups(state: ClusterState, node: string, now: number): string[] {
 }
 
 /**
- * Proof of death, by the word of an operator. Refused while the node reports, except for leases of an earlier incarnation, and for those that a removed node
- * had.
+ * An operator confirms that a node is off. Refused while the node reports, except for the leases of an earlier
+ * incarnation or of a removed node.
  */
 export function onConfirmDead(before: ClusterState, record: NodeRecord, now: number): Outcome {
   const { name } = record;
   const live = before.volatile.nodes[name];
-  const alive = live !== undefined && !record.removed && isHeard(before, live, now);
+  const alive = live !== undefined && !record.removed && isInContact(before, live, now);
   const isDead = ({ owner, incarnation }: EarlierOwner) =>
     owner === name && !(alive && incarnation === live.incarnation);
   const groups = Object.values(before.durable.groups);
-  // also expired leases: the owner may have gone on by promises
+  // Includes expired leases, because the owner may have kept running on promises.
   const owned = groups.filter(({ lease }) => lease !== null && !lease.released && isDead(lease));
   const formerly = groups.filter(({ lease }) => earlierOwnersOf(lease).some(isDead));
   const unleased = alive ? [] : groupsOn(before, name);
@@ -190,7 +190,7 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   let state = withoutInstances(before, name, unleased);
   for (const { name: its } of owned) {
     const group = state.durable.groups[its];
-    // said twice, it does not let the wait begin anew
+    // Repeating the command does not restart the wait.
     if (group === undefined || group.lease === null || group.lease.provenDeadAt !== null || freeAtOnce(group.lease))
       continue;
     state = withLease(state, group, { provenDeadAt: now });
@@ -208,12 +208,12 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   return { state, effects: [event(now, 'node.declared-dead', facts)] };
 }
 
-/** Stands for a node that this data never knew: a lost coordinator may have removed it while others abstain for it (A5). */
+/** A placeholder for an unknown node: a lost coordinator may have removed it while others abstain for it (A5). */
 export function formerMember(name: string): NodeRecord {
   return { ...newNode(name, '', 0), removed: true };
 }
 
-function isHeard(state: ClusterState, { ended, lastSeenAt }: NodeLive, now: number): boolean {
+function isInContact(state: ClusterState, { ended, lastSeenAt }: NodeLive, now: number): boolean {
   const { renewMs, retries, retryMs } = timingOf(state);
   return ended === null && now - lastSeenAt <= renewMs + retries * retryMs; // mutant: proof-true
 }
@@ -225,7 +225,7 @@ function withDead(
   now: number,
 ): ClusterState {
   const known = [...incarnations, ...deadIncarnations(record)];
-  // '': nobody has heard of the node, so any incarnation that reports is a new one
+  // '' means that no incarnation is known, so any that reports is new.
   const [incarnation = '', ...others] = new Set(known.flatMap((one) => one || []));
   const live = before.volatile.nodes[record.name];
   const state = withNode(before, {
@@ -237,17 +237,17 @@ function withDead(
   return withLive(state, record.name, { ...live, ended: 'declared-dead', epochsKnown: false, rival: null });
 }
 
-/** Which groups are free now, and what keeps the others: a pause, or the owner before an unconfirmed lease. */
+/** The groups that are now free, and the blocker of each other: a pause, or the owner before an unconfirmed lease. */
 function freedGroups(state: ClusterState, owned: readonly string[], now: number) {
   const freed: string[] = [];
-  const kept: string[] = [];
+  const blocked: string[] = [];
   for (const name of owned) {
     const group = state.durable.groups[name];
-    const bar = group === undefined ? undefined : startBlocker(state, group, now);
+    const blocker = group === undefined ? undefined : startBlocker(state, group, now);
     const voters = group === undefined ? null : eligibleVoters(group.lease);
-    if (bar !== undefined) kept.push(requiredFirst(name, bar) ?? name);
+    if (blocker !== undefined) blocked.push(requiredFirst(name, blocker) ?? name);
     else if (voters === null) freed.push(name);
-    else kept.push(`${name} is not free yet: ${unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null))}`);
+    else blocked.push(`${name} is not free yet: ${unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null))}`);
   }
-  return { freed, blocked: kept };
+  return { freed, blocked };
 }

@@ -1,4 +1,4 @@
-/** Progress and end of operations, by the state of groups and nodes. */
+/** Derives the progress and result of operations from the state of groups and nodes. */
 
 import { isAtWork } from '../../../messages/operations.ts';
 import { reasonText } from '../../../messages/reasons.ts';
@@ -28,7 +28,7 @@ export function endOperations(before: ClusterState, now: number): Outcome {
   let operations = before.durable.operations;
   const effects: Effect[] = [];
   for (const operation of Object.values(operations)) {
-    // the drill of a group follows its own moves
+    // A group drill tracks its own moves.
     if (!isAtWork(operation) || operation.roundTrip !== undefined) continue;
     const next = advance(before, operation, now);
     if (next.state === operation.state && next.progress === operation.progress) continue;
@@ -43,10 +43,10 @@ export function endOperations(before: ClusterState, now: number): Outcome {
   return { state: withDurable(before, { operations }), effects };
 }
 
-/** What is kept and told of an operation that is over. */
+/** The record and the event of a finished operation. */
 function endOf(operation: Operation, now: number): Effect[] {
   const { id, kind, state, progress, group, node, drill, roundTrip, trial } = operation;
-  // what a drill finds is no failure yet
+  // A failed coordinator drill is only a warning, because no service has failed.
   const severity = state !== 'failed' ? 'info' : drill === undefined ? 'error' : 'warning';
   const about = { group: group ?? undefined, node: node ?? undefined };
   const type = trial !== undefined ? 'trial' : (drill ?? roundTrip) !== undefined ? 'drill' : kind;
@@ -61,7 +61,7 @@ function endOf(operation: Operation, now: number): Effect[] {
 export function finish(state: ClusterState, ended: Operation, now: number): Outcome {
   const operations = withoutKeys(state.durable.operations, [ended.id]);
   const { generation, restored } = state.durable;
-  // C7: a copy from before would still roll back, or begin the operation; by the generation the nodes show it to be older
+  // C7: an older copy would still roll back or start the operation. A new generation lets nodes expose it as stale.
   const outdates = (ended.trial ?? ended.scheduled) !== undefined && restored === null;
   return {
     // mutant: confirmation-keeps-generation
@@ -70,7 +70,7 @@ export function finish(state: ClusterState, ended: Operation, now: number): Outc
   };
 }
 
-/** The operation as groups and nodes stand now: with its progress, or with its end. */
+/** The operation with its current progress or result. */
 export function advance(state: ClusterState, operation: Operation, now: number): Operation {
   const ended = (outcome: 'succeeded' | 'failed', progress: string): Operation => ({
     ...operation,
@@ -89,9 +89,9 @@ export function advance(state: ClusterState, operation: Operation, now: number):
     const unleased =
       lostSince(state, operation.node ?? '', now) === undefined ? instancesOn(state, operation.node ?? '', now) : [];
     if (left.length + unleased.length === 0) return ended('succeeded', `${operation.node} runs nothing`);
-    const resting = maintenance(state, operation.node ?? '', now);
-    return resting !== null
-      ? { ...operation, progress: restingText(operation.node ?? '', resting) }
+    const window = maintenance(state, operation.node ?? '', now);
+    return window !== null
+      ? { ...operation, progress: maintenanceText(operation.node ?? '', window) }
       : {
           ...operation,
           progress: `waiting for ${[...left.map((group) => heldText(state, group, now)), ...unleased].join(', ')}`,
@@ -117,8 +117,8 @@ export function advance(state: ClusterState, operation: Operation, now: number):
       if (group.desired === 'started') return ended('failed', 'the group was started again meanwhile');
       if (owner !== undefined) return going(silence ?? `${owner} is stopping it`);
       return (
-        unheardOwner(state, group, now, going, (why) => ended('failed', why)) ??
-        ended('succeeded', `${stoppedText(group)}${takenAlong(state, group)}`)
+        silentOwnerProgress(state, group, now, going, (why) => ended('failed', why)) ??
+        ended('succeeded', `${stoppedText(group)}${followersText(state, group)}`)
       );
     case 'start':
       if (group.desired === 'stopped') return ended('failed', 'the group was stopped again meanwhile');
@@ -153,8 +153,8 @@ export function advance(state: ClusterState, operation: Operation, now: number):
   }
 }
 
-/** Of a stop, when the lease has expired: may the owner still run the group by promises? Undefined: it does not. */
-function unheardOwner(
+/** The progress of a stop after lease expiry, if the owner may still run the group on promises. */
+function silentOwnerProgress(
   state: ClusterState,
   group: GroupRecord,
   now: number,
@@ -166,22 +166,24 @@ function unheardOwner(
   const voters = promisingNodes(state, group, now);
   if (voters.length > 0)
     return going(
-      `${lease.owner} has to hear of it: it runs the group, unheard, by the promise of ${voters.join(', ')}`,
+      `${lease.owner} has not received the order: it still runs the group on the promise of ${voters.join(', ')}`,
     );
-  // the owner needs the promise of every voter, and a voter that reports would name its promise
-  const tells = lease.voters.names.some((node) => node !== lease.owner && lostSince(state, node, now) === undefined);
-  if (tells) return undefined;
+  // The owner needs every voter's promise, and a voter in contact would have reported its own.
+  const hasReportingVoter = lease.voters.names.some(
+    (node) => node !== lease.owner && lostSince(state, node, now) === undefined,
+  );
+  if (hasReportingVoter) return undefined;
   return failed(
-    `nobody knows whether it is down: ${lease.owner} is not heard of, nor any other voter, and may run it on; when it is off: \`holdfast confirm-dead ${lease.owner}\``,
+    `nobody knows whether it is down: ${lease.owner} may still run it, and neither it nor any other voter reports; when it is off: \`holdfast confirm-dead ${lease.owner}\``,
   );
 }
 
-/** With the progress that a long start reports. */
+/** Includes the progress that a long start reports. */
 function startingText({ run }: GroupRecord, owner: string): string {
   return `${owner} is starting it${run?.state === 'starting' && run.reason !== undefined ? `: ${run.reason}` : ''}`;
 }
 
-/** With what its resources say, or why the last try has failed. */
+/** Includes the resources' progress, or the cause of the last failed attempt. */
 function restartingText({ run }: GroupRecord, owner: string | undefined): string {
   const why = run?.reason === undefined || isServed(run.state) ? '' : `: ${run.reason}`;
   return `${owner} is restarting it${why}`;
@@ -221,18 +223,18 @@ function stoppedText({ lease }: GroupRecord): string {
 }
 
 /** The groups that stop because they run `with` this one. */
-function takenAlong(state: ClusterState, { name }: GroupRecord): string {
+function followersText(state: ClusterState, { name }: GroupRecord): string {
   const wanted = followers(state, name).filter((other) => state.durable.groups[other]?.desired === 'started');
   return wanted.length === 0 ? '' : `; down with it: ${[...new Set(wanted)].join(', ')}`;
 }
 
-/** It ends: a document with a circle is refused. */
+/** The recursion ends because a document with a cycle is refused. */
 function followers(state: ClusterState, name: string): string[] {
   const direct = Object.values(state.durable.config?.groups ?? {}).filter((other) => other.with.includes(name));
   return direct.flatMap((other) => [other.name, ...followers(state, other.name)]);
 }
 
-/** Of a move: how the last owner lost the lease; '' if it released it in order. */
+/** How the previous owner lost the lease. Empty after an orderly release. */
 function takenByForce({ lease }: GroupRecord): string {
   const before = lease?.before;
   return before === undefined || before.how === 'released' ? '' : `, taken over ${byForce(before.owner, before.how)}`;
@@ -243,7 +245,7 @@ function byForce(owner: string, how: 'forced' | 'lease-expired' | 'declared-dead
     case 'forced':
       return `by force: ${owner} lost its lease`;
     case 'lease-expired':
-      return `by force: the lease of ${owner} ran out`;
+      return `by force: the lease of ${owner} expired`;
     case 'declared-dead':
       return `by force: ${owner} was declared dead`;
     default:
@@ -255,24 +257,24 @@ function runsText({ shown }: GroupRecord): string {
   return shown === 'degraded' ? 'runs degraded' : 'runs';
 }
 
-/** The command ends the maintenance and begins the standby again, which `ready` alone would end as well. */
-function restingText(node: string, { until, reason }: Pause): string {
+/** `node ready` ends the drain as well as the maintenance, so the suggested command drains again. */
+function maintenanceText(node: string, { until, reason }: Pause): string {
   return `it begins when the maintenance of ${node} is over, ${iso(until)} (${reason}); at once: \`holdfast node ready ${node} && holdfast node drain ${node}\``;
 }
 
-/** A group that is still on the node, with what keeps it there. */
+/** The name of a group that is still on the node, with its blocker. */
 function heldText(state: ClusterState, group: GroupRecord, now: number): string {
   const kept = handsOff(state, group, now);
   return kept === undefined ? group.name : `${group.name} (${reasonText(kept, { group: group.name })})`;
 }
 
 function failedText(state: ClusterState, group: GroupRecord, now: number): string {
-  const bar = handsOff(state, group, now) ?? startBlocker(state, group, now);
-  if (bar !== undefined) return reasonText(bar, { group: group.name });
+  const blocker = handsOff(state, group, now) ?? startBlocker(state, group, now);
+  if (blocker !== undefined) return reasonText(blocker, { group: group.name });
   return `no node is left that could run it: ${objectionText(rank(state, group, now, { exceptOwner: true }), group.name)}`;
 }
 
-/** Of a start: who is to take the group, or why nobody can. */
+/** The progress of a start while the group has no owner. */
 function takerText(state: ClusterState, group: GroupRecord, now: number): string {
   const { state: shown, reason } = groupState(state, group, now);
   if (reason === undefined) return 'waiting for a node to take it';

@@ -15,7 +15,7 @@ describe('C7: a member that restored data does not know', () => {
   }
   const dave = { node: 'dave', publicKey: 'key of dave' } as const;
 
-  test('is a member again, goes on with what it has, and nothing is granted before everybody has told', () => {
+  test('is readmitted and keeps its groups, and nothing is granted until all nodes have reported', () => {
     const cluster = restored();
     cluster.handle({ type: 'recall', ...dave, since: cluster.now });
     deepEqual(cluster.eventKinds, ['node.rejoined', 'coordinator.restored']);
@@ -24,7 +24,7 @@ describe('C7: a member that restored data does not know', () => {
     equal(cluster.lease().owner, 'dave');
     cluster.tickAfter(TAKEOVER_MS, ALL);
     cluster.askForEpochs();
-    deepEqual(cluster.state.durable.restored?.reported.toSorted(), ALL, 'dave is still to tell');
+    deepEqual(cluster.state.durable.restored?.reported.toSorted(), ALL, 'dave has not reported');
     cluster.report('dave', holds);
     cluster.handle({ type: 'tick' });
     equal(cluster.state.durable.restored, null);
@@ -33,7 +33,7 @@ describe('C7: a member that restored data does not know', () => {
   test('is waited for when others know it and it does not report: it may have a group', () => {
     const cluster = restored();
     const peers = cluster.report('bob', { members: ['alice', 'carol', 'dave'], peers: 'theirs' }).peers;
-    equal(peers, undefined, 'bob goes on with the list that has dave');
+    equal(peers, undefined, 'bob keeps the list that has dave');
     for (let second = 0; second < 10; second++) {
       cluster.tickAfter(TAKEOVER_MS);
       cluster.askForEpochs();
@@ -46,7 +46,7 @@ describe('C7: a member that restored data does not know', () => {
     equal(cluster.state.durable.restored, null);
   });
 
-  test('is none if the data knows that it was removed, or got another key, after that', () => {
+  test('is not readmitted if it was removed or rekeyed after the date of its proof', () => {
     const cluster = new TestCluster();
     const joinedAt = cluster.state.durable.nodes.carol?.joinedAt ?? 0;
     const proof = (publicKey: string, since: number) => isNews(cluster.state.durable.nodes.carol, { publicKey, since });

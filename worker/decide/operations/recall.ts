@@ -1,6 +1,6 @@
 /**
- * C7: a member that this data does not know, because it is an older copy. The node has a proof, signed with the cluster's key, that it is a member, and since when
- * (schemas/wire/session.ts). A removal on record that is later than the proof counts.
+ * C7: readmits a member that stale data does not know. The node presents a dated proof of membership, signed with the
+ * cluster's key (schemas/wire/session.ts). A recorded removal after that date overrides the proof.
  */
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { olderData } from '../leases/history.ts';
@@ -13,7 +13,7 @@ import { withBarred } from './node-actions.ts';
 
 type Proof = Omit<Extract<CoordinatorEvent, { type: 'recall' }>, 'type' | 'node'>;
 
-/** Is the proof later than what the data knows of the node? */
+/** True if the proof is newer than the node's record. */
 export function isNews(known: NodeRecord | undefined, { publicKey, since }: Proof): boolean {
   if (known === undefined) return true;
   return (known.removed || known.publicKey !== publicKey) && since > memberSince(known); // mutant: recall/removed-since
@@ -33,7 +33,7 @@ export function onRecall(
       'too-many-nodes',
       `${node} joined since this data was saved, and ${MAX_NODES} nodes are joined`,
     );
-  // another machine may have had the name then: what it promised is not known
+  // The name may have belonged to another machine, whose promises are unknown.
   const state = known === undefined ? before : withBarred(before, node);
   const { mode, maintenance } = known?.removed === false ? known : newNode(node, publicKey, now);
   const record: NodeRecord = {

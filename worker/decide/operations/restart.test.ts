@@ -27,7 +27,7 @@ function running(abilities?: string[]): TestCluster {
   return cluster;
 }
 
-const told = (cluster: TestCluster, groups?: GroupReport[]): Restart | undefined => {
+const orderOf = (cluster: TestCluster, groups?: GroupReport[]): Restart | undefined => {
   const [answer] = renew(cluster, groups).leases;
   return answer?.verdict === 'renewed' ? answer.restart : undefined;
 };
@@ -37,28 +37,28 @@ const ended = (cluster: TestCluster): Operation | undefined =>
   cluster.effects.flatMap((effect) => (effect.kind === 'operation' ? [effect.operation] : [])).at(-1);
 
 describe('a restart', () => {
-  test('is told to the owner until it has done it, and ends when the group runs again', () => {
+  test('is sent to the owner until it is done, and ends when the group runs again', () => {
     const cluster = running();
     equal(cluster.handle(asked()).refused, undefined);
     ok(cluster.effects.some((effect) => effect.kind === 'nudge' && effect.node === 'alice'));
-    deepEqual(told(cluster), { count: last(cluster) });
+    deepEqual(orderOf(cluster), { count: last(cluster) });
     equal(cluster.state.durable.operations.op?.state, 'running', 'it still runs as before');
-    deepEqual(told(cluster, groupsOf('starting')), { count: last(cluster) });
+    deepEqual(orderOf(cluster, groupsOf('starting')), { count: last(cluster) });
     match(cluster.state.durable.operations.op?.progress ?? '', /alice is restarting it/);
     renew(cluster, groupsOf('running', last(cluster)));
     deepEqual([ended(cluster)?.state, ended(cluster)?.progress], ['succeeded', 'runs on alice']);
-    equal(told(cluster), undefined);
+    equal(orderOf(cluster), undefined);
   });
 
   test('of one resource names it; the next one has another count', () => {
     const cluster = running();
     cluster.handle(asked({ resource: 'ip' }));
-    deepEqual(told(cluster), { count: last(cluster), resource: 'ip' });
+    deepEqual(orderOf(cluster), { count: last(cluster), resource: 'ip' });
     const first = last(cluster);
     renew(cluster, groupsOf('running', first));
     cluster.handle(asked({ operation: 'op2' }));
-    deepEqual(told(cluster), { count: first + 1 });
-    deepEqual(told(cluster, groupsOf('running', first)), { count: first + 1 }, 'the first one does not end it');
+    deepEqual(orderOf(cluster), { count: first + 1 });
+    deepEqual(orderOf(cluster, groupsOf('running', first)), { count: first + 1 }, 'the first one does not end it');
   });
 
   test('C7: is carried out although restored data does not know the one before', () => {
@@ -70,10 +70,10 @@ describe('a restart', () => {
     cluster.state = restart(old, 'i2', cluster.now).state;
     renew(cluster, done);
     cluster.handle(asked({ operation: 'op2' }));
-    deepEqual(told(cluster, done), { count: last(cluster) });
+    deepEqual(orderOf(cluster, done), { count: last(cluster) });
   });
 
-  test('is over when another node takes the group: the new start was one', () => {
+  test('ends when another node starts the group', () => {
     const cluster = running();
     cluster.handle(asked());
     const failure = { resource: 'ip', severity: 'hard', reason: 'taken' } as const;
@@ -90,10 +90,10 @@ describe('a restart', () => {
     const cluster = running();
     cluster.handle(asked());
     cluster.handle({ type: 'pause', group: 'db', forMs: 60_000, reason: 'disk swap' });
-    equal(told(cluster), undefined);
+    equal(orderOf(cluster), undefined);
     match(cluster.state.durable.operations.op?.progress ?? '', /waiting: .*disk swap/);
     cluster.handle({ type: 'resume', group: 'db' });
-    deepEqual(told(cluster), { count: last(cluster) });
+    deepEqual(orderOf(cluster), { count: last(cluster) });
   });
 
   test('has failed when the group is stopped meanwhile', () => {

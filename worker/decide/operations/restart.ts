@@ -1,6 +1,6 @@
 /**
- * A restart of a group in place, or of one resource with what depends on it. The answer to its owner's renewals says so until the owner reports that it is
- * done, so an agent that restarts meanwhile begins it anew. With the lease the restart is over: the start under the next one was one.
+ * Restarts a group in place, or one resource and its dependants. Every renewal repeats the order until the owner
+ * reports completion, so it survives an agent restart. It ends with the lease, as the next start counts as a restart.
  */
 
 import { restartScopeText } from '../../../messages/events/groups.ts';
@@ -23,12 +23,12 @@ import { holdUp } from '../status/instances.ts';
 
 type Action = Extract<CoordinatorEvent, { type: 'group-restart' }>;
 
-/** @param first what a person has to end before, such as a pause. */
+/** @param blocker a condition that an operator must end first, such as a pause. */
 export function onRestart(
   state: ClusterState,
   group: GroupRecord,
   { resource, operation: id }: Action,
-  first: string | undefined,
+  blocker: string | undefined,
   now: number,
 ): Outcome {
   const { name } = group;
@@ -37,7 +37,7 @@ export function onRestart(
   if (resource !== undefined && !ids.includes(resource))
     return cannot(`${name} has no resource ${resource}${namesOffered(resource, ids)}`);
   if (group.desired === 'stopped') return cannot(`${name} is stopped; \`holdfast group start ${name}\` starts it`);
-  if (first !== undefined) return cannot(first);
+  if (blocker !== undefined) return cannot(blocker);
   const only = resource === undefined ? {} : { resource };
   const restart = { count: nextCount(group, now), ...only };
   if (runsEverywhere(state, name)) {
@@ -49,7 +49,7 @@ export function onRestart(
   if (owner === undefined || group.lease === null)
     return cannot(`no node has ${name}, so there is nothing to restart; \`holdfast why ${name}\` says why`);
   if (group.target !== null || releaseOrder(state, group, now) !== undefined)
-    return cannot(`${name} is leaving ${owner}, and starts anew where it goes`);
+    return cannot(`${name} is leaving ${owner}, and restarts on its next node anyway`);
   if (isRestarting(state, group, now))
     return cannot(`${name} is already being restarted (operation ${group.restarting?.operation})`);
   if (!supports(state.durable.nodes[owner], RESTARTS))
@@ -68,24 +68,24 @@ export function onRestart(
   };
 }
 
-/** C7: above every earlier order, also those that restored data lacks. Nodes remember the last that they have carried out, and do none again. */
+/** C7: exceeds every earlier count, even those that restored data lacks. Nodes ignore counts they have already done. */
 function nextCount({ restart }: GroupRecord, now: number): number {
   return Math.max((restart?.count ?? 0) + 1, now);
 }
 
-/** For the answer to the owner's renewal. */
+/** The restart order in the reply to the owner's renewal. */
 export function restartTold({ restart, restarting, lease }: GroupRecord): { readonly restart?: Restart } {
   return restart === undefined || restarting === undefined || restarting.epoch !== lease?.epoch ? {} : { restart };
 }
 
-/** @param told by its owner, under the present lease. */
-export function withRestartReported(group: GroupRecord, told: GroupReport): GroupRecord {
+/** @param report from the owner, under the current lease. */
+export function withRestartReported(group: GroupRecord, report: GroupReport): GroupRecord {
   const { restarting, ...known } = group;
-  if (restarting?.epoch !== told.epoch || (told.restarts ?? 0) < (group.restart?.count ?? 0)) return group;
+  if (restarting?.epoch !== report.epoch || (report.restarts ?? 0) < (group.restart?.count ?? 0)) return group;
   return known;
 }
 
-// An ordered restart of a group that runs everywhere: one node after the other, as any change.
+// An `everywhere` group restarts one node at a time, like any rollout.
 
 function restartEverywhere(
   state: ClusterState,
@@ -106,7 +106,7 @@ function restartEverywhere(
   };
 }
 
-/** Nodes that have yet to restart it. */
+/** The nodes that have not restarted the group yet. */
 function yetToRestart(state: ClusterState, group: GroupRecord, now: number): string[] {
   return countedNodes(state, group, now).filter(
     (node) =>
@@ -115,7 +115,7 @@ function yetToRestart(state: ClusterState, group: GroupRecord, now: number): str
   );
 }
 
-/** @returns undefined: every node that is there has restarted it. */
+/** @returns undefined once every available node has restarted the group. */
 export function restartProgress(
   state: ClusterState,
   group: GroupRecord,
@@ -123,17 +123,17 @@ export function restartProgress(
 ): Pick<Operation, 'state' | 'progress'> | undefined {
   const left = yetToRestart(state, group, now);
   const node = group.everywhere?.turn?.node;
-  const told = node === undefined ? undefined : instanceOn(state, group.name, node, now);
-  if (node !== undefined && told !== undefined && (told.state === 'failed' || told.state === 'held'))
+  const report = node === undefined ? undefined : instanceOn(state, group.name, node, now);
+  if (node !== undefined && report !== undefined && (report.state === 'failed' || report.state === 'held'))
     return {
       state: 'failed',
-      progress: holdUp(state, group, now) ?? `${instanceSentence(node, told)}; no other node waits`,
+      progress: holdUp(state, group, now) ?? `${instanceSentence(node, report)}; no other node waits`,
     };
   const blocked = node === undefined ? undefined : successorProblem(state, group, node, now);
   if (blocked !== undefined)
     return {
       state: 'failed',
-      progress: `${blocked}; the instance on ${node} goes on, and is restarted when a standby can take over`,
+      progress: `${blocked}; the instance on ${node} keeps running, and is restarted when a standby can take over`,
     };
   if (left.length === 0 && node === undefined) return undefined;
   const next = node === undefined ? `yet to restart it: ${left.join(', ')}` : `${node} is restarting it`;

@@ -19,7 +19,7 @@ function schedule(cluster: Cluster, action: Schedulable, afterMs = LATER_MS, ope
 }
 
 for (const action of [toBob, away, drain])
-  test(`${JSON.stringify(action)} changes nothing before its time, and then happens without anybody`, () => {
+  test(`${JSON.stringify(action)} changes nothing before its time, and then runs unattended`, () => {
     const cluster = Cluster.settled({ db: {}, web: { with: ['db'] } });
     schedule(cluster, action);
     match(cluster.outcome(), /^running: waiting until \S+$/);
@@ -33,7 +33,7 @@ for (const action of [toBob, away, drain])
     equal(statusOf(cluster.state, cluster.now).scheduled, undefined);
   });
 
-test('it outlives a restart of the coordinator, and follows a group that is renamed', () => {
+test('a scheduled operation survives a coordinator restart, and follows a renamed group', () => {
   const cluster = Cluster.settled({ db: {} });
   schedule(cluster, toBob);
   const config = ruled({ db: {} });
@@ -70,7 +70,7 @@ test('a target that comes back within the grace still gets the group', () => {
   equal(cluster.place('db'), 'bob');
 });
 
-test('a drain takes no group down for want of a node: it fails after the grace, and people are told', () => {
+test('a drain that would strand a group fails after the grace period, with a notification', () => {
   const cluster = Cluster.settled({ db: { on: ['alice', 'bob'] } });
   schedule(cluster, drain);
   cluster.kill('bob');
@@ -89,7 +89,7 @@ test('a drain stops a group that may run on that node alone', () => {
   deepEqual([cluster.log, cluster.operation().state], [['-db alice'], 'succeeded']);
 });
 
-test('a pause or maintenance that outlasts the grace does not put it off to some later hour', () => {
+test('a pause or maintenance does not postpone an operation beyond its grace period', () => {
   for (const rest of [
     { type: 'pause', group: 'db' },
     { type: 'node-maintenance', node: 'alice' },
@@ -103,17 +103,17 @@ test('a pause or maintenance that outlasts the grace does not put it off to some
   }
 });
 
-test('a coordinator that was away over the time does not catch up in business hours', () => {
+test('an operation missed during a coordinator outage does not start late', () => {
   const cluster = Cluster.settled({ db: {} });
   schedule(cluster, toBob);
   cluster.now += 6 * 3_600_000;
   cluster.restart();
   cluster.runFor(TAKEOVERS_MS);
-  match(cluster.outcome(), /^failed: .* the coordinator was away/);
+  match(cluster.outcome(), /^failed: .* the coordinator was down/);
   deepEqual(cluster.log, []);
 });
 
-test('a cancelled one never begins; restored data begins none', () => {
+test('an operation never starts after it is cancelled or the data is restored', () => {
   const cluster = Cluster.settled({ db: {} });
   schedule(cluster, drain);
   schedule(cluster, toBob, LATER_MS, 'restored');
@@ -125,7 +125,7 @@ test('a cancelled one never begins; restored data begins none', () => {
   deepEqual(cluster.log, []);
 });
 
-test('what can never happen is refused when it is ordered', () => {
+test('an impossible operation is refused when it is scheduled', () => {
   const cluster = Cluster.settled({ db: { on: ['alice', 'bob'] } });
   const refusal = (action: Schedulable, afterMs?: number) => schedule(cluster, action, afterMs).refused?.detail ?? '';
   match(refusal(toBob, 0), /is in the past: the coordinator’s clock says/);
@@ -166,7 +166,7 @@ const STRANDED: Record<string, [Parameters<typeof ruled>[0], Schedulable, RegExp
 };
 
 for (const [name, [groups, action, why, meanwhile]] of Object.entries(STRANDED))
-  test(`it does not begin when ${name}`, () => {
+  test(`a scheduled operation does not start when ${name}`, () => {
     const cluster = Cluster.settled(groups);
     schedule(cluster, action);
     meanwhile?.(cluster);
@@ -176,7 +176,7 @@ for (const [name, [groups, action, why, meanwhile]] of Object.entries(STRANDED))
     ok(cluster.place(Object.keys(groups).at(-1) ?? '') !== '');
   });
 
-test('the spare is not drained while the owner has just died', () => {
+test('the successor is not drained just after the owner has died', () => {
   const cluster = Cluster.settled({ db: { on: ['alice', 'bob'] } });
   schedule(cluster, { ...drain, node: 'bob' }, 2_000);
   cluster.kill('alice');

@@ -1,6 +1,6 @@
 /**
- * `--at`: moves, drains and drills at a later time. Nobody watches them, so they are stricter than the same command typed by hand: they do nothing
- * that has become needless, take no group down for want of a node, and never begin long after their time.
+ * `--at`: scheduled moves, drains and drills. They run unattended, so they are stricter than interactive commands: they
+ * are skipped if no longer needed, leave no group without a node, and never start long after their time.
  */
 
 import { isUpcoming, title } from '../../../messages/operations.ts';
@@ -40,8 +40,8 @@ export function onSchedule(
   { action, at, operation: id }: Extract<CoordinatorEvent, { type: 'schedule' }>,
   now: number,
 ): Outcome {
-  const obstacle = obstacleToSchedule(state, at, now);
-  if (obstacle !== undefined) return obstacle;
+  const blocker = scheduleRefusal(state, at, now);
+  if (blocker !== undefined) return blocker;
   const stored = (what: Pick<Operation, 'kind' | 'group' | 'node' | 'roundTrip'>, from?: string): Outcome => {
     const scheduled = { at: iso(at), waits: true, ...(from === undefined ? {} : { from }) };
     const { refused } = attempt(state, action, id, now);
@@ -62,7 +62,7 @@ export function onSchedule(
   });
 }
 
-function obstacleToSchedule(state: ClusterState, at: number, now: number): Outcome | undefined {
+function scheduleRefusal(state: ClusterState, at: number, now: number): Outcome | undefined {
   if (at <= now)
     return refuse(state, 'invalid-value', `${iso(at)} is in the past: the coordinator’s clock says ${iso(now)}`);
   if (at - now > SCHEDULE_MAX_MS)
@@ -75,7 +75,7 @@ function obstacleToSchedule(state: ClusterState, at: number, now: number): Outco
     return refuse(
       state,
       'not-possible',
-      `${MAX_SCHEDULED} operations are scheduled, which is the limit; \`holdfast op cancel ID\` takes one back`,
+      `${MAX_SCHEDULED} operations are scheduled, which is the limit; \`holdfast op cancel ID\` cancels one`,
     );
   if (state.durable.restored !== null)
     return refuse(
@@ -89,8 +89,8 @@ function obstacleToSchedule(state: ClusterState, at: number, now: number): Outco
 function attempt(state: ClusterState, action: Schedulable, operation: string, now: number): Outcome {
   if (action.type === 'node-standby')
     return withJoinedNode(state, action.node, (node) => {
-      const obstacle = obstacleToDrain(state, node, now);
-      return obstacle === undefined ? onStandby(state, node, operation, now) : refuse(state, 'not-possible', obstacle);
+      const blocker = drainBlocker(state, node, now);
+      return blocker === undefined ? onStandby(state, node, operation, now) : refuse(state, 'not-possible', blocker);
     });
   return withKnownGroup(state, action.group, (group) =>
     action.type === 'move'
@@ -99,20 +99,20 @@ function attempt(state: ClusterState, action: Schedulable, operation: string, no
   );
 }
 
-function obstacleToDrain(state: ClusterState, { name }: NodeRecord, now: number): string | undefined {
-  const resting = maintenance(state, name, now);
-  if (resting !== null) return `${name} is in maintenance until ${iso(resting.until)} (${resting.reason})`;
+function drainBlocker(state: ClusterState, { name }: NodeRecord, now: number): string | undefined {
+  const window = maintenance(state, name, now);
+  if (window !== null) return `${name} is in maintenance until ${iso(window.until)} (${window.reason})`;
   const owned = Object.values(state.durable.groups).filter((group) => currentOwner(state, group, now) === name);
   const held = owned.map((group) => inTheWay(state, group, now)).find((why) => why !== undefined);
   return held ?? strandedByDrain(state, name, now);
 }
 
-/** Begins the operations whose time has come. One that is refused is tried again with every event, until its grace is over. */
+/** Starts the operations that are due. A refused one is retried on every event until its grace period ends. */
 export function beginScheduled(state: ClusterState, now: number): Outcome {
   return inTurn(state, waiting(state.durable), (current, operation) => follow(current, operation, now));
 }
 
-/** Restored data may lack that an operation was cancelled, or was done. */
+/** Restored data may not record that an operation was cancelled or completed. */
 export function dropScheduled(state: ClusterState, now: number): Outcome {
   if (state.durable.restored === null) return { state, effects: [] };
   return inTurn(state, waiting(state.durable), (current, operation) => {
@@ -131,7 +131,7 @@ function follow(state: ClusterState, operation: Waiting, now: number): Outcome {
   if (needless !== undefined) return end('succeeded', `nothing to do: ${needless}`);
   const begun = attempt(state, actionOf(operation), id, now);
   if (lateMs >= SCHEDULE_GRACE_MS) {
-    const why = (isSure ? begun.refused?.detail : undefined) ?? 'the coordinator was away, or heard no node';
+    const why = (isSure ? begun.refused?.detail : undefined) ?? 'the coordinator was down, or no node reported';
     return end(
       'failed',
       `the ${title(operation)} did not begin within ${lasting(SCHEDULE_GRACE_MS)} of ${scheduled.at}, and is given up: ${why}`,
@@ -149,7 +149,7 @@ function follow(state: ClusterState, operation: Waiting, now: number): Outcome {
   return { state: withChanged(begun.state, changed), effects: begun.effects };
 }
 
-/** A failover may have done the move meanwhile. A second move would then bring the group back to the node that it was to leave. */
+/** A failover may have moved the group already. A second move would return it to the node it was meant to leave. */
 function whyNeedless(
   state: ClusterState,
   { kind, group: name, node, roundTrip, scheduled }: Waiting,
@@ -171,7 +171,7 @@ function actionOf({ kind, group, node, roundTrip }: Waiting): Schedulable {
     : { type: 'group-drill', ...move, stayMs: roundTrip.stayMs };
 }
 
-/** When an operation is due, or is given up. */
+/** The future due times and ends of grace periods. */
 export function scheduleTimes({ durable }: ClusterState, now: number): number[] {
   return waiting(durable)
     .flatMap((operation) => [dueAt(operation), dueAt(operation) + SCHEDULE_GRACE_MS])

@@ -1,4 +1,4 @@
-/** Finds the groups that a move or a drain would leave without a node. An operator who types the command sees that happen; a schedule has to ask first. */
+/** Finds groups that a move or drain would leave without a node. Unattended operations check this first. */
 
 import { isObjection, reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
@@ -17,8 +17,8 @@ import { objectionText, waitReasons } from '../status/group-state.ts';
 const nodesOf = ({ durable }: ClusterState, group: string) => durable.config?.groups[group]?.on ?? [];
 
 /**
- * Why a group that runs `with` this one could not follow it to the node, or one that gives way to it there would have no other; undefined: neither.
- * @param drained a group that may run on this node alone is meant to stop.
+ * Explains why a group that runs `with` the leader cannot follow it, or why a preempted group has no other node.
+ * @param drained the node being drained. A group that can run only there is expected to stop.
  */
 export function strandedByMove(
   state: ClusterState,
@@ -40,14 +40,16 @@ export function strandedByMove(
         : `${name} runs with ${leader} and could not follow it: ${to} ${why}`;
     if (stranded !== undefined) return stranded;
   }
-  const homeless = inTheWayOn(state, leader, to, now, outlookOf(state, now)).find(
-    (name) => !hasRefuge(state, name, leader, [to, drained], now),
+  const preempted = inTheWayOn(state, leader, to, now, outlookOf(state, now)).find(
+    (name) => !hasOtherNode(state, name, leader, [to, drained], now),
   );
-  return homeless === undefined ? undefined : `${homeless} would give way to ${leader} on ${to}, and has no other node`;
+  return preempted === undefined
+    ? undefined
+    : `${preempted} would give way to ${leader} on ${to}, and has no other node`;
 }
 
-/** Could the group start on another node than these, once the claimant has left its own? */
-function hasRefuge(
+/** True if the group can start on a node outside `taken`, once the claimant has left its current node. */
+function hasOtherNode(
   state: ClusterState,
   name: string,
   claimant: string,
@@ -62,7 +64,7 @@ function hasRefuge(
   );
 }
 
-/** Why a group needs this node; undefined: none does. A group that may run there alone does not count: whoever drains the node knows that it stops. */
+/** Explains why a group needs this node. A group that can run only there is expected to stop, and does not count. */
 export function strandedByDrain(state: ClusterState, node: string, now: number): string | undefined {
   for (const group of Object.values(state.durable.groups)) {
     const nodes = nodesOf(state, group.name);
@@ -89,9 +91,9 @@ function lastInstance(state: ClusterState, { name }: GroupRecord, node: string, 
 function noOtherNode(state: ClusterState, group: GroupRecord, node: string, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   if (owner !== undefined && owner !== node && isSteady(state, owner, now)) return undefined;
-  // the node is of no use to a group that it could not take over either
+  // The group does not need a node that could not take it over anyway.
   if (owner !== node && objectionsOfNode(state, group, node, now).length > 0) return undefined;
-  // it goes where its leader goes, and is judged with that
+  // A colocated group is checked together with its leader.
   if (leadersOf(state, group.name).length > 0) return undefined;
   const missing = owner === node ? waitReasons(state, group.name, now) : [];
   if (missing.length > 0)

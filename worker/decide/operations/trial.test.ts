@@ -14,7 +14,7 @@ const tryOut = (cluster: Cluster, config: Config, operation = 'op') =>
   cluster.handle({ type: 'apply', config, trial: { forMs: FOR_MS, operation } });
 const unconfirmed = (cluster: Cluster) => statusOf(cluster.state, cluster.now).unconfirmed;
 
-test('a document that nobody confirms is in force for its time, and then the one before returns', () => {
+test('an unconfirmed document is rolled back when its trial expires', () => {
   const cluster = running();
   tryOut(cluster, on('bob'));
   cluster.runFor(FOR_MS - 100);
@@ -25,7 +25,7 @@ test('a document that nobody confirms is in force for its time, and then the one
   match(cluster.handle({ type: 'confirm', revision: null }).refused?.detail ?? '', /no document waits/);
 });
 
-test('a confirmation keeps it, but not one that names another revision, and no cancel', () => {
+test('a trial ends by confirming its revision, but not another revision, and cannot be cancelled', () => {
   const cluster = running();
   tryOut(cluster, on('bob'));
   match(cluster.handle({ type: 'confirm', revision: 1 }).refused?.detail ?? '', /revision 2 waits .* not 1/);
@@ -35,7 +35,7 @@ test('a confirmation keeps it, but not one that names another revision, and no c
   deepEqual([cluster.outcome(), cluster.place('db')], ['succeeded: revision 2 is confirmed', 'bob']);
 });
 
-test('a second trial begins the time anew, and goes back to the last confirmed document', () => {
+test('a second trial restarts the timer, and rolls back to the last confirmed document', () => {
   const cluster = running();
   tryOut(cluster, on('bob'));
   cluster.runLong(FOR_MS / 2);
@@ -46,7 +46,7 @@ test('a second trial begins the time anew, and goes back to the last confirmed d
   equal(cluster.place('db'), 'alice');
 });
 
-test('a document without a trial ends it: a rollback would undo that document too', () => {
+test('a plain apply ends the trial, because a rollback would undo that document too', () => {
   const cluster = running();
   tryOut(cluster, on('bob'));
   cluster.handle({ type: 'apply', config: on('carol') });
@@ -80,7 +80,7 @@ test('restored data rolls nothing back: it may lack the confirmation', () => {
   tryOut(cluster, on('bob'));
   cluster.restore();
   match(cluster.outcome(), /^failed: .* nobody knows whether revision 2 was confirmed/);
-  match(tryOut(cluster, on('carol'), 'second').refused?.detail ?? '', /no safe way back/);
+  match(tryOut(cluster, on('carol'), 'second').refused?.detail ?? '', /no safe rollback target/);
   cluster.runLong(2 * FOR_MS);
   equal(cluster.state.durable.revision, 2);
 });
@@ -96,7 +96,7 @@ test('a stopped group that the trial removed returns stopped', () => {
   deepEqual([cluster.group('old').shown, cluster.log], ['stopped', ['-old alice']]);
 });
 
-test('without a way back the document is refused, and no trial is left behind', () => {
+test('a trial without a rollback target is refused, and leaves no operation', () => {
   const cluster = running();
   for (let n = 1; n < MAX_STORED_REVISIONS; n++) equal(tryOut(cluster, on('bob'), `op${n}`).refused, undefined);
   match(tryOut(cluster, on('bob')).refused?.detail ?? '', /only 100 are kept/);
@@ -114,7 +114,7 @@ test('a copy from before the confirmation is known to be older, and rolls nothin
   deepEqual([cluster.state.durable.revision, cluster.place('db')], [2, 'bob']);
 });
 
-test('a coordinator that has heard no node rolls nothing back yet', () => {
+test('a coordinator delays the rollback until a node has reported', () => {
   const cluster = running();
   tryOut(cluster, on('bob'));
   cluster.restart();

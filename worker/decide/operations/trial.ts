@@ -1,6 +1,6 @@
 /**
- * `apply --confirm`: a document is on trial until somebody confirms it. Otherwise the last confirmed document returns, however late the coordinator
- * gets to it. The trial is an operation, stored in one transaction with its document, so a restart confirms nothing.
+ * `apply --confirm`: unless an operator confirms the document, the last confirmed one returns, however late. The trial
+ * is an operation, stored in one transaction with its document, so a restart confirms nothing.
  */
 
 import { trialText } from '../../../messages/operations.ts';
@@ -22,7 +22,7 @@ export function onTrial({ operations }: Pick<Durable, 'operations'>): OnTrial | 
   return Object.values(operations).find((operation): operation is OnTrial => operation.trial !== undefined);
 }
 
-/** Applies a document. It ends the trial of the one before; if it is on trial itself, it inherits the way back. */
+/** Applies a document and ends any running trial. A new trial inherits the rollback target. */
 export function onDocument(
   before: ClusterState,
   { config, trial: wanted }: Extract<CoordinatorEvent, { type: 'apply' }>,
@@ -31,8 +31,8 @@ export function onDocument(
   const { durable } = before;
   const earlier = onTrial(durable);
   const backTo = earlier?.trial.backTo ?? durable.revision;
-  const obstacle = obstacleToPromotion(before, config, now) ?? (wanted && obstacleToTrial(durable, backTo));
-  if (obstacle !== undefined) return refuse(before, 'not-possible', obstacle);
+  const blocker = obstacleToPromotion(before, config, now) ?? (wanted && trialBlocker(durable, backTo));
+  if (blocker !== undefined) return refuse(before, 'not-possible', blocker);
   const applied = onApply(before, config, now);
   const { revision } = applied.state.durable;
   const replaced = `revision ${revision} has replaced it${wanted === undefined ? ', and needs no confirmation' : ''}`;
@@ -41,12 +41,12 @@ export function onDocument(
   const effects = [...applied.effects, ...ended.effects];
   if (wanted === undefined) return { state: ended.state, effects };
   const fallback = (earlier === undefined ? durable.config : durable.fallback) ?? undefined;
-  const noWayBack = fallback && obstacleToPromotion(applied.state, fallback, now);
-  if (noWayBack !== undefined)
+  const rollbackBlocker = fallback && obstacleToPromotion(applied.state, fallback, now);
+  if (rollbackBlocker !== undefined)
     return refuse(
       before,
       'not-possible',
-      `apply it without --confirm, because it could not be rolled back: ${noWayBack}`,
+      `apply it without --confirm, because it could not be rolled back: ${rollbackBlocker}`,
     );
   const stopped = fallback === undefined ? [] : stoppedOf(before, fallback, earlier?.trial.stopped ?? []);
   const trial = { revision, backTo, until: iso(now + wanted.forMs), ...(stopped.length === 0 ? {} : { stopped }) };
@@ -58,8 +58,8 @@ export function onDocument(
 }
 
 /**
- * The stopped groups, by their names in the document that may return.
- * @param earlier those of the trial before, which may have removed them.
+ * The stopped groups, by their names in the fallback document.
+ * @param earlier the stopped groups of the previous trial, which may have removed them.
  */
 function stoppedOf(state: ClusterState, fallback: Config, earlier: readonly string[]): string[] {
   const names = formerNames(state, fallback);
@@ -69,10 +69,10 @@ function stoppedOf(state: ClusterState, fallback: Config, earlier: readonly stri
   });
 }
 
-function obstacleToTrial({ config, restored, revision }: Durable, backTo: number): string | undefined {
+function trialBlocker({ config, restored, revision }: Durable, backTo: number): string | undefined {
   if (config === null) return 'this is the first document, so there is none to go back to: apply it without --confirm';
   if (restored !== null)
-    return 'the coordinator’s data was restored, so the document in force may be out of date and is no safe way back: apply without --confirm';
+    return 'the coordinator’s data was restored, so the document in force may be out of date and is no safe rollback target: apply without --confirm';
   if (revision + 1 - backTo >= MAX_STORED_REVISIONS)
     return `${revision - backTo} documents in a row are not confirmed, and only ${MAX_STORED_REVISIONS} are kept: \`holdfast config confirm\` first, or \`holdfast config rollback ${backTo}\``;
   return undefined;
@@ -103,15 +103,15 @@ export function followTrial(state: ClusterState, now: number): Outcome {
   if (operation === undefined) return { state, effects: [] };
   const { revision, backTo, until, stopped = [] } = operation.trial;
   const { fallback, restored } = state.durable;
-  // what this data lacks may be the confirmation
+  // Restored data may lack the confirmation.
   if (restored !== null || fallback === undefined || revision !== state.durable.revision) {
     const why = `the coordinator’s data was restored, so nobody knows whether revision ${revision} was confirmed. Nothing is rolled back; \`holdfast config rollback ${backTo}\` does that`;
     return end(state, operation, 'failed', why, now);
   }
   if (now < Date.parse(until) || !isVouchedFor(state, now)) return { state, effects: [] };
-  const obstacle = obstacleToPromotion(state, fallback, now); // mutant: promotion/trial
-  if (obstacle !== undefined) {
-    const why = `nobody confirmed revision ${revision} by ${until}, but it stays in force: ${obstacle}. Then \`holdfast config rollback ${backTo}\``;
+  const blocker = obstacleToPromotion(state, fallback, now); // mutant: promotion/trial
+  if (blocker !== undefined) {
+    const why = `nobody confirmed revision ${revision} by ${until}, but it stays in force: ${blocker}. Then \`holdfast config rollback ${backTo}\``;
     return end(state, operation, 'failed', why, now);
   }
   const applied = onApply(state, fallback, now);

@@ -10,7 +10,7 @@ const [address = ''] = (wanted.groups.db?.resources ?? []).flatMap((one) =>
   one.type === 'vip' ? [one.address.replace(/\/.*/, '')] : [],
 );
 
-test('a coordinator is a part of the cluster where a member tells the same machine, and nowhere else', () => {
+test('a coordinator runs on a node only if a member reports the same machine id', () => {
   const cluster = new TestCluster(wanted);
   cluster.report('alice', { machine: 'one', coordinatorAddress: '127.0.0.1' });
   cluster.report('bob', { machine: 'two', coordinatorAddress: '192.0.2.1' });
@@ -19,14 +19,14 @@ test('a coordinator is a part of the cluster where a member tells the same machi
   equal(coordinatorPlace(cluster.state, undefined), undefined, 'on Cloudflare');
 });
 
-test('so it is where nodes reach it by an address that a group brings along', () => {
+test('a coordinator depends on the cluster if nodes reach it at a group’s address', () => {
   const cluster = new TestCluster(wanted);
   cluster.report('bob', { machine: 'two', coordinatorAddress: address });
   deepEqual(coordinatorPlace(cluster.state, 'three'), { address: { address, group: 'db' } });
   equal(coordinatorPlace(cluster.state, 'three', config({})), undefined, 'a document without it');
 });
 
-test('from the machine that the coordinator dies with nobody takes over', () => {
+test('groups on the coordinator’s machine have no takeover', () => {
   const cluster = TestCluster.running('alice', wanted);
   const shown = (place: Parameters<typeof withPlace>[1]) =>
     withPlace(statusOf(cluster.state, cluster.state.volatile.lastEventAt), place).groups.db;

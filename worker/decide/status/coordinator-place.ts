@@ -1,13 +1,13 @@
-/** Does the coordinator run on a node of the cluster, or behind an address that the cluster moves? Then nobody takes over from that node. */
+/** Detects a coordinator that runs on a cluster node or behind a cluster address. That node then has no failover. */
 import type { Status } from '../../../schemas/api/api.ts';
 import type { CoordinatorPlace } from '../../../schemas/api/warnings.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ClusterState } from '../model/state.ts';
 
 /**
- * @param machine that of the coordinator; undefined: it has none.
- * @param config whose addresses count: that in force, or a new one.
- * @returns undefined when nothing speaks for it.
+ * @param machine the coordinator's machine id, if it has one.
+ * @param config the document whose addresses are checked.
+ * @returns undefined if no dependency is detected.
  */
 export function coordinatorPlace(
   { durable, volatile }: ClusterState,
@@ -27,14 +27,14 @@ export function coordinatorPlace(
   return { ...(node === undefined ? {} : { node }), ...(address === undefined ? {} : { address }) };
 }
 
-/** The status with that taken into account: groups of that node have no takeover. */
+/** Adds the dependency to the status, and marks that node's groups as having no takeover. */
 export function withPlace(status: Status, place: CoordinatorPlace | undefined): Status {
   if (place === undefined) return status;
   const groups = Object.entries(status.groups).map(([name, group]) => {
     const { owner, outage } = group;
     const dies = owner !== null && (owner === place.node || owner === status.groups[place.address?.group ?? '']?.owner);
     if (!dies || outage === undefined) return [name, group];
-    // what speaks against an outage alone comes first
+    // The reason why the group would not survive an outage takes precedence.
     const reason = outage.survives ? `the coordinator dies with ${owner}` : outage.reason;
     return [name, { ...group, outage: { ...outage, takeover: false, ...(reason === undefined ? {} : { reason }) } }];
   });

@@ -1,4 +1,4 @@
-/** The state of each group as `status` and `why` show it, with the reason; and what a group waits for. */
+/** Derives each group's state and its reason for `status`, `why` and events. */
 
 import { unwellText } from '../../../messages/checks.ts';
 import { reasonText } from '../../../messages/reasons.ts';
@@ -44,7 +44,7 @@ export function groupState(
   const everywhere = everywhereState(state, group, now);
   if (everywhere !== undefined) return withReplicationState(state, group, everywhere, now);
   const owner = currentOwner(state, group, now);
-  // the coordinator has just started, and a voter may report its promise before the owner has reported
+  // After a coordinator start, a voter may report its promise before the owner reports.
   if (owner !== undefined && state.volatile.nodes[owner] === undefined && isJustStarted(state, now))
     return { state: group.shown };
   const reports = group.lease !== null && ownerReports(state, group.lease, now);
@@ -52,7 +52,7 @@ export function groupState(
   if (voters.length > 0 && group.lease !== null && isServed(group.run?.state))
     return {
       state: 'degraded',
-      reason: `${group.lease.owner} does not reach the coordinator and runs it on by the promise of ${voters.join(', ')}`,
+      reason: `${group.lease.owner} does not reach the coordinator and keeps running it on the promise of ${voters.join(', ')}`,
     };
   if (owner !== undefined && reports) return ownedGroupState(state, group, now);
   const last = owner === undefined ? undefined : lastOwner(state, group, owner, now);
@@ -61,20 +61,23 @@ export function groupState(
     return { state: 'stopping', reason: `removed from the configuration; ${ending}` };
   }
   if (group.desired === 'stopped') {
-    if (last === undefined) return { state: 'stopped', reason: `stopped by an operator${unlessUnheard(state, group)}` };
+    if (last === undefined) return { state: 'stopped', reason: `stopped by an operator${noContactText(state, group)}` };
     return { state: 'stopping', reason: last.ending };
   }
-  const bar = startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now);
-  if (bar !== undefined) {
+  const blocker = startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now);
+  if (blocker !== undefined) {
     const lost = last === undefined ? '' : `${isAbandoned(group.lease) ? last.ending : last.is}; `;
     return {
-      state: bar.rule === 'group-halted' ? 'failed' : 'waiting',
-      reason: `${lost}${reasonText(bar, { group: group.name })}`,
+      state: blocker.rule === 'group-halted' ? 'failed' : 'waiting',
+      reason: `${lost}${reasonText(blocker, { group: group.name })}`,
     };
   }
-  const left = objectionByStray(state, group, now);
-  if (owner === undefined && left !== undefined)
-    return { state: 'waiting', reason: `${left.holder} ${reasonText(left, { group: group.name, node: left.holder })}` };
+  const orphan = objectionByStray(state, group, now);
+  if (owner === undefined && orphan !== undefined)
+    return {
+      state: 'waiting',
+      reason: `${orphan.holder} ${reasonText(orphan, { group: group.name, node: orphan.holder })}`,
+    };
   const candidates = rank(state, group, now, { exceptOwner: true });
   const best = candidates.find((candidate) => candidate.chosen)?.node;
   if (state.durable.restored !== null)
@@ -86,11 +89,11 @@ export function groupState(
   if (wait !== '')
     return { state: best !== undefined && isHandedOver(group, waits) ? changing : 'waiting', reason: wait };
   if (owner !== undefined && last !== undefined) {
-    const hears = mayLiveOn(state, group) ? `, unless the voters still hear from ${owner}` : '';
+    const caveat = mayLiveOn(state, group) ? `, unless the voters still have contact with ${owner}` : '';
     const next =
       best === undefined
         ? `no other node can take it (${objectionText(candidates, group.name)})`
-        : `${best} takes over${hears}`;
+        : `${best} takes over${caveat}`;
     return { state: 'waiting', reason: `${last.after} ${next}` };
   }
   if (best !== undefined && group.lease?.rest !== undefined && !freeAtOnce(group.lease)) {
@@ -108,7 +111,7 @@ export function groupState(
   return { state: failed ? 'failed' : 'waiting', reason: objectionText(candidates, group.name) };
 }
 
-/** The reason with the command that a person needs. */
+/** Lists `not-promotable` first, because its text has the command that the operator needs. */
 function withPromotionFirst(candidate: Candidate): Candidate {
   const isOfPromotion = (reason: Reason) => hasCode(reason, 'not-promotable');
   const isAway = candidate.reasons.some(({ rule }) => rule === 'lost' || rule === 'standby');
@@ -116,7 +119,7 @@ function withPromotionFirst(candidate: Candidate): Candidate {
   return isAway ? candidate : { ...candidate, reasons };
 }
 
-/** Was it stopped in order, and does it wait only for groups that are on their way? So it is with all that leaves a drained node. */
+/** True if the group was released cleanly and waits only for groups in transition, as during a drain. */
 function isHandedOver({ lease }: GroupRecord, waits: readonly Reason[]): boolean {
   if (lease?.released !== true || lease.forced === true || lease.failed === true) return false;
   return areChanging(waits);
@@ -130,7 +133,7 @@ const CHANGING: readonly string[] = ['starting', 'stopping', 'moving'];
 
 const isJustStarted = (state: ClusterState, now: number) => now - state.volatile.startedAt <= timingOf(state).leaseMs;
 
-/** An owner that does not report and whose lease may still run, in words. What follows is put behind `after`. */
+/** Text fragments for a silent owner whose lease may still be valid. The caller appends the next step to `after`. */
 function lastOwner(
   state: ClusterState,
   group: GroupRecord,
@@ -142,23 +145,23 @@ function lastOwner(
     const ending = `${is}; when it is stopped there, \`holdfast confirm-dead ${owner}\``;
     return { is, ending, after: `${ending}; then` };
   }
-  const lost = gone(state, owner);
-  // an older agent reports the rest of a pause as the length of its leases
+  const lost = goneText(state, owner);
+  // An older agent reports the pause extension as its lease duration.
   const isLong = group.lease?.rest !== undefined || (group.lease?.leaseMs ?? 0) > MAX_LEASE_MS;
   const another = liveNode(state, owner) !== undefined && lostSince(state, owner, now) === undefined;
   if (!isLong || group.lease?.provenDeadAt !== null) {
-    const is = another ? `${owner} has started anew` : lost;
-    return { is, ending: `${is}; its lease must run out`, after: `${is}; when its lease has run out,` };
+    const is = another ? `${owner} has restarted` : lost;
+    return { is, ending: `${is}; its lease must expire`, after: `${is}; when its lease has expired,` };
   }
   const who = another ? `another machine reports as ${owner}; the one before is lost` : lost;
   const isFrozen = frozenUntil(state, group, now) !== undefined;
-  const is = `${who} and may still run it${isFrozen ? '' : ', as it has not heard that the pause is over'}`;
+  const is = `${who} and may still run it${isFrozen ? '' : ', as it does not know that the pause is over'}`;
   const at = iso(now + remainingMs(state, group, now));
-  const ending = `${is}; its lease runs out at ${at}, ${atOnceIfOff(owner)}`;
+  const ending = `${is}; its lease expires at ${at}, ${atOnceIfOff(owner)}`;
   return { is, ending, after: `${ending}; then` };
 }
 
-/** What everybody waits for while the owner does not report; undefined: it reports, or nobody has the group. */
+/** Describes the wait for a silent owner. Undefined if the owner reports, or there is none. */
 export function silenceOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || unheardYet(state, owner, now)) return undefined;
@@ -169,7 +172,7 @@ export function silenceOf(state: ClusterState, group: GroupRecord, now: number):
 const atOnceIfOff = (owner: string) =>
   `or at once after \`holdfast confirm-dead ${owner}\` (only if it is switched off)`;
 
-/** Of a chain of groups that wait for each other, so many are named. */
+/** How many groups of a dependency chain are named. */
 const CHAIN_SHOWN = 4;
 const WAIT_DETAIL_CHARACTERS = 400;
 
@@ -193,7 +196,7 @@ export function explainWait(state: ClusterState, wait: Wait, now: number): Reaso
   const other = state.durable.groups[group];
   const off = other && handsOff(state, other, now);
   const detail = `a resource that has moved there from ${wait.from} does not run yet${because(off && reasonText(off, { group }))}`;
-  // its stored state: the present one may depend on the waiting group
+  // Use the stored state, because the current one may depend on the waiting group.
   return { rule: 'waits-for', group, state: other?.shown ?? 'stopped', detail };
 }
 
@@ -202,9 +205,9 @@ function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: C
   const silent = isGone(state, owner, now);
   const off = silent || group === undefined ? undefined : handsOff(state, group, now);
   const why = off === undefined ? '' : `: ${reasonText(off, { group: name })}`;
-  const way = silent ? `; if ${owner} is switched off: \`holdfast confirm-dead ${owner}\`` : why;
+  const advice = silent ? `; if ${owner} is switched off: \`holdfast confirm-dead ${owner}\`` : why;
   const what = perhaps === true ? `a disk that may be ${thing}` : `its ${thing}`;
-  const detail = `${owner} has not let go of ${what} yet${way}`;
+  const detail = `${owner} has not released ${what} yet${advice}`;
   return { rule: 'waits-for', group: name, state: group?.shown ?? 'stopping', detail };
 }
 
@@ -254,29 +257,29 @@ function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: 
     !ownerReports(state, lease, now)
   )
     return `${owner} has joined again, and the machine that had that name may still run it; if that is off, \`holdfast confirm-dead ${owner}\``;
-  if (!ownerReports(state, lease, now)) return `${gone(state, owner)}${unlessUnheard(state, group)}`;
+  if (!ownerReports(state, lease, now)) return `${goneText(state, owner)}${noContactText(state, group)}`;
   const isAsked = supports(state.durable.nodes[owner], RELEASES_ON_REQUEST);
   return `${owner} has not released it${isAsked ? ' yet' : ', and its agent is too old to be asked: upgrade that, or reboot the node'}`;
 }
 
-function gone(state: ClusterState, owner: string): string {
+function goneText(state: ClusterState, owner: string): string {
   if (isDeclaredDead(state, owner)) return `${owner} was declared dead`;
   if (state.durable.nodes[owner]?.removed === true) return `${owner} was removed`;
   return state.volatile.nodes[owner]?.ended === 'retired' ? `the agent of ${owner} ended` : `${owner} is lost`;
 }
 
-/** Of a stop: its owner may not have heard of it, and run the group on. */
-function unlessUnheard(state: ClusterState, group: GroupRecord): string {
+/** A caveat for a stopped group whose owner may not have received the order. */
+function noContactText(state: ClusterState, group: GroupRecord): string {
   if (group.lease === null || !mayLiveOn(state, group)) return '';
   const { owner } = group.lease;
-  return `; ${owner} was not heard of since, and stops it as soon as it reaches the coordinator or its voters do not answer it`;
+  return `; ${owner} has not reported since, and stops it as soon as it reaches the coordinator or its voters do not answer it`;
 }
 
 export function isDeclaredDead(state: ClusterState, node: string): boolean {
   return (state.durable.nodes[node]?.declaredDead ?? null) !== null && liveNode(state, node) === undefined;
 }
 
-/** The first reason against each node. */
+/** The first violation of each node. */
 export function objectionText(candidates: readonly Candidate[], group: string): string {
   if (candidates.length === 0) return 'no node in its `on` list';
   const failed = failedAlike(candidates, group);
@@ -286,7 +289,7 @@ export function objectionText(candidates: readonly Candidate[], group: string): 
     .join('; ');
 }
 
-/** A resource that fails everywhere by the same mistake, which is told once. */
+/** One sentence for a resource that has failed on every node with the same error. */
 function failedAlike(candidates: readonly Candidate[], group: string): string | undefined {
   const failures = candidates.flatMap(({ reasons: [first] }) => (first?.rule === 'failed-here' ? [first] : []));
   const [last] = failures.toSorted((a, b) => b.since.localeCompare(a.since));
@@ -307,7 +310,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   const moves = group.target !== null || wayGiven(state, group) !== undefined;
   if (order !== undefined && isServed(run?.state) && awaitsStandby(state, group.name, now)) {
     const problem = handoverProblem(state, group.name);
-    const waits = `${order}, but it goes on here until a standby has caught up${because(problem)}`;
+    const waits = `${order}, but it keeps running here until a standby has caught up${because(problem)}`;
     return { state: problem === undefined && run?.state === 'running' ? 'running' : 'degraded', reason: waits };
   }
   if (order !== undefined) return { state: moves ? 'moving' : 'stopping', reason: `${order}${until}` };
@@ -322,7 +325,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
       if (missing !== undefined) return { state: 'starting', reason: missing };
       if (isIncomplete(state, group, now)) return { state: 'starting' };
       return (
-        keptUnfit(state, group, now) ?? {
+        unmetNeedsState(state, group, now) ?? {
           state: run.state,
           ...unwellOf(run),
           ...(run.reason === undefined ? {} : { reason: run.reason }),
@@ -330,7 +333,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
       );
     }
     case 'held':
-      // cleaned up: the owner hears of it with its next renewal
+      // The hold was cleared, and the owner learns that at its next renewal.
       return { state: 'starting' };
     case 'starting':
       return deferredStart(state, group, now) ?? { state: group.target === null ? 'starting' : 'moving', ...reason };
@@ -343,7 +346,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   }
 }
 
-/** A group whose owner defers its starts is `waiting`, unless the groups that it waits for are on their way. */
+/** A group whose owner defers its starts is `waiting`, unless the awaited groups are in transition. */
 function deferredStart(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
   const waits = movedResourceWaits(state, group.name, now).map((wait) => explainWait(state, wait, now));
   if (waits.length === 0) return undefined;
@@ -356,8 +359,8 @@ function unwellOf({ resources }: NonNullable<GroupRecord['run']>): { readonly re
   return reason === undefined ? {} : { reason };
 }
 
-/** An owner that does not meet the needs of its group and keeps it. Once that has lasted, the group counts as degraded. */
-function keptUnfit(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
+/** The state of a group whose owner does not meet its needs. It is degraded after `NEEDS_STEADY_MS`. */
+function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
   const owner = group.lease?.owner ?? '';
   const found = fitness(state, group.name, owner);
   if (found.is !== 'unfit') return undefined;
@@ -378,8 +381,8 @@ function stillMissing(state: ClusterState, group: GroupRecord, now: number): str
   if (group.lease?.things === undefined) return undefined;
   const held = coveredElsewhere(state, group, now, group.lease.owner);
   if (held.length > 0) return held.map((one) => reasonText(heldText(state, one, now))).join('; ');
-  const bar = withheld(state, group).size === 0 ? undefined : oldDataBlocker(state, now);
-  return bar === undefined ? undefined : reasonText(bar);
+  const blocker = withheld(state, group).size === 0 ? undefined : oldDataBlocker(state, now);
+  return blocker === undefined ? undefined : reasonText(blocker);
 }
 
 export function updateGroupStates(before: ClusterState, now: number): Outcome {
@@ -393,7 +396,7 @@ export function updateGroupStates(before: ClusterState, now: number): Outcome {
     const unserved = lastServedAt === undefined ? {} : { lastServedAt, lastServedBy };
     state = withGroup(state, { ...known, ...unserved, shown, since: shown === group.shown ? group.since : now });
     if (group.shown === 'failed') effects.push(...retried(state, group, now));
-    // a degraded group may cease to be served, or be served again, without a change of its state
+    // A degraded group can lose or regain service without changing its state.
     if (shown === group.shown && shown !== 'degraded') continue;
     const down = shown === 'degraded' ? downWhileLeftAlone(before, group, now) : [];
     const about = { group: group.name, epoch: group.lease?.epoch };
@@ -402,14 +405,14 @@ export function updateGroupStates(before: ClusterState, now: number): Outcome {
     else if (shown === 'running') effects.push(event(now, 'group.running', { ...about, node }));
     else if (shown === 'degraded') effects.push(event(now, 'group.degraded', { ...about, node, reason }));
     else if (shown === 'stopped') effects.push(event(now, 'group.stopped', about));
-    // a hold has an event of its own
+    // A hold has its own event.
     else if (shown === 'waiting' || (shown === 'failed' && group.halt?.kind !== 'hold'))
       effects.push(event(now, `group.${shown}`, { ...about, reason }));
   }
   return { state, effects };
 }
 
-/** An event for a group that had failed everywhere, when a node may try again. That node may have been granted it in the same step. */
+/** The event for a retry of a group that had failed everywhere. The node may have got the lease in the same step. */
 function retried(state: ClusterState, group: GroupRecord, now: number): Effect[] {
   const node = currentOwner(state, group, now) ?? chosen(rank(state, group, now, { exceptOwner: true }));
   const failure = node === undefined ? undefined : group.failures[node];

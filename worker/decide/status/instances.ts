@@ -1,4 +1,4 @@
-/** The state of a group that runs everywhere, as `status` and `why` show it, and what is the matter with each node. */
+/** The state of an `everywhere` group and of each instance, for `status` and `why`. */
 
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
@@ -30,7 +30,7 @@ interface Shown {
   readonly reason?: string;
 }
 
-/** The groups of `after` that hold up the start on the node. */
+/** The `after` groups that block the start on the node. */
 function waitsOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
   if (group.desired === 'stopped') return [];
   return awaitedOn(state, group, node, now).map((name) => {
@@ -40,8 +40,8 @@ function waitsOn(state: ClusterState, group: GroupRecord, node: string, now: num
   });
 }
 
-/** Why the node does not serve it: `short` for a table that names the node; undefined: it does. */
-function troubleOn(
+/** Why the node does not serve the group. `short` omits the node's name, for tables. */
+function problemOn(
   state: ClusterState,
   group: GroupRecord,
   node: string,
@@ -49,8 +49,8 @@ function troubleOn(
 ): { readonly short: string; readonly sentence: string } | undefined {
   if (isServedOn(state, group, node, now)) return undefined;
   const [first] = against(state, group, node, now);
-  const told = instanceOn(state, group.name, node, now);
-  const awaited = first === undefined && told?.state !== 'failed' ? waitsOn(state, group, node, now) : [];
+  const report = instanceOn(state, group.name, node, now);
+  const awaited = first === undefined && report?.state !== 'failed' ? waitsOn(state, group, node, now) : [];
   if (awaited.length > 0) {
     const short = awaited.map((reason) => reasonText(reason)).join(' and ');
     return { short, sentence: `${node} ${short}` };
@@ -60,13 +60,13 @@ function troubleOn(
     const short = outside === 'partitioned' ? 'has no quorum' : 'is catching up with the others';
     return { short, sentence: `the instance on ${node} ${short}` };
   }
-  if (first === undefined && told !== undefined)
-    return { short: instanceText(told), sentence: instanceSentence(node, told) };
+  if (first === undefined && report !== undefined)
+    return { short: instanceText(report), sentence: instanceSentence(node, report) };
   const short = first === undefined ? 'has yet to start it' : reasonText(first, { group: group.name, node });
   return { short, sentence: `${node} ${short}` };
 }
 
-/** Who holds up a change, since when, and what ends that; undefined: nobody has to wait. */
+/** Describes the node that blocks a rollout, and the fix. Undefined if no node is waiting. */
 export function holdUp(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { turn = null } = group.everywhere ?? {};
   const waiting = (state.durable.config?.groups[group.name]?.on ?? []).filter(
@@ -79,20 +79,20 @@ export function holdUp(state: ClusterState, group: GroupRecord, now: number): st
   if (turn === null) {
     if (inForce(group.pause, now) !== null) return undefined;
     const node = countedNodes(state, group, now).find((one) => !isWellOn(state, group, one, now));
-    const told = node === undefined ? undefined : instanceOn(state, group.name, node, now);
-    if (node === undefined || told === undefined) return `the change waits on ${who} until every node is well`;
-    return `the change waits on ${who}: ${instanceSentence(node, told)}; mend that, or \`holdfast node drain ${node}\` to go on without it`;
+    const report = node === undefined ? undefined : instanceOn(state, group.name, node, now);
+    if (node === undefined || report === undefined) return `the change waits on ${who} until every node is healthy`;
+    return `the change waits on ${who}: ${instanceSentence(node, report)}; fix that, or \`holdfast node drain ${node}\` to continue without it`;
   }
   const { node } = turn;
   const since = iso(turn.since);
-  const trouble = troubleOn(state, group, node, now);
-  // it is taken down and started again
-  if (trouble === undefined || isOnItsWay(state, group.name, node, now))
-    return `${node} has been taking up the change since ${since}${because(trouble?.sentence)}; ${who} ${waiting.length === 1 ? 'follows' : 'follow'}`;
-  const ways = isGone(state, node, now)
-    ? `it goes on when ${node} is back; or, if that is switched off, after \`holdfast confirm-dead ${node}\``
-    : `mend that, or apply a document that does: ${node} gets it first`;
-  return `the change waits on ${who} for ${node}, which began it at ${since}: ${trouble.sentence}; ${ways}`;
+  const problem = problemOn(state, group, node, now);
+  // The instance is restarting.
+  if (problem === undefined || isOnItsWay(state, group.name, node, now))
+    return `${node} has been applying the change since ${since}${because(problem?.sentence)}; ${who} ${waiting.length === 1 ? 'follows' : 'follow'}`;
+  const advice = isGone(state, node, now)
+    ? `it continues when ${node} is back; or, if that is switched off, after \`holdfast confirm-dead ${node}\``
+    : `fix that, or apply a document that does: ${node} gets it first`;
+  return `the change waits on ${who} for ${node}, which began it at ${since}: ${problem.sentence}; ${advice}`;
 }
 
 /** @returns undefined: the group has a lease, or waits for one. */
@@ -100,26 +100,26 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   const { name } = group;
   const config = state.durable.config?.groups[name];
   if (config === undefined && nodesWith(group).length > 0) {
-    const left = nodesWith(group).map((node) => leftText(state, group, node, now));
+    const left = nodesWith(group).map((node) => stoppingText(state, group, node, now));
     return { state: 'stopping', reason: `removed from the configuration; ${left.join('; ')}` };
   }
   if (config === undefined || !runsEverywhere(state, name)) return undefined;
-  // the coordinator has just started: a node that has not told yet may run it
+  // After a coordinator start, a node that has not reported yet may be running the group.
   if (config.on.some((node) => isUnknown(state, name, node, now))) return { state: group.shown };
   const serving = servingNodes(state, name, now);
   if (group.desired === 'stopped') {
     const up = nodesWith(group).filter((node) => instanceOn(state, name, node, now)?.state !== 'stopped');
     if (up.length === 0 && serving.length === 0) return { state: 'stopped', reason: 'stopped by an operator' };
-    return { state: 'stopping', reason: up.map((node) => leftText(state, group, node, now)).join('; ') };
+    return { state: 'stopping', reason: up.map((node) => stoppingText(state, group, node, now)).join('; ') };
   }
   const missing = config.on.filter((node) => !serving.includes(node));
-  const troubles = missing.map((node) => ({ node, text: troubleOn(state, group, node, now)?.sentence ?? node }));
+  const problems = missing.map((node) => ({ node, text: problemOn(state, group, node, now)?.sentence ?? node }));
   const isAside = (node: string) => against(state, group, node, now).some(({ rule }) => ASIDE.has(rule));
   const { turn = null } = group.everywhere ?? {};
-  // whose turn it is takes it down and starts it again
+  // The holder of the rollout slot is expected to restart its instance.
   const changes = (node: string) => node === turn?.node && isOnItsWay(state, name, node, now);
-  const unexpected = troubles.filter(({ node }) => !isAside(node) && !changes(node));
-  const reason = troubles.map(({ text }) => text).join('; ');
+  const unexpected = problems.filter(({ node }) => !isAside(node) && !changes(node));
+  const reason = problems.map(({ text }) => text).join('; ');
   const starts = (node: string) =>
     isOnItsWay(state, name, node, now) &&
     outsideOfQuorum(group, node) !== 'partitioned' &&
@@ -146,14 +146,14 @@ function isUnknown(state: ClusterState, group: string, node: string, now: number
   return isYoung && wasHere && nodes[node]?.ended === null && nodes[node].instances?.[group] === undefined;
 }
 
-/** Of a node that is to stop it. */
-function leftText(state: ClusterState, group: GroupRecord, node: string, now: number): string {
+/** The progress of a node that must stop the group. */
+function stoppingText(state: ClusterState, group: GroupRecord, node: string, now: number): string {
   if (!isGone(state, node, now))
     return `${node} ${instanceOn(state, group.name, node, now)?.state === 'stopped' ? 'has stopped it' : 'is stopping it'}`;
-  return `${node} is lost and may run it on; if it is switched off: \`holdfast confirm-dead ${node}\``;
+  return `${node} is lost and may still run it; if it is switched off: \`holdfast confirm-dead ${node}\``;
 }
 
-/** Each node, with what is against it. */
+/** Each node with its violations. */
 export function nodesAsCandidates(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
   return on.map((node, index) => {
@@ -169,24 +169,24 @@ export function nodesAsCandidates(state: ClusterState, group: GroupRecord, now: 
 
 type Nodes = NonNullable<Status['groups'][string]['everywhere']>;
 
-/** How each node fares, for people and programs. */
+/** The status of each instance. */
 export function nodesShown(state: ClusterState, group: GroupRecord, now: number): Nodes {
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
   const serving = servingNodes(state, group.name, now);
   const { turn = null } = group.everywhere ?? {};
   const held = holdUp(state, group, now);
   const nodes = [...new Set([...on, ...nodesWith(group)])].map((node): [string, Nodes['nodes'][string]] => {
-    const told = instanceOn(state, group.name, node, now);
-    const reason = troubleOn(state, group, node, now)?.short;
+    const report = instanceOn(state, group.name, node, now);
+    const reason = problemOn(state, group, node, now)?.short;
     return [
       node,
       {
         served: serving.includes(node),
-        state: told?.state ?? null,
+        state: report?.state ?? null,
         ...(reason === undefined ? {} : { reason }),
-        ...(told?.revision === undefined ? {} : { revision: told.revision }),
-        ...(told?.waits === true ? { waits: true } : {}),
-        resources: [...(told?.resources ?? [])],
+        ...(report?.revision === undefined ? {} : { revision: report.revision }),
+        ...(report?.waits === true ? { waits: true } : {}),
+        resources: [...(report?.resources ?? [])],
       },
     ];
   });

@@ -12,18 +12,18 @@ const endpoint = { addresses: ['198.51.100.1'], port: 7480, key: 'A'.repeat(43) 
 
 function outage(cluster: TestCluster): Outage {
   const found = statusOf(cluster.state, cluster.now).groups.db?.outage;
-  if (found === undefined) throw new Error('no outage is told');
+  if (found === undefined) throw new Error('the status has no outage');
   return found;
 }
 
-/** alice renews, with the newest voters that she was told of, and says whether the others have promised. */
+/** alice renews with the newest voters she has received, and reports whether they have promised. */
 function renews(cluster: TestCluster, backed: boolean): void {
   const { epoch, voters, pendingVoters } = cluster.lease();
   const version = voters.version + (pendingVoters === null ? 0 : 1);
   cluster.report('alice', { endpoint, leases: [{ group: 'db', epoch, voters: version, backed }] });
 }
 
-/** db has been running on alice for some time, and the nodes in `alive` go on reporting. */
+/** db has been running on alice for some time, and the nodes in `alive` keep reporting. */
 function running(
   cluster: TestCluster,
   backed: boolean,
@@ -58,31 +58,31 @@ test('a lease with a superseded epoch gets no promises: the reason names the com
   );
 });
 
-test('a group whose voters have not promised: the nodes are named that listen for no peers, and those that are lost', () => {
+test('without promises, the reason names the voters that are lost or do not listen for peers', () => {
   const cluster = TestCluster.running('alice');
   cluster.wait(leaseMs + 1_000, ['bob', 'carol']);
   renews(cluster, false);
-  match(outage(cluster).reason ?? '', /^bob and carol listen for no peers$/);
+  match(outage(cluster).reason ?? '', /^bob and carol do not listen for peers$/);
   for (const node of ['bob', 'carol']) cluster.report(node, { endpoint });
   match(
     outage(cluster).reason ?? '',
-    /^not all of bob and carol have promised alice to keep out: do they reach each other/,
+    /^not all of bob and carol have promised alice not to take over: do they reach each other/,
   );
   running(cluster, false, 6, ['carol']);
   match(outage(cluster).reason ?? '', /^bob is lost \(after 30s the group does without it\)$/);
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, undefined]);
 });
 
-test('a voter that has no room to note a promise is named with that, also after a start of the coordinator', () => {
+test('a voter with a full disk is named as the cause, even after a coordinator start', () => {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice', 'bob'] })), true);
   const reason = 'nothing can be written in /var/lib/holdfast: no space left on the device';
   cluster.report('bob', { endpoint, refusals: [{ ...ANY_START, reason, ofNode: true }] });
   cluster.restart();
   running(cluster, false);
-  deepEqual([outage(cluster).survives, outage(cluster).reason], [false, `bob can promise nothing: ${reason}`]);
+  deepEqual([outage(cluster).survives, outage(cluster).reason], [false, `bob cannot store a promise: ${reason}`]);
 });
 
-test('a node that is lost to the coordinator and promises all the same costs nothing', () => {
+test('a lost voter that still promises does not endanger the group', () => {
   const cluster = running(running(TestCluster.running('alice'), true), true, 6, ['carol']);
   deepEqual([outage(cluster).survives, outage(cluster).reason], [true, undefined]);
 });
@@ -96,7 +96,7 @@ test('when all others were lost for a minute the owner is its only voter: no aut
     voters: ['alice'],
     reason: 'alice is its only voter, so no other node may take it over (bob is lost)',
   });
-  // it is back, and votes when the owner has heard of it
+  // The node is back, and votes once the owner has received the new voters.
   cluster.report('bob', { endpoint });
   const { takeover, settling, reason } = outage(cluster);
   deepEqual([takeover, settling], [false, true]);
@@ -105,7 +105,7 @@ test('when all others were lost for a minute the owner is its only voter: no aut
   deepEqual([outage(cluster).takeover, outage(cluster).settling], [true, undefined]);
 });
 
-test('a group of one node needs nobody, and nobody takes it over', () => {
+test('a group with one node needs no voters, and has no takeover', () => {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice'] })), true);
   deepEqual(outage(cluster), {
     survives: true,
@@ -123,7 +123,7 @@ test('a group that requires the uplink is meant to stop', () => {
   match(reason ?? '', /`requires: uplink`/);
 });
 
-test('nothing is known right after a start of the coordinator, and little right after that of the group', () => {
+test('the result is `settling` just after the coordinator or the group has started', () => {
   const cluster = TestCluster.running('alice');
   renews(cluster, false);
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, true]);
@@ -136,7 +136,7 @@ test('nothing is known right after a start of the coordinator, and little right 
   deepEqual([outage(cluster).survives, outage(cluster).settling], [true, undefined]);
 });
 
-test('what nobody runs would not survive, nor what an owner runs that does not report', () => {
+test('a group without an owner, or with a silent one, would not survive', () => {
   const cluster = new TestCluster();
   deepEqual(outage(cluster), { survives: false, takeover: true, voters: [], reason: 'nobody runs it' });
   cluster.runOn('alice');
@@ -145,7 +145,7 @@ test('what nobody runs would not survive, nor what an owner runs that does not r
   match(outage(cluster).reason ?? '', /^alice does not report$/);
 });
 
-/** alice is not heard of any more, and bob says that it has promised to keep out. */
+/** alice stops reporting, and bob reports his promise to her. */
 function unheard(): TestCluster {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice', 'bob'] })), true);
   cluster.wait(takeoverMs + 1_000, ['carol']);
@@ -154,11 +154,11 @@ function unheard(): TestCluster {
   return cluster;
 }
 
-test('an owner that lives on promises is shown, with who has promised, and would take over', () => {
+test('an owner that runs on promises is shown with the promising voter and successor', () => {
   const cluster = unheard();
   const { state, owner, candidates, reason } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   deepEqual([state, owner], ['degraded', 'alice']);
-  match(reason ?? '', /alice does not reach the coordinator and runs it on by the promise of bob/);
+  match(reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);
   const bob = candidates?.find(({ node }) => node === 'bob');
   deepEqual(bob?.reasons[0], { rule: 'promised', owner: 'alice', epoch: 1 });
   equal(bob?.eligible, true);
@@ -169,25 +169,25 @@ test('an owner that lives on promises is shown, with who has promised, and would
   equal(statusOf(cluster.state, cluster.now).groups.db?.owner, null);
 });
 
-test('a group that is stopped while its owner does not report may run on: that is said', () => {
+test('status warns that a stopped group may still run on a silent owner', () => {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice', 'bob'] })), true);
   cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
   cluster.wait(takeoverMs + 1_000, ['bob', 'carol']);
   const { state, reason } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   equal(state, 'stopped');
-  match(reason ?? '', /stopped by an operator; alice was not heard of since, and stops it as soon as/);
+  match(reason ?? '', /stopped by an operator; alice has not reported since, and stops it as soon as/);
   cluster.report('alice', { incarnation: 'alice-2' });
   equal(statusOf(cluster.state, cluster.now).groups.db?.reason, 'stopped by an operator');
 });
 
-test('status tells where each node listens for its peers', () => {
+test('status shows where each node listens for its peers', () => {
   const cluster = new TestCluster();
   cluster.report('bob', { endpoint });
   const { alice, bob } = statusOf(cluster.state, cluster.now).nodes;
   deepEqual([alice?.listens, bob?.listens], [null, { addresses: ['198.51.100.1'], port: 7480 }]);
 });
 
-test('for a lease after other voters were taken up, nothing is concluded from promises that were not told yet', () => {
+test('unreported promises are inconclusive for one lease after a change of voters', () => {
   const cluster = running(TestCluster.running('alice'), true);
   const refuses = [{ group: 'db', resource: 'ip', reason: 'a package is missing' }];
   cluster.report('bob', { endpoint, refusals: refuses });
@@ -201,14 +201,14 @@ test('for a lease after other voters were taken up, nothing is concluded from pr
   equal(outage(cluster).settling, undefined);
 });
 
-test('a voter that is silent for a moment changes the answer, and that is said', () => {
+test('a briefly silent voter makes the result `settling`', () => {
   const cluster = running(TestCluster.running('alice'), true);
   cluster.wait(3_000, ['carol']);
   renews(cluster, false);
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, true]);
 });
 
-test('a voter that has just come back has yet to be asked, and that is said', () => {
+test('a voter that has just returned makes the result `settling`', () => {
   const cluster = running(TestCluster.running('alice'), true);
   running(cluster, false, takeoverMs / 1_000 + 2, []);
   match(outage(cluster).reason ?? '', /^bob and carol are lost/);

@@ -1,6 +1,4 @@
-/**
- * Would a group outlive an outage of the coordinator that begins now (O2), and could another node take it over (C3)? For people and forecasts only.
- */
+/** Whether a group would survive a coordinator outage (O2) and can fail over (C3). For status and forecasts only. */
 
 import type { Outage } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
@@ -15,14 +13,14 @@ import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voter
 import { conditionsOf, isRefusedBy } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 
-/** The node that has the lease, or runs the group on by promises without reaching the coordinator. */
+/** The node that holds the lease, or keeps running the group on promises without reaching the coordinator. */
 export function ownerOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   return (
     currentOwner(state, group, now) ?? (promisingNodes(state, group, now).length > 0 ? group.lease?.owner : undefined)
   );
 }
 
-/** May a silent owner run the group on by promises? */
+/** True if a silent owner may keep running the group on promises. */
 export function mayLiveOn(state: ClusterState, { name, lease }: GroupRecord): boolean {
   const { durable, volatile } = state;
   if (lease === null || lease.released || lease.provenDeadAt !== null) return false;
@@ -42,15 +40,17 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   const missing = isLeftAlone(state, group, now)
     ? undefined
     : requires === null
-      ? missingFor(state, group, lease, now)
-      : 'it is to stop with the contact to the coordinator (`requires: uplink`)';
+      ? whyExposed(state, group, lease, now)
+      : 'it is configured to stop without the coordinator (`requires: uplink`)';
   const takers = (eligibleVoters(lease) ?? on).filter((node) => node !== lease.owner);
   const abstaining = abstainingNodes(state, group, now).filter((node) => takers.includes(node));
   const takeover = takers.length > abstaining.length && !isAbandoned(lease);
   const young =
-    missing !== undefined && requires === null && (isYoung(state, group, lease, now) || hasNewsSoon(state, lease, now));
+    missing !== undefined &&
+    requires === null &&
+    (isYoung(state, group, lease, now) || hasVoterInFlux(state, lease, now));
   const reasons = [missing, takeover ? undefined : whyNoTakeover(state, group, lease, abstaining, now)];
-  const settling = young || isSettling(state, group, lease) || isTakenBackSoon(state, abstaining, now);
+  const settling = young || isSettling(state, group, lease) || isRevokedSoon(state, abstaining, now);
   const reason = reasons.filter((one) => one !== undefined).join('; ');
   const { windows } = requires === null && !isLeftAlone(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
   return {
@@ -66,32 +66,32 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   };
 }
 
-/** O6: the group is paused, and its owner has confirmed that it goes on without coordinator and voters. */
+/** O6: true if the group is paused, and its owner has confirmed that it keeps running without coordinator or voters. */
 export function isLeftAlone(state: ClusterState, group: GroupRecord, now: number): boolean {
   const { lease } = group;
   if (lease?.rest?.isKept !== true || frozenUntil(state, group, now) === undefined) return false;
   return ownerReports(state, lease, now);
 }
 
-/** Is the answer about to change? */
+/** True if the lease is unconfirmed, its voters are changing, or this coordinator has seen no renewal yet. */
 function isSettling({ volatile }: ClusterState, { name }: GroupRecord, lease: Lease): boolean {
   return lease.confirmedAt === null || lease.pendingVoters !== null || volatile.renewals[name] === undefined;
 }
 
 /**
- * Has the owner had no time to report the promises yet? It does so with its second renewal after a grant, a change of voters or a start of the
- * coordinator.
+ * True if the owner has had no time to report its promises. It does so in its second renewal after a grant, a change of
+ * voters or a coordinator start.
  */
 function isYoung({ volatile }: ClusterState, { name }: GroupRecord, lease: Lease, now: number): boolean {
   const votersAt = volatile.renewals[name]?.votersAt ?? 0;
   return now - Math.max(lease.grantedAt, volatile.startedAt, votersAt) <= lease.leaseMs;
 }
 
-/** Within this time owners have reached a node again that was away. */
+/** The time that owners need to reach a node that has returned. */
 const PEERS_BACK_MS = 8_000;
 
-/** Is a voter silent, which will be back or lost in a moment, or has it just come back, with the owner yet to ask for its promise? */
-function hasNewsSoon(state: ClusterState, { owner, voters }: Lease, now: number): boolean {
+/** True if a voter is silent but not yet lost, or has only just returned and has not been asked for its promise. */
+function hasVoterInFlux(state: ClusterState, { owner, voters }: Lease, now: number): boolean {
   return voters.names.some((node) => {
     if (node === owner) return false;
     const live = liveNode(state, node);
@@ -101,14 +101,14 @@ function hasNewsSoon(state: ClusterState, { owner, voters }: Lease, now: number)
   });
 }
 
-/** A4: has one of these voters just said that it abstains? The owner takes it back with its next questions. */
-function isTakenBackSoon({ volatile }: ClusterState, abstaining: readonly string[], now: number): boolean {
+/** A4: true if a voter has only just reported its abstention, which the owner's next request revokes. */
+function isRevokedSoon({ volatile }: ClusterState, abstaining: readonly string[], now: number): boolean {
   return abstaining.some((node) => now - (volatile.nodes[node]?.abstainedAt ?? 0) <= PEERS_BACK_MS);
 }
 
-/** @returns why the group would not outlive an outage; undefined: it would. */
-function missingFor(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string | undefined {
-  // it runs on by promises already
+/** @returns why the group would not survive an outage, or undefined if it would. */
+function whyExposed(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string | undefined {
+  // The group already runs on promises.
   if (promisingNodes(state, group, now).length > 0) return undefined;
   const renewal = state.volatile.renewals[group.name];
   if (renewal === undefined) return 'not known yet: its owner has not renewed it since the coordinator started';
@@ -116,11 +116,11 @@ function missingFor(state: ClusterState, group: GroupRecord, lease: Lease, now: 
   return renewal.backed ? undefined : whyUnbacked(state, group, lease, now);
 }
 
-/** Only the owner knows which voter has not promised. This names what is known against each. */
+/** Only the owner knows which voter has not promised, so this lists the known problems of all voters. */
 function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
   const others = lease.voters.names.filter((node) => node !== lease.owner);
   const lost = others.filter((node) => isGone(state, node, now));
-  const deaf = [lease.owner, ...others].filter(
+  const notListening = [lease.owner, ...others].filter(
     (node) => !lost.includes(node) && (state.durable.nodes[node]?.endpoint ?? null) === null,
   );
   const known = [
@@ -129,20 +129,22 @@ function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now:
       : [
           `${list(lost)} ${lost.length === 1 ? 'is' : 'are'} lost (after ${formatDuration(voterTimeoutMs(state))} the group does without ${lost.length === 1 ? 'it' : 'them'})`,
         ]),
-    ...(deaf.length === 0 ? [] : [`${list(deaf)} ${deaf.length === 1 ? 'listens' : 'listen'} for no peers`]),
+    ...(notListening.length === 0
+      ? []
+      : [`${list(notListening)} ${notListening.length === 1 ? 'does' : 'do'} not listen for peers`]),
   ];
   if (known.length > 0) return known.join('; ');
-  // a voter with a full disk cannot store a promise
+  // A voter with a full disk cannot store a promise.
   const full = others.flatMap((node) => {
     const refusal = conditionsOf(state, node).find(({ code, transient }) => code === 'node-unavailable' && !transient);
-    return refusal === undefined ? [] : [`${node} can promise nothing: ${refusal.reason}`];
+    return refusal === undefined ? [] : [`${node} cannot store a promise: ${refusal.reason}`];
   });
   if (full.length > 0) return full.join('; ');
   const who = others.length === 1 ? `${list(others)} has not promised` : `not all of ${list(others)} have promised`;
   const superseded = isSuperseded(state, group)
     ? ` A node that has seen a later epoch than ${lease.epoch} promises nothing for it; \`holdfast move ${group.name}\`, or a stop and a start, begins a new one`
     : '';
-  return `${who} ${lease.owner} to keep out: do they reach each other?${superseded}`;
+  return `${who} ${lease.owner} not to take over: do they reach each other?${superseded}`;
 }
 
 function whyNoTakeover(
@@ -155,11 +157,11 @@ function whyNoTakeover(
   if (isAbandoned(lease))
     return `${lease.owner} has left the cluster; only \`holdfast confirm-dead ${lease.owner}\` frees the group`;
   if (abstaining.length === 0) return whyAlone(state, group, lease, now);
-  const [keep, them] = abstaining.length === 1 ? ['keeps', 'it'] : ['keep', 'them'];
-  // such an owner asks no voter for anything
-  const isMute = state.durable.config?.groups[group.name]?.requires === 'uplink';
-  const end = isMute ? 'the group is stopped or moved' : `${lease.owner} reaches ${them}`;
-  return `${list(abstaining)} ${keep} out since the coordinator was away, until ${end}`;
+  const [abstain, them] = abstaining.length === 1 ? ['abstains', 'it'] : ['abstain', 'them'];
+  // With `requires: uplink` the owner never contacts its voters.
+  const requiresUplink = state.durable.config?.groups[group.name]?.requires === 'uplink';
+  const end = requiresUplink ? 'the group is stopped or moved' : `${lease.owner} reaches ${them}`;
+  return `${list(abstaining)} ${abstain} since a coordinator outage, until ${end}`;
 }
 
 /** Why the owner is the only voter. */

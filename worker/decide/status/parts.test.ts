@@ -1,4 +1,4 @@
-/** What a group is made of, as people know it: the keys that they write, and the addresses that clients use. */
+/** The `parts` of a group: the document key of each resource, and the addresses that clients use. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseDocument } from '../../../schemas/document/document.ts';
@@ -56,7 +56,7 @@ test('status names every part of a group with its kind and addresses, also where
   deepEqual(timing, { renewMs, takeoverMs });
 });
 
-test('a group that is configured no more and still stops has no parts', () => {
+test('a removed group that is still stopping has no parts', () => {
   const cluster = TestCluster.running('alice');
   const { config } = cluster.state.durable;
   if (config === null) throw new Error('no configuration');

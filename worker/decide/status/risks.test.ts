@@ -1,4 +1,4 @@
-/** Groups that could run twice, as `status` and `plan` tell of them. */
+/** Warnings in `status` and `plan` about groups that could run twice. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
@@ -16,23 +16,23 @@ const shop = (change: Partial<GroupConfig>) => ruled({ db: change });
 const riskIn = (cluster: TestCluster) => statusOf(cluster.state, cluster.now).groups.db?.risk;
 const planned = (cluster: TestCluster, next: Config) => planChange(cluster.state, 'old\n', 'new\n', next).risks;
 
-/** db runs on alice, which tells so of its resource. */
+/** db runs on alice, which sends this report of its resource. */
 function running(
   outside: boolean,
   change: Partial<GroupConfig> = {},
-): { cluster: TestCluster; tells: (outside: boolean) => void } {
+): { cluster: TestCluster; reports: (outside: boolean) => void } {
   const cluster = new TestCluster(shop({ resources: [unit], ...change }));
   const epoch = cluster.runOn('alice');
-  const tells = (is: boolean) => {
+  const reports = (is: boolean) => {
     const resources = [{ id: 'compose', state: 'running' as const, ...(is ? { outside: true } : {}) }];
     cluster.renew('alice', epoch, { groups: [{ group: 'db', epoch, state: 'running', forMs: 0, resources }] });
   };
-  tells(outside);
-  return { cluster, tells };
+  reports(outside);
+  return { cluster, reports };
 }
 
 describe('a group that could run twice', () => {
-  test('is told with the plan, before anything happens, and with the status as long as it is so', () => {
+  test('is shown in the plan, and in the status while the risk lasts', () => {
     const cluster = new TestCluster(shop({}));
     equal(riskIn(cluster), undefined);
     const next = shop({ resources: [container] });
@@ -48,21 +48,21 @@ describe('a group that could run twice', () => {
     equal(riskIn(cluster), undefined);
   });
 
-  test('by what its node sees is told until the node sees otherwise', () => {
-    const { cluster, tells } = running(true);
+  test('according to its owner is shown until the owner reports otherwise', () => {
+    const { cluster, reports } = running(true);
     equal(riskIn(cluster)?.resources[0]?.id, 'compose');
-    tells(false);
+    reports(false);
     equal(riskIn(cluster), undefined);
   });
 
-  test('by what its node sees is planned for the same resource only', () => {
+  test('according to its owner is shown in a plan only for the same resource', () => {
     const { cluster } = running(true);
     equal(planned(cluster, shop({ resources: [unit], failbackMs: 60_000 }))?.db?.resources[0]?.id, 'compose');
     const other = declare({ type: 'service', id: 'compose', unit: 'nginx.service' });
     equal(planned(cluster, shop({ resources: [other] })), undefined);
   });
 
-  test('that a person moves by hand is told of when its node is silent', () => {
+  test('with manual failover is shown when its owner is silent', () => {
     const { cluster } = running(true, { failover: 'manual' });
     equal(riskIn(cluster), undefined);
     equal(planned(cluster, shop({ resources: [container], failover: 'manual' })), undefined);

@@ -1,4 +1,4 @@
-/** Which groups could run on two nodes at once, by their document and by what their owners have reported (messages/risk.ts). */
+/** Finds groups that could run on two nodes at once, from their configuration and their owners' reports. */
 import type { Risk } from '../../../schemas/api/warnings.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { riskOf } from '../../../schemas/document/risk.ts';
@@ -11,7 +11,7 @@ function outsideOf(group: GroupRecord | undefined): string[] {
   return (group?.run?.resources ?? []).filter(({ outside }) => outside === true).map(({ id }) => id);
 }
 
-/** The risk that `status` shows. With `failover: manual` there is none while the owner is alive, because no other node starts the group. */
+/** The risk for `status`. With `failover: manual` no other node starts the group, so a live owner means no risk. */
 export function riskNow(state: ClusterState, group: GroupRecord, now: number): Risk | undefined {
   const config = state.durable.config?.groups[group.name];
   if (config === undefined || group.desired === 'stopped') return undefined;
@@ -22,7 +22,7 @@ export function riskNow(state: ClusterState, group: GroupRecord, now: number): R
   return silent ? { ...risk, manual: true } : undefined;
 }
 
-/** The risk that a new document brings. Reports on a resource count for the same resource in it. */
+/** The risk under a new document. Reports still apply to resources whose exclusive keys are unchanged. */
 export function riskOfNext(
   group: GroupRecord | undefined,
   before: GroupConfig | undefined,

@@ -1,4 +1,4 @@
-/** The role, the promotion score and the replication state of each instance of a promotable agent, and what they mean for the state of its two groups. */
+/** Role, promotion score and replication state of promotable instances, and their effect on group states. */
 
 import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState } from '../../../schemas/api/api.ts';
@@ -42,7 +42,7 @@ const BY_STANDING: Readonly<Record<Standing, ReplicationShown['state']>> = {
   suspect: 'suspect',
 };
 
-/** Where no primary is probed, so that there are no standings. */
+/** Used if no primary is probed, so that members have no `standing`. */
 const BY_LINK = { up: 'replicating', syncing: 'connecting', down: 'not-replicating' } as const;
 
 function replicationShown(
@@ -71,7 +71,7 @@ function replicationShown(
   };
 }
 
-/** Nodes are probed at different moments, so a position is compared with one that the primary had before it. */
+/** Nodes are probed at different times, so a position is compared with an earlier sample of the primary. */
 function lagOf(state: ClusterState, database: Database, node: string): number | undefined {
   const own = probedOn(state, database, node);
   const { timeline, position } = own?.sample ?? {};
@@ -92,7 +92,7 @@ function lagOf(state: ClusterState, database: Database, node: string): number | 
   return earlier.length === 0 ? undefined : Math.max(position, ...earlier) - position;
 }
 
-/** Adds what the probes know to the state of the group that runs the instances. */
+/** Adds the results of replication probes to the state of the group that runs the instances. */
 export function withReplicationState(state: ClusterState, database: GroupRecord, before: Shown, now: number): Shown {
   if (!isDatabase(database) || database.desired === 'stopped' || before.state === 'stopping') return before;
   const shown = isMultiPrimary(state, database.name) ? withQuorumState(state, database, before, now) : before;
@@ -149,14 +149,14 @@ function withQuorumState(state: ClusterState, database: Database, shown: Shown, 
   return { state: 'failed', reason: `${waits}; ${anyway}` };
 }
 
-/** Of a server that is down, heartbeat:galera has put it into an attribute. */
+/** heartbeat:galera stores the last commit of a stopped server in a node attribute. */
 function lastCommitOn(state: ClusterState, database: Database, node: string): number {
   const [attribute] = database.roles.attributes.filter(({ name }) => name.endsWith('-last-committed'));
   const written = Number(attributeOf(database.roles, node, attribute?.name ?? ''));
   return Number.isSafeInteger(written) ? written : (probedOn(state, database, node)?.sample?.position ?? -1);
 }
 
-/** True if no instance is promoted until a lost copy returns, or a person repairs one or accepts a loss. */
+/** True if no instance can be promoted until a lost replica returns, or an operator repairs one or accepts a loss. */
 export function needsPerson(
   state: ClusterState,
   promoter: GroupRecord,
@@ -167,10 +167,10 @@ export function needsPerson(
     const present = candidates.filter(({ node }) => isReporting(state, database, node, now));
     const verdicts = present.map(({ node }) => {
       if (database.roles.members[node]?.probe?.condition?.kind === 'crashed') return 'person';
-      const objection = objectionToPromotion({ state, promoter, database, node, now });
-      if (objection?.kind === 'stopped' && objection.heldFor.every((one) => canDetach(state, database, one, now)))
+      const violation = objectionToPromotion({ state, promoter, database, node, now });
+      if (violation?.kind === 'stopped' && violation.heldFor.every((one) => canDetach(state, database, one, now)))
         return state.volatile.nodes[node]?.instances?.[database.name]?.state === 'starting' ? 'soon' : 'no';
-      return objection !== undefined && needsDecision(objection) ? 'person' : 'soon';
+      return violation !== undefined && needsDecision(violation) ? 'person' : 'soon';
     });
     return verdicts.includes('person') && !verdicts.includes('soon');
   });

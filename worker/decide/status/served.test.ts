@@ -5,7 +5,7 @@ import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { ClusterWithAgents, ruled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 
-/** alice runs db, and has heard of its pause if there is one. */
+/** alice runs db, and has received its pause if there is one. */
 function onAlice(options: { paused?: boolean } = {}): ClusterWithAgents {
   const cluster = new ClusterWithAgents(ruled({ db: { on: ['alice', 'bob'] } }));
   for (const agent of cluster.agents.values()) agent.told = { abilities: [RESTS_PAUSED] };
@@ -29,7 +29,7 @@ describe('a group whose owner', () => {
     deepEqual([service, db.unheardMs, db.down, alice?.silent], ['served', undefined, undefined, undefined]);
   });
 
-  test('is late by one report is served; by all repetitions, nobody knows, before anybody can take it over', () => {
+  test('misses one report is served, and is unknown after all retries, before any takeover', () => {
     const cluster = onAlice();
     cluster.kill('alice');
     cluster.runFor(1_500);
@@ -42,7 +42,7 @@ describe('a group whose owner', () => {
     );
   });
 
-  test('is lost is down, until another one has it', () => {
+  test('is lost is down until another node takes over', () => {
     const cluster = onAlice();
     cluster.kill('alice');
     cluster.runFor(4_100);
@@ -51,7 +51,7 @@ describe('a group whose owner', () => {
     deepEqual([cluster.place('db'), shown(cluster).service], ['bob', 'served']);
   });
 
-  test('was cut off in a pause may run it on for as long as that lasts', () => {
+  test('was cut off in a pause may keep running until the pause ends', () => {
     const cluster = onAlice({ paused: true });
     cluster.cutOff('alice');
     cluster.runFor(60_000);
@@ -59,7 +59,7 @@ describe('a group whose owner', () => {
     deepEqual([service, db.owner, db.unheardMs], ['unheard', 'alice', 60_000]);
   });
 
-  test('started anew in a pause is down: nothing is started meanwhile', () => {
+  test('restarted in a pause is down, because nothing is started', () => {
     const cluster = onAlice({ paused: true });
     cluster.kill('alice');
     cluster.runFor(60_000);
@@ -68,7 +68,7 @@ describe('a group whose owner', () => {
     equal(shown(cluster).service, 'down');
   });
 
-  test('has nothing of it left in a pause is down, although that is `degraded`', () => {
+  test('runs none of its resources in a pause is down, although its state is `degraded`', () => {
     const cluster = onAlice({ paused: true });
     cluster.agent('alice').groupReports.set('db', { state: 'degraded', resources: [{ id: 'ip', state: 'stopped' }] });
     cluster.runFor(1_000);
@@ -77,20 +77,20 @@ describe('a group whose owner', () => {
   });
 });
 
-test('an agent that was restarted has not looked yet: what it had goes on, and has been running since before', () => {
+test('a group keeps its state and start time until a restarted agent has probed it', () => {
   const cluster = onAlice();
   const { since } = shown(cluster).db;
-  const tells = (state: 'unknown' | 'running' | 'stopped') =>
+  const reports = (state: 'unknown' | 'running' | 'stopped') =>
     cluster.agent('alice').groupReports.set('db', {
       state: state === 'running' ? 'running' : 'starting',
       resources: [{ id: 'ip', state }],
     });
   for (const state of ['unknown', 'running'] as const) {
-    tells(state);
+    reports(state);
     cluster.runFor(1_000);
     deepEqual([shown(cluster).db.state, shown(cluster).db.since], ['running', since]);
   }
-  tells('stopped');
+  reports('stopped');
   cluster.runFor(1_000);
   equal(shown(cluster).db.state, 'starting', 'it has looked, and it is down');
 });

@@ -1,4 +1,4 @@
-/** Whether clients are served, where the state of the group does not say it: while its owner is silent, and in a pause. */
+/** Whether clients are served, in the cases that the group's state hides: a silent owner, and a pause. */
 
 import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState, Status } from '../../../schemas/api/api.ts';
@@ -14,19 +14,19 @@ import { ownerOf } from './outage.ts';
 
 type Doubts = Pick<Status['groups'][string], 'unheardMs' | 'down'>;
 
-/** Empty: the state of the group says it all. */
+/** Empty if the group's state is conclusive. */
 export function doubtsOf(state: ClusterState, group: GroupRecord, now: number): Doubts {
   const down = downWhileLeftAlone(state, group, now);
   if (down.length > 0) return { down };
-  const at = unheardSince(state, group, now);
+  const at = silentSince(state, group, now);
   return at === undefined ? {} : { unheardMs: Math.max(0, now - at) };
 }
 
 /**
- * Since when an owner that served the group has been silent: its reports are overdue, or it is lost in a pause and runs the group on (O6). Undefined: it
- * reports, or the group is down.
+ * The last contact with a silent owner that may still serve the group: its reports are overdue, or it was lost during a
+ * pause (O6). Undefined if the owner reports, or the group is down.
  */
-function unheardSince(state: ClusterState, group: GroupRecord, now: number): number | undefined {
+function silentSince(state: ClusterState, group: GroupRecord, now: number): number | undefined {
   const { lease, run } = group;
   const owner = ownerOf(state, group, now);
   if (owner === undefined || lease === null || run?.epoch !== lease.epoch || !isServed(run.state)) return undefined;
@@ -39,14 +39,14 @@ function unheardSince(state: ClusterState, group: GroupRecord, now: number): num
 }
 
 /** Whether the group is not served although it should be. */
-function isMissed(state: ClusterState, group: GroupRecord, shown: GroupState, now: number): boolean {
+function isUnserved(state: ClusterState, group: GroupRecord, shown: GroupState, now: number): boolean {
   if (group.desired === 'stopped' || state.durable.config?.groups[group.name] === undefined) return false;
   return !isServed(shown) || downWhileLeftAlone(state, group, now).length > 0;
 }
 
 /**
- * When a group was last served that is not served although it should be.
- * @param failedAt when its open incident began: a resource may have failed before the group went down.
+ * The start of the group's current outage.
+ * @param failedAt the start of its open incident: a resource may have failed before the group went down.
  */
 export function unservedOf(
   state: ClusterState,
@@ -56,7 +56,7 @@ export function unservedOf(
   failedAt: number | undefined,
 ): Pick<Status['groups'][string], 'unservedSince'> {
   const at = lastServed(state, group, shown, now) ?? failedAt;
-  if (at === undefined || !isMissed(state, group, shown, now)) return {};
+  if (at === undefined || !isUnserved(state, group, shown, now)) return {};
   return { unservedSince: iso(Math.min(at, failedAt ?? at)) };
 }
 
@@ -67,15 +67,15 @@ export function lastServed(
   shown: GroupState,
   now: number,
 ): number | undefined {
-  if (!isMissed(state, group, shown, now)) return undefined;
+  if (!isUnserved(state, group, shown, now)) return undefined;
   if (!isServed(group.shown) || group.lastServedAt !== undefined) return group.lastServedAt;
   const { lease } = group;
-  // who reports, but has lost the lease, ceased to serve it at some time before
+  // An owner that reports a lost lease stopped serving at some earlier time.
   const isLost = lease !== null && (lease.forced === true || !ownerReports(state, lease, now));
   return (isLost ? lastHeldAt(state, group) : null) ?? now;
 }
 
-/** Its owner tells when it lost the lease. The coordinator may have been away, and know nothing of that time. */
+/** Records when the owner lost its lease, which the coordinator may have missed during an outage. */
 export function onLeaseLost(
   state: ClusterState,
   owner: string,
@@ -89,7 +89,7 @@ export function onLeaseLost(
   return withGroup(state, { ...group, lastServedAt: Math.min(at, lastServedAt ?? at), lastServedBy });
 }
 
-/** Needed resources that do not run while the group is paused, so that nobody starts them. */
+/** Critical resources that are down while the group is paused, and so are not restarted. */
 export function downWhileLeftAlone(state: ClusterState, group: GroupRecord, now: number): string[] {
   const { lease, run } = group;
   if (run?.state !== 'degraded' || run.epoch !== lease?.epoch || frozenUntil(state, group, now) === undefined)

@@ -1,4 +1,4 @@
-/** The successor of a group whose placement depends on other groups: those on the same owner move as well when that is lost. */
+/** The successor of a group whose placement depends on other groups, which fail over too if they share its owner. */
 
 import { isObjection } from '../../../messages/reasons.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
@@ -48,7 +48,7 @@ function missingPrerequisite(state: ClusterState, name: string, now: number): st
   return startsAfter.find(({ group, optional }) => optional !== true && !isGoingToRun(state, group, now))?.group;
 }
 
-/** True if the group stays on its node, or another one can take it over without a person. */
+/** True if the group stays on its node, or can fail over without an operator. */
 const isGoingToRun = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
   if (group === undefined || group.desired === 'stopped') return false;

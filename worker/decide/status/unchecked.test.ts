@@ -8,7 +8,7 @@ import { planChange } from '../documents/plan.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 
-test('an agent that makes no checks is told of in plan and status, and only where there are checks', () => {
+test('plan and status name an agent too old for checks, but only if its groups have checks', () => {
   const { db } = config({ db: ['alice', 'bob', 'carol'] }).groups;
   const nginx = declare({ type: 'service', unit: 'nginx.service' });
   const check = { kind: 'tcp', address: '127.0.0.1', port: 80, ...CHECK_PACE } as const;

@@ -1,9 +1,9 @@
-/** Nodes whose agents cannot look at checks: they are told the resources without them, and run them all the same. */
+/** Agents that are too old for health checks receive and run their resources without the checks. */
 import type { Config } from '../../../schemas/document/config.ts';
 import { CHECKS } from '../../../schemas/wire/abilities.ts';
 import type { ClusterState } from '../model/state.ts';
 
-/** Those of the document whose groups have checks. */
+/** The nodes that have such an agent and a group with checks. */
 export function uncheckedNodes({ durable }: ClusterState, config: Config | null): string[] {
   const groups = Object.values(config?.groups ?? {}).filter((group) => group.resources.some(({ check }) => check));
   const named = new Set(groups.flatMap(({ on }) => on));
