@@ -26,13 +26,8 @@ type Refusal = Status['nodes'][string]['refusals'][number];
 
 /** Removes duplicates: a node-wide refusal is reported for each group, but shown once. */
 export function refusalsShown<T extends Refusal>(refusals: readonly T[]): T[] {
-  const seen = new Set<string>();
-  return refusals.filter(({ ofNode, reason }) => {
-    if (ofNode !== true) return true;
-    const isNew = !seen.has(reason);
-    seen.add(reason);
-    return isNew;
-  });
+  const first = (reason: string) => refusals.findIndex((one) => one.ofNode === true && one.reason === reason);
+  return refusals.filter(({ ofNode, reason }, index) => ofNode !== true || first(reason) === index);
 }
 
 /** @param runs the groups that the node owns. */

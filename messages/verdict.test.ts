@@ -217,7 +217,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
     clusterWith({}, { bob: { fuse: { kind: 'watchdog', timeoutMs: 2_000, problem: 'watchdog 2000 + reset 200' } } }),
     {
       text: /1 of 2 nodes without a watchdog that works/,
-      notes: [/^bob cannot use its configured watchdog .* starts nothing: watchdog 2000 \+ reset 200 ->/],
+      notes: [/^bob cannot use its configured watchdog, and starts nothing: watchdog 2000 \+ reset 200 ->/],
     },
   ],
   'an agent that makes no checks runs what has one, which is a warning': [

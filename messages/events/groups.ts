@@ -108,7 +108,7 @@ export const GROUP_EVENTS = {
   'group.stop-requested': info('an operator stops it'),
   'group.start-requested': info('an operator starts it'),
   'group.start-requested/restart': info(
-    (p: { only: string | undefined; node?: string }) =>
+    (p: { only: string | undefined; node: string | undefined }) =>
       `an operator restarts ${restartScopeText(p.only)}${p.node === undefined ? ' on each node' : ''}`,
   ),
   'group.move-requested': info(moveText),

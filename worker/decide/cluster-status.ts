@@ -42,25 +42,20 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
   for (const groupName of new Set([...configured, ...Object.keys(durable.groups)])) {
     const group = durable.groups[groupName];
     if (group === undefined) continue;
-    const shown = groupState(state, group, now);
-    const candidates = candidatesOf(state, group, now);
+    const summary = summaryOf(state, group, now);
     const config = durable.config?.groups[group.name];
+    const cutOff = whenCutOff(state, group, now);
     groups[group.name] = {
-      state: shown.state,
-      owner: ownerOf(state, group, now) ?? null,
-      epoch: group.lease?.epoch ?? 0,
+      ...summary,
       since: iso(group.since),
-      ...(shown.reason === undefined ? {} : { reason: shown.reason }),
-      ...unservedOf(state, group, shown.state, now, failedAt?.get(group.name)),
-      ...doubtsOf(state, group, now),
-      ...pauseAndHaltOf(state, group, now),
-      ...cutOffOf(state, group, now),
+      ...unservedOf(state, group, summary.state, now, failedAt?.get(group.name)),
+      ...(cutOff !== undefined && { cutOff }),
       ...fenceOf(state, group, now),
-      ...everywhereOf(state, group, now),
+      // An `everywhere` group needs neither coordinator nor failover.
+      ...(summary.everywhere === undefined && { outage: outageOf(state, group, now) }),
       ...(config === undefined ? {} : { parts: partsOf(config) }),
       resources: [...resourcesOf(group)],
-      candidates,
-      ...successorOf(state, group, candidates, now),
+      ...successorOf(state, group, summary.candidates, now),
     };
   }
   const nodes: Status['nodes'] = {};
@@ -71,6 +66,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
     if (record?.removed === true && !(durable.config?.nodes.includes(name) ?? false)) continue;
     const live = state.volatile.nodes[name];
     const maintenance = pausedOf(record?.maintenance ?? null, now);
+    const unkept = unkeptLease(state, name);
     nodes[name] = {
       state: nodeState(state, name, now),
       lastSeenMs: live === undefined ? null : Math.max(0, now - live.lastSeenAt),
@@ -81,7 +77,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       refusals: refusalsShown(record?.refusals ?? []),
       ...leftoversOf(state, name, now),
       ...(record?.fuse === undefined ? {} : { fuse: record.fuse }),
-      ...leaseOf(state, name),
+      ...(unkept !== undefined && { unkeptLease: unkept }),
       ...(record?.abilities?.includes(OLD_GUARD) === true ? { oldGuard: true } : {}),
       ...(unchecked.has(name) ? { unchecked: true } : {}),
       ...(record?.copies === undefined || record.copies.length === 0 ? {} : { copies: [...record.copies] }),
@@ -111,11 +107,17 @@ const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
   }),
 );
 
-/** An `everywhere` group has no `outage`, because it needs neither coordinator nor failover. */
-function everywhereOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'everywhere' | 'outage'> {
-  return isEverywhere(state, group)
-    ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) }
-    : { outage: outageOf(state, group, now) };
+/** The fields that `status` and `why` share. */
+function summaryOf(state: ClusterState, group: GroupRecord, now: number) {
+  return {
+    ...groupState(state, group, now),
+    owner: ownerOf(state, group, now) ?? null,
+    epoch: group.lease?.epoch ?? 0,
+    ...doubtsOf(state, group, now),
+    ...pauseAndHaltOf(state, group, now),
+    ...(isEverywhere(state, group) && { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) }),
+    candidates: candidatesOf(state, group, now),
+  };
 }
 
 function isEverywhere(state: ClusterState, { name, everywhere }: GroupRecord): boolean {
@@ -166,11 +168,6 @@ function pauseAndHaltOf(state: ClusterState, group: GroupRecord, now: number): P
   return { ...aside, halted: { ...halted, since: iso(at) } };
 }
 
-function cutOffOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'cutOff'> {
-  const cutOff = whenCutOff(state, group, now);
-  return cutOff === undefined ? {} : { cutOff };
-}
-
 function pausedOf(pause: Pause | null, now: number): Status['groups'][string]['paused'] {
   const lasting = inForce(pause, now);
   if (lasting === null) return undefined;
@@ -183,11 +180,6 @@ function nodeState(state: ClusterState, name: string, now: number): NodeState {
   if (record === undefined) return 'lost';
   if (isGone(state, name, now)) return 'lost';
   return record.mode;
-}
-
-function leaseOf(state: ClusterState, name: string): Pick<Status['nodes'][string], 'unkeptLease'> {
-  const why = unkeptLease(state, name);
-  return why === undefined ? {} : { unkeptLease: why };
 }
 
 /** The node's orphans, unless it is lost. */
@@ -217,18 +209,10 @@ export function whyOf(
 ): Why | null {
   const group = state.durable.groups[name];
   if (group === undefined) return null;
-  const shown = groupState(state, group, now);
   return {
     schema: 'holdfast/why/v1',
     group: name,
-    state: shown.state,
-    owner: ownerOf(state, group, now) ?? null,
-    epoch: group.lease?.epoch ?? 0,
-    ...(shown.reason === undefined ? {} : { reason: shown.reason }),
-    ...doubtsOf(state, group, now),
-    ...pauseAndHaltOf(state, group, now),
-    ...(isEverywhere(state, group) ? { everywhere: withRolesShown(state, group, nodesShown(state, group, now)) } : {}),
-    candidates: candidatesOf(state, group, now),
+    ...summaryOf(state, group, now),
     lastGrant: isCurrentGrant(stored.lastGrant, group) ? stored.lastGrant : null,
     refusals: [...stored.refusals],
   };

@@ -242,21 +242,11 @@ function doubtOf(subject: Subject, { questions, silent }: Inquiry, answers: Read
         needed.has(resource) || (passes !== true && (absent !== true || isNowhere(resource))),
     );
     const without = against.filter((one) => !refusals.includes(one));
-    if (without.length > 0)
-      doubt.without = [
-        ...(doubt.without ?? []),
-        ...without.map(({ resource, reason }) => ({ node, resource, reason })),
-      ];
+    for (const { resource, reason } of without) doubt.without = [...(doubt.without ?? []), { node, resource, reason }];
     if (silence !== undefined) doubt.unknown.push({ node, reason: silence });
     else if (refusals.length > 0)
-      doubt.cannot.push(
-        ...refusals.map(({ resource, reason, passes }) => ({
-          node,
-          resource,
-          reason,
-          ...(passes === true ? { passes } : {}),
-        })),
-      );
+      for (const { resource, reason, passes } of refusals)
+        doubt.cannot.push({ node, resource, reason, ...(passes === true && { passes }) });
     else if (place === -1) doubt.can.push(node);
     else if (answer === undefined || place >= answer.judged)
       doubt.unknown.push({ node, reason: 'it has not answered in time' });

@@ -78,8 +78,6 @@ export function changeText({ stops, starts, restarts }: MemberChange, owner: str
   const part = (verb: string, members: readonly ResourceDeclaration[]) =>
     members.length === 0 ? [] : [`${verb} ${members.map(({ id }) => id).join(' and ')}`];
   const done = [...part('stops', stops), ...part('starts', starts), ...part('restarts', restarts)];
-  const rest = restarts.length === 0 ? 'no restart' : undefined;
-  return [...(done.length === 0 ? [] : [`${owner} ${done.join(', ')}`]), ...(rest === undefined ? [] : [rest])].join(
-    '; ',
-  );
+  if (done.length === 0) return 'no restart';
+  return `${owner} ${done.join(', ')}${restarts.length === 0 ? '; no restart' : ''}`;
 }

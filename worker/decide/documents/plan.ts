@@ -53,23 +53,20 @@ export function planChange(
   const former = formerNames(state, config);
   const heirs = new Map([...former].map(([heir, name]) => [name, heir]));
   const named = succeed(state, config, now).state;
-  const states = { state: named, after: withDurable(named, { config }), foretold: preflight };
-  const travels = transfersOf(state, named, config, heirs);
+  const transfers = transfersOf(state, named, config, heirs);
+  const states = { state: named, after: withDurable(named, { config }), preflight, transfers };
   const effects: Effect[] = [];
   const risks: NonNullable<Plan['risks']> = {};
   for (const group of Object.values(config.groups)) {
     const name = former.get(group.name);
     const old = name === undefined ? undefined : before?.groups[name];
     const known = old === undefined ? undefined : { ...old, name: group.name };
-    const { waits, ...effect } = effectOn(named.durable.groups[group.name], known, group, group.name, {
-      ...states,
-      travels,
-    });
+    const { waits, ...effect } = effectOn(named.durable.groups[group.name], known, group, group.name, states);
     const risk = riskOfNext(named.durable.groups[group.name], old, group);
     if (risk !== undefined) risks[group.name] = risk;
     const notes = [
       ...(old === undefined || old.name === group.name ? [] : [`renamed from ${old.name}`]),
-      ...travels.filter(({ from, to }) => from === old?.name || to === group.name).map(({ text }) => text),
+      ...transfers.filter(({ from, to }) => from === old?.name || to === group.name).map(({ text }) => text),
     ];
     const hasOnlyNotes = notes.length > 0 && effect.effect === 'unchanged';
     const rest = hasOnlyNotes ? 'no restart' : effect.detail;
@@ -82,25 +79,16 @@ export function planChange(
   }
   for (const [name, old] of Object.entries(before?.groups ?? {}))
     if (!heirs.has(name)) {
-      const notes = travels.filter(({ from }) => from === name).map(({ text }) => text);
-      const { waits: _, ...effect } = effectOn(state.durable.groups[name], old, undefined, name, {
-        ...states,
-        travels,
-      });
+      const notes = transfers.filter(({ from }) => from === name).map(({ text }) => text);
+      const { waits: _, ...effect } = effectOn(state.durable.groups[name], old, undefined, name, states);
       effects.push({ ...effect, detail: [...notes, effect.detail, ...delay(state, name, now)].join('; ') });
     }
-  if (before !== null && JSON.stringify(before.timing) !== JSON.stringify(config.timing))
-    effects.push({
-      group: '*',
-      effect: 'settings',
-      detail: 'lease timing changes at each node’s next renewal; no restart',
-    });
-  if (before !== null && before.abstainAfterMs !== config.abstainAfterMs)
-    effects.push({
-      group: '*',
-      effect: 'settings',
-      detail: '`outage.abstainAfter` changes at each node’s next renewal; no restart',
-    });
+  const atNextRenewal = (setting: string) => {
+    const detail = `${setting} changes at each node’s next renewal; no restart`;
+    effects.push({ group: '*', effect: 'settings', detail });
+  };
+  if (before !== null && JSON.stringify(before.timing) !== JSON.stringify(config.timing)) atNextRenewal('lease timing');
+  if (before !== null && before.abstainAfterMs !== config.abstainAfterMs) atNextRenewal('`outage.abstainAfter`');
   const unchecked = uncheckedNodes(state, config);
   effects.sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   return {
@@ -130,7 +118,7 @@ interface Transfer {
   readonly was: ResourceDeclaration;
   readonly is: ResourceDeclaration;
   /** The node on which the resource keeps running. Undefined if it is stopped. */
-  readonly goesOn: string | undefined;
+  readonly staysOn: string | undefined;
 }
 
 /** Resources that change their group. */
@@ -164,7 +152,7 @@ function transfersOf(
         canBePassed(resource) &&
         isSame(was, resource);
       const text = `${resource.id} moves from ${from} to ${to}`;
-      return [{ from, to, text, was, is: resource, goesOn: stays ? owner : undefined }];
+      return [{ from, to, text, was, is: resource, staysOn: stays ? owner : undefined }];
     }),
   );
 }
@@ -183,7 +171,7 @@ function declares(group: GroupConfig | undefined, resource: ResourceDeclaration)
 /** The cluster with the new document, and the preflight results. */
 interface Next {
   readonly after: ClusterState;
-  readonly foretold: Foretold;
+  readonly preflight: Foretold;
 }
 
 function effectOn(
@@ -191,13 +179,13 @@ function effectOn(
   before: GroupConfig | undefined,
   after: GroupConfig | undefined,
   group: string,
-  states: Next & { readonly state: ClusterState; readonly travels: readonly Transfer[] },
+  states: Next & { readonly state: ClusterState; readonly transfers: readonly Transfer[] },
 ): Expected {
   const owner = ownerNow(record);
   const everywhere = effectEverywhere(states.state, record, owner, before, after);
   if (everywhere !== undefined) return { group, waits: true, ...everywhere };
   const passed = new Set(
-    states.travels.filter(({ goesOn }) => goesOn !== undefined).flatMap(({ was, is }) => [was, is]),
+    states.transfers.filter(({ staysOn }) => staysOn !== undefined).flatMap(({ was, is }) => [was, is]),
   );
   const isLeft = (resource: ResourceDeclaration) => !passed.has(resource);
   if (after === undefined) {
@@ -206,8 +194,8 @@ function effectOn(
     return { group, effect: 'removed', detail, interrupts };
   }
   if (before === undefined) {
-    const goesOn = states.travels.find(({ to, goesOn }) => to === group && goesOn !== undefined)?.goesOn;
-    const detail = goesOn === undefined ? firstPlace(after, states) : staysText(after, goesOn, isLeft);
+    const staysOn = states.transfers.find(({ to, staysOn }) => to === group && staysOn !== undefined)?.staysOn;
+    const detail = staysOn === undefined ? firstPlace(after, states) : staysText(after, staysOn, isLeft);
     return { group, effect: 'created', detail };
   }
   const moves = (detail: string): Expected => ({ group, effect: 'moves', detail, waits: true });
@@ -290,7 +278,7 @@ function nextPlace(record: GroupRecord, next: Next): string {
 /** The best eligible node, or the violations of all nodes. */
 function placesOf(
   record: GroupRecord,
-  { after, foretold: preflight }: Next,
+  { after, preflight }: Next,
 ): { readonly best?: string; readonly against?: string } {
   const candidates = rank(after, record, after.volatile.lastEventAt).map((candidate) => {
     const told = preflight.get(candidate.node)?.get(record.name);

@@ -8,18 +8,19 @@ import { isAtWork } from '../../../messages/operations.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation, RoundTrip } from '../../../schemas/api/api.ts';
 import { lasting } from '../../../schemas/duration.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { DRILL_PATIENCE_MS } from '../../../schemas/limits.ts';
 import { because } from '../../../schemas/phrases.ts';
 import { isVouchedFor } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
-import type { Effect, GroupDrill, Outcome } from '../model/events.ts';
+import type { GroupDrill, Outcome } from '../model/events.ts';
 import { refuse } from '../model/outcome.ts';
 import { isEqual, iso, withChanged } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { groupState } from '../status/group-state.ts';
 import { onHarmlessMove, onMove, refusalByDocument } from './move.ts';
-import { advance, finish } from './operations.ts';
+import { finish, progressOf } from './operations.ts';
 
 /** A dependent group that is still waiting after this time is assumed to have no node. */
 const PLACED_WITHIN_MS = 30_000;
@@ -40,19 +41,16 @@ export function onGroupDrill(
   { to, stayMs, operation: id }: GroupDrill & { readonly operation: string },
   now: number,
 ): Outcome {
+  const cannot = (why: string) => refuse(state, 'not-possible', why);
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
   const other = activeDrills(state).find((one) => one.group === group.name);
   if (other !== undefined)
-    return refuse(
-      state,
-      'not-possible',
-      `a drill of ${group.name} is under way; \`holdfast op wait ${other.id}\` follows it`,
-    );
+    return cannot(`a drill of ${group.name} is under way; \`holdfast op wait ${other.id}\` follows it`);
   const home = currentOwner(state, group, now);
   const problem = problemOf(state, group, now);
   if (home === undefined || problem !== undefined)
-    return refuse(state, 'not-possible', `${problem ?? `${group.name} runs nowhere`}; a drill needs a healthy group`);
+    return cannot(`${problem ?? `${group.name} runs nowhere`}; a drill needs a healthy group`);
   const moved = onHarmlessMove(state, group, { to, operation: id }, now);
   const operation = moved.state.durable.operations[id];
   if (moved.refused !== undefined || operation === undefined) return moved;
@@ -78,22 +76,17 @@ function problemOf(state: ClusterState, group: GroupRecord, now: number): string
 }
 
 export function followGroupDrills(before: ClusterState, now: number): Outcome {
-  let state = before;
-  const effects: Effect[] = [];
-  for (const { id } of activeDrills(before)) {
-    // A phase may begin and end in the same event.
-    for (let drill = drillOf(state, id); drill !== undefined; ) {
-      const outcome = follow(state, drill, now);
-      state = outcome.state;
-      effects.push(...outcome.effects);
-      const next = drillOf(state, id);
-      drill = next?.roundTrip.phase === drill.roundTrip.phase ? undefined : next;
-    }
-  }
-  return { state, effects };
+  return inTurn(before, activeDrills(before), (state, drill) => followPhases(state, drill, now));
 }
 
-const drillOf = (state: ClusterState, id: string) => activeDrills(state).find((one) => one.id === id);
+/** A phase may begin and end in the same event. */
+function followPhases(state: ClusterState, drill: Drill, now: number): Outcome {
+  const first = follow(state, drill, now);
+  const next = activeDrills(first.state).find(({ id }) => id === drill.id);
+  if (next === undefined || next.roundTrip.phase === drill.roundTrip.phase) return first;
+  const rest = followPhases(first.state, next, now);
+  return { state: rest.state, effects: [...first.effects, ...rest.effects] };
+}
 
 function follow(state: ClusterState, drill: Drill, now: number): Outcome {
   const group = state.durable.groups[drill.group ?? ''];
@@ -112,7 +105,7 @@ function follow(state: ClusterState, drill: Drill, now: number): Outcome {
 
 function followMove(state: ClusterState, drill: Drill, group: GroupRecord, now: number): Outcome {
   const { roundTrip } = drill;
-  const { state: how, progress } = advance(state, drill, now);
+  const { state: how, progress } = progressOf(state, drill, now);
   if (how === 'running' && now >= deadlineOf(drill)) {
     const finding = `the move to ${drill.node} has not arrived within ${lasting(DRILL_PATIENCE_MS)}, and continues without the drill: ${progress}`;
     return end(state, drill, [...roundTrip.findings, finding], currentOwner(state, group, now), now);

@@ -57,47 +57,38 @@ export function onMove(
   { to, operation: id, acceptsLoss }: Move,
   now: number,
 ): Outcome {
+  const cannot = (why: string) => refuse(state, 'not-possible', why);
   if (acceptsLoss === true && to !== null && isDatabase(group) && isMultiPrimary(state, group.name)) {
     const paused = inTheWay(state, group, now);
-    return paused === undefined ? onBootstrap(state, group, to, id, now) : refuse(state, 'not-possible', paused);
+    return paused === undefined ? onBootstrap(state, group, to, id, now) : cannot(paused);
   }
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
   const owner = currentOwner(state, group, now);
   const blocker = inTheWay(state, group, now);
-  if (blocker !== undefined) return refuse(state, 'not-possible', blocker);
+  if (blocker !== undefined) return cannot(blocker);
   if (group.desired === 'stopped')
-    return refuse(state, 'not-possible', `${group.name} is stopped; \`holdfast group start ${group.name}\` first`);
+    return cannot(`${group.name} is stopped; \`holdfast group start ${group.name}\` first`);
   if (group.target !== null)
-    return refuse(
-      state,
-      'not-possible',
-      `${group.name} is already being moved to ${group.target.node} (operation ${group.target.operation})`,
-    );
+    return cannot(`${group.name} is already being moved to ${group.target.node} (operation ${group.target.operation})`);
   const missing = owner === undefined ? [] : waitReasons(state, group.name, now);
   if (missing.length > 0)
-    return refuse(
-      state,
-      'not-possible',
+    return cannot(
       `${group.name} could not start anywhere else: it ${missing.map((reason) => reasonText(reason)).join('; ')}`,
     );
   const others = rank(state, { ...group, target: null }, now, { asked: true }).filter(({ node }) => node !== owner);
   const target = to ?? others.find((candidate) => candidate.eligible)?.node;
   if (target === undefined) {
     const why = objectionText(others, group.name);
-    return refuse(
-      state,
-      'not-possible',
+    return cannot(
       `no other node can take ${group.name}: ${others.length === 0 ? 'its `on` list names only its owner' : why}${adviceText(others[0]?.reasons, to)}`,
     );
   }
   if (acceptsLoss === true && owner !== undefined && target !== owner)
-    return refuse(
-      state,
-      'not-possible',
+    return cannot(
       `${owner} has ${group.name}, and its replica is the newest: let ${target} catch up, or let ${owner} lose the lease first; newer writes are only given up when nobody has the group`,
     );
-  if (target === owner) return refuse(state, 'not-possible', `${group.name} already runs on ${target}`);
+  if (target === owner) return cannot(`${group.name} already runs on ${target}`);
   const loss = acceptsLoss === undefined ? {} : { acceptsLoss };
   // Accepting a loss selects this node, regardless of earlier failures there.
   const failures =

@@ -4,43 +4,46 @@ import { isAtWork } from '../../../messages/operations.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
+import { inTurn } from '../../../schemas/in-turn.ts';
 import { because } from '../../../schemas/phrases.ts';
-import { instancesOn, runsEverywhere } from '../instances/instances.ts';
+import { instanceOn, instancesOn, nodesWith, runsEverywhere, servingNodes } from '../instances/instances.ts';
+import { quorumOf } from '../instances/quorum.ts';
 import { unfitness } from '../instances/scores.ts';
 import { causeText } from '../instances/words.ts';
 import { currentOwner, isRestarting } from '../leases/lease.ts';
-import { lostSince } from '../leases/liveness.ts';
+import { isGone, lostSince } from '../leases/liveness.ts';
 import { handsOff, maintenance, startBlocker } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
+import { isDatabase } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { iso, withDurable, withoutKeys } from '../model/records.ts';
+import { iso, withChanged, withDurable, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Pause } from '../model/state.ts';
 import { failureInForce } from '../placement/failure.ts';
 import { rank } from '../placement/ranking.ts';
 import { handoverFailure } from '../reconcile/handover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
 import { groupState, objectionText, silenceOf, waitReasons } from '../status/group-state.ts';
+import { everywhereState } from '../status/instances.ts';
 import { mayLiveOn } from '../status/outage.ts';
-import { progressEverywhere } from './instance-progress.ts';
+import { restartProgress } from './restart.ts';
+
+type Progress = Pick<Operation, 'state' | 'progress'>;
+
+const running = (progress: string): Progress => ({ state: 'running', progress });
+const succeeded = (progress: string): Progress => ({ state: 'succeeded', progress });
+const failed = (progress: string): Progress => ({ state: 'failed', progress });
 
 export function endOperations(before: ClusterState, now: number): Outcome {
-  let operations = before.durable.operations;
-  const effects: Effect[] = [];
-  for (const operation of Object.values(operations)) {
-    // A group drill tracks its own moves.
-    if (!isAtWork(operation) || operation.roundTrip !== undefined) continue;
-    const next = advance(before, operation, now);
-    if (next.state === operation.state && next.progress === operation.progress) continue;
-    if (next.state === 'running') {
-      operations = { ...operations, [operation.id]: next };
-      continue;
-    }
-    operations = withoutKeys(operations, [operation.id]);
-    effects.push(...endOf(next, now));
-  }
-  if (operations === before.durable.operations) return { state: before, effects };
-  return { state: withDurable(before, { operations }), effects };
+  // A group drill tracks its own moves.
+  const active = Object.values(before.durable.operations).filter((one) => isAtWork(one) && one.roundTrip === undefined);
+  return inTurn(before, active, (state, operation) => {
+    const next = { ...operation, ...progressOf(before, operation, now) };
+    if (next.state === 'running')
+      return { state: next.progress === operation.progress ? state : withChanged(state, next), effects: [] };
+    const operations = withoutKeys(state.durable.operations, [next.id]);
+    return { state: withDurable(state, { operations }), effects: endOf(next, now) };
+  });
 }
 
 /** The record and the event of a finished operation. */
@@ -70,102 +73,94 @@ export function finish(state: ClusterState, ended: Operation, now: number): Outc
   };
 }
 
-/** The operation with its current progress or result. */
-export function advance(state: ClusterState, operation: Operation, now: number): Operation {
-  const ended = (outcome: 'succeeded' | 'failed', progress: string): Operation => ({
-    ...operation,
-    state: outcome,
-    progress,
-  });
-  if (operation.kind === 'standby') {
-    if (state.durable.nodes[operation.node ?? '']?.mode !== 'standby') {
-      const problem = handoverFailure(state, { node: operation.node });
-      const stays = `${problem}; the database stays on ${operation.node}, which is not drained`;
-      return ended('failed', problem === undefined ? 'the node was made ready again meanwhile' : stays);
-    }
-    const left = Object.values(state.durable.groups).filter(
-      (group) => currentOwner(state, group, now) === operation.node,
-    );
-    const unleased =
-      lostSince(state, operation.node ?? '', now) === undefined ? instancesOn(state, operation.node ?? '', now) : [];
-    if (left.length + unleased.length === 0) return ended('succeeded', `${operation.node} runs nothing`);
-    const window = maintenance(state, operation.node ?? '', now);
-    return window !== null
-      ? { ...operation, progress: maintenanceText(operation.node ?? '', window) }
-      : {
-          ...operation,
-          progress: `waiting for ${[...left.map((group) => heldText(state, group, now)), ...unleased].join(', ')}`,
-        };
-  }
+/** The current progress or the result of an operation. */
+export function progressOf(state: ClusterState, operation: Operation, now: number): Progress {
+  const { kind } = operation;
+  if (kind === 'standby') return drainProgress(state, operation.node ?? '', now);
   const group = state.durable.groups[operation.group ?? ''];
-  if (group === undefined || state.durable.config?.groups[group.name] === undefined) {
-    return operation.kind === 'stop'
-      ? ended('succeeded', 'the group is gone')
-      : ended('failed', 'the group is no longer in the configuration');
+  if (group === undefined || state.durable.config?.groups[group.name] === undefined)
+    return kind === 'stop' ? succeeded('the group is gone') : failed('the group is no longer in the configuration');
+  if (kind === 'stop' && group.desired === 'started') return failed('the group was started again meanwhile');
+  if (kind === 'start' && group.desired === 'stopped') return failed('the group was stopped again meanwhile');
+  const next = (runsEverywhere(state, group.name) ? instancesProgress : leasedProgress)(state, group, operation, now);
+  const blocker = next.state === 'running' ? handsOff(state, group, now) : undefined;
+  return blocker === undefined ? next : running(`waiting: ${reasonText(blocker, { group: group.name })}`);
+}
+
+function drainProgress(state: ClusterState, node: string, now: number): Progress {
+  if (state.durable.nodes[node]?.mode !== 'standby') {
+    const problem = handoverFailure(state, { node });
+    if (problem === undefined) return failed('the node was made ready again meanwhile');
+    return failed(`${problem}; the database stays on ${node}, which is not drained`);
   }
-  if (runsEverywhere(state, group.name))
-    return { ...operation, ...progressEverywhere(state, group, { ...operation, kind: operation.kind }, now) };
+  const owned = Object.values(state.durable.groups).filter((group) => currentOwner(state, group, now) === node);
+  const unleased = lostSince(state, node, now) === undefined ? instancesOn(state, node, now) : [];
+  if (owned.length + unleased.length === 0) return succeeded(`${node} runs nothing`);
+  const window = maintenance(state, node, now);
+  if (window !== null) return running(maintenanceText(node, window));
+  return running(`waiting for ${[...owned.map((group) => heldText(state, group, now)), ...unleased].join(', ')}`);
+}
+
+/** The progress of an operation on an `everywhere` group. */
+function instancesProgress(state: ClusterState, group: GroupRecord, operation: Operation, now: number): Progress {
+  const { id, kind, node, restart } = operation;
+  const { state: shown, reason = '' } = everywhereState(state, group, now) ?? { state: group.shown };
+  if (kind === 'move') {
+    if (group.target?.operation === id) return running(`waiting for ${node} to take writes`);
+    const isUp = isDatabase(group) && quorumOf(state, group, now).serving.length > 0;
+    return isUp ? succeeded(`takes writes on ${node}`) : failed(`${node} can no longer take it`);
+  }
+  if (kind === 'start') {
+    const restarting = restart && restartProgress(state, group, now);
+    if (restarting !== undefined) return restarting;
+    if (!isServed(shown)) return shown === 'failed' ? failed(reason) : running(reason || 'starting');
+    const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+    const serving = servingNodes(state, group.name, now);
+    return succeeded(`runs on ${serving.length} of ${on.length} nodes${because(reason || undefined)}`);
+  }
+  if (shown === 'stopped') return succeeded('stopped on all its nodes');
+  const up = nodesWith(group).filter((node) => instanceOn(state, group.name, node, now)?.state !== 'stopped');
+  const isUnknown = up.length > 0 && up.every((node) => isGone(state, node, now));
+  return isUnknown ? failed(`nobody knows whether it is down everywhere: ${reason}`) : running(reason || 'stopping');
+}
+
+function leasedProgress(state: ClusterState, group: GroupRecord, operation: Operation, now: number): Progress {
+  const { id, kind, node } = operation;
   const owner = currentOwner(state, group, now);
-  const kept = handsOff(state, group, now);
-  const going = (progress: string): Operation => ({
-    ...operation,
-    progress: kept === undefined ? progress : `waiting: ${reasonText(kept, { group: group.name })}`,
-  });
   const silence = silenceOf(state, group, now);
-  switch (operation.kind) {
-    case 'stop':
-      if (group.desired === 'started') return ended('failed', 'the group was started again meanwhile');
-      if (owner !== undefined) return going(silence ?? `${owner} is stopping it`);
-      return (
-        silentOwnerProgress(state, group, now, going, (why) => ended('failed', why)) ??
-        ended('succeeded', `${stoppedText(group)}${followersText(state, group)}`)
-      );
-    case 'start':
-      if (group.desired === 'stopped') return ended('failed', 'the group was stopped again meanwhile');
-      if (group.restarting?.operation === operation.id && isRestarting(state, group, now))
-        return going(silence ?? restartingText(group, owner));
-      if (isServed(group.shown)) return ended('succeeded', `${runsText(group)} on ${owner}`);
-      if (group.shown === 'failed') return ended('failed', failedText(state, group, now));
-      return going(owner === undefined ? takerText(state, group, now) : (silence ?? startingText(group, owner)));
-    case 'move':
-      if (owner === operation.node) {
-        if (isServed(group.shown)) return ended('succeeded', `${runsText(group)} on ${owner}${takenByForce(group)}`);
-        return going(silence ?? startingText(group, owner));
-      }
-      if (group.target?.operation !== operation.id) {
-        const unfit = unfitness(state, group, operation.node ?? '', now);
-        const why =
-          failureText(group, operation.node, now) || because(handoverFailure(state) ?? (unfit && causeText(unfit)));
-        return ended(
-          'failed',
-          owner === undefined
-            ? `${operation.node} can no longer take it${why}`
-            : `${operation.node} could not take it${why}; ${owner} has it`,
-        );
-      }
-      return going(
-        owner === undefined
-          ? arrivalText(state, group, operation, now)
-          : (silence ?? departureText(state, group, operation, owner, now)),
-      );
-    default:
-      return operation.kind satisfies never;
+  const runs = `${group.shown === 'degraded' ? 'runs degraded' : 'runs'} on ${owner}`;
+  if (kind === 'stop') {
+    if (owner !== undefined) return running(silence ?? `${owner} is stopping it`);
+    return silentOwnerProgress(state, group, now) ?? succeeded(`${stoppedText(group)}${followersText(state, group)}`);
   }
+  if (kind === 'start') {
+    if (group.restarting?.operation === id && isRestarting(state, group, now))
+      return running(silence ?? restartingText(group, owner));
+    if (isServed(group.shown)) return succeeded(runs);
+    if (group.shown === 'failed') return failed(failedText(state, group, now));
+    return running(owner === undefined ? takerText(state, group, now) : (silence ?? startingText(group, owner)));
+  }
+  if (owner === node) {
+    if (isServed(group.shown)) return succeeded(`${runs}${takenByForce(group)}`);
+    return running(silence ?? startingText(group, owner));
+  }
+  if (group.target?.operation !== id) {
+    const unfit = unfitness(state, group, node ?? '', now);
+    const why = failureText(group, node, now) || because(handoverFailure(state) ?? (unfit && causeText(unfit)));
+    if (owner === undefined) return failed(`${node} can no longer take it${why}`);
+    return failed(`${node} could not take it${why}; ${owner} has it`);
+  }
+  if (owner === undefined) return running(arrivalText(state, group, operation, now));
+  return running(silence ?? departureText(state, group, node ?? '', owner, now));
 }
 
 /** The progress of a stop after lease expiry, if the owner may still run the group on promises. */
-function silentOwnerProgress(
-  state: ClusterState,
-  group: GroupRecord,
-  now: number,
-  going: (progress: string) => Operation,
-  failed: (why: string) => Operation,
-): Operation | undefined {
+function silentOwnerProgress(state: ClusterState, group: GroupRecord, now: number): Progress | undefined {
   const { lease } = group;
   if (lease === null || !mayLiveOn(state, group)) return undefined;
   const voters = promisingNodes(state, group, now);
   if (voters.length > 0)
-    return going(
+    return running(
       `${lease.owner} has not received the order: it still runs the group on the promise of ${voters.join(', ')}`,
     );
   // The owner needs every voter's promise, and a voter in contact would have reported its own.
@@ -199,15 +194,8 @@ function arrivalText(state: ClusterState, group: GroupRecord, { node }: Operatio
   return first.length === 0 ? `waiting for ${node} to take it` : first.map((reason) => reasonText(reason)).join('; ');
 }
 
-function departureText(
-  state: ClusterState,
-  group: GroupRecord,
-  { node }: Operation,
-  owner: string,
-  now: number,
-): string {
-  const missing =
-    reasonToLeave(state, group.name, now) === undefined ? waitReasons(state, group.name, now, node ?? '') : [];
+function departureText(state: ClusterState, group: GroupRecord, node: string, owner: string, now: number): string {
+  const missing = reasonToLeave(state, group.name, now) === undefined ? waitReasons(state, group.name, now, node) : [];
   if (missing.length > 0) return `${owner} keeps it: it ${missing.map((reason) => reasonText(reason)).join('; ')}`;
   if (awaitsStandby(state, group.name, now)) return `${owner} keeps it until the standby has caught up`;
   const others = leavingFirst(state, group.name, now);
@@ -241,20 +229,12 @@ function takenByForce({ lease }: GroupRecord): string {
 }
 
 function byForce(owner: string, how: 'forced' | 'lease-expired' | 'declared-dead'): string {
-  switch (how) {
-    case 'forced':
-      return `by force: ${owner} lost its lease`;
-    case 'lease-expired':
-      return `by force: the lease of ${owner} expired`;
-    case 'declared-dead':
-      return `by force: ${owner} was declared dead`;
-    default:
-      return how satisfies never;
-  }
-}
-
-function runsText({ shown }: GroupRecord): string {
-  return shown === 'degraded' ? 'runs degraded' : 'runs';
+  const causes = {
+    forced: `${owner} lost its lease`,
+    'lease-expired': `the lease of ${owner} expired`,
+    'declared-dead': `${owner} was declared dead`,
+  };
+  return `by force: ${causes[how]}`;
 }
 
 /** `node ready` ends the drain as well as the maintenance, so the suggested command drains again. */

@@ -40,10 +40,17 @@ export function onRestart(
   if (blocker !== undefined) return cannot(blocker);
   const only = resource === undefined ? {} : { resource };
   const restart = { count: nextCount(group, now), ...only };
+  const scope = restartScopeText(resource);
+  const begin = (record: GroupRecord, progress: string, node?: string): Outcome => {
+    const operation = { id, kind: 'start', group: name, node: null, progress, restart: only } as const;
+    const effects = [event(now, 'group.start-requested/restart', { group: name, node, only: resource })];
+    return { state: withOperation(withGroup(state, record), operation, now), effects };
+  };
+  // An `everywhere` group restarts one node at a time, like any rollout.
   if (runsEverywhere(state, name)) {
     if (yetToRestart(state, group, now).length > 0)
       return cannot(`${name} is already being restarted, one node after the other`);
-    return restartEverywhere(state, group, restart, id, now);
+    return begin({ ...group, restart }, `each node restarts ${scope}, one after the other`);
   }
   const owner = currentOwner(state, group, now);
   if (owner === undefined || group.lease === null)
@@ -57,15 +64,7 @@ export function onRestart(
       `the agent of ${owner} is too old to restart a group in place; upgrade it, or: \`holdfast group stop ${name} && holdfast group start ${name}\``,
     );
   const restarting = { epoch: group.lease.epoch, operation: id };
-  const what = restartScopeText(resource);
-  return {
-    state: withOperation(
-      withGroup(state, { ...group, restart, restarting }),
-      { id, kind: 'start', group: name, node: null, progress: `${owner} is to restart ${what}`, restart: only },
-      now,
-    ),
-    effects: [event(now, 'group.start-requested/restart', { group: name, node: owner, only: resource })],
-  };
+  return begin({ ...group, restart, restarting }, `${owner} is to restart ${scope}`, owner);
 }
 
 /** C7: exceeds every earlier count, even those that restored data lacks. Nodes ignore counts they have already done. */
@@ -83,27 +82,6 @@ export function withRestartReported(group: GroupRecord, report: GroupReport): Gr
   const { restarting, ...known } = group;
   if (restarting?.epoch !== report.epoch || (report.restarts ?? 0) < (group.restart?.count ?? 0)) return group;
   return known;
-}
-
-// An `everywhere` group restarts one node at a time, like any rollout.
-
-function restartEverywhere(
-  state: ClusterState,
-  group: GroupRecord,
-  restart: Restart,
-  id: string,
-  now: number,
-): Outcome {
-  const { name } = group;
-  const { resource } = restart;
-  const only = resource === undefined ? {} : { resource };
-  const what = restartScopeText(resource);
-  const progress = `each node restarts ${what}, one after the other`;
-  const begun = { id, kind: 'start', group: name, node: null, progress, restart: only } as const;
-  return {
-    state: withOperation(withGroup(state, { ...group, restart }), begun, now),
-    effects: [event(now, 'group.start-requested/restart', { group: name, only: resource })],
-  };
 }
 
 /** The nodes that have not restarted the group yet. */

@@ -63,26 +63,17 @@ export function onSchedule(
 }
 
 function scheduleRefusal(state: ClusterState, at: number, now: number): Outcome | undefined {
-  if (at <= now)
-    return refuse(state, 'invalid-value', `${iso(at)} is in the past: the coordinator’s clock says ${iso(now)}`);
-  if (at - now > SCHEDULE_MAX_MS)
-    return refuse(
-      state,
-      'invalid-value',
-      `${iso(at)} is more than a year ahead: the coordinator’s clock says ${iso(now)}`,
-    );
+  const cannot = (why: string) => refuse(state, 'not-possible', why);
+  const invalid = (why: string) =>
+    refuse(state, 'invalid-value', `${iso(at)} is ${why}: the coordinator’s clock says ${iso(now)}`);
+  if (at <= now) return invalid('in the past');
+  if (at - now > SCHEDULE_MAX_MS) return invalid('more than a year ahead');
   if (waiting(state.durable).length >= MAX_SCHEDULED)
-    return refuse(
-      state,
-      'not-possible',
+    return cannot(
       `${MAX_SCHEDULED} operations are scheduled, which is the limit; \`holdfast op cancel ID\` cancels one`,
     );
   if (state.durable.restored !== null)
-    return refuse(
-      state,
-      'not-possible',
-      'the coordinator’s data was restored: schedule it when every node has reported',
-    );
+    return cannot('the coordinator’s data was restored: schedule it when every node has reported');
   return undefined;
 }
 

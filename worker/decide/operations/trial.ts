@@ -80,18 +80,13 @@ function trialBlocker({ config, restored, revision }: Durable, backTo: number): 
 
 /** @param revision the one that the operator has checked; null: whichever is on trial. */
 export function onConfirm(state: ClusterState, revision: number | null, now: number): Outcome {
+  const cannot = (why: string) => refuse(state, 'not-possible', why);
   const operation = onTrial(state.durable);
   if (operation === undefined)
-    return refuse(
-      state,
-      'not-possible',
-      `no document waits for a confirmation; revision ${state.durable.revision} is in force`,
-    );
+    return cannot(`no document waits for a confirmation; revision ${state.durable.revision} is in force`);
   const { revision: tried } = operation.trial;
   if (revision !== null && revision !== tried)
-    return refuse(
-      state,
-      'not-possible',
+    return cannot(
       `revision ${tried} waits for a confirmation, not ${revision}; \`holdfast config diff ${revision}\` shows what differs`,
     );
   return end(state, operation, 'succeeded', `revision ${tried} is confirmed`, now);

@@ -1,10 +1,9 @@
 /** Derives each group's state and its reason for `status`, `why` and events. */
 
-import { unwellText } from '../../../messages/checks.ts';
+import { unwellIn } from '../../../messages/checks.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
-import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { because, namesText, stateText } from '../../../schemas/phrases.ts';
@@ -30,17 +29,13 @@ import { replacement } from '../reconcile/giving-way.ts';
 import { movedResourceWaits, type Wait, waitsOf } from '../reconcile/grant-conditions.ts';
 import { handoverProblem } from '../reconcile/handover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
-import { everywhereState } from './instances.ts';
+import { everywhereState, type Shown } from './instances.ts';
 import { mayLiveOn } from './outage.ts';
 import { needsPerson, withReplicationState } from './roles.ts';
 import { downWhileLeftAlone, lastServed } from './served.ts';
 
 /** The state of a group, and the reason in words. */
-export function groupState(
-  state: ClusterState,
-  group: GroupRecord,
-  now: number,
-): { state: GroupState; reason?: string } {
+export function groupState(state: ClusterState, group: GroupRecord, now: number): Shown {
   const everywhere = everywhereState(state, group, now);
   if (everywhere !== undefined) return withReplicationState(state, group, everywhere, now);
   const owner = currentOwner(state, group, now);
@@ -238,11 +233,6 @@ function chainText(state: ClusterState, first: string, now: number): string | un
   return `for ${shown.join(', which waits for ')}, which ${stateText(end.state)}${why}`;
 }
 
-interface Shown {
-  readonly state: GroupState;
-  readonly reason?: string;
-}
-
 const shownOf = memoized((state, name, now): Shown => {
   const group = state.durable.groups[name];
   return group === undefined ? { state: 'stopped' } : groupState(state, group, now);
@@ -300,7 +290,7 @@ function failedAlike(candidates: readonly Candidate[], group: string): string | 
   return `${namesText(candidates.map(({ node }) => node))} ${reasonText(reason, { group })}`;
 }
 
-function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): { state: GroupState; reason?: string } {
+function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): Shown {
   const run = group.run?.epoch === group.lease?.epoch ? group.run : null;
   if (group.halt?.kind === 'hold')
     return { state: 'failed', reason: reasonText(haltedReason(group.halt), { group: group.name }) };
@@ -324,13 +314,8 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
       const missing = stillMissing(state, group, now);
       if (missing !== undefined) return { state: 'starting', reason: missing };
       if (isIncomplete(state, group, now)) return { state: 'starting' };
-      return (
-        unmetNeedsState(state, group, now) ?? {
-          state: run.state,
-          ...unwellOf(run),
-          ...(run.reason === undefined ? {} : { reason: run.reason }),
-        }
-      );
+      const reason = run.reason ?? unwellIn(run.resources);
+      return unmetNeedsState(state, group, now) ?? { state: run.state, ...(reason !== undefined && { reason }) };
     }
     case 'held':
       // The hold was cleared, and the owner learns that at its next renewal.
@@ -352,11 +337,6 @@ function deferredStart(state: ClusterState, group: GroupRecord, now: number): Sh
   if (waits.length === 0) return undefined;
   const reason = waits.map((wait) => reasonText(wait)).join('; ');
   return { state: areChanging(waits) ? 'starting' : 'waiting', reason };
-}
-
-function unwellOf({ resources }: NonNullable<GroupRecord['run']>): { readonly reason?: string } {
-  const [reason] = resources.flatMap((one) => unwellText(one) ?? []);
-  return reason === undefined ? {} : { reason };
 }
 
 /** The state of a group whose owner does not meet its needs. It is degraded after `NEEDS_STEADY_MS`. */

@@ -25,7 +25,7 @@ import { ASIDE, against, isOnItsWay } from '../placement/rules.ts';
 import { successorProblem } from '../reconcile/handover.ts';
 import { countedNodes } from '../reconcile/turns.ts';
 
-interface Shown {
+export interface Shown {
   readonly state: GroupState;
   readonly reason?: string;
 }

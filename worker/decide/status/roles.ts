@@ -1,7 +1,6 @@
 /** Role, promotion score and replication state of promotable instances, and their effect on group states. */
 
 import { isServed } from '../../../messages/takeover.ts';
-import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import type { EverywhereShown, ReplicationShown } from '../../../schemas/api/status.ts';
 import { namesText } from '../../../schemas/phrases.ts';
@@ -14,11 +13,7 @@ import { canDetach, instanceNodes, isReporting, isRunning } from '../leases/role
 import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../model/databases.ts';
 import type { Member, Standing } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-
-interface Shown {
-  readonly state: GroupState;
-  readonly reason?: string;
-}
+import type { Shown } from './instances.ts';
 
 export function withRolesShown(state: ClusterState, database: GroupRecord, shown: EverywhereShown): EverywhereShown {
   if (!isDatabase(database)) return shown;
