@@ -179,15 +179,15 @@ const BOMB = `cluster: shop\nnodes: [alice]\na0: &a0 [x]\n${Array.from({ length:
 const resources = (count: number) => Array.from({ length: count }, (_, n) => `      - service: s${n}\n`).join('');
 
 const documents: readonly (readonly [what: string, document: string, says: RegExp])[] = [
-  ['a key that stands twice', `${good}cluster: shop\n`, /stands twice/],
+  ['a key that appears twice', `${good}cluster: shop\n`, /appears twice/],
   [
-    'a key of a group that stands twice',
+    'a key of a group that appears twice',
     good.replace('    resources:', '    on: [alice]\n    on: [alice]\n    resources:'),
-    /stands twice/,
+    /appears twice/,
   ],
-  ['JSON with a key that stands twice', '{"cluster":"shop","nodes":["alice"],"cluster":"shop"}', /stands twice/],
-  ['a bomb of anchors', BOMB, /aliases stand for more than/],
-  ['an anchor that holds itself', 'cluster: shop\nnodes: &a [*a]\n', /stands inside what it names/],
+  ['JSON with a key that appears twice', '{"cluster":"shop","nodes":["alice"],"cluster":"shop"}', /appears twice/],
+  ['a bomb of anchors', BOMB, /aliases expand to more than/],
+  ['an anchor that holds itself', 'cluster: shop\nnodes: &a [*a]\n', /is inside its own anchor/],
   ['nesting without an end', `cluster: ${'['.repeat(20_000)}`, /nested too deeply|not YAML/],
   ['nesting of mappings without an end', `cluster: ${'{a: '.repeat(20_000)}`, /nested too deeply|not YAML/],
   ['more nesting than any document has', `cluster: ${'['.repeat(100_000)}`, /at most 25000 are read/],
@@ -204,7 +204,7 @@ const documents: readonly (readonly [what: string, document: string, says: RegEx
   [
     '20,000 keys',
     `${good}${Array.from({ length: 20_000 }, (_, n) => `k${n}: 1\n`).join('')}`,
-    /a mapping of 20003 entries; none has more than 250/,
+    /a mapping of 20003 entries; the limit is 250/,
   ],
   [
     'an address 6,000 times over',
@@ -253,9 +253,9 @@ describe('a document with', () => {
 
 describe('JSON', () => {
   const bodies: readonly (readonly [what: string, body: string])[] = [
-    ['in which a key stands twice', '{"name":"third","name":"fourth"}'],
-    ['in which a key stands twice, written in two ways', '{"name":"third","n\\u0061me":"fourth"}'],
-    ['in which a key stands twice further down', '{"name":"third","x":[{"a":1,"b":{},"a":2}]}'],
+    ['in which a key appears twice', '{"name":"third","name":"fourth"}'],
+    ['in which a key appears twice, written in two ways', '{"name":"third","n\\u0061me":"fourth"}'],
+    ['in which a key appears twice further down', '{"name":"third","x":[{"a":1,"b":{},"a":2}]}'],
     ['nested without an end', '['.repeat(100_000)],
     ['nested deeply', `{"name":${'['.repeat(50_000)}${']'.repeat(50_000)}}`],
   ];
