@@ -12,7 +12,7 @@ export interface NodeCondition {
   readonly reason: string;
   /** `degrades`: the group would run without the resource, which is not critical. */
   readonly effect: 'blocks' | 'degrades';
-  /** It has only just begun. Placement respects it, but it is not stored and causes no event. */
+  /** The condition has just begun. Placement respects it, but it is not stored and causes no event. */
   readonly transient: boolean;
 }
 
@@ -21,12 +21,12 @@ export const refusalSchema = z.object({
   group: nameSchema,
   resource: nameSchema,
   reason: text,
-  /** The node could start nothing at all. Reported once without a group, and for older coordinators once for each group that it could not start. */
+  /** The node can start nothing. Reported once without a group and, for older coordinators, once per group. */
   ofNode: z.boolean().optional(),
 });
 type Refusal = z.infer<typeof refusalSchema>;
 
-/** What each list of a report or a record says about its conditions. */
+/** The kind of condition that each list of a report or record holds. */
 const LISTS = {
   refusals: { effect: 'blocks', transient: false },
   hindered: { effect: 'blocks', transient: true },

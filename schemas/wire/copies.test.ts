@@ -16,7 +16,7 @@ const copy = (generation?: string): Copy => ({
 /** Sixteen digits each, as drbdmeta prints them. */
 const ids = (...ids: string[]) => ids.map((id) => id.padEnd(16, '0')).join(':');
 
-test('two copies have diverged when each has gone on from where the other does not know', () => {
+test('two replicas have diverged when each has a generation that the other does not know', () => {
   const none = '0'.repeat(16);
   const table: readonly [what: string, a: string | undefined, b: string | undefined, expected: boolean | undefined][] =
     [

@@ -1,5 +1,5 @@
 /**
- * A node's copy of replicated data: one DRBD resource of a group, with the states that drbdsetup(8) has. Of several volumes the worst counts.
+ * A node's replica: one DRBD resource of a group, with the states of drbdsetup(8). The worst volume counts.
  * Placement depends on it (worker/decide/leases/copies.ts).
  */
 import * as z from 'zod';
@@ -15,10 +15,10 @@ const copyPeerSchema = z.object({
   host,
   /** `Connected`, `Connecting`, `StandAlone`, … */
   connection: state,
-  /** What this node knows of the peer's role and disk: `Unknown` and `DUnknown` while they are not connected. */
+  /** The peer's role and disk as seen from this node: `Unknown` and `DUnknown` while they are not connected. */
   role: state,
   disk: state,
-  /** DRBD reports that the two copies have diverged. */
+  /** DRBD reports that the two replicas have diverged. */
   splitBrain: z.boolean().optional(),
   /** KiB that differ, as far as this node knows; only while they are not connected. */
   behindKiB: z.int().nonnegative().optional(),
@@ -70,20 +70,20 @@ export const CONFIG_PARTS = [
 ] as const;
 export type ConfigPart = (typeof CONFIG_PARTS)[number];
 
-/** @returns the parts in which two configurations differ; undefined if one is of an agent that has other parts. */
+/** @returns the parts in which two configurations differ; undefined if an agent's version digests other parts. */
 export function differingParts(one: string, other: string): readonly ConfigPart[] | undefined {
   const [mine, theirs] = [one.split('.'), other.split('.')];
   if (mine.length !== CONFIG_PARTS.length || theirs.length !== CONFIG_PARTS.length) return undefined;
   return CONFIG_PARTS.filter((_, index) => mine[index] !== theirs[index]);
 }
 
-/** The risk that a move accepts by this name: the target's copy may lack the last writes. */
+/** The name of the risk that a move can accept: the target's replica may lack the last writes. */
 export const NEWER_WRITES_RISK = 'lose-newer-writes';
 
 const PRIMARY_BIT = 1n;
 
 /**
- * Two copies have diverged if each has a generation that the other does not know (drbd(8), data generation identifiers). The lowest bit only
+ * Two replicas have diverged if each has a generation that the other does not know (drbd(8), data generation identifiers). The lowest bit only
  * tells whether the node was Primary.
  * @returns undefined if a generation is unknown.
  */
@@ -114,7 +114,7 @@ export function peerOf(copy: Copy, other: string): CopyPeer | undefined {
   return copy.peers.find(({ host: name }) => name === other);
 }
 
-/** Connected and UpToDate: the two copies are equal. */
+/** Connected and UpToDate: the two replicas are equal. */
 export function isCurrent(peer: CopyPeer): boolean {
   return peer.connection === 'Connected' && peer.disk === 'UpToDate';
 }

@@ -1,6 +1,6 @@
 /**
- * A drill: for its time the agents judge their leases as if the coordinator were away. The leases themselves go on as ever, so neither of these messages
- * changes what is granted, renewed or stopped.
+ * During a drill, agents evaluate their leases as if the coordinator were down. The real leases are unaffected: neither
+ * message changes any grant, renewal or stop.
  */
 import * as z from 'zod';
 import { MAX_GROUPS, MAX_NODES } from '../limits.ts';
@@ -10,7 +10,7 @@ import { durationMs, identifier } from './fields.ts';
 /** With every reply while the drill lasts. */
 export const drillOrderSchema = z.object({
   id: identifier,
-  /** An agent that hears of the drill judges for so long, by its own clock. */
+  /** The remaining duration, which the agent counts on its own clock. */
   leftMs: durationMs,
   /** Nodes that abstain as soon as they notice that the coordinator is gone (protocol.md A1). */
   abstainers: z.array(nameSchema).max(MAX_NODES),
@@ -19,12 +19,12 @@ export const drillOrderSchema = z.object({
 });
 export type DrillOrder = z.infer<typeof drillOrderSchema>;
 
-/** With every report, until a reply names the drill no more. */
+/** In every report, until a reply no longer names the drill. */
 export const drillFindingsSchema = z.object({
   id: identifier,
-  /** For how long the agent has judged; it begins anew when it restarts. */
+  /** How long the agent has run the drill. An agent restart resets this. */
   forMs: durationMs,
-  /** It has judged to the end. */
+  /** The agent has completed the drill. */
   isOver: z.boolean(),
   /** Groups that it would have stopped. */
   stops: z
@@ -33,7 +33,7 @@ export const drillFindingsSchema = z.object({
         group: nameSchema,
         /** How long after the beginning. */
         afterMs: durationMs,
-        /** The voters that had not promised. Left out behind the first groups of a long list. */
+        /** The voters that had not promised. Omitted after the first groups of a long list. */
         silent: z.array(nameSchema).max(MAX_NODES).optional(),
       }),
     )

@@ -15,7 +15,7 @@ test('a watchdog gets a quarter of the lease, in whole seconds, as far as its dr
   equal(watchdogSeconds(wan, { mostS: 2 }), 2);
 });
 
-test('with a last word the guard acts earlier, and what must be left for a start counts the watchdog', () => {
+test('with a host reset the guard acts earlier, and the activation reserve includes the watchdog', () => {
   const t = timingWith(usual, watchdog);
   equal(fireInstant(100_000, t), 100_000 - 500 - 200);
   equal(activationReserveMs(t), 1_500 + 1_000 + 200);

@@ -6,7 +6,7 @@
  *
  *   deadline − S         1.5 s   the agent begins to stop by force; the guard does 0.15 s later if it has not
  *   deadline − W − δ     1.2 s   the last pet: from here on only the proof that nothing is left prevents the reset
- *   deadline − S/3 − δ   0.7 s   the guard ends the agent and takes everything away itself
+ *   deadline − S/3 − δ   0.7 s   the guard ends the agent and fences the resources itself
  *   deadline − δ         0.2 s   the reset, unless all of it has been read back as gone; δ is what a reset takes
  *   deadline                     nothing runs here
  *
@@ -32,7 +32,7 @@ export const fencingSchema = z.object({
 });
 export type Fencing = z.infer<typeof fencingSchema>;
 
-/** What a group may demand of the nodes that run it. */
+/** The fencing that a group may require of its nodes. */
 export const FENCES = ['guard', 'watchdog'] as const;
 export type Fence = (typeof FENCES)[number];
 /**
@@ -41,7 +41,7 @@ export type Fence = (typeof FENCES)[number];
  */
 export const WRITTEN_FENCES = [...FENCES, 'always'] as const;
 
-/** The reset behind the guard of a node; of a watchdog the limits of its driver, if known. */
+/** The host reset that backs up a node's guard. A watchdog has its driver's timeout limits, if known. */
 export type HostReset =
   | { readonly kind: 'none' | 'sysrq' }
   | { readonly kind: 'watchdog'; readonly leastS?: number | undefined; readonly mostS?: number | undefined };
@@ -60,18 +60,18 @@ export function watchdogSeconds(
 }
 
 /** The timing of a node with this reset. */
-export function timingWith(t: LeaseTiming, word: HostReset): LeaseTiming {
-  if (word.kind === 'none') return { ...t, watchdogMs: undefined };
+export function timingWith(t: LeaseTiming, reset: HostReset): LeaseTiming {
+  if (reset.kind === 'none') return { ...t, watchdogMs: undefined };
   const fuseMs = Math.max(GUARD_LATENESS_MS, Math.floor(t.stopMs / STOP_PARTS));
-  return { ...t, fuseMs, watchdogMs: word.kind === 'watchdog' ? watchdogSeconds(t, word) * 1_000 : undefined };
+  return { ...t, fuseMs, watchdogMs: reset.kind === 'watchdog' ? watchdogSeconds(t, reset) * 1_000 : undefined };
 }
 
 /** @returns why a node with this reset cannot keep this timing, with the sum and a profile that fits; undefined if it can. */
-export function fencingProblem(t: LeaseTiming, word: HostReset): string | undefined {
-  const problem = sumProblem(timingWith(t, word));
+export function fencingProblem(t: LeaseTiming, reset: HostReset): string | undefined {
+  const problem = sumProblem(timingWith(t, reset));
   if (problem === undefined) return undefined;
   const fitting = Object.entries(LEASE_PROFILES).find(
-    ([, profile]) => sumProblem(timingWith(profile, word)) === undefined,
+    ([, profile]) => sumProblem(timingWith(profile, reset)) === undefined,
   );
   const advice =
     fitting === undefined

@@ -1,4 +1,4 @@
-/** A group as a node receives it: in its configuration, or to examine it. */
+/** A group as a node receives it, in its configuration or for a preflight. */
 import * as z from 'zod';
 import { MAX_NEEDS, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
 import { nameSchema } from '../names.ts';
@@ -9,7 +9,7 @@ import { FENCES } from './fencing.ts';
 export const nodeGroupSchema = z.object({
   /** The name of its lease, which never changes. */
   name: nameSchema,
-  /** Its present name in the document; left out: the same. */
+  /** Its current name in the document. Default: `name`. */
   label: nameSchema.optional(),
   on: z.array(nameSchema),
   /** `requires: uplink`: it stops when its owner loses the coordinator, even if all voters have promised. */
@@ -18,11 +18,11 @@ export const nodeGroupSchema = z.object({
   fence: z.enum(FENCES).default('guard'),
   /** The node is reset whenever its lease ends without an orderly stop. */
   resetAlways: z.boolean().optional(),
-  /** Where it may start. Left out: anywhere. */
+  /** Where it may start. Absent: anywhere. */
   needs: z.array(needDeclaration).max(MAX_NEEDS).optional(),
   /**
-   * It runs on each node of `on`, without a lease. Only agents that can do this are told of such a group (`RUNS_EVERYWHERE`). A node that still has a lease of
-   * it is told so when it has given that back.
+   * The group runs on each node of `on`, without a lease. Sent only to agents with `RUNS_EVERYWHERE`; a node that still
+   * holds a lease of the group gets this flag after the release.
    */
   everywhere: z.boolean().optional(),
   /** The owner starts none of its resources: a prerequisite has moved to a group that does not run it yet. Only to an agent with `DEFERS_STARTS`. */

@@ -3,8 +3,8 @@
  * its epoch, and they answer. They carry no order, no state, and nothing to execute.
  *
  * One message is one datagram: MAGIC, the HMAC-SHA256 of what follows, the message as JSON. The key is agreed upon by X25519 between
- * the two nodes' peer keys, whose public halves the coordinator distributes, so that only these two can have written it. The JSON begins with
- * `{"from":"NAME",` without a space: these bytes tell the key, and nothing is parsed before the check.
+ * the two nodes' peer keys, whose public keys the coordinator distributes, so that only these two can have written it. The JSON begins with
+ * `{"from":"NAME",` without a space: these bytes select the key, and nothing is parsed before the check.
  *
  * The longest ask and the longest answer fit into MAX_PEER_MESSAGE_BYTES (peers/message.test.ts).
  */
@@ -20,7 +20,7 @@ const epoch = z.int().nonnegative().max(MAX_EPOCH);
 const bootMs = z.int().nonnegative().max(MAX_SPAN_MS);
 const leases = z.array(z.object({ group: nameSchema, epoch })).max(MAX_PROMISES_PER_MESSAGE);
 
-/** One that is longer is told to no peer. */
+/** A longer URL is not sent to peers. */
 export const MAX_COORDINATOR_URL = 300;
 
 /** Rises with each `holdfast node set-url` (url-order.ts). */
@@ -45,11 +45,11 @@ const peerAskSchema = z.object({
   leaseMs: z.int().positive().max(MAX_LEASE_MS),
   leases,
   /**
-   * The coordinator does not answer the sender: the receiver may abstain from these leases (A1). The number is the sender's CLOCK_BOOTTIME, ms, and higher
-   * than any that it has taken back. Older agents ignore this and what follows.
+   * The sender gets no reply from the coordinator, so the receiver may abstain from these leases (A1). The value is the
+   * sender's CLOCK_BOOTTIME in ms, above any that it has revoked. Older agents ignore this field and `free`.
    */
   abstain: bootMs.optional(),
-  /** The sender does not count on abstentions from these leases up to this number: they are over (A4). */
+  /** Revokes the abstentions from these leases up to this number: the sender no longer relies on them (A4). */
   free: bootMs.optional(),
 });
 export type PeerAsk = z.infer<typeof peerAskSchema>;
@@ -64,12 +64,12 @@ const peerAnswerSchema = z.object({
   session,
   /** The message named another session and was ignored. */
   unheard: z.boolean(),
-  /** Each lease of the question is in this or in `refused`. */
+  /** Each requested lease is either here or in `refused`. */
   promised: leases,
   refused: leases,
-  /** The sender abstains from all leases in `promised`. The number is that of the ask in which it was asked to (A2). */
+  /** The sender abstains from all leases in `promised`. The value is the `abstain` of the request for that (A2). */
   abstained: bootMs.optional(),
-  /** With `abstained`: the coordinator answers the sender, so it is to be taken back (A4). */
+  /** With `abstained`: the sender reaches the coordinator, so the abstention should be revoked (A4). */
   hears: z.boolean().optional(),
 });
 export type PeerAnswer = z.infer<typeof peerAnswerSchema>;
@@ -79,14 +79,14 @@ const coordinatorSchema = z.object({
   url: z.string().min(1).max(MAX_COORDINATOR_URL),
   /** Public key of the cluster there. */
   clusterKey: z.string().length(43),
-  /** The newest start of it that the sender has heard. */
+  /** The highest generation that the sender has seen. */
   generation: z.int().nonnegative().max(MAX_EPOCH),
-  /** The newest order of another URL that the sender has carried out. Left out: none. */
+  /** The latest URL change that the sender has applied, if any. */
   urlOrder: urlOrderNumberSchema.optional(),
 });
 export type KnownCoordinator = z.infer<typeof coordinatorSchema>;
 
-/** Asks who has heard a coordinator that has taken the place of this one. No shorter than the answer, so that nobody can make a node send more than was sent to it. */
+/** Asks whether a peer knows a replacement coordinator. No shorter than the reply, which prevents amplification. */
 const peerWhereSchema = z.object({
   type: z.literal('where'),
   id,
@@ -97,8 +97,8 @@ const peerWhereSchema = z.object({
 export type PeerWhere = z.infer<typeof peerWhereSchema>;
 
 /**
- * The sender has heard a later one. Only a hint: the asker goes over only if what answers there has that key, the cluster's history and a later generation
- * (decision 0028); or if it is the same coordinator at a URL that was ordered later (decision 0030).
+ * The sender knows a later coordinator. Only a hint: the receiver switches only if that server has the key, the
+ * cluster's history and a later generation (decision 0028), or is the same one at a newer URL (decision 0030).
  */
 const peerThereSchema = z.object({
   type: z.literal('there'),
@@ -130,7 +130,7 @@ export type PeerEndpoint = z.infer<typeof peerEndpointSchema>;
 
 export const peerSchema = peerEndpointSchema.extend({
   node: nameSchema,
-  /** Its name in DRBD's configuration. Left out: it has no copy of replicated data. */
+  /** Its name in DRBD's configuration. Absent: it has no replica. */
   host: z.string().max(64).optional(),
 });
 export type Peer = z.infer<typeof peerSchema>;

@@ -1,6 +1,6 @@
 /**
- * The replication state of a database instance, as its node probes it, and what the coordinator answers. Nodes report facts; which copy of the data is
- * current is decided in worker/decide/instances/. Durations count back from when the report was composed, on the node's own clock.
+ * The replication state of a database instance as its node probes it, and the coordinator's reply. Nodes report facts;
+ * worker/decide/instances/ decides. Durations count back from the report's creation, on the node's clock.
  */
 import * as z from 'zod';
 import { MAX_NODES, MAX_SPAN_MS } from '../limits.ts';
@@ -17,13 +17,13 @@ const text = z.string().max(MAX_REPLICATION_TEXT);
 /** Names one history of writes. Positions of different timelines do not compare. */
 export const timelineSchema = z.string().regex(/^[\w.:-]{1,64}$/);
 
-/** A state of a group's stored roles and attributes. `life` changes when the coordinator begins with none; within it `version` rises with each change. */
+/** Identifies a state of a group's roles. `life` changes when they start empty; `version` counts changes within it. */
 export const stampSchema = z.object({ life: z.string().min(1).max(64), version: count });
 export type Stamp = z.infer<typeof stampSchema>;
 
 export const LINKS = ['up', 'syncing', 'down'] as const;
 
-/** What the data outlasts: no restart, an orderly `stop`, or also a `crash`. */
+/** The data survives no restart (`none`), a clean `stop`, or also a `crash`. */
 export const PERSISTENCES = ['none', 'stop', 'crash'] as const;
 export type Persistence = (typeof PERSISTENCES)[number];
 
@@ -31,7 +31,7 @@ export const sampleSchema = z.object({
   /** From a standby to its primary. A primary reports `up`. */
   link: z.enum(LINKS),
   timeline: timelineSchema,
-  /** Rises with every write. Left out: not known yet, as while the server replays its log. */
+  /** Rises with every write. Absent: not known yet, as while the server replays its log. */
   position: count.optional(),
   /** Where this timeline has branched off. Redis begins a new one with each start. */
   parent: z.object({ timeline: timelineSchema, position: count }).optional(),
@@ -39,7 +39,7 @@ export const sampleSchema = z.object({
   persistence: z.enum(PERSISTENCES),
   /** Its file is seconds behind at most. A snapshot may be of any age. */
   isAppendOnly: z.boolean().optional(),
-  /** Of a primary: a write is acknowledged only when one of these has it. Left out: replication is asynchronous. */
+  /** Of a primary: a write is acknowledged only when one of these has it. Absent: replication is asynchronous. */
   synchronous: nodes.optional(),
 });
 export type Sample = z.infer<typeof sampleSchema>;
@@ -59,7 +59,7 @@ const healthSchema = z.object({
   agoMs: durationMs,
   forMs: durationMs,
   /**
-   * A position that every standby that replicates has reached by the last probe, and how long before that probe the primary had it. Left out: no probe
+   * A position that every standby that replicates has reached by the last probe, and how long before that probe the primary had it. Absent: no probe
    * has succeeded, and only the agent's monitor shows the primary to be healthy.
    */
   mark: z.object({ position: count, ageMs: durationMs }).optional(),
@@ -67,16 +67,16 @@ const healthSchema = z.object({
 export type Health = z.infer<typeof healthSchema>;
 
 export const replicationReportSchema = z.object({
-  /** Of a stopped instance: the last one, if it was stopped in order. */
+  /** For a stopped instance: its last sample, if it stopped cleanly. */
   sample: sampleSchema.optional(),
   /** Why the last probe has failed. */
   error: text.optional(),
   condition: conditionSchema.optional(),
   /** Since the last probe began. */
   agoMs: durationMs,
-  /** The view with which it began. Left out: it had none, or the instance has started or stopped since. */
+  /** The view with which it began. Absent: it had none, or the instance has started or stopped since. */
   seen: stampSchema.optional(),
-  /** For how long before it no probe had found the link up. */
+  /** How long the link had been down at the last probe. */
   downMs: durationMs.optional(),
   health: healthSchema.optional(),
 });
@@ -86,26 +86,29 @@ export type ReplicationReport = z.infer<typeof replicationReportSchema>;
 export const demotionSchema = z.object({
   /** Nothing had failed, so no write may be lost. */
   isPlanned: z.boolean(),
-  /** The agent's demote succeeded, so the instance has all that it had. */
+  /** The agent's demote succeeded, so the instance has lost no data. */
   isClean: z.boolean(),
-  /** After its last write. Left out: unknown. */
+  /** After its last write. Absent: unknown. */
   position: count.optional(),
 });
 export type Demotion = z.infer<typeof demotionSchema>;
 
-/** Part of every view of a coordinator that judges replication. */
+/** Part of every view of a coordinator that tracks replication. */
 export const replicationViewSchema = z.object({
   /** The coordinator waits for a probe that begins with this version or a later one. */
   poll: count,
-  /** It waits for positions, so they are probed often. */
+  /** The coordinator waits for positions, so they are probed often. */
   isWatching: z.boolean().optional(),
   /** There is no primary: standbys stop following the last one. */
   detach: z.boolean().optional(),
-  /** Instances that may still follow this one as a former primary. Until there are none, it does not start. Left out while its node has the lease; while a primary reports, left out or empty. */
+  /**
+   * Instances that may still follow this former primary, which does not start until there are none. Absent while its
+   * node holds the lease; absent or empty while a primary reports.
+   */
   followers: nodes.optional(),
-  /** To a standby: instances that may still follow it from its time as the primary. Its node stores them. They hold its start where `followers` is left out. */
+  /** To a standby: its possible followers. The node stores them; they block its start if `followers` is absent. */
   followedBy: nodes.optional(),
-  /** Standbys that do not replicate. Left out while the database is paused. */
+  /** Standbys that do not replicate. Absent while the database is paused. */
   stale: nodes.optional(),
   /** To the primary: its node has failed a need of the group, so its demote is as urgent as after a failure. */
   isUrgent: z.boolean().optional(),

@@ -1,7 +1,7 @@
 /**
- * What the coordinator sends to agents. Replies carry desired states, grants and epochs; never a command line, a script or a path to execute.
+ * Messages from the coordinator to agents. Replies carry desired states, grants and epochs; never a command line, a script or a path to execute.
  *
- * What it sends unasked carries no right and no order: a nudge makes the agent report at once, `renewals` tells which renewals are the newest.
+ * Unsolicited messages grant and order nothing: `nudge` wakes the agent, `renewals` lists the latest renewals.
  */
 import * as z from 'zod';
 import type { Config } from '../document/config.ts';
@@ -46,7 +46,7 @@ const timingSchema = z
     promiseMs: timingMs,
   })
   .refine(
-    // with times that contradict each other a node could never take a reply again
+    // with an inconsistent timing a node could never accept a reply again
     (timing) => timingProblem(timing) === undefined,
     'a timing that breaks the protocol',
   );
@@ -74,9 +74,9 @@ export function nodeGroups(config: Config, node: string): NodeGroup[] {
 export const nodeConfigSchema = z.object({
   revision: z.int().nonnegative(),
   timing: timingSchema,
-  /** How long the coordinator must be silent before this node abstains (A1). Only to a node with `DELAYS_ABSTENTION`. Left out: 0, as older coordinators expect. */
+  /** How long the coordinator must be silent before this node abstains (A1). Only to a node with `DELAYS_ABSTENTION`. Absent: 0, as older coordinators expect. */
   abstainAfterMs: durationMs.optional(),
-  // declared twice, once to run everywhere, a group would run without a lease what belongs to one node
+  // a duplicate with `everywhere` would run exclusive resources without a lease
   groups: z
     .array(nodeGroupSchema)
     .max(MAX_GROUPS)
@@ -84,25 +84,25 @@ export const nodeConfigSchema = z.object({
 });
 export type NodeConfig = z.infer<typeof nodeConfigSchema>;
 
-/** `count` grows with each order. `resource`: only this one, with what depends on it. */
+/** `count` increases with each request. `resource`: restart only this resource and its dependents. */
 const restartSchema = z.object({ count: z.int().positive(), resource: nameSchema.optional() });
 export type Restart = z.infer<typeof restartSchema>;
 
 /**
- * What a node is to do with a group that runs everywhere. Also, with `stop`, of one that no longer does, for as long as the coordinator waits for this
- * node's report that nothing of it is left: a node that has forgotten it looks, and reports it `stopped` as well.
+ * A node's order for an everywhere group. A former everywhere group gets `stop` until the node reports it fully
+ * stopped; a node that no longer knows the group probes it and also reports `stopped`.
  */
 const everywhereOrderSchema = z.object({
   group: nameSchema,
   /** `pause`: only monitor. */
   order: z.enum(['run', 'pause', 'stop']),
   /**
-   * It is this node's turn: it may take down what runs here, to take up the newest revision and restart. Without it the node starts what is down, restarts
-   * what has failed, and leaves the rest as it is.
+   * The node has the rollout slot: it may stop resources to apply the latest revision and restart. Without the slot it
+   * only starts stopped resources and restarts failed ones.
    */
   turn: z.boolean(),
   restart: restartSchema.optional(),
-  /** As in the answer to a lease. */
+  /** As in the verdict on a lease. */
   cleanups: z.int().nonnegative(),
 });
 export type EverywhereOrder = z.infer<typeof everywhereOrderSchema>;
@@ -112,19 +112,17 @@ const leaseAnswerSchema = z.discriminatedUnion('verdict', [
     verdict: z.literal('renewed'),
     group: nameSchema,
     epoch,
-    /**
-     * `pause`: only monitor; start, stop and restart nothing. `release`: stop the group, then release the lease.
-     */
+    /** `pause`: only monitor; start, stop and restart nothing. `release`: stop the group, then release the lease. */
     order: z.enum(['run', 'pause', 'release']),
-    /** How often an operator has cleaned this group up. When it grows, the node forgets the failures it has counted. */
+    /** Counts the group's cleanups. When it increases, the node clears its failure counts. */
     cleanups: z.int().nonnegative().default(0),
-    /** The newest voters, where the owner named others or none. */
+    /** The latest voters, if the owner reported another version or none. */
     voters: votersSchema.optional(),
-    /** The owner's states of its copies are stored, so no node that lacks writes by them is granted the group. Left out: it sent none. */
+    /** The owner's replica states are stored, so no lagging node is granted the group. Absent: it sent none. */
     copies: z.literal('stored').optional(),
-    /** O6: nobody else is granted the group for so long, as it is paused. Only to a node that can let a lease rest. */
+    /** O6: the remaining pause, in which no other node is granted the group. Only if the node supports extensions. */
     pausedMs: durationMs.optional(),
-    /** The newest restart that a person has ordered. Only to a node that can carry it out (`RESTARTS`). */
+    /** The latest restart that an operator has requested. Only to a node with `RESTARTS`. */
     restart: restartSchema.optional(),
   }),
   z.object({ verdict: z.literal('refused'), group: nameSchema, epoch, reason: text }),
@@ -141,7 +139,7 @@ const grantSchema = z.object({
 });
 export type Grant = z.infer<typeof grantSchema>;
 
-/** What a node must know of a group that it does not own. */
+/** A node's view of a group that it does not own. */
 const observationSchema = z.object({
   group: nameSchema,
   /** Id of the owner's newest renewal (C2); null if it never had an owner. */
@@ -151,16 +149,16 @@ const observationSchema = z.object({
    * newest for `waitMs`; `never`: not this node, or not now.
    */
   claim: z.enum(['now', 'after', 'never']),
-  /** The newest lease was given back, of this epoch: promises for it and below are void (P2). */
+  /** The epoch of the latest lease, if it was released: promises up to that epoch are void (P2). */
   released: epoch.nullable().default(null),
   /** T_C of this lease: how long the claimant must have seen the same renewal as the newest. */
   waitMs: durationMs,
   /**
-   * The group is paused or on hold, or this node is in maintenance or standby: what runs there without a lease is told, and not touched.
-   * Left out: it is stopped.
+   * The group is paused or on hold, or this node is in maintenance or standby: orphans are reported but not touched.
+   * Absent: orphans are stopped.
    */
   handsOff: z.boolean().optional(),
-  /** This incarnation was granted the group as its first owner and has not taken it up yet: what runs there is still to be taken over. */
+  /** This incarnation is the first owner and has not applied the grant yet: running resources await adoption. */
   first: z.boolean().optional(),
 });
 export type Observation = z.infer<typeof observationSchema>;
@@ -174,8 +172,8 @@ export const problemCodes = [
   'history-mismatch',
   'malformed',
   /**
-   * A coordinator that has taken the place of a lost one learns from the reports of all nodes, and renews and grants nothing before. Only to a node that has
-   * been told of it (`holdfast coordinator adopt`).
+   * A replacement coordinator renews and grants nothing until all nodes have reported. Sent only to nodes that have
+   * switched to it (`holdfast coordinator adopt`).
    */
   'gathering',
 ] as const;
@@ -186,11 +184,11 @@ export const replySchema = z.object({
   /** Id of the report that this answers. */
   id: identifier,
   history: identifier,
-  /** Changes when the coordinator's object starts anew. */
+  /** Changes when the coordinator's object restarts. */
   instance: identifier,
-  /** How often it has started, this instance included, and voters have changed: it only rises (C7). */
+  /** Increases with each coordinator start, this one included, and each voter change. Never decreases (C7). */
   generation: z.int().nonnegative().max(MAX_EPOCH).default(0),
-  /** This instance does not know the epochs of this incarnation, or asks for them after a restore: they are to be told with the next report (C7). */
+  /** C7: the next report must have the epochs, because this instance lacks them or asks again after a restore. */
   tellEpochs: z.boolean().optional(),
   /** The whole report was refused. */
   problem: z.object({ code: z.enum(problemCodes), detail: text }).optional(),
@@ -202,30 +200,30 @@ export const replySchema = z.object({
   /** Claims that were refused, with the reason. */
   refused: z.array(z.object({ group: nameSchema, reason: text })),
   observed: z.array(observationSchema),
-  /** Of the report's `abstained`: these incarnations of the owners are over, so the node abstains from those leases no longer (A5). */
+  /** The entries of `abstained` whose owner's incarnation has ended, so the node stops abstaining (A5). */
   over: z
     .array(z.object({ group: nameSchema, incarnation: identifier }))
     .max(MAX_GROUPS)
     .optional(),
-  /** Leases of this incarnation that its report did not name, which have expired (O5) or from which other nodes abstain (A5): it is to say which are over (`releases`, `letGo`). */
+  /** Unreported leases that expired (O5) or have abstainers (A5). The node lists ended ones in `releases`, `letGo`. */
   awaited: z
     .array(z.object({ group: nameSchema, epoch }))
     .max(MAX_GROUPS)
     .optional(),
-  /** This coordinator says when an abstention is over. Without it no node abstains, so it is left out with `abstainAfter: never`. Only to a node that can (`ABSTAINS`). */
+  /** The coordinator sends `over`; otherwise no node abstains. Needs `ABSTAINS`; absent with `abstainAfter: never`. */
   frees: z.boolean().optional(),
-  /** Of each group that runs everywhere, this node included, or did. A group that is left out goes on by the last order. Only to a node that can run them (`RUNS_EVERYWHERE`). */
+  /** For the node's current and former everywhere groups (`RUNS_EVERYWHERE`). An omitted group keeps its last order. */
   everywhere: z.array(everywhereOrderSchema).max(MAX_GROUPS).optional(),
   /** Only to a node whose report has `roles`. */
   roles: z
     .array(roleViewSchema)
     .max(2 * MAX_PROMOTABLE)
     .optional(),
-  /** To a node that trusts the key before the cluster's present one. */
+  /** To a node that trusts the cluster's previous key. */
   successor: successorSchema.optional(),
-  /** The peers of this node, whole, where it named another version. */
+  /** The node's full peer list, if it reported another version. */
   peers: z.object({ version: identifier, list: z.array(peerSchema).max(MAX_NODES) }).optional(),
-  /** What a new coordinator would need, where the node keeps another version. Only to a node that can keep it (`KEEPS_SPARE`). */
+  /** The recovery snapshot, if the node can store one and has another version. */
   spare: spareSchema.optional(),
   /** Only to a node that asks for it (`unproven`). */
   member: memberSchema.optional(),

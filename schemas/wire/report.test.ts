@@ -31,7 +31,7 @@ test('a time-out longer than a day is refused: a timer of Node would fire at onc
   equal(nodeConfigSchema.safeParse(config(2 ** 31)).success, false);
 });
 
-test('a configuration that names a group twice is refused: it could run without a lease what the other is to have', () => {
+test('a configuration that names a group twice is refused: a leased resource could run without its lease', () => {
   const group = { name: 'web', on: [], resources: [] };
   const config = (...groups: object[]) => ({ revision: 1, timing: LEASE_PROFILES.default, groups });
   equal(nodeConfigSchema.safeParse(config(group, { ...group, name: 'db' })).success, true);

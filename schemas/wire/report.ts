@@ -1,6 +1,6 @@
 /**
- * What agents send to the coordinator. They report over a WebSocket or HTTP, and the coordinator replies (reply.ts). Nothing counts that is not authentic
- * (session.ts).
+ * Reports from agents to the coordinator, sent over a WebSocket or HTTP. reply.ts has the replies. Only authenticated
+ * reports count (session.ts).
  */
 import * as z from 'zod';
 import { agentEventSchema } from '../events.ts';
@@ -31,7 +31,7 @@ import { roleReportSchema } from './roles.ts';
 import { taskResultFields } from './tasks.ts';
 
 export const epoch = z.int().nonnegative().max(MAX_EPOCH);
-const toldEpoch = z.int().nonnegative().max(MAX_TOLD_EPOCH);
+const reportedEpoch = z.int().nonnegative().max(MAX_TOLD_EPOCH);
 
 export const versionSchema = z.tuple([z.int().nonnegative(), z.int().nonnegative()]);
 export type Version = z.infer<typeof versionSchema>;
@@ -49,28 +49,28 @@ export const resourceReportSchema = z.object({
   reason: text.optional(),
   /** How long its last start took, on the node's own clock. */
   startMs: durationMs.optional(),
-  /** The same of its last stop while it was well, also if that had to end by force. */
+  /** How long its last stop from a healthy state took, even if that stop had to be forced. */
   stopMs: durationMs.optional(),
-  /** It runs without a process of its own, so the guard could not take it away. */
+  /** It runs without a process of its own, so the guard could not fence it. */
   outside: z.boolean().optional(),
-  /** Of its `check`: it has not succeeded yet since the start; it succeeds; its failures do not count yet or any more. Left out: it has none, or does not run. */
+  /** `warming`: no success since the start. `failing`: failures do not count now. Absent: no check, or not running. */
   check: z.enum(['warming', 'well', 'failing']).optional(),
-  /** With `warming`: it was up before this check began, as when the agent has restarted or the check was changed, and goes on serving. */
+  /** With `warming`: the resource was up before the check began (agent restart, changed check) and keeps serving. */
   wasUp: z.boolean().optional(),
 });
 export type ResourceReport = z.infer<typeof resourceReportSchema>;
 
 /**
- * degraded: something is down that is not critical, or whose failure is ignored, or that may not be restarted while the group is paused.
- * held: a resource failed whose policy is `hold`; nothing is touched until a person cleans up.
+ * degraded: a resource is down that is not critical, whose failure is ignored, or that a pause keeps from restarting.
+ * held: a resource failed whose policy is `hold`; nothing is touched until an operator cleans up.
  */
 export const runStates = ['starting', 'running', 'degraded', 'held', 'stopping', 'stopped', 'failed'] as const;
 /**
- * The state of a group on its owner, or of one that runs everywhere. `forMs`: how long it has had it, by the node's clock.
+ * The state of a group on its owner, or of an everywhere instance. `forMs`: time in that state, by the node's clock.
  *
- * `epoch` 0: it has no lease. A node that is not to run it so any more (the configuration gives it a lease, leaves this node out or drops it) stops it
- * and goes on reporting it, until it is `stopped` with the `revision` of that configuration: nothing of it is left there. Before every former node has
- * said so, or is dead, nobody is granted the group.
+ * `epoch` 0 means no lease. If a configuration gives the group a lease, excludes the node or drops the group, the node
+ * stops its instance and reports it until it is `stopped` with that `revision`. The group is not granted until every
+ * former node has reported that, or is dead.
  */
 const groupReportSchema = z.object({
   group: nameSchema,
@@ -79,54 +79,54 @@ const groupReportSchema = z.object({
   forMs: durationMs,
   reason: text.optional(),
   resources: z.array(resourceReportSchema).max(MAX_RESOURCES_PER_GROUP),
-  /** The revision that it runs; nothing of an earlier one is left. Left out by agents that do not report it. */
+  /** The revision that it runs; nothing of an earlier one is left. Omitted by agents that do not report it. */
   revision: z.int().nonnegative().optional(),
   /** With `held`: how many cleanups the node had seen. Tells a new hold from one that was reported before a cleanup. */
   cleanups: z.int().nonnegative().optional(),
-  /** The last restart by order that is done (`restarts` of an order). Left out: none. */
+  /** The `count` of the last requested restart that is complete, if any. */
   restarts: z.int().nonnegative().optional(),
-  /** Of a group that runs everywhere: it waits for its turn to take up a later revision or a restart. Its `epoch` is 0. */
+  /** An everywhere instance (`epoch` 0) waits for the rollout slot, to apply a later revision or a restart. */
   waits: z.boolean().optional(),
 });
 export type GroupReport = z.infer<typeof groupReportSchema>;
 
-/** The things that a lease of an owner covers: the id of the resource, by the name of the thing. */
-const heldThingsSchema = z.object({ group: nameSchema, things: z.record(z.string(), nameSchema) });
-export type HeldThings = z.infer<typeof heldThingsSchema>;
+/** The exclusive keys that a lease covers, each with the id of its resource. */
+const heldKeysSchema = z.object({ group: nameSchema, things: z.record(z.string(), nameSchema) });
+export type HeldThings = z.infer<typeof heldKeysSchema>;
 
 /**
- * Whether the node meets the `needs` of a group, whoever has it, by the configuration of this `revision`. `sinceMs`: when that last changed, by the clock of
- * `sentMs`. `unmet`: those that it does not meet; none: it meets all.
+ * Whether the node, owner or not, meets a group's `needs` as of this `revision`. `sinceMs`: when that last changed, by
+ * the clock of `sentMs`. `unmet` is empty if all needs are met.
  */
-const standingSchema = z.object({
+const needsStatusSchema = z.object({
   group: nameSchema,
   revision: z.int().nonnegative(),
   sinceMs: durationMs,
-  /** When it was last looked at it was otherwise, which does not count yet: one that is met has failed, or all that are not met were well. */
+  /** The last probe disagreed, but does not count yet: a met need failed, or all unmet needs succeeded. */
   wavers: z.boolean().optional(),
   /** `need`: as `conditionText` calls it. `leader`: only one node at a time meets it. */
   unmet: z.array(z.object({ need: z.string().max(300), reason: text, leader: z.boolean().optional() })).max(MAX_NEEDS),
 });
-export type Standing = z.infer<typeof standingSchema>;
+export type Standing = z.infer<typeof needsStatusSchema>;
 
 export type Refusal = z.infer<typeof refusalSchema>;
 
-/** A stray: something of a group that runs on the node without a lease, and why; one resource for each group. */
-const leftoverSchema = z.object({ group: nameSchema, resource: nameSchema, reason: text });
-export type Leftover = z.infer<typeof leftoverSchema>;
+/** An orphan: a resource that runs on the node without a lease, and why. One is reported per group. */
+const orphanSchema = z.object({ group: nameSchema, resource: nameSchema, reason: text });
+export type Leftover = z.infer<typeof orphanSchema>;
 
-/** Uncritical resources of a group that would not start on this node; none: all would. */
-const lackingSchema = z.object({
+/** Non-critical resources of a group that would not start on this node; empty if all would. */
+const missingResourcesSchema = z.object({
   group: nameSchema,
   parts: z.array(z.object({ resource: nameSchema, reason: text })).max(MAX_RESOURCES_PER_GROUP),
 });
-export type Lacking = z.infer<typeof lackingSchema>;
+export type Lacking = z.infer<typeof missingResourcesSchema>;
 
 /** The node's files changed since this resource failed there, so the failure no longer counts. */
-const mendedSchema = z.object({ group: nameSchema, resource: nameSchema });
-export type Mended = z.infer<typeof mendedSchema>;
+const repairedSchema = z.object({ group: nameSchema, resource: nameSchema });
+export type Mended = z.infer<typeof repairedSchema>;
 
-/** Resources that run on the node of a group that never had an owner; empty: checked, and none runs. */
+/** The running resources of a group that never had an owner. Empty: probed, and none runs. */
 const foundSchema = z.object({ group: nameSchema, resources: z.array(nameSchema).max(MAX_RESOURCES_PER_GROUP) });
 export type Found = z.infer<typeof foundSchema>;
 
@@ -136,7 +136,7 @@ const releaseSchema = z.object({
   epoch,
   /** The lease was lost before the group was down, so it was stopped by force. */
   forced: z.boolean().optional(),
-  /** How long each resource took to stop, in that order, on the node's own clock. Left out by older agents. */
+  /** How long each resource took to stop, in that order, on the node's own clock. Omitted by older agents. */
   stops: z
     .array(z.object({ resource: nameSchema, ms: durationMs }))
     .max(MAX_RESOURCES_PER_GROUP)
@@ -148,9 +148,9 @@ const releaseSchema = z.object({
       severity: z.enum(severities),
       reason: text,
       output: z.string().max(MAX_OUTPUT_BYTES).optional(),
-      /** By the policy of the resource. `stop`: the group starts nowhere until a person cleans up. `move`, or left out: another node may try. */
+      /** From the resource's policy. `stop`: start nowhere until a cleanup. `move` (default): another node may try. */
       verdict: z.enum(['move', 'stop']).optional(),
-      /** The cause may pass at any time. The node refuses the group until then, without a further wait. */
+      /** The cause is a blocker that may clear at any time. The node refuses the group until then, without backoff. */
       obstacle: z.boolean().optional(),
     })
     .optional(),
@@ -159,7 +159,7 @@ export type Release = z.infer<typeof releaseSchema>;
 
 const claimSchema = z.object({
   group: nameSchema,
-  /** The id of the owner's newest renewal as last told by the coordinator; null if there was never an owner. */
+  /** The id of the owner's newest renewal as last sent by the coordinator; null if there was never an owner. */
   renewal: identifier.nullable(),
   /** How long, on the claimant's own clock, that id has been the newest. */
   seenForMs: durationMs,
@@ -176,24 +176,24 @@ export type Voters = z.infer<typeof votersSchema>;
 /** A lease that its owner renews. */
 const heldLeaseSchema = z.object({
   group: nameSchema,
-  epoch: toldEpoch,
+  epoch: reportedEpoch,
   /**
    * Version of the voters that the owner uses. Sent once the epoch is on disk and the guard has both: such a renewal confirms the epoch (C6) and
-   * completes a change of the voters (C3). Left out: only a renewal.
+   * completes a change of the voters (C3). Absent: only a renewal.
    */
   voters: z.int().positive().optional(),
   /** Every other voter has promised: the group would survive an outage of the coordinator that begins now (O2). */
   backed: z.boolean().optional(),
   /**
    * The group is paused (O6). `forMs`: how long after this report the lease may last without a renewal. `isKept`: the guard leaves the group
-   * alone for that time. Left out: the lease ends as usual.
+   * alone for that time. Absent: the lease ends as usual.
    */
   rest: z.object({ forMs: durationMs, isKept: z.boolean() }).optional(),
 });
 export type HeldLease = z.infer<typeof heldLeaseSchema>;
 
 /** Identifies a start of the coordinator's object: a count, and a random id. */
-const coordinatorSchema = z.object({ generation: toldEpoch, instance: identifier });
+const coordinatorSchema = z.object({ generation: reportedEpoch, instance: identifier });
 
 /** A disk of a `mount`, by the name that the document has for it. */
 const diskSchema = z.object({
@@ -217,37 +217,38 @@ interface FactRule {
 /** The facts that a node reports about itself. A new one needs an entry here and a value in `reportContents`. */
 export const FACTS = {
   refusals: { schema: z.array(refusalSchema).max(MAX_GROUPS), sent: 'on-change', kept: 'custom' },
-  /** Resources that it could not start at this moment, before they become refusals: a cable may be out for a second. */
+  /** Transient blockers, before they become refusals: a link may be down for only a second. */
   hindered: { schema: z.array(refusalSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'memory' },
-  /** Of groups that do not run there and were checked. */
-  lacks: { schema: z.array(lackingSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
-  /** Older agents do not send them. */
-  leftovers: { schema: z.array(leftoverSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
-  mended: { schema: z.array(mendedSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
+  /** Missing non-critical resources of probed groups that do not run on the node. */
+  lacks: { schema: z.array(missingResourcesSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
+  /** Orphans. Older agents do not send them. */
+  leftovers: { schema: z.array(orphanSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
+  mended: { schema: z.array(repairedSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
   /** Of every DRBD resource in groups that may run there. */
   copies: { schema: z.array(copySchema).max(MAX_COPIES), sent: 'on-change-from-empty', kept: 'custom' },
   /** Groups that leave the document may still be among them. */
   roles: { schema: z.array(roleReportSchema).max(2 * MAX_PROMOTABLE), sent: 'if-any', kept: 'custom' },
-  /** Of every mount in groups that may run there. Left out by older agents. */
+  /** Of every mount in groups that may run there. Omitted by older agents. */
   disks: { schema: z.array(diskSchema).max(MAX_DISKS), sent: 'on-change-from-empty', kept: 'record' },
   /** For each group that never had an owner, once probed. A node that already runs it becomes its first owner. */
   found: { schema: z.array(foundSchema).max(MAX_GROUPS), sent: 'on-change', kept: 'custom' },
-  /** Of each group with `needs`, once they were looked at. */
-  standings: { schema: z.array(standingSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
+  /** The needs status of each group with `needs`, once probed. */
+  standings: { schema: z.array(needsStatusSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
   /** Where it listens for its peers; null: it does not. */
   endpoint: { schema: peerEndpointSchema.nullable(), sent: 'on-change', kept: 'record' },
-  /** Its fencing. Left out by older agents. */
+  /** Its fencing. Omitted by older agents. */
   fuse: { schema: fencingSchema, sent: 'on-change', kept: 'custom' },
-  /** What agent and guard can do beyond the first release (`RESETS_ALWAYS` and others in abilities.ts). */
+  /** The capabilities of agent and guard, such as `RESETS_ALWAYS`. */
   abilities: { schema: z.array(identifier).max(MAX_ABILITIES), sent: 'always', kept: 'record' },
+  /** Id of the machine since its boot. The coordinator compares it with its own. Omitted by older agents. */
   machine: { schema: identifier, sent: 'always', kept: 'memory' },
   /** Address to which the WebSocket is connected; left out: there was none yet. */
   coordinatorAddress: { schema: z.string().max(64), sent: 'always', kept: 'memory' },
-  /** How long it usually waits for the coordinator's answers. Left out: there were too few, or the agent is older. */
+  /** The usual latency of the coordinator's replies. Absent: too few samples, or an older agent. */
   answersMs: { schema: durationMs, sent: 'always', kept: 'custom' },
-  /** Version of the list of peers that it has; null or left out: none. */
+  /** Version of the node's peer list; null or absent: none. */
   peers: { schema: identifier.nullable(), sent: 'always', kept: 'memory' },
-  /** Version of the spare that it keeps (spare.ts); null or left out: none. */
+  /** Version of the node's recovery snapshot; null or absent: none. */
   spare: { schema: identifier.nullable(), sent: 'always', kept: 'memory' },
 } as const satisfies Record<string, FactRule>;
 
@@ -272,16 +273,14 @@ export const reportSchema = z.object({
   id: identifier,
   node: nameSchema,
   incarnation: identifier,
-  /**
-   * When it was composed, by the node's clock. It orders the reports of one incarnation: the contents of an overtaken one are ignored.
-   */
+  /** Creation time by the node's clock. It orders an incarnation's reports; an overtaken one's contents are ignored. */
   sentMs: durationMs.optional(),
   agentVersion: z.string().max(64),
   /** Id of the cluster's data, from the last reply; null before the first. */
   history: identifier.nullable(),
-  /** Revision of the configuration that the agent works by; 0 for none. */
+  /** Revision of the configuration that the agent uses; 0 for none. */
   revision: z.int().nonnegative(),
-  /** Rest of the quarantine of a new incarnation (P3); 0: it may start groups. */
+  /** Remaining quarantine of a new incarnation (P3); 0: it may start groups. */
   quarantineMs: durationMs,
   /**
    * How long after this report the agent may rely on a lease: L, or more while a deadline from a longer L still runs. The coordinator waits for the
@@ -293,19 +292,19 @@ export const reportSchema = z.object({
   claims: z.array(claimSchema).max(MAX_GROUPS),
   releases: z.array(releaseSchema).max(MAX_GROUPS),
   /** Highest epoch seen of each group, on disk (C7). Sent until acknowledged by the coordinator's instance. */
-  epochs: z.record(nameSchema, toldEpoch).optional(),
+  epochs: z.record(nameSchema, reportedEpoch).optional(),
   /** The newest start of the coordinator that this node has seen, stored on disk (C7). Sent with the epochs. */
   coordinator: coordinatorSchema.optional(),
-  /** The node takes no grants of earlier starts (C7). Left out by older agents. */
+  /** The node takes no grants of earlier starts (C7). Omitted by older agents. */
   newestOnly: z.boolean().optional(),
   /** The other members of the cluster that this node knows. Sent with the epochs (C7). */
   members: z.array(nameSchema).max(MAX_NODES).optional(),
-  /** Sent with the epochs (C8). Left out by agents of older versions. */
-  things: z.array(heldThingsSchema).max(MAX_GROUPS).optional(),
+  /** Sent with the epochs (C8). Omitted by agents of older versions. */
+  things: z.array(heldKeysSchema).max(MAX_GROUPS).optional(),
   /** Sent when changed, until acknowledged. */
   groups: z.array(groupReportSchema).max(MAX_GROUPS).optional(),
   events: z.array(agentEventSchema).max(MAX_EVENTS_PER_REPORT).optional(),
-  /** Groups whose owner the coordinator has not heard for T_C by this node's clock, and which this node has promised to keep out of (P4). */
+  /** P4: leases that this node has promised not to take over, and whose owner has not renewed for T_C by its clock. */
   promised: z
     .array(z.object({ group: nameSchema, epoch }))
     .max(MAX_GROUPS)
@@ -319,19 +318,18 @@ export const reportSchema = z.object({
     .max(MAX_GROUPS)
     .optional(),
   /**
-   * Of a reply's `awaited`: this incarnation has nothing of these leases any more, and their epochs on disk (A5). That stays true, however late the report
-   * arrives.
+   * The `awaited` leases under which this incarnation runs nothing any more, and whose epochs it has on disk (A5). That
+   * stays true however late the report arrives.
    */
   letGo: z
     .array(z.object({ group: nameSchema, epoch }))
     .max(MAX_GROUPS)
     .optional(),
-  /** Id of the machine since its boot: the coordinator compares it with its own. Left out by older agents. */
   /** The agent ends on purpose, nothing runs any more, and a new incarnation will follow. */
   retiring: z.boolean().optional(),
   /** The machine shuts down: its groups are to be handed over, and it gets no new ones. */
   leaving: z.boolean().optional(),
-  /** It has no proof yet that it is a member with its present key: asks for `member`. */
+  /** Requests `member`: the node has no proof of membership for its current key yet. */
   unproven: z.boolean().optional(),
   ...factFields,
   ...taskResultFields,

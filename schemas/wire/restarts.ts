@@ -1,4 +1,4 @@
-/** Which running resources a new declaration of a group stops. Agents go by it, and a plan shows it beforehand. */
+/** Which running resources a new declaration of a group stops. Used by agents, and by plans to predict it. */
 import type { Dependence } from '../resources/index.ts';
 
 export interface Member {
@@ -7,7 +7,7 @@ export interface Member {
   readonly dependence?: Dependence | undefined;
 }
 
-/** @returns keys of `before` that have to stop: what `after` leaves out, and what may need other resources than now. */
+/** @returns the keys of `before` that must stop: those missing from `after`, and those whose dependencies change. */
 export function takenDown(before: readonly Member[], after: readonly Member[]): ReadonlySet<string> {
   const [was, is] = [needsOf(before), needsOf(after)];
   return new Set(
@@ -20,7 +20,7 @@ export function takenDown(before: readonly Member[], after: readonly Member[]): 
   );
 }
 
-/** By key, what each may need: all before it that others can depend on. */
+/** The possible dependencies of each key: all earlier members that others can depend on. */
 function needsOf(members: readonly Member[]): Map<string, Set<string>> {
   const needed = new Set<string>();
   return new Map(

@@ -9,7 +9,7 @@ import { demotionSchema, replicationReportSchema, replicationViewSchema, stampSc
 
 export type { Stamp } from './replication.ts';
 
-/** `promoting`: it has the lease, and waits until the other instances were told. */
+/** `promoting`: it has the lease, and waits until the other instances were notified. */
 export const ROLES = ['stopped', 'unpromoted', 'promoting', 'promoted'] as const;
 export type Role = (typeof ROLES)[number];
 
@@ -20,7 +20,7 @@ export const attributeNameSchema = z
 
 /** No word is an option, and none has a character that means something to a shell, to `printf` or to SQL. */
 const WORD = /^(?:[-+](?:\d+|INFINITY)|[A-Za-z0-9][\w.:,#/+=@-]*)$/;
-/** What heartbeat:pgsql writes beside such words. */
+/** The other values that heartbeat:pgsql writes. */
 const OF_PGSQL =
   /^(?:(?:STARTUP|CATCHUP|STREAMING|BACKUP|STOPPING)\|(?:ASYNC|SYNC|POTENTIAL|QUORUM)|normal \(master\))$/;
 
@@ -60,21 +60,21 @@ export const roleReportSchema = z.object({
   /** Changes when the machine boots. */
   session: id,
   role: z.enum(ROLES),
-  /** The `since` of the last `promoting` instance of which its agent was told. */
+  /** The `since` of the last `promoting` instance of which its agent was notified. */
   prepared: count,
   /** The `life` of the view with which its last monitor as the promoted instance ran to its end. */
   monitored: id.optional(),
   /** Until a view says that they are stored. */
   writes: z.array(attributeWriteSchema).max(MAX_ATTRIBUTE_WRITES),
-  /** Counts the starts of the instance within the session. Left out by older agents. */
+  /** Counts the starts of the instance within the session. Omitted by older agents. */
   run: count.optional(),
-  /** Of its last promotion. The role stays `promoted` until the standbys have caught up. Left out: it was not demoted. */
+  /** Of its last promotion. The role stays `promoted` until the standbys have caught up. Absent: it was not demoted. */
   demotion: demotionSchema.optional(),
   /** The `poll` of the last view with `detach` since which it follows no primary. */
   detached: count.optional(),
   /** It does not start, because a standby may still follow it as a former primary. */
   isHeld: z.boolean().optional(),
-  /** Left out: there is no probe for this agent. */
+  /** Absent: there is no probe for this agent. */
   replication: replicationReportSchema.optional(),
 });
 export type RoleReport = z.infer<typeof roleReportSchema>;
@@ -83,19 +83,19 @@ export type RoleReport = z.infer<typeof roleReportSchema>;
 export const instanceRoleSchema = z.object({ node: nameSchema, role: z.enum(ROLES), since: count, prepared: count });
 export type InstanceRole = z.infer<typeof instanceRoleSchema>;
 
-/** The answer to a `RoleReport`. */
+/** The reply to a `RoleReport`. */
 export const roleViewSchema = stampSchema.extend({
   group: nameSchema,
   session: id,
-  /** The writes of that session are dealt with up to this number. */
+  /** The writes of that session are processed up to this number. */
   stored: count,
-  /** The last of them that was not taken; 0: none. */
+  /** The number of the last rejected write; 0: none. */
   refused: count,
   instances: z.array(instanceRoleSchema).max(MAX_NODES),
-  /** The node that was demoted in order for the present owner of the lease. */
+  /** The node that was cleanly demoted for the current owner of the lease. */
   handedOverBy: nameSchema.optional(),
   attributes: z.array(attributeSchema).refine((all) => fitAttributes(all)),
-  /** Left out by older coordinators. */
+  /** Omitted by older coordinators. */
   replication: replicationViewSchema.optional(),
 });
 export type RoleView = z.infer<typeof roleViewSchema>;
@@ -122,7 +122,7 @@ export const scoreName = (resource: string): string => `master-${resource}`;
 /** Pacemaker's INFINITY. */
 const HIGHEST_SCORE = 1_000_000;
 
-/** @returns undefined: it is no score. */
+/** @returns undefined if the value is not a score. */
 export function scoreOf(value: string | null | undefined): number | undefined {
   const [, sign, amount] = /^([-+]?)(\d+|INFINITY)$/.exec(value ?? '') ?? [];
   if (amount === undefined) return undefined;

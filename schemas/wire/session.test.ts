@@ -61,7 +61,7 @@ test('another handshake gives other keys', () => {
   equal(receiver.open(sender.seal('x')), undefined);
 });
 
-test('a direction can be put away and taken up again', () => {
+test('a direction can be serialized and restored', () => {
   const { sender, receiver } = pair();
   receiver.open(sender.seal('1'));
   const later = new Seal(receiver.state);
@@ -86,7 +86,7 @@ test('a signature is valid for its text and key alone', () => {
   for (const bad of ['', own.slice(1), 'A'.repeat(43)]) equal(isSignedBy(bad, signature, 'text'), false);
 });
 
-test('a fingerprint names one key, and stands in a join token', () => {
+test('a fingerprint names one key, and is part of a join token', () => {
   const [a, b] = [newSessionKey().publicKey, newSessionKey().publicKey];
   notEqual(fingerprintOf(a), fingerprintOf(b));
   const print = fingerprintOf(a);

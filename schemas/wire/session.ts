@@ -1,12 +1,12 @@
 /**
- * How an agent and the coordinator know each other. The node has an Ed25519 key, whose public half the coordinator keeps; the cluster has
- * one too, whose fingerprint stands in every join token and whose public half the node keeps (docs/decisions/0022-sessions.md).
+ * Mutual authentication of agent and coordinator. Node and cluster each have an Ed25519 key, and store each other's
+ * public key. Every join token has the cluster key's fingerprint (docs/decisions/0022-sessions.md).
  *
- * On a WebSocket both sign once: the node its upgrade, the coordinator the first message. Each brings a fresh X25519 key, and what they agree
- * upon authenticates every message after that, in order: one that was changed, left out, repeated or put elsewhere ends the session. Over HTTP
- * every request and every answer is signed by itself.
+ * On a WebSocket both sign once: the node its upgrade request, the coordinator the first message. Each contributes a
+ * fresh X25519 key, and the shared secret authenticates all later messages in order: a changed, dropped, replayed or
+ * reordered message ends the session. Over HTTP every request and response is signed separately.
  *
- * Keys travel raw, signatures as they are (64 bytes), both in base64url without padding.
+ * Keys and signatures (64 bytes) are sent raw, in base64url without padding.
  */
 import {
   createHash,
@@ -34,35 +34,35 @@ const base64url = (length: number) =>
 const publicKeySchema = base64url(KEY_LENGTH);
 const signatureSchema = base64url(SIGNATURE_LENGTH);
 
-/** Headers of what an agent asks, and of the answers. */
+/** Headers of agent requests and their responses. */
 export const SIGNATURE_HEADERS = {
   node: 'holdfast-node',
   incarnation: 'holdfast-incarnation',
-  /** One that the coordinator gave out and takes once. */
+  /** Issued by the coordinator, and valid once. */
   nonce: 'holdfast-nonce',
   /** Fingerprint of the cluster's key that this node trusts. */
   clusterKey: 'holdfast-cluster-key',
   /** Of an upgrade: the node's X25519 key of this session. */
   sessionKey: 'holdfast-session-key',
-  /** Of an HTTP request: drawn by the node; the answer is signed for it and no other. */
+  /** A random id of an HTTP request, chosen by the node. The response's signature is bound to it. */
   request: 'holdfast-request',
-  /** Of a request by the node's key, of an answer by the cluster's. */
+  /** Made with the node's key on a request, and with the cluster's key on a response. */
   signature: 'holdfast-signature',
-  /** On every answer to a member: a fresh nonce for its next request. */
+  /** On every response to a member: a fresh nonce for its next request. */
   nextNonce: 'holdfast-next-nonce',
   /** To a node that trusts an older key: `PUBLIC_KEY.SIGNATURE` of the one that followed it. */
   successor: 'holdfast-successor',
-  /** Of a request: that the node is a member, for a coordinator whose data may be older: `PUBLIC_KEY.SINCE.SIGNATURE` of {@link memberText}. */
+  /** Proof of membership, for a coordinator with stale data: `PUBLIC_KEY.SINCE.SIGNATURE` of {@link memberText}. */
   member: 'holdfast-member',
 } as const;
 
-/** What an agent may draw as the id of an HTTP request. */
+/** The format of an HTTP request id. */
 export const REQUEST_ID = /^[A-Za-z0-9_-]{16,64}$/;
 
-// What is signed: one line per field, so that none can be shifted into another; the first line says for what, so that no signature is good for
-// anything else.
+// Signed texts have one line per field, so that no content can shift between fields. The first line names the
+// purpose, so that a signature is valid for no other.
 
-/** What a node signs. `path` is that of the URL, `bodySha256` lower-case hex: of the body, or of the session key of an upgrade. */
+/** Signed by a node. `path`: of the URL. `bodySha256`: lower-case hex, of the body or an upgrade's session key. */
 export function requestText(request: {
   readonly method: string;
   readonly path: string;
@@ -76,7 +76,7 @@ export function requestText(request: {
   return ['holdfast-agent-v1', method, path, node, incarnation, clusterKey, nonce, bodySha256].join('\n');
 }
 
-/** What the coordinator signs over HTTP: the body of a success, or the code of a refusal. `request` is the id that the node drew. */
+/** Signed by the coordinator over HTTP: a success's body or a refusal's code. `request`: the node's request id. */
 export function answerText(answer: {
   readonly path: string;
   readonly node: string;
@@ -84,11 +84,11 @@ export function answerText(answer: {
   readonly body: { readonly sha256: string } | { readonly refused: string };
 }): string {
   const { path, node, request, body } = answer;
-  const said = 'sha256' in body ? `sha256 ${body.sha256}` : `refused ${body.refused}`;
-  return ['holdfast-answer-v1', path, node, request, said].join('\n');
+  const outcome = 'sha256' in body ? `sha256 ${body.sha256}` : `refused ${body.refused}`;
+  return ['holdfast-answer-v1', path, node, request, outcome].join('\n');
 }
 
-/** What the coordinator signs as the first message of a session. */
+/** Signed by the coordinator in the first message of a session. */
 export function sessionText(session: {
   readonly cluster: string;
   readonly node: string;
@@ -101,27 +101,27 @@ export function sessionText(session: {
   return ['holdfast-session-v1', cluster, node, incarnation, nonce, nodeKey, coordinatorKey].join('\n');
 }
 
-/** What a node that joins signs with its new key. */
+/** Signed by a joining node with its new key. */
 export function joinText(cluster: string, node: string, publicKey: string, token: string): string {
   return ['holdfast-join-v1', cluster, node, publicKey, token].join('\n');
 }
 
-/** What the coordinator signs when a node has joined with this key. */
+/** Signed by the coordinator when a node has joined with this key. */
 export function enrolledText(cluster: string, node: string, publicKey: string, history: string): string {
   return ['holdfast-enrolled-v1', cluster, node, publicKey, history].join('\n');
 }
 
-/** What a node signs with the key that is to replace the one it has. */
+/** Signed by a node with its replacement key. */
 export function rekeyText(cluster: string, node: string, publicKey: string): string {
   return ['holdfast-rekey-v1', cluster, node, publicKey].join('\n');
 }
 
-/** What the cluster's key signs about the one that follows it. */
+/** Signed with the cluster's key to endorse its successor. */
 export function successionText(cluster: string, publicKey: string): string {
   return ['holdfast-succession-v1', cluster, publicKey].join('\n');
 }
 
-/** What the cluster's key signs about a member: it has had this key since then, by the coordinator's clock (C7). */
+/** Signed with the cluster's key: the member has had this key since this time, by the coordinator's clock (C7). */
 export function memberText(cluster: string, node: string, { publicKey, since }: Omit<Member, 'signature'>): string {
   return ['holdfast-member-v1', cluster, node, publicKey, since].join('\n');
 }
@@ -138,14 +138,14 @@ export function memberHeader({ publicKey, since, signature }: Member): string {
   return `${publicKey}.${since}.${signature}`;
 }
 
-/** @returns undefined for a text that is none. */
+/** @returns undefined if the header is malformed. */
 export function memberIn(header: string): Member | undefined {
   const [publicKey, since = '', signature] = header.split('.');
   if (!/^\d{1,15}$/.test(since)) return undefined;
   return memberSchema.safeParse({ publicKey, since: Number(since), signature }).data;
 }
 
-/** The key that follows the one which the node trusts, signed by that one. */
+/** The successor of the key that the node trusts, signed with the trusted key. */
 export const successorSchema = z.object({ publicKey: publicKeySchema, signature: signatureSchema });
 export type Successor = z.infer<typeof successorSchema>;
 
@@ -153,7 +153,7 @@ export function successorHeader({ publicKey, signature }: Successor): string {
   return `${publicKey}.${signature}`;
 }
 
-/** @returns undefined for a text that is none. */
+/** @returns undefined if the header is malformed. */
 export function successorIn(header: unknown): Successor | undefined {
   const [publicKey, signature] = typeof header === 'string' ? header.split('.') : [];
   return successorSchema.safeParse({ publicKey, signature }).data;
@@ -172,12 +172,12 @@ export function isPublicKey(text: string): boolean {
   return publicKeySchema.safeParse(text).success;
 }
 
-/** @returns 128 bits of the SHA-256 of a public key, lower-case hex: what people and tokens name it by. */
+/** @returns 128 bits of a public key's SHA-256 in lower-case hex, which identifies the key in output and tokens. */
 export function fingerprintOf(publicKey: string): string {
   return createHash('sha256').update(publicKey).digest('hex').slice(0, 32);
 }
 
-/** Fingerprint of the cluster's key in a join token (`hfj1_FINGERPRINT_ID_SECRET…`); undefined for what is none. */
+/** Fingerprint of the cluster's key in a join token (`hfj1_FINGERPRINT_ID_SECRET…`); undefined if malformed. */
 export function fingerprintIn(token: string): string | undefined {
   return /^hfj1_([0-9a-f]{32})_/.exec(token.trim())?.[1];
 }
@@ -190,13 +190,13 @@ export function signText(key: KeyObject, text: string): string {
   return sign(null, Buffer.from(text), key).toString('base64url');
 }
 
-/** @returns whether the owner of this Ed25519 key signed the text; false also for what is no key or no signature. */
+/** @returns whether the owner of this Ed25519 key signed the text; false for a malformed key or signature. */
 export function isSignedBy(publicKey: string, signature: string, text: string): boolean {
   if (!isPublicKey(publicKey) || !signatureSchema.safeParse(signature).success) return false;
   try {
     return verify(null, Buffer.from(text), publicKeyOf('Ed25519', publicKey), Buffer.from(signature, 'base64url'));
   } catch {
-    return false; // 32 bytes that are no point
+    return false; // the key is not a curve point
   }
 }
 
@@ -204,7 +204,7 @@ function publicKeyOf(crv: 'Ed25519' | 'X25519', x: string): KeyObject {
   return createPublicKey({ key: { kty: 'OKP', crv, x }, format: 'jwk' });
 }
 
-/** The raw public half of a key pair, base64url. */
+/** The raw public key of a key pair, base64url. */
 export function publicHalf(key: KeyObject): string {
   const { x } = (key.type === 'private' ? createPublicKey(key) : key).export({ format: 'jwk' });
   if (x === undefined) throw new TypeError(`a key of type ${key.asymmetricKeyType} has no raw public half`);
@@ -212,9 +212,9 @@ export function publicHalf(key: KeyObject): string {
 }
 
 /**
- * What two X25519 keys agree upon.
+ * The shared secret of two X25519 keys.
  * @param theirs raw, base64url.
- * @throws {Error} for what is no public key, and for a point of low order, whose secret everybody knows.
+ * @throws {Error} for an invalid public key, and for a point of low order, whose secret everybody knows.
  */
 export function sharedSecret(privateKey: KeyObject, theirs: string): Buffer {
   // mutant: pair-key/low-order#2
@@ -224,10 +224,10 @@ export function sharedSecret(privateKey: KeyObject, theirs: string): Buffer {
 }
 
 const MAC_BYTES = 32;
-/** How much longer a sealed text is than the text: its MAC, and what parts the two. */
+/** The overhead of a sealed text: the MAC and the separator. */
 export const SEAL_LENGTH = KEY_LENGTH + 1;
 
-/** One direction of a session, as it can be put away and taken up again. */
+/** The serializable state of one direction of a session. */
 export interface SealState {
   /** base64url */
   readonly key: string;
@@ -235,7 +235,7 @@ export interface SealState {
   readonly count: number;
 }
 
-/** Seals what goes one way, or opens it: `MAC.TEXT`, where the MAC is also of how many messages there were before. */
+/** Seals or opens the messages of one direction as `MAC.TEXT`. The MAC also covers the sequence number. */
 export class Seal {
   readonly #text: string;
   readonly #key: KeyObject;
@@ -255,7 +255,7 @@ export class Seal {
     return `${this.#nextMac(text).toString('base64url')}.${text}`;
   }
 
-  /** @returns the text of the next message; undefined for anything else, after which nothing more of this session is to be believed. */
+  /** @returns the text of the next message; undefined for any other input, after which the session is untrusted. */
   open(sealed: string): string | undefined {
     const text = sealed.slice(SEAL_LENGTH);
     const given = Buffer.from(sealed.slice(0, KEY_LENGTH), 'base64url');
@@ -277,7 +277,7 @@ export function newSessionKey(): { readonly key: KeyObject; readonly publicKey: 
 
 /**
  * The two directions of a session at its beginning.
- * @param text {@link sessionText} of it: whoever saw another handshake has other keys.
+ * @param text its {@link sessionText}, which binds the keys to this handshake.
  * @throws {Error} as {@link sharedSecret}.
  */
 export function sealsOf(
@@ -294,15 +294,15 @@ export function sealsOf(
 /**
  * The node's side of a session, when the coordinator's first message has come.
  * @param clusterKey public key of the cluster.
- * @returns what to seal and to open with; undefined when that key did not sign the message.
+ * @returns the seals of both directions; undefined if that key did not sign the message.
  */
 export function sessionWith(
   begin: SessionBegin,
   own: { readonly key: KeyObject; readonly publicKey: string },
-  who: { readonly cluster: string; readonly node: string; readonly incarnation: string; readonly nonce: string },
+  identity: { readonly cluster: string; readonly node: string; readonly incarnation: string; readonly nonce: string },
   clusterKey: string,
 ): { readonly up: Seal; readonly down: Seal } | undefined {
-  const text = sessionText({ ...who, nodeKey: own.publicKey, coordinatorKey: begin.key });
+  const text = sessionText({ ...identity, nodeKey: own.publicKey, coordinatorKey: begin.key });
   if (!isSignedBy(clusterKey, begin.signature, text)) return undefined; // mutant: session-signed
   const { up, down } = sealsOf(own.key, begin.key, text);
   return { up: new Seal(up), down: new Seal(down) };

@@ -1,6 +1,6 @@
 /**
- * What agents keep for the day on which their coordinator is lost: what a new one needs, and no report of a node tells. The coordinator gives it to each agent
- * with a reply; `holdfast coordinator adopt` takes it to a new coordinator.
+ * The recovery snapshot: the state that a replacement coordinator needs and reports do not carry. Each agent receives
+ * it in a reply and stores it; `holdfast coordinator adopt` sends it to the new coordinator.
  */
 import * as z from 'zod';
 import { MAX_ACCESS_TOKENS } from '../api/access.ts';
@@ -18,10 +18,10 @@ import { nameSchema } from '../names.ts';
 import { peerEndpointSchema } from './peer.ts';
 
 const time = z.int().nonnegative();
-const restSchema = z.object({ since: time, until: time, reason: z.string().max(2_000) });
+const pauseSchema = z.object({ since: time, until: time, reason: z.string().max(2_000) });
 
 export const spareSchema = z.object({
-  /** `GENERATION.TIME.HASH`: of the coordinator's data and clock when this was made, and of its contents. */
+  /** `GENERATION.TIME.HASH`: the coordinator's generation and time at creation, and the hash of the contents. */
   version: z.string().regex(/^\d{1,13}\.\d{1,16}\.[0-9a-f]{16}$/),
   cluster: nameSchema,
   history: z.string().min(1).max(64),
@@ -34,7 +34,7 @@ export const spareSchema = z.object({
         name: nameSchema,
         publicKey: z.string().max(64),
         mode: z.enum(['ready', 'standby']),
-        maintenance: restSchema.optional(),
+        maintenance: pauseSchema.optional(),
         endpoint: peerEndpointSchema.optional(),
       }),
     )
@@ -43,14 +43,14 @@ export const spareSchema = z.object({
     .array(
       z.object({
         name: nameSchema,
-        /** The name of its lease, where that is another. */
+        /** The name of its lease, if that differs. */
         lease: nameSchema.optional(),
         desired: z.enum(['started', 'stopped']),
-        pause: restSchema.optional(),
+        pause: pauseSchema.optional(),
       }),
     )
     .max(MAX_GROUPS),
-  /** Tokens for the API, as the coordinator stores them: the secret itself is nowhere. */
+  /** API tokens as the coordinator stores them, without their secrets. */
   tokens: z
     .array(
       z.object({
@@ -64,7 +64,7 @@ export const spareSchema = z.object({
       }),
     )
     .max(MAX_ACCESS_TOKENS),
-  /** What the coordinator was to do by the clock, in words. A new one does not do it, and says so. Left out: nothing. */
+  /** Descriptions of timed operations, if any. A new coordinator does not run them, and reports that. */
   timed: z
     .array(z.object({ operation: z.string().max(64), what: z.string().max(MAX_DETAIL_LENGTH) }))
     .max(MAX_SCHEDULED + 1)
@@ -74,12 +74,12 @@ export const spareSchema = z.object({
 });
 export type Spare = z.infer<typeof spareSchema>;
 
-/** What a node takes to a new coordinator: the spare, and what the node has seen itself. */
+/** A node's input for a new coordinator: the recovery snapshot, and the epochs and generation that it has seen. */
 export const adoptionSchema = z.strictObject({
   spare: spareSchema,
   /** By lease. */
   epochs: z.record(nameSchema, z.int().nonnegative().max(MAX_TOLD_EPOCH)),
-  /** The newest start of the coordinator that the node has heard; null: none. */
+  /** The newest start of the coordinator that the node has seen; null: none. */
   coordinator: z
     .strictObject({ generation: z.int().nonnegative().max(MAX_TOLD_EPOCH), instance: z.string().max(64) })
     .nullable(),
@@ -91,7 +91,7 @@ interface Version {
   readonly generation: number;
   /** By its clock. */
   readonly at: number;
-  /** Of the contents: two coordinators that know the same make the same. */
+  /** Hash of the contents, so it is equal for coordinators with equal state. */
   readonly hash: string;
 }
 
@@ -100,23 +100,23 @@ export function readVersion(version: string): Version {
   return { generation: Number(generation) || 0, at: Number(at) || 0, hash };
 }
 
-/** Orders spares by when they were made. */
+/** Orders recovery snapshots by their creation. */
 export function compareSpares(one: string, other: string): number {
   const [a, b] = [readVersion(one), readVersion(other)];
   return a.generation - b.generation || a.at - b.at;
 }
 
-/** @returns whether the first of two spares was made later and says something else. */
+/** True if the first snapshot was created later and has different contents. */
 export function isLaterSpare(one: string, other: string): boolean {
   return readVersion(one).hash !== readVersion(other).hash && compareSpares(one, other) > 0;
 }
 
-/** A coordinator that takes the place of another begins a new era: its generations are above all that the other one can still reach. */
-const GENERATIONS_PER_ERA = 2 ** 24;
+/** A replacement coordinator begins a new term, whose generations exceed all that the old one can still reach. */
+const GENERATIONS_PER_TERM = 2 ** 24;
 
-export const eraOf = (generation: number): number => Math.floor(generation / GENERATIONS_PER_ERA);
+export const eraOf = (generation: number): number => Math.floor(generation / GENERATIONS_PER_TERM);
 
-/** The first generation of the era after this one. */
+/** The first generation of the next term. */
 export function nextEra(generation: number): number {
-  return Math.min((eraOf(generation) + 1) * GENERATIONS_PER_ERA, MAX_EPOCH);
+  return Math.min((eraOf(generation) + 1) * GENERATIONS_PER_TERM, MAX_EPOCH);
 }

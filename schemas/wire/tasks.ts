@@ -17,7 +17,7 @@ import { urlOrderSchema, urlStandingSchema } from './url-order.ts';
 export const questionSchema = z.object({
   id: identifier,
   groups: z.array(nodeGroupSchema).max(MAX_GROUPS),
-  /** Addresses of these groups that no node has by the document in force: who answers for one is a stranger. Left out by older coordinators. */
+  /** Addresses that no node has under the current document, so any responder is foreign. Older coordinators omit it. */
   free: z
     .array(z.string().max(255))
     .max(MAX_GROUPS * MAX_RESOURCES_PER_GROUP)
@@ -25,9 +25,9 @@ export const questionSchema = z.object({
 });
 export type Question = z.infer<typeof questionSchema>;
 
-/** A node's answer about a document that is not applied yet: which resources it could not run. */
-const examinedSchema = z.object({
-  /** Of the question. */
+/** A preflight result: the resources of the proposed document that the node could not run. */
+const preflightResultSchema = z.object({
+  /** The id of the request. */
   id: identifier,
   /** How many of the groups, in their order, were checked. */
   judged: z.int().nonnegative().max(MAX_GROUPS),
@@ -36,11 +36,11 @@ const examinedSchema = z.object({
       refusalSchema.extend({
         /** A similar name that exists on this node, as a document writes it. */
         meant: z.string().max(255).optional(),
-        /** It may pass at any time, such as a link that is down. */
+        /** The cause is transient, such as a link that is down. */
         passes: z.boolean().optional(),
-        /** It is none of a resource: the node does not meet this of the group's `needs`, as `conditionText` calls it. */
+        /** Set if the cause is not a resource but this unmet need of the group, as `conditionText` names it. */
         need: z.string().max(300).optional(),
-        /** The resource could run, but this, its `check`, fails now, as `conditionText` calls it. */
+        /** The resource could run, but this `check`, as `conditionText` names it, currently fails. */
         check: z.string().max(300).optional(),
         /** The node has no unit or agent of that name. If the resource is not critical, the node can run the group without it. */
         absent: z.boolean().optional(),
@@ -50,14 +50,14 @@ const examinedSchema = z.object({
     )
     .max(MAX_EXAMINED_REFUSALS),
 });
-export type Examined = z.infer<typeof examinedSchema>;
+export type Examined = z.infer<typeof preflightResultSchema>;
 
 /**
  * By the key of the input in a reply. `resultKey`: that of the result in a report. `capability`: the agent must name it
  * in `abilities`; null: a capable agent has a result in every report.
  */
 export const TASKS = {
-  examine: { input: questionSchema, result: examinedSchema, resultKey: 'examined', capability: EXAMINES },
+  examine: { input: questionSchema, result: preflightResultSchema, resultKey: 'examined', capability: EXAMINES },
   drill: { input: drillOrderSchema, result: drillFindingsSchema, resultKey: 'drill', capability: DRILLS },
   urlOrder: { input: urlOrderSchema, result: urlStandingSchema, resultKey: 'urlOrder', capability: null },
 } as const;

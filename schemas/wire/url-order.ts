@@ -31,7 +31,7 @@ export type UrlStanding = z.infer<typeof urlStandingSchema>;
 
 const nodeMoveSchema = z.object({
   /**
-   * `moved`: it reports by the new URL. `stays`: it has tried, and tries again. `too-old`: its agent cannot be told. `off`: it does not report.
+   * `moved`: it reports by the new URL. `stays`: it has tried, and tries again. `too-old`: its agent does not support the order. `off`: it does not report.
    * `waiting`: it has not answered yet.
    */
   state: z.enum(['moved', 'stays', 'too-old', 'off', 'waiting']),
@@ -40,12 +40,12 @@ const nodeMoveSchema = z.object({
 });
 export type NodeMove = z.infer<typeof nodeMoveSchema>;
 
-/** How far the newest order has come. */
+/** The progress of the latest order. */
 export const urlProgressSchema = z.object({
   schema: z.literal('holdfast/node-url/v1'),
   /** Null: there was no order. */
   url: z.string().nullable(),
-  /** Those that were members when it was given. */
+  /** The nodes that were members when the order was given. */
   nodes: z.record(nameSchema, nodeMoveSchema),
 });
 export type UrlProgress = z.infer<typeof urlProgressSchema>;

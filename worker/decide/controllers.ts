@@ -107,7 +107,7 @@ export function hasDeadline(state: ClusterState, now: number): boolean {
   return CONTROLLERS.some(({ isDeadline, dueAt }) => isDeadline && dueAt(state, now).length > 0);
 }
 
-/** Whether only operations need a tick: no node lives, and no wait runs that a restart would begin anew. */
+/** True if only operations need a tick: no node is alive, and no wait is running that a restart would reset. */
 export function hasOnlyDeadlines(state: ClusterState, now: number): boolean {
   return nextTick(withDurable(state, { operations: {} }), now) === null;
 }

@@ -14,13 +14,13 @@ function operation(cluster: TestCluster, id = 'op'): Pick<Operation, 'state' | '
   return cluster.state.durable.operations[id] ?? ended.find((one) => one.id === id);
 }
 
-/** What an agent does that is ordered to release. */
+/** Acts as an agent that is ordered to release. */
 function releases(cluster: TestCluster, node: string, epoch: number): void {
   cluster.report(node, { releases: [{ group: 'db', epoch }] });
 }
 
 describe('a move', () => {
-  test('lives from the order to the report that the group runs on its target', () => {
+  test('lasts from the order to the report that the group runs on its target', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'op' });
     match(operation(cluster)?.progress ?? '', /alice to stop and release/);
@@ -92,7 +92,7 @@ describe('stop and start', () => {
     equal(cluster.report('alice').observed[0]?.claim, 'never');
   });
 
-  test('a stop tells what runs with the group and is down with it', () => {
+  test('a stop lists the colocated groups that stop with it', () => {
     const web = { on: ['alice', 'bob'], with: ['db'] };
     const cache = { on: ['alice', 'bob'], with: ['web'] };
     const cluster = new TestCluster(ruled({ db: { on: ['alice', 'bob'] }, web, cache }));
@@ -109,7 +109,7 @@ describe('stop and start', () => {
     equal(operation(cluster)?.state, 'succeeded');
   });
 
-  test('a start fails when no node is left that could', () => {
+  test('a start fails when no node can run the group', () => {
     const cluster = new TestCluster(config({ db: ['alice'] }));
     const epoch = cluster.runOn('alice');
     const failure = { resource: 'ip', severity: 'fatal', reason: 'no' } as const;
@@ -121,7 +121,7 @@ describe('stop and start', () => {
     equal(operation(cluster)?.state, 'failed');
   });
 
-  test('each is over when the other is asked for', () => {
+  test('a start ends a stop, and a stop ends a start', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
     cluster.handle({ type: 'group-start', group: 'db', operation: 'o2' });
@@ -164,7 +164,7 @@ describe('standby', () => {
   });
 });
 
-describe('an operation tells how it ended', () => {
+describe('an operation reports how it ended', () => {
   const stop = (cluster: TestCluster) => cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
   const endings: [string, (cluster: TestCluster) => void, RegExp][] = [
     ['in order', (cluster) => releases(cluster, 'alice', 1), /^stopped and released$/],
@@ -198,7 +198,7 @@ describe('an operation tells how it ended', () => {
       match(operation(cluster)?.progress ?? '', progress);
     });
 
-  test('a move, by force, when its owner’s lease ran out on the way', () => {
+  test('a move, by force, when its owner’s lease expired meanwhile', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'op' });
     cluster.wait(TAKEOVER_MS, ['bob']);
@@ -209,7 +209,7 @@ describe('an operation tells how it ended', () => {
     );
   });
 
-  test('a start that no node can fulfil tells what speaks against each', () => {
+  test('a start that no node can fulfil gives the reason for each node', () => {
     const cluster = new TestCluster(config({ db: ['alice', 'bob'] }));
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'o' });
     for (const node of ['alice', 'bob']) cluster.handle({ type: 'node-standby', node, operation: node });
@@ -224,7 +224,7 @@ describe('an operation tells how it ended', () => {
 });
 
 describe('time', () => {
-  test('a node that is silent for a lease is lost, once, and the others hear of it', () => {
+  test('a node that is silent for a lease is lost, once, and the others are woken', () => {
     const cluster = new TestCluster();
     cluster.wait(leaseMs, ['alice', 'bob']);
     cluster.tickAfter(1);
@@ -332,7 +332,7 @@ describe('the state that is shown', () => {
     equal(shown(cluster), 'running');
   });
 
-  test('is not running because another incarnation of the dead owner’s node speaks up', () => {
+  test('is not running because another incarnation of the dead owner’s node reports', () => {
     const cluster = new TestCluster();
     cluster.claim('alice');
     cluster.wait(2_100, ['bob']);

@@ -61,7 +61,7 @@ function freshVolatile(instance: string, now: number): ClusterState['volatile'] 
 /**
  * C4: the times of the last renewals are lost with the previous instance, so T_C counts from now; or from an earlier restart that no renewal has
  * followed.
- * @param heldAt what the previous instance has stored of `allHeldAt`.
+ * @param heldAt the `allHeldAt` that the previous instance stored.
  */
 export function restart(before: Durable, instance: string, now: number, heldAt?: number): Outcome {
   const durable: Durable = {
@@ -126,7 +126,7 @@ export function refuseEvent(
   return happened.type === 'group-stop' ? outcome : { ...outcome, refused: { code: 'internal', detail } };
 }
 
-/** An event that is refused comes again every second. */
+/** Rate-limited, because a refused event is retried every second. */
 function raise(state: ClusterState, { invariant, group }: BrokenInvariant, trigger: string, now: number): Outcome {
   const [key, period] = [`invariant/${invariant}/${group}`, String(Math.floor(now / INVARIANT_REPEAT_MS))];
   if (state.volatile.lastRefusals[key] === period) return { state, effects: [] };

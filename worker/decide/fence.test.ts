@@ -1,4 +1,4 @@
-/** What a group demands of the fuse of its nodes, and what the nodes tell of theirs. */
+/** The fencing that a group requires, and the fencing that nodes report. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../messages/reasons.ts';
@@ -44,7 +44,7 @@ describe('a group that demands a watchdog', () => {
     equal(nodes.alice?.fuse, undefined);
   });
 
-  test('is told to its nodes', () => {
+  test('is sent to its nodes', () => {
     const cluster = fenced();
     equal(cluster.report('bob', { revision: 0 }).config?.groups[0]?.fence, 'watchdog');
   });
@@ -59,7 +59,7 @@ describe('a group with `fence: always`', () => {
       ?.reasons.flatMap((reason) => (reason.rule === 'refuses' ? [reason.detail] : []))
       .join();
 
-  test('is for nodes that know it, which they tell with each report', () => {
+  test('is granted only to nodes that list the capability in each report', () => {
     const cluster = always();
     cluster.report('alice', { fuse: watchdog });
     match(refusal(cluster, 'alice') ?? '', /^its agent does not know `fence: always`; upgrade it$/);
@@ -72,7 +72,7 @@ describe('a group with `fence: always`', () => {
     match(refusal(cluster, 'alice') ?? '', /^its agent does not know/, 'an agent of an older version is back');
   });
 
-  test('is one with a watchdog to whoever does not know it: an agent, a command line', () => {
+  test('appears as `watchdog` to older agents and command lines', () => {
     const cluster = always();
     const [told] = cluster.report('bob', { revision: 0 }).config?.groups ?? [];
     deepEqual([told?.fence, told?.resetAlways], ['watchdog', true]);
@@ -81,8 +81,8 @@ describe('a group with `fence: always`', () => {
   });
 });
 
-describe('the fuse of a node', () => {
-  test('counts until the node tells another, whatever the reports in between leave out', () => {
+describe('the fencing of a node', () => {
+  test('is kept until the node reports another, even if reports in between omit it', () => {
     const cluster = fenced();
     cluster.report('bob', { fuse: watchdog });
     cluster.report('bob');

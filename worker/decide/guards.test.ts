@@ -1,4 +1,4 @@
-/** Guards of the coordinator’s decisions that nothing else would miss: `npm run mutants` takes each of them out. */
+/** Safety checks of the coordinator that no other test covers: `npm run mutants` removes each of them. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
@@ -9,7 +9,7 @@ const { leaseMs } = LEASE_PROFILES.default;
 
 const renewalSeenBy = (cluster: TestCluster, node: string) => cluster.report(node).observed[0]?.renewal ?? null;
 
-test('a candidate is not told of a release before there was one', () => {
+test('a candidate is sent no release before there was one', () => {
   const cluster = TestCluster.running('alice');
   equal(cluster.report('bob').observed[0]?.released, null);
   cluster.wait(TAKEOVER_MS, ['bob']);
@@ -39,8 +39,8 @@ test('0002: a lease is as long as its claimant counts it, from the grant on', ()
   deepEqual(cluster.claim('bob', { seenForMs: 60_000 }).grants, []);
 });
 
-describe('C4: a doubt', () => {
-  test('a doubt that a renewal has ended is not the same as the next one', () => {
+describe('C4: a suspicion', () => {
+  test('a suspicion that a renewal has cleared differs from the next one', () => {
     const cluster = TestCluster.running('alice');
     cluster.restart('i2');
     const watched = renewalSeenBy(cluster, 'bob');
@@ -52,7 +52,7 @@ describe('C4: a doubt', () => {
     deepEqual(cluster.decision?.reasons, [{ rule: 'renewal-not-newest' }]);
   });
 
-  test('a step back of the clock that does not reach the doubt on record counts it anew all the same', () => {
+  test('a backward clock step restarts the wait even if it does not reach the recorded suspicion', () => {
     const cluster = TestCluster.running('alice');
     cluster.restart();
     cluster.tickAfter(3_600_000);
@@ -72,7 +72,7 @@ test('C3: a change of the voters that is under way is not replaced by another on
   deepEqual(cluster.lease().pendingVoters, ['alice']);
 });
 
-test('C7: a machine joined anew during a change of the voters does not take over by it either', () => {
+test('C7: a machine that rejoined during a change of the voters does not take over by it either', () => {
   const cluster = TestCluster.running('alice');
   cluster.report('carol', { leaving: true });
   deepEqual(cluster.lease().pendingVoters, ['alice', 'bob']);
@@ -84,7 +84,7 @@ test('C7: a machine joined anew during a change of the voters does not take over
   equal(eligibleVoters(cluster.lease())?.includes('bob'), false);
 });
 
-test('C7: old data grants nothing before every node has told its epochs, however long that takes', () => {
+test('C7: old data grants nothing before every node has reported its epochs, however long that takes', () => {
   const cluster = new TestCluster();
   cluster.restart();
   cluster.report('bob', { epochs: { db: 5 } });

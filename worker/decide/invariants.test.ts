@@ -11,13 +11,13 @@ import { withDurable, withGroup, withLease } from './model/records.ts';
 import { buildReply } from './reply.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
-const reportOf = (node, told = {}) => ({
+const reportOf = (node, fields = {}) => ({
   node,
   incarnation: `${node}-1`,
   leases: [],
   releases: [],
   claims: [],
-  ...told,
+  ...fields,
 });
 const verdicts = { problem: undefined, leases: [], grants: [], refused: [] };
 
@@ -160,7 +160,7 @@ describe('a refused event', () => {
 
   test('of an agent is stored under the same kind', () => {
     const cluster = TestCluster.running('alice');
-    const told = {
+    const fields = {
       id: '1',
       kind: 'agent.events-dropped',
       breaksInvariant: true,
@@ -168,7 +168,7 @@ describe('a refused event', () => {
       agoMs: 0,
       detail: 'x',
     };
-    cluster.renew('alice', 1, { events: [told] });
+    cluster.renew('alice', 1, { events: [fields] });
     deepEqual(cluster.eventKinds, ['invariant.broken']);
   });
 

@@ -1,4 +1,4 @@
-/** Checks one step of the coordinator against the protocol. Only what the step changes is judged, so stored data that is wrong already refuses nothing. */
+/** Checks one coordinator step against the protocol. Only changes are checked, so bad stored data blocks nothing. */
 import type { BrokenInvariant } from '../../schemas/invariants.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { waitOrigin } from './leases/lease.ts';

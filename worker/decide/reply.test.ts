@@ -4,10 +4,10 @@ import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { newestRenewals } from './reply.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
-const claimOf = (cluster: TestCluster, node: string, told = {}) => cluster.report(node, told).observed[0]?.claim;
+const claimOf = (cluster: TestCluster, node: string, fields = {}) => cluster.report(node, fields).observed[0]?.claim;
 
-describe('what a node is told of a group that it does not renew', () => {
-  test('the best candidate may claim what nobody has, the others may not', () => {
+describe('the observation of a group that a node does not renew', () => {
+  test('the best candidate may claim a free group, the others may not', () => {
     const cluster = new TestCluster();
     deepEqual(
       ['alice', 'bob'].map((node) => claimOf(cluster, node)),
@@ -28,7 +28,7 @@ describe('what a node is told of a group that it does not renew', () => {
     equal(claimOf(cluster, 'carol'), 'never');
   });
 
-  test('an owner that never heard of its grant may claim it again at once', () => {
+  test('an owner that never received its grant may claim it again at once', () => {
     const cluster = new TestCluster();
     cluster.claim('alice');
     equal(claimOf(cluster, 'alice'), 'now');
@@ -41,7 +41,7 @@ describe('what a node is told of a group that it does not renew', () => {
     equal(claimOf(cluster, 'alice', { incarnation: 'alice-2' }), 'after');
   });
 
-  test('an owner in standby may not claim again what it did not take', () => {
+  test('an owner in standby may not claim again a grant that it did not apply', () => {
     const cluster = new TestCluster();
     cluster.claim('alice');
     cluster.handle({ type: 'node-standby', node: 'alice', operation: 'o' });
@@ -57,7 +57,7 @@ describe('what a node is told of a group that it does not renew', () => {
     equal(claimOf(restored, 'bob'), 'never');
   });
 
-  test('nothing is said of what it renews, nor of groups that are not its own', () => {
+  test('is omitted for groups that the node renews or may not run', () => {
     const cluster = TestCluster.running('alice', config({ db: ['alice', 'bob'], web: ['carol'] }));
     deepEqual(cluster.renew('alice', 1).observed, []);
     deepEqual(
@@ -66,7 +66,7 @@ describe('what a node is told of a group that it does not renew', () => {
     );
   });
 
-  test('candidates that had no part in a commit are told the newest renewals, the owner is not', () => {
+  test('candidates that had no part in a commit are sent the newest renewals, the owner is not', () => {
     const cluster = TestCluster.running('alice');
     deepEqual(newestRenewals(cluster.state, ['db'], 'alice'), []);
     deepEqual(newestRenewals(cluster.state, ['db'], 'bob'), [
@@ -91,7 +91,7 @@ describe('a reply', () => {
     }
   });
 
-  test('carries the configuration to those who work by another revision, and with the first report to an instance', () => {
+  test('carries the configuration to nodes with another revision, and with the first report to an instance', () => {
     const cluster = new TestCluster(config({ db: ['alice'], web: ['bob'] }));
     equal(cluster.reportWithoutEpochs('alice').config, undefined);
     equal(cluster.report('alice').config?.revision, 1, 'after a restore the numbers repeat');
@@ -105,7 +105,7 @@ describe('a reply', () => {
   });
 });
 
-test('C7: an incarnation whose epochs are not known is asked for them; what came late of an earlier one does not count as its word', () => {
+test('C7: an incarnation whose epochs are not known is asked for them; a late report of an earlier one does not count', () => {
   const cluster = new TestCluster();
   equal(cluster.reportWithoutEpochs('alice').tellEpochs, undefined, 'told with its first report');
   cluster.wait(2 * TAKEOVER_MS);

@@ -1,4 +1,4 @@
-/** The reply to a report: the answers to its leases and claims, and what the node needs to know of other groups, peers and the configuration. */
+/** Builds the reply to a report: verdicts on its leases and claims, other groups, peers and the configuration. */
 import type { Config } from '../../schemas/document/config.ts';
 import { promotableOf } from '../../schemas/document/promotion.ts';
 import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
@@ -40,7 +40,7 @@ import { mayClaim } from './reconcile/grant-conditions.ts';
 import { ordersFor } from './reconcile/instance-orders.ts';
 import { rolesFor } from './reconcile/role-view.ts';
 
-/** Every profile has at least so many renewals in the length of a lease. */
+/** Every profile has at least this many renewals per lease period. */
 const RENEWALS_IN_A_LEASE = 4;
 
 /** Called after the commit, which may hold several reports: so every node learns of the same renewals. */
@@ -72,15 +72,15 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   // mutant: restored/config
   if (restored !== null && documentRevision(report.revision) > revision)
     reply.renewInMs = Math.min(reply.renewInMs, Math.floor(report.leaseMs / RENEWALS_IN_A_LEASE));
-  // C8: not before the node has said what it has. Also with its first report to this instance: after a restore the numbers of revisions repeat
+  // C8: only after the node has reported its keys. Also on first contact: revision numbers repeat after a restore
   else if (
-    hasTold(state, report) &&
+    hasReported(state, report) &&
     (report.revision !== revisionFor(state, report.node) || report.epochs !== undefined)
   )
     reply.config = configFor(state, report.node);
   Object.assign(reply, dispatch(report, { drill: () => drillFor(state, report.node, now) }));
   const peers = peersOf(state, report.node);
-  // C7: a node goes on with the list that it has, which may have members that this data lacks
+  // C7: a node keeps its peer list, which may have members that this data lacks
   const isOlder = inDoubt(state, now) || unknownMembers(state).length > 0;
   if (report.peers !== peers.version && !(isOlder && typeof report.peers === 'string')) reply.peers = peers;
   // C7; also where a late report of an earlier incarnation has made this one look new
@@ -88,7 +88,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   return reply;
 }
 
-function hasTold({ volatile }: ClusterState, { node }: Report): boolean {
+function hasReported({ volatile }: ClusterState, { node }: Report): boolean {
   return volatile.nodes[node]?.hasTold === true; // mutant: old-data/untold
 }
 
@@ -103,8 +103,8 @@ export function newestRenewals(state: ClusterState, groups: readonly string[], n
 }
 
 /**
- * All nodes of a cluster report at the same multiples of the renewal interval, so that one commit holds the reports of all. A thousand clusters on one machine
- * do not: each has a phase of its own.
+ * All nodes of a cluster report at the same multiples of the renewal interval, so that one commit holds all reports.
+ * Each cluster has its own phase, which spreads the load of many clusters on one machine.
  */
 function nextRenewalMs(renewMs: number, history: string, now: number): number {
   const phase = Number.parseInt(history.slice(0, 8), 16) || 0;
@@ -118,7 +118,7 @@ function configFor(state: ClusterState, node: string): NodeConfig {
   const groups =
     durable.config === null
       ? []
-      : nodeGroups(withDroppedPrimaries(state, durable.config), node).flatMap(asToldTo(state, node));
+      : nodeGroups(withDroppedPrimaries(state, durable.config), node).flatMap(asSentTo(state, node));
   const { abilities = [] } = durable.nodes[node] ?? {};
   const delayMs = abstainAfterMs(state);
   return {
@@ -129,8 +129,8 @@ function configFor(state: ClusterState, node: string): NodeConfig {
       const name = asNodesSay(durable, group.name);
       const without = missing.get(group.name);
       // mutant: things-stay/withheld
-      const told = group.resources.filter((one) => without?.has(one.id) !== true && knowsType(abilities, one));
-      const resources = told.map((resource) => asKnownBy(abilities, resource));
+      const sent = group.resources.filter((one) => without?.has(one.id) !== true && knowsType(abilities, one));
+      const resources = sent.map((resource) => asKnownBy(abilities, resource));
       const label = name === group.name ? {} : { label: group.name };
       const isDeferred = abilities.includes(DEFERS_STARTS) && defersStarts(durable.groups[group.name], node);
       return { ...group, name, ...label, ...(isDeferred ? { startsDeferred: true } : {}), resources };
@@ -149,8 +149,8 @@ function withDroppedPrimaries(state: ClusterState, config: Config): Config {
   return { ...config, groups: Object.fromEntries(groups) };
 }
 
-/** A group that runs everywhere is told to nodes that can do it, and to one that still has it by a lease, as that. */
-function asToldTo(state: ClusterState, node: string): (group: NodeGroup) => NodeGroup[] {
+/** An everywhere group is sent to capable nodes, and as an ordinary group to a node that still holds its lease. */
+function asSentTo(state: ClusterState, node: string): (group: NodeGroup) => NodeGroup[] {
   return (group) => {
     if (group.everywhere !== true) return [group];
     const { abilities = [] } = state.durable.nodes[node] ?? {};
@@ -178,20 +178,20 @@ function observations(state: ClusterState, report: Report, now: number): Observa
       claim: mayClaim(state, group, report, now),
       released: group.lease?.released === true ? group.lease.epoch : null, // mutant: void-by-release/told
       waitMs: group.lease === null ? 0 : takeoverMs(group.lease, timingOf(state)),
-      ...(isLeftAlone(state, group, report.node, now) ? { handsOff: true } : {}),
+      ...(keepsOrphans(state, group, report.node, now) ? { handsOff: true } : {}),
       ...(isFirstOwner(group, report) ? { first: true } : {}), // mutant: first-owner/own
     });
   }
   return seen;
 }
 
-/** Is the node to leave alone what it has of the group without a lease? */
-function isLeftAlone(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+/** True if the node must not stop its orphans of the group. */
+function keepsOrphans(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   if (handsOff(state, group, now) !== undefined || maintenance(state, node, now) !== null) return true;
   return state.durable.nodes[node]?.mode === 'standby';
 }
 
-/** Has this incarnation been granted the group as its first owner, and not confirmed that yet? */
+/** True if this incarnation is the group's first owner and has not confirmed the grant yet. */
 function isFirstOwner({ lease }: GroupRecord, report: Report): boolean {
   return isHeldBy(lease, report) && lease.confirmedAt === null && lease.before === undefined;
 }

@@ -4,7 +4,7 @@ import { MAX_GROUPS, MAX_RELATED_GROUPS } from '../../schemas/limits.ts';
 import { cpuMs } from '../../test/cost.ts';
 import { config, TestCluster } from './testing/cluster.ts';
 
-/** Judged by itself, each claim costs about as much as all together do when they are judged by one state: 70 times as much for 200 were seen. */
+/** Without a shared state, each claim costs about as much as all together: 200 claims took 70 times as long. */
 const AT_MOST_TIMES = 20;
 
 test('a report with every claim that a document can have, each waiting for as many groups as it can, costs about as much as one with a single claim', (t) => {

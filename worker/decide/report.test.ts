@@ -8,7 +8,7 @@ import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
 const { leaseMs } = LEASE_PROFILES.default;
 
-describe('who may speak as a node', () => {
+describe('the identity of a reporting node', () => {
   const removed: CoordinatorEvent = { type: 'node-remove', node: 'alice', force: true };
   const strangers: [who: string, node: string, told: Partial<Report>, code: string, before?: CoordinatorEvent][] = [
     ['a version that is not served', 'alice', { version: [2, 0] }, 'version-unsupported'],
@@ -18,7 +18,7 @@ describe('who may speak as a node', () => {
     ['a second incarnation beside the living one', 'alice', { incarnation: 'x' }, 'identity-conflict'],
   ];
   for (const [who, node, told, code, before] of strangers)
-    test(`${who} is refused whole (${code}), and its renewal and claim are not looked at`, () => {
+    test(`${who} is refused whole (${code}), and its renewal and claim are ignored`, () => {
       const cluster = new TestCluster();
       if (before !== undefined) cluster.handle(before);
       const reply = cluster.report(node, {
@@ -71,7 +71,7 @@ describe('who may speak as a node', () => {
     const alice = groups.db?.candidates.find(({ node }) => node === 'alice');
     deepEqual(alice?.reasons[0], { rule: 'agent-ended', since: new Date(cluster.now).toISOString() });
     cluster.tickAfter(leaseMs + 1, ['bob', 'carol']);
-    match(cluster.events.find(({ kind }) => kind === 'node.lost')?.detail ?? '', /^its agent ended 4001 ms ago/);
+    deepEqual(cluster.eventParams('node.lost/agent-exited'), { forMs: 4001 });
     cluster.report('alice', { incarnation: 'alice-2' });
     deepEqual(cluster.eventKinds, ['node.new-incarnation', 'node.returned']);
     equal(statusOf(cluster.state, cluster.now).nodes.alice?.note, undefined);
@@ -107,7 +107,7 @@ describe('who may speak as a node', () => {
     deepEqual(cluster.eventKinds, []);
   });
 
-  test('the incarnation that was declared dead stays refused; a new one lifts the word', () => {
+  test('the incarnation that was declared dead stays refused; a new one clears the declaration', () => {
     const cluster = new TestCluster();
     cluster.wait(leaseMs);
     cluster.report('bob');
@@ -128,7 +128,7 @@ describe('C7: a coordinator whose data is older than what the nodes have seen', 
     return cluster;
   };
 
-  test('grants nothing until every node has told its epochs, then continues above the highest', () => {
+  test('grants nothing until every node has reported its epochs, then continues above the highest', () => {
     const cluster = restored();
     equal(cluster.eventKinds.includes('coordinator.restored'), true);
     deepEqual(cluster.claim('bob').grants, []);
@@ -186,7 +186,7 @@ describe('C7: a coordinator whose data is older than what the nodes have seen', 
     equal(cluster.state.durable.restored, null);
   });
 
-  test('goes on renewing what it knows', () => {
+  test('keeps renewing recorded leases', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('bob', { epochs: { db: 5 } });
     equal(cluster.renew('alice', 1).leases[0]?.verdict, 'renewed');
@@ -214,7 +214,7 @@ describe('C7: a coordinator whose data is older than what the nodes have seen', 
 });
 
 describe('O5: a release', () => {
-  test('frees the group for others, who are told to claim now', () => {
+  test('frees the group for others, which may claim now', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
     deepEqual(cluster.eventKinds.includes('group.released'), true);
@@ -243,7 +243,7 @@ describe('O5: a release', () => {
     equal(cluster.lease().released, false);
   });
 
-  test('repeated is not told twice', () => {
+  test('emits no second event when repeated', () => {
     const cluster = TestCluster.running('alice');
     for (const times of [1, 0]) {
       cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
@@ -264,7 +264,7 @@ describe('the failure policy', () => {
     return cluster;
   };
 
-  // by `fatal` its agent condemns the configuration, which may be wrong on this node alone
+  // `fatal` blames the configuration, which may be wrong on this node alone
   for (const severity of ['soft', 'hard', 'fatal'] as const)
     test(`a group given up after ${severity} failures goes to the next node, and not back`, () => {
       const cluster = givesUp(severity);
@@ -274,12 +274,12 @@ describe('the failure policy', () => {
       equal(cluster.claim('bob').grants[0]?.epoch, 2);
     });
 
-  test('the failure is told with its reason and its output', () => {
+  test('the failure event has the reason and the output', () => {
     const event = givesUp('hard').events.find(({ kind }) => kind === 'group.failed-on-node');
     equal(event?.detail, 'no such device\nlog');
   });
 
-  test('a cleanup forgives, and the nodes are told', () => {
+  test('a cleanup clears the failures, and is sent to the nodes', () => {
     const cluster = givesUp('fatal');
     cluster.handle({ type: 'cleanup', group: 'db' });
     deepEqual(cluster.nudged, ['alice', 'bob', 'carol']);
@@ -287,12 +287,12 @@ describe('the failure policy', () => {
   });
 });
 
-describe('what a node tells of a group', () => {
+describe('a group report', () => {
   const run = (state: 'starting' | 'running', epoch = 1) => ({
     groups: [{ group: 'db', epoch, state, forMs: 100, resources: [] }],
   });
 
-  test('is believed from the owner in its epoch only', () => {
+  test('is accepted from the owner in its epoch only', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('bob', run('starting'));
     cluster.report('alice', run('starting', 2));
@@ -338,7 +338,7 @@ describe('what a node tells of a group', () => {
   });
 });
 
-describe('the story of a grant', () => {
+describe('the explanation of a grant', () => {
   test('does not call a lease valid that it calls expired: its owner let it lapse', () => {
     const cluster = TestCluster.running('alice');
     const renewal = cluster.report('bob').observed[0]?.renewal ?? null;

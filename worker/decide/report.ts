@@ -1,4 +1,4 @@
-/** What a report of an agent changes: its leases, releases and claims, and what it says of its groups and of itself. */
+/** Applies an agent's report: its leases, releases and claims, and the state of its groups and its node. */
 
 import { isServed } from '../../messages/takeover.ts';
 import type { Grant, LeaseAnswer } from '../../schemas/wire/reply.ts';
@@ -43,7 +43,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     return { state: identity.state, effects: identity.effects, verdicts: { ...noVerdicts, problem: identity.problem } };
 
   const known = before.volatile.nodes[report.node];
-  // until a report answers this instance, an earlier instance may have handled a later one
+  // until the node acknowledges this instance, an earlier instance may have handled a later report
   const isOld = known?.incarnation !== report.incarnation || !known.hasTold || overtaken(before, report);
   let state = endRests(identity.state, report, isOld, now);
   const effects: Effect[] = [...identity.effects];
@@ -63,10 +63,10 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   for (const release of report.releases)
     run(onRelease(state, report, release, now, displacedBy(before, release.group, now)));
   state = onLetGo(state, report);
-  const renewals = report.leases.map((told) => {
+  const renewals = report.leases.map((reported) => {
     // mutant: enter-owner, enter-owner/overtaken
-    if (!overtaken(before, report)) run(enterOwner(state, report, told, now));
-    const named = { ...told, group: nameNow(state.durable, told.group) };
+    if (!overtaken(before, report)) run(enterOwner(state, report, reported, now));
+    const named = { ...reported, group: nameNow(state.durable, reported.group) };
     const held = overtaken(before, report) ? withoutEndedRest(state, named, now) : named;
     const renewal = onRenewal(state, report, held, isOld, now);
     state = renewal.state;
@@ -74,7 +74,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   });
   state = onThingsHeld(state, report, known?.incarnation === report.incarnation && known.hasTold);
   if (state.volatile.nodes[report.node]?.standings !== known?.standings) run(giveWay(state, now, report.node));
-  // all answers come from one state, in which everything is renewed: what is derived from it is cached (memo.ts)
+  // all verdicts use one state, with every lease renewed, so that derived values are cached (memo.ts)
   const renewed = state;
   const leases = renewals.map((renewal) => leaseAnswer(renewed, renewal, now));
   if (!overtaken(before, report)) {
@@ -82,18 +82,18 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     run(onGroupReports(state, report, now));
     run(enterStarted(state, report, now));
     state = onInstances(state, report, now);
-    // the second report by this revision: by now the configuration is in force there
+    // the second report with this revision: the node has applied the configuration by now
     if (known?.revision === report.revision) state = onNothingTold(state, report);
     run(onConditions(state, report, now));
     run(judgeLease(state, report.node, now));
     state = voidMended(state, report);
   }
-  for (const { breaksInvariant, ...told } of report.events ?? []) {
-    const at = now - told.agoMs;
-    if (told.kind === 'agent.lease-lost') state = onLeaseLost(state, report.node, told, at);
-    const kind = breaksInvariant === true ? 'invariant.broken' : told.kind;
-    const id = `${report.node}/${told.id}`;
-    effects.push({ kind: 'event', event: { ...told, kind, code: kind, node: report.node, id, at } });
+  for (const { breaksInvariant, ...reported } of report.events ?? []) {
+    const at = now - reported.agoMs;
+    if (reported.kind === 'agent.lease-lost') state = onLeaseLost(state, report.node, reported, at);
+    const kind = breaksInvariant === true ? 'invariant.broken' : reported.kind;
+    const id = `${report.node}/${reported.id}`;
+    effects.push({ kind: 'event', event: { ...reported, kind, code: kind, node: report.node, id, at } });
   }
   if (gathers(state)) {
     const answer = answerGathering(state, report);
@@ -107,7 +107,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     if (answer.refusal !== undefined) refused.push({ group: claim.group, reason: answer.refusal });
     if (answer.record !== undefined) recorded[answer.record.key] = answer.record.signature;
   }
-  // stored once for all claims: no claim is judged by it
+  // stored once for all claims, because no claim depends on it
   if (Object.keys(recorded).some((key) => recorded[key] !== state.volatile.lastRefusals[key]))
     state = withVolatile(state, { lastRefusals: recorded });
   if (report.retiring === true) state = retired(state, report.node);
@@ -134,7 +134,7 @@ export function onRelease(
   // mutant: incarnation/release, release-match, release-match/owner
   if (group === undefined || !isHeldBy(lease, report) || lease.epoch !== release.epoch) return { state, effects: [] };
   const { failure } = release;
-  // while an obstacle is there the node refuses the group, so it needs no wait
+  // the node refuses the group while the blocker lasts, so no backoff is needed
   const waits = failure !== undefined && failure.obstacle !== true;
   const failures = waits ? withFailure(group, report.node, failure, now) : group.failures;
   const effects: Effect[] = [];
@@ -143,27 +143,27 @@ export function onRelease(
     const { resource, reason, output = '' } = failure;
     effects.push(event(now, 'group.failed-on-node', { ...about, resource, reason, output: output.slice(-1_500) }));
   }
-  const way = failure === undefined ? wayGiven(state, group) : undefined;
-  const reason = way === undefined ? undefined : wayText(report.node, way);
+  const yielded = failure === undefined ? wayGiven(state, group) : undefined;
+  const reason = yielded === undefined ? undefined : wayText(report.node, yielded);
   const how = failure !== undefined ? 'failed' : release.forced === true ? 'forced' : 'stopped';
   effects.push(event(now, 'group.released', { ...about, how, reason, preemptedBy }));
   const forced = release.forced === true ? { forced: true } : {};
-  const gaveUp = failure === undefined ? {} : { failed: true };
+  const failed = failure === undefined ? {} : { failed: true };
   const stops = release.stops === undefined ? {} : { stops: release.stops };
-  const over: Lease = { ...lease, released: true, suspectSince: null, ...forced, ...gaveUp, ...stops };
+  const over: Lease = { ...lease, released: true, suspectSince: null, ...forced, ...failed, ...stops };
   const halt = haltAfter(group, report.node, release, now);
   const next = { ...withPlannedStops(state, group, release), failures, halt, run: null, lease: over };
   return { state: withGroup(state, next), effects };
 }
 
-/** With the policy `stop` the group waits for a person. A hold ends with the lease. */
+/** With the policy `stop` the group waits for an operator. A hold ends with the lease. */
 function haltAfter(group: GroupRecord, node: string, { failure }: Release, now: number): Halt | null {
   if (failure?.verdict === 'stop')
     return { kind: 'stop', node, resource: failure.resource, reason: failure.reason, at: now };
   return group.halt?.kind === 'hold' ? null : group.halt;
 }
 
-/** C1. The renewal counts from now, and ends a doubt (C4). */
+/** C1. The renewal counts from now, and clears `suspectSince` (C4). */
 function onRenewal(
   before: ClusterState,
   report: Report,
@@ -179,8 +179,8 @@ function onRenewal(
   const { suspectSince, expired } = group.lease;
   // C6: an owner names the voters when the epoch is on its disk
   const confirmedAt = group.lease.confirmedAt ?? (held.voters === undefined ? null : now); // mutant: confirm/renewal
-  const told = withVotersTold(group.lease, held.voters);
-  const newVoters = told.voters !== group.lease.voters;
+  const reported = withVotersTold(group.lease, held.voters);
+  const newVoters = reported.voters !== group.lease.voters;
   let state = withRenewal(before, held.group, now, { backed: held.backed, newVoters });
   const lease = withRest(group.lease, held.rest, isOld);
   // mutant: rest/restored
@@ -196,7 +196,7 @@ function onRenewal(
     state = withLease(
       state,
       { ...group, lease },
-      { suspectSince: null, confirmedAt, leaseMs, expired: false, ...told }, // mutant: doubt-cleared
+      { suspectSince: null, confirmedAt, leaseMs, expired: false, ...reported }, // mutant: doubt-cleared
     );
   return { state };
 }
@@ -232,26 +232,31 @@ function orderFor(state: ClusterState, group: GroupRecord, now: number): 'run' |
 function onGroupReports(before: ClusterState, report: Report, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
-  for (const told of report.groups ?? []) {
-    const known = state.durable.groups[told.group];
+  for (const reported of report.groups ?? []) {
+    const known = state.durable.groups[reported.group];
     const lease = known?.lease ?? null;
-    if (known === undefined || !isHeldBy(lease, report) || lease.epoch !== told.epoch) continue; // mutant: verified-up
-    const group = withRestartReported(onThingsTold(state, known, told, report), told);
+    if (known === undefined || !isHeldBy(lease, report) || lease.epoch !== reported.epoch) continue; // mutant: verified-up
+    const group = withRestartReported(onThingsTold(state, known, reported, report), reported);
     if (group !== known) state = withGroup(state, group);
-    const run = { epoch: told.epoch, state: told.state, reason: told.reason, resources: told.resources };
-    const was = group.run?.epoch === told.epoch ? group.run.state : 'starting';
-    const held = isNewHold(group, told, was) ? holdOf(told, report.node, now) : undefined;
-    if (held === undefined && (isEqual(group.run, run) || isUnseen(told, was))) continue;
-    if (isServed(told.state) && was === 'starting')
+    const run = {
+      epoch: reported.epoch,
+      state: reported.state,
+      reason: reported.reason,
+      resources: reported.resources,
+    };
+    const was = group.run?.epoch === reported.epoch ? group.run.state : 'starting';
+    const held = isNewHold(group, reported, was) ? holdOf(reported, report.node, now) : undefined;
+    if (held === undefined && (isEqual(group.run, run) || isStillProbing(reported, was))) continue;
+    if (isServed(reported.state) && was === 'starting')
       effects.push({
         kind: 'answering',
         group: group.name,
-        epoch: told.epoch,
-        at: now - told.forMs,
-        starts: startsOf(told),
+        epoch: reported.epoch,
+        at: now - reported.forMs,
+        starts: startsOf(reported),
       });
     if (held !== undefined) {
-      const about = { node: report.node, group: group.name, resource: held.resource, epoch: told.epoch };
+      const about = { node: report.node, group: group.name, resource: held.resource, epoch: reported.epoch };
       effects.push(event(now, 'group.held', { ...about, reason: held.reason }));
     }
     state = withGroup(state, { ...group, run, halt: held ?? group.halt });
@@ -259,8 +264,8 @@ function onGroupReports(before: ClusterState, report: Report, now: number): Outc
   return { state, effects };
 }
 
-/** Has a restarted agent not looked at all resources yet, and do those run that it has looked at? Then the group counts as running. */
-function isUnseen({ state, resources }: GroupReport, before: GroupReport['state']): boolean {
+/** True if a restarted agent is still probing, and all probed resources run. The group then counts as running. */
+function isStillProbing({ state, resources }: GroupReport, before: GroupReport['state']): boolean {
   if (!isServed(before) || state !== 'starting') return false;
   return (
     resources.some((one) => one.state === 'unknown') &&
@@ -269,10 +274,10 @@ function isUnseen({ state, resources }: GroupReport, before: GroupReport['state'
 }
 
 /** A hold that was reported before the node saw the last cleanup is the old one. */
-function isNewHold({ halt, cleanups }: GroupRecord, told: GroupReport, before: GroupReport['state']): boolean {
-  if (told.state !== 'held') return false;
-  if (told.cleanups === undefined) return before !== 'held';
-  return told.cleanups >= cleanups && (before !== 'held' || halt?.kind !== 'hold');
+function isNewHold({ halt, cleanups }: GroupRecord, reported: GroupReport, before: GroupReport['state']): boolean {
+  if (reported.state !== 'held') return false;
+  if (reported.cleanups === undefined) return before !== 'held';
+  return reported.cleanups >= cleanups && (before !== 'held' || halt?.kind !== 'hold');
 }
 
 function holdOf({ resources, reason }: GroupReport, node: string, now: number): Halt {

@@ -1,4 +1,4 @@
-/** A standby that has missed a promotion goes on replicating through the earlier primary. */
+/** A standby that has missed a promotion keeps replicating through the earlier primary. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
@@ -43,7 +43,7 @@ test('the hold ends when that node is back and detached, and its copy is kept', 
   cluster.cutOff('carol', false);
   cluster.runSeconds(30);
   deepEqual([cluster.server('bob').role, cluster.server('carol').data], ['unpromoted', kept]);
-  match(cluster.summary(), /^failed: bob cannot be promoted: it lacks writes that the copy on carol has/);
+  match(cluster.summary(), /^failed: bob cannot be promoted: it lacks writes that the replica on carol has/);
 });
 
 test('a standby that has the timeline of the primary but no view of it still follows the earlier one', () => {

@@ -1,4 +1,4 @@
-/** Which of two copies of a database is newer: that of the later promotion, then that with the higher position. */
+/** Compares database replicas: the later promotion is newer, then the higher position. */
 import type { Sample } from '../../../schemas/wire/replication.ts';
 import type { Copy, Member, Origin, Promotion, Roles } from '../model/role-state.ts';
 
@@ -11,7 +11,7 @@ export function copyBy(
 ): Copy {
   const { timeline, position, parent, link } = sample;
   const known = before?.is === 'known' ? before : undefined;
-  // a promotion need not begin a new timeline, so only an instance that replicates gets to the new one that way
+  // a promotion need not begin a new timeline, so an unchanged one proves it only while the instance replicates
   const promotionOf = (id: string, recorded: Origin | undefined = known) => {
     if (id === current?.timeline && (link === 'up' || id !== recorded?.timeline)) return current.count;
     return id === recorded?.timeline ? recorded.promotion : undefined;
@@ -27,10 +27,10 @@ export function copyBy(
   const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline, was);
   if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
   if (sample.isEmpty === true) return { is: 'empty' };
-  // without a write of its own it is the copy that its file had
+  // without a write of its own, the instance is still on the timeline of its file
   const origin = parent !== undefined && parent.position === position && link !== 'up' ? parent.timeline : timeline;
   if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
-  // Redis's append-only file has the data, but not its timeline; nor has a snapshot before Redis 7. After a crash either may end before the last promotion
+  // Redis's AOF, and a snapshot before Redis 7, lack the timeline; after a crash they may end before the promotion
   const mayEndEarlier = known?.promotion === current?.count && known?.position === undefined;
   const holdsPromotion = isWriter && current?.isOnDisk === true && sample.isAppendOnly === true;
   const lacksTimeline = parent === undefined && sample.persistence === 'stop';
@@ -47,12 +47,12 @@ export function knownCopy(promotion: number, timeline: string | undefined, posit
   };
 }
 
-/** For a copy that may have changed since it was probed. */
+/** For a replica that may have changed since it was probed. */
 export function withoutPosition(copy: Copy | undefined): Copy | undefined {
   return copy?.is === 'known' ? knownCopy(copy.promotion, copy.timeline) : copy;
 }
 
-/** True if the copy on record is from before the last promotion, but the instance may have replicated writes of it since, directly or in a chain. */
+/** True if the recorded replica predates the last promotion, but may have replicated from it, even indirectly. */
 export function mayHaveCaughtUp(
   { members, promotion, writer }: Roles,
   { probe, mayFollow = Object.keys(members) }: Partial<Member> = {},
@@ -70,14 +70,14 @@ export function mayHaveCaughtUp(
   return false;
 }
 
-/** The position of a copy of this promotion; undefined: it is of another, or unknown. */
+/** The replica's position in this promotion; undefined if it is unknown or belongs to another promotion. */
 export function positionIn(copy: Copy | undefined, promotion: Promotion): number | undefined {
   return copy?.is === 'known' && copy.promotion === promotion.count ? copy.position : undefined;
 }
 
 /**
- * @param mayBeTruncated a crash may have cut the first off before its promotion. Where promotions share a timeline, only the positions show that.
- * @returns `newest`: the first is shown to be at least as new as the second. `older`: it is shown not to be.
+ * @param mayBeTruncated a crash may have cut `own` off before its promotion; on one timeline only positions show it.
+ * @returns `newest` if `own` is proven at least as new as `other`; `older` if it is proven not to be.
  */
 export function compareCopies(
   own: Copy | undefined,

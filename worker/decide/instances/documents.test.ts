@@ -1,4 +1,4 @@
-/** Whatever documents follow each other and happens to the nodes: what has one owner runs nowhere else without a lease, and in the end all is as written. */
+/** For any documents and failures: an owned resource never also runs without a lease, and the cluster converges. */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
@@ -70,7 +70,7 @@ class Documents {
     ])();
   }
 
-  /** A node that is cut off stops what it has by a lease, and says so later. */
+  /** A cut-off node stops its leased groups, and reports that later. */
   #endLeases(): void {
     for (const node of NODES) {
       const agent = this.cluster.agent(node);
@@ -102,7 +102,7 @@ class Documents {
     };
   }
 
-  /** Every node is there again. */
+  /** Reconnects every node. */
   calm(): void {
     for (const node of NODES) {
       if (!this.cluster.agent(node).alive) this.#switch(node);
@@ -113,7 +113,7 @@ class Documents {
 }
 
 for (let seed = 1; seed <= 20; seed++)
-  test(`seed ${seed}: nothing has an owner and runs elsewhere without a lease, and the last document comes true`, () => {
+  test(`seed ${seed}: nothing has an owner and runs elsewhere without a lease, and the last document takes effect`, () => {
     const documents = new Documents(seed);
     for (let step = 0; step < STEPS; step++) documents.step();
     documents.calm();

@@ -1,6 +1,6 @@
 /**
- * Whether the instance on a node may be promoted, by its data and its promotion score. Asked at the grant of the group, and again just before the
- * promote, when the last primary is certain to be gone.
+ * Whether an instance's data and promotion score allow its promotion. Checked when the group is granted, and again just
+ * before the promote, when the last primary is certain to be gone.
  */
 import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
 import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
@@ -22,7 +22,7 @@ import { compareCopies, mayHaveCaughtUp, positionIn, withoutPosition } from './c
 import { instanceOn } from './instances.ts';
 
 export type Objection =
-  /** `heldFor`: it has not started, because these may still follow it. */
+  /** `heldFor`: the instance has not started, because these nodes may still follow it. */
   | { readonly kind: 'stopped'; readonly heldFor: readonly string[] }
   /** The position of this node's instance will be known in a moment. */
   | { readonly kind: 'pending'; readonly node: string }
@@ -30,10 +30,10 @@ export type Objection =
   | { readonly kind: 'score'; readonly score: string | undefined }
   | { readonly kind: 'not-replicating' }
   | { readonly kind: 'not-synchronous' }
-  /** The copy on that node has writes that this one lacks; or that is not ruled out. */
+  /** That node's replica has (`behind`) or may have (`unverified`) writes that this one lacks. */
   | { readonly kind: 'behind' | 'unverified'; readonly node: string };
 
-/** `verified`: the probes show it to be fit. Undefined: they show nothing, so the score decides. */
+/** `verified`: the probes prove the instance eligible. Undefined: they are inconclusive, so the score decides. */
 type Verdict = Objection | 'verified' | undefined;
 
 interface Candidate {
@@ -87,7 +87,7 @@ function verdictOnData(candidate: Candidate, member: Member): Verdict {
   if (node === writer) return isIntact(candidate, node, promotion) ? 'verified' : asSuspect(candidate, promotion);
   const verdict = asSuccessor(candidate, promotion);
   if (verdict === 'verified' || (member.standing !== 'suspect' && member.standing !== 'current')) return verdict;
-  // the newest of all copies is always fit
+  // the newest replica is always eligible
   const compared = asSuspect(candidate, promotion);
   const isOpen = compared === 'verified' || compared?.kind === 'pending';
   return isOpen || !isIntact(candidate, node, promotion) ? compared : verdict;
@@ -95,7 +95,7 @@ function verdictOnData(candidate: Candidate, member: Member): Verdict {
 
 const others = ({ state, database, node }: Candidate) => otherCopies(state, database, node);
 
-/** While the primary is there, or may be. */
+/** The verdict while the primary is, or may be, still running. */
 function asStandby({ node }: Candidate, { standing }: Member, { synchronous }: Promotion): Verdict {
   if (standing === undefined) return undefined;
   if (synchronous?.nodes.includes(node) === true) return 'verified';
@@ -103,12 +103,12 @@ function asStandby({ node }: Candidate, { standing }: Member, { synchronous }: P
   return synchronous?.nodes.length === 0 ? { kind: 'not-synchronous' } : 'verified';
 }
 
-/** No promotion is on record, so the scores choose. But the standbys drop their data for its own, and the database may be older than the record. */
+/** The scores choose the first primary. But it overwrites the standbys, and the database may predate the record. */
 function asFirstPrimary(candidate: Candidate, { probe }: Member): Verdict {
   if (isYetToAnswer(candidate, candidate.node)) return { kind: 'pending', node: candidate.node };
   const own = probe?.copy;
   if (own === undefined) return undefined;
-  const objections = others(candidate).flatMap((node): Objection[] => {
+  const violations = others(candidate).flatMap((node): Objection[] => {
     const { copy, condition } = candidate.database.roles.members[node]?.probe ?? {};
     const verdict = compareCopies(own, copy);
     if (verdict !== 'unknown') return verdict === 'older' ? [{ kind: 'behind', node }] : [];
@@ -116,7 +116,7 @@ function asFirstPrimary(candidate: Candidate, { probe }: Member): Verdict {
     const hasForked = own.is === 'known' && copy?.is === 'known' && own.timeline !== copy.timeline;
     return hasForked || condition?.kind === 'crashed' ? [{ kind: 'unverified', node }] : [];
   });
-  return objections.find(({ kind }) => kind !== 'pending') ?? objections[0];
+  return violations.find(({ kind }) => kind !== 'pending') ?? violations[0];
 }
 
 function isYetToAnswer({ state, database, now }: Candidate, node: string): boolean {
@@ -137,8 +137,8 @@ function isStarting({ state, database, now }: Candidate, node: string): boolean 
   return reported === 'starting' && isReporting(state, database, node, now);
 }
 
-/** The copy on a node, as far as it is certain now. */
-function copyOn({ state, database, now }: Candidate, node: string): Copy | undefined {
+/** The replica on a node, as far as it is certain now. */
+function replicaOn({ state, database, now }: Candidate, node: string): Copy | undefined {
   const { members, promotion, poll = 0 } = database.roles;
   const { probe, role } = members[node] ?? {};
   const isUnreadable = role !== 'stopped' && (probe?.error ?? probe?.condition) !== undefined;
@@ -149,16 +149,18 @@ function copyOn({ state, database, now }: Candidate, node: string): Copy | undef
   return withoutPosition(probe?.copy);
 }
 
-/** What the candidate is certain to have. A server that cannot be probed may have lost what it had on record. */
-function ownCopy(candidate: Candidate): Copy | undefined {
+/** The data that the candidate is certain to have. A server that cannot be probed may have lost recorded data. */
+function ownReplica(candidate: Candidate): Copy | undefined {
   const { error, condition, persistence } = candidate.database.roles.members[candidate.node]?.probe ?? {};
-  return (error ?? condition) === undefined || persistence === 'crash' ? copyOn(candidate, candidate.node) : undefined;
+  return (error ?? condition) === undefined || persistence === 'crash'
+    ? replicaOn(candidate, candidate.node)
+    : undefined;
 }
 
 /** True if the instance was current when the primary was last healthy, and still has that data. */
 function isIntact(candidate: Candidate, node: string, promotion: Promotion): boolean {
   const { standing } = candidate.database.roles.members[node] ?? {};
-  return standing === 'current' && positionIn(copyOn(candidate, node), promotion) !== undefined;
+  return standing === 'current' && positionIn(replicaOn(candidate, node), promotion) !== undefined;
 }
 
 /** An older agent does not report how its promotion has ended, but the lease shows it. */
@@ -169,7 +171,7 @@ function isSuspect({ state, promoter: { lease }, database, node }: Candidate, { 
   return hasFailed && !supports(state.durable.nodes[node], PROBES_REPLICATION);
 }
 
-/** Without positions, only the scores can show that the other copies are behind. */
+/** Without positions, only the scores can show that the other replicas are behind. */
 function asUnprobedSuspect(candidate: Candidate): Verdict {
   const { state, database, node } = candidate;
   const name = scoreAttribute(state, database.name);
@@ -182,29 +184,29 @@ function asUnprobedSuspect(candidate: Candidate): Verdict {
 function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   const { database, node } = candidate;
   const { writer } = database.roles;
-  const own = ownCopy(candidate);
-  // no copy has more than the primary had after its last write
+  const own = ownReplica(candidate);
+  // no replica has more than the primary had after its last write
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
   const rivals = rivalCopies(candidate.state, database, node); // mutant: promotion/absent-copy
   const mayBeTruncated = database.roles.members[node]?.probe?.persistence !== 'crash';
-  const objections = rivals.flatMap((rival): Objection[] => {
-    const verdict = compareCopies(own, copyOn(candidate, rival), mayBeTruncated);
+  const violations = rivals.flatMap((rival): Objection[] => {
+    const verdict = compareCopies(own, replicaOn(candidate, rival), mayBeTruncated);
     if (verdict === 'newest') return [];
     const starting = [node, rival].find((one) => isStarting(candidate, one) || isYetToAnswer(candidate, one));
     if (starting !== undefined) return [{ kind: 'pending', node: starting }];
     return [{ kind: verdict === 'older' ? 'behind' : 'unverified', node: rival }];
   });
   if (writer !== undefined && writer !== node && !rivals.includes(writer))
-    objections.push(...[lacksHandedOver(candidate, promotion) ?? []].flat());
-  return objections.find(({ kind }) => kind !== 'pending') ?? objections[0] ?? 'verified';
+    violations.push(...[lacksHandedOver(candidate, promotion) ?? []].flat());
+  return violations.find(({ kind }) => kind !== 'pending') ?? violations[0] ?? 'verified';
 }
 
 /** A standby of the last primary. */
 function asSuccessor(candidate: Candidate, promotion: Promotion): Verdict {
   const { state, database, node, now } = candidate;
   const { writer = node } = database.roles;
-  const positionOn = (one: string) => positionIn(copyOn(candidate, one), promotion);
+  const positionOn = (one: string) => positionIn(replicaOn(candidate, one), promotion);
   const own = positionOn(node);
   if (own === undefined) return { kind: 'not-replicating' };
   const lacks = (rivals: readonly string[]): Objection | undefined => {
@@ -217,7 +219,7 @@ function asSuccessor(candidate: Candidate, promotion: Promotion): Verdict {
     if (synchronous.nodes.length === 0) return { kind: 'not-synchronous' };
     return lacks(synchronous.nodes) ?? (own < synchronous.position ? { kind: 'behind', node: writer } : 'verified');
   }
-  // the copy of a primary that has failed does not count: it usually has a little more
+  // a failed primary's replica does not count: it usually has a little more
   const standbys = [node, ...others(candidate)].filter(
     (one) => one !== writer && isRunning(state, database, one, now) && positionOn(one) !== undefined,
   );
@@ -225,22 +227,22 @@ function asSuccessor(candidate: Candidate, promotion: Promotion): Verdict {
   return lacks(standbys) ?? lacksHandedOver(candidate, promotion) ?? 'verified';
 }
 
-/** After a planned demote the successor needs all that the primary had, unless that has lost it since. */
+/** After a planned demote the successor needs all of the primary's writes, unless the primary has lost them since. */
 function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection | undefined {
   const { database, node } = candidate;
   const { writer = node } = database.roles;
   const { demotion } = promotion;
   if (demotion?.isPlanned !== true) return undefined; // mutant: promotion/last-writes
-  const own = copyOn(candidate, node);
+  const own = replicaOn(candidate, node);
   if (demotion.position !== undefined && (positionIn(own, promotion) ?? -1) >= demotion.position) return undefined;
-  if (compareCopies(own, copyOn(candidate, writer)) === 'newest') return undefined;
+  if (compareCopies(own, replicaOn(candidate, writer)) === 'newest') return undefined;
   if (isStarting(candidate, writer)) return { kind: 'pending', node: writer };
   return { kind: demotion.position === undefined ? 'unverified' : 'behind', node: writer };
 }
 
 /**
- * The instances that may still follow this one, as a former primary. heartbeat:redis starts its server as a primary and demotes it a moment later, and in that moment
- * they would take over whatever data it has come back with.
+ * The instances that may still follow this former primary. heartbeat:redis starts its server as a primary and demotes
+ * it a moment later; meanwhile they would replicate whatever data it restarted with.
  */
 export function followersOf(state: ClusterState, database: Database, node: string, now: number): string[] {
   const { members, promotion, poll = 0, writer = node } = database.roles;

@@ -45,7 +45,7 @@ test('a group that runs everywhere runs on each of its nodes, and takes no lease
   deepEqual([shown?.state, shown?.owner, shown?.reason], ['running', null, undefined]);
 });
 
-test('what a node has a lease of and has yet to start is not taken for something that runs without one', () => {
+test('a leased group that has yet to start is not taken for an instance without a lease', () => {
   const cluster = settledEverywhere({ web: { resources: everywhere.resources } });
   const { owner = '', epoch = 0 } = cluster.group('web').lease ?? {};
   const groups = [{ group: 'web', epoch: 0, state: 'stopping', forMs: 0, resources: [] } as const];
@@ -53,19 +53,19 @@ test('what a node has a lease of and has yet to start is not taken for something
   equal(cluster.group('web').everywhere, undefined);
 });
 
-test('a check that has just begun takes nothing away from what was up before, as when an agent restarts', () => {
+test('an instance that was up stays served while its check warms up, as after an agent restart', () => {
   const cluster = settledEverywhere({ web: everywhere });
-  const told = (resource: object) => {
+  const reportWith = (resource: object) => {
     const web = { id: 'web', state: 'running', check: 'warming', ...resource } as const;
     const groups = [{ group: 'web', epoch: 0, state: 'running', forMs: 0, resources: [web] } as const];
     cluster.report('alice', { ...cluster.agent('alice').told, groups });
     return servingNodes(cluster.state, 'web', cluster.now);
   };
-  deepEqual(told({ wasUp: true }), ['alice', 'bob', 'carol']);
-  deepEqual(told({}), ['bob', 'carol']);
+  deepEqual(reportWith({ wasUp: true }), ['alice', 'bob', 'carol']);
+  deepEqual(reportWith({}), ['bob', 'carol']);
 });
 
-test('an agent that cannot do it is not told of the group, and the status says so', () => {
+test('an agent without the capability is not sent the group, and status shows that', () => {
   const cluster = settledEverywhere({ web: everywhere });
   const { config } = cluster.report('bob', { revision: 0, abilities: [] });
   deepEqual(config?.groups, []);
@@ -75,7 +75,7 @@ test('an agent that cannot do it is not told of the group, and the status says s
   match(reasonOf(cluster, 'web'), /bob .*agent is too old/);
 });
 
-test('what one node has by a lease goes on where no agent can run it without', () => {
+test('a leased group keeps running if no agent can run it without a lease', () => {
   const cluster = new ClusterWithAgents(ruled({ web: { resources: everywhere.resources } }));
   cluster.runFor(SOON_MS);
   apply(cluster, { web: everywhere });
@@ -101,7 +101,7 @@ describe('a change', () => {
     equal(turnOf(cluster), undefined);
   });
 
-  test('goes on when the clock of the coordinator steps back', () => {
+  test('continues when the clock of the coordinator steps back', () => {
     const cluster = settledEverywhere({ web: everywhere });
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] } });
     while (downed(cluster).length === 0) cluster.round();
@@ -139,13 +139,13 @@ describe('a change', () => {
     deepEqual([servedOn(cluster), downed(cluster)], [['bob', 'carol'], ['alice']]);
   });
 
-  test('waits for a node that was broken before, and says how to go on without it', () => {
+  test('waits for a node that was broken before, and says how to continue without it', () => {
     const cluster = settledEverywhere({ web: everywhere });
     const { instances } = cluster.agent('bob');
     instances.failing.set('web', 'web');
     cluster.runFor(SOON_MS);
     const resources = [unit('apache2')];
-    // what is down takes up a change without a turn
+    // a stopped instance applies a change without the rollout slot
     Object.assign(instances.running.get('web') ?? {}, { declared: JSON.stringify(resources) });
     apply(cluster, { web: { ...everywhere, resources } });
     cluster.runFor(ROLLED_MS);
@@ -159,11 +159,11 @@ describe('a change', () => {
     deepEqual(downed(cluster), ['alice', 'carol']);
   });
 
-  test('goes on without a node that refuses the group and has nothing of it', () => {
+  test('skips a node that refuses the group and runs none of it', () => {
     const cluster = settledEverywhere({ web: everywhere });
-    const { instances, told } = cluster.agent('carol');
+    const { instances, told: reportWith } = cluster.agent('carol');
     const refusals = [{ group: 'web', resource: 'web', reason: 'there is no such unit' }];
-    cluster.agent('carol').told = { ...told, refusals };
+    cluster.agent('carol').told = { ...reportWith, refusals };
     instances.refusing.add('web');
     cluster.runFor(SOON_MS);
     deepEqual([servedOn(cluster), stateOf(cluster, 'web')], [['alice', 'bob'], 'degraded']);
@@ -176,20 +176,20 @@ describe('a change', () => {
     deepEqual(Object.keys(cluster.state.durable.operations), []);
   });
 
-  test('goes on without a node that comes to refuse the group in its turn', () => {
+  test('skips a node that begins to refuse the group in its rollout slot', () => {
     const cluster = settledEverywhere({ web: everywhere });
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] } });
     while (!cluster.agent('alice').instances.hasTurn('web')) cluster.round();
-    const { instances, told } = cluster.agent('alice');
+    const { instances, told: reportWith } = cluster.agent('alice');
     const refusals = [{ group: 'web', resource: 'web', reason: 'the policy does not allow it any more' }];
-    cluster.agent('alice').told = { ...told, refusals };
+    cluster.agent('alice').told = { ...reportWith, refusals };
     instances.refusing.add('web');
     cluster.runFor(10 * SOON_MS);
     deepEqual([servedOn(cluster), turnOf(cluster)], [['bob', 'carol'], undefined]);
     deepEqual(downed(cluster).slice(-2), ['bob', 'carol']);
   });
 
-  test('goes on without a node that was lost before, and waits for one that is lost in its turn', () => {
+  test('skips a node that was already lost, and waits for one that is lost in its rollout slot', () => {
     const cluster = settledEverywhere({ web: everywhere });
     cluster.kill('alice');
     cluster.runFor(10 * SOON_MS);
@@ -252,7 +252,7 @@ describe('an operator', () => {
     match(refused?.detail ?? '', /runs on each of its nodes .*node drain NODE/);
   });
 
-  test('takes a node out of service and back, and nobody misses it', () => {
+  test('takes a node out of service and back, without degrading the group', () => {
     const cluster = settledEverywhere({ web: everywhere });
     cluster.standby('bob');
     cluster.runFor(SOON_MS);
@@ -278,7 +278,7 @@ describe('an operator', () => {
     deepEqual(downed(cluster), ['alice', 'bob', 'carol']);
   });
 
-  test('puts a node into maintenance in its turn: that holds up no other', () => {
+  test('puts a node into maintenance in its rollout slot, which blocks no other node', () => {
     const cluster = settledEverywhere({ web: everywhere });
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] } });
     while (turnOf(cluster) === undefined) cluster.round();
@@ -304,7 +304,7 @@ describe('an operator', () => {
 describe('by a new document', () => {
   const leased = { resources: everywhere.resources };
 
-  test('a group with one owner runs everywhere: another node starts it before its owner gives the lease back', () => {
+  test('a group with one owner runs everywhere: another node starts it before its owner releases the lease', () => {
     const cluster = settledEverywhere({ web: leased });
     equal(cluster.place('web'), 'alice');
     apply(cluster, { web: everywhere });
@@ -355,7 +355,7 @@ describe('by a new document', () => {
     equal(stateOf(cluster, 'web'), undefined);
   });
 
-  test('a unit that leaves it for a group with one owner starts there when every node has let go of it', () => {
+  test('a unit that leaves it for a group with one owner starts there when every node has released it', () => {
     const both = { everywhere: true, resources: [unit('nginx'), { ...unit('app'), id: 'app' }] } as const;
     const cluster = settledEverywhere({ web: both });
     cluster.cutOff('carol');
@@ -381,7 +381,7 @@ describe('an address with a group that runs everywhere', () => {
     for (const node of nodes) cluster.agent(node).instances.failing.set('web', 'nginx');
   };
 
-  test('goes to a node where that is served, and leaves one where it is not', () => {
+  test('goes to a node where the group is served, and leaves one where it is not', () => {
     const cluster = steady();
     equal(cluster.place('entry'), 'alice');
     breakOn(cluster, 'alice');
@@ -390,7 +390,7 @@ describe('an address with a group that runs everywhere', () => {
     equal(cluster.log.join(), '+entry alice,-entry alice,+entry bob');
   });
 
-  test('stays where it is when that is served nowhere, and does not start then', () => {
+  test('stays where it is when the group is served nowhere, and does not start then', () => {
     const cluster = steady();
     breakOn(cluster, 'alice', 'bob', 'carol');
     cluster.runFor(10 * SOON_MS);
@@ -404,7 +404,7 @@ describe('an address with a group that runs everywhere', () => {
     equal(cluster.place('entry'), 'carol');
   });
 
-  test('leaves a drained node before that is stopped there', () => {
+  test('leaves a drained node before the instance is stopped there', () => {
     const cluster = steady();
     cluster.standby('alice');
     for (let round = 0; round < 20; round++) {
@@ -414,7 +414,7 @@ describe('an address with a group that runs everywhere', () => {
     deepEqual([cluster.place('entry'), servedOn(cluster)], ['bob', ['bob', 'carol']]);
   });
 
-  test('leaves a node before a change takes that down there, once, to a node that has changed', () => {
+  test('moves once, to an updated node, before a change stops the instance', () => {
     const cluster = steady();
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] }, entry });
     for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs; ) {
@@ -431,7 +431,7 @@ describe('an address with a group that runs everywhere', () => {
     );
   });
 
-  test('counts no such change as trouble beside other needs', () => {
+  test('counts no such change as a failure beside other needs', () => {
     const needs = [
       needDeclaration.parse({ kind: 'interface', name: 'eth1', everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 2 }),
     ];
@@ -452,7 +452,7 @@ describe('an address with a group that runs everywhere', () => {
     equal(cluster.state.volatile.givesWay.entry?.count, 0, 'the next move waits for nothing');
   });
 
-  test('stays where nobody else can take it, and the change goes on', () => {
+  test('stays where nobody else can take it, and the change continues', () => {
     const cluster = steady({ web: everywhere, entry: { ...entry, on: ['alice'] } });
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] }, entry: { ...entry, on: ['alice'] } });
     cluster.runFor(10 * SOON_MS);

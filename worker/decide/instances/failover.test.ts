@@ -1,4 +1,4 @@
-/** Which copy of a replicated database is promoted after a failure, by the probes of its instances, and what status says where none is. */
+/** Which database replica is promoted after a failure, according to the probes, and the status if none is. */
 import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -29,7 +29,7 @@ test('a standby that never replicated is no successor, whatever its score', () =
 });
 
 for (const link of ['down', 'stalled'] as const)
-  test(`standbys whose link was ${link} under a healthy primary are promoted only by a person`, () => {
+  test(`standbys whose link was ${link} under a healthy primary are promoted only by an operator`, () => {
     const cluster = new ClusterWithDatabase();
     cluster.standbys({ link });
     cluster.runSeconds(8);
@@ -132,7 +132,7 @@ for (const isBack of [true, false])
     if (isBack) cluster.crashAndReboot('alice', 0.1);
     else cluster.crash('alice');
     assertNeedsPerson(cluster, 'carol');
-    match(cluster.summary(), /try the copy on bob first: `holdfast node ready bob`/);
+    match(cluster.summary(), /try the replica on bob first: `holdfast node ready bob`/);
     cluster.handle({ type: 'node-ready', node: 'bob', operation: 'op' });
     cluster.untilPromotions(2);
     deepEqual(cluster.history, ['alice bob', 0]);
@@ -163,7 +163,7 @@ test('a suspect does not start while a removed node may still follow it', () => 
   deepEqual([cluster.server('alice').role, cluster.server('bob').data], ['stopped', kept]);
 });
 
-test('data in the memory of a removed node is not given up, for its instance goes on', () => {
+test('data in the memory of a removed node is not given up, because its instance keeps running', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'none' });
   for (const node of STANDBYS) cluster.cutOff(node);
   cluster.crashAndReboot('alice');
@@ -315,7 +315,7 @@ test('after a loss of power on all nodes the copy that has kept the most is prom
   deepEqual(cluster.history, ['alice carol', 0]);
 });
 
-test('standbys follow their primary throughout a restore, and are judged anew', () => {
+test('standbys follow their primary throughout a restore, and are evaluated again', () => {
   const cluster = new ClusterWithDatabase();
   cluster.restoreAfter(() => {
     cluster.server('bob').link = 'down';
@@ -380,7 +380,7 @@ test('without probes the score decides, and released agents get no replication v
   equal(cluster.primary, 'bob');
 });
 
-test('roles that a released coordinator has stored are taken up without a new promotion', () => {
+test('roles that a released coordinator has stored are adopted without a new promotion', () => {
   const cluster = new ClusterWithDatabase({ released: ['alice', ...STANDBYS], links: { bob: 'down' } });
   const pg = cluster.group('pg');
   cluster.state = withGroup(cluster.state, {
@@ -434,7 +434,7 @@ test('Galera without a quorum is failed, and is bootstrapped on the newest copy 
   match(reasonOf(cluster, 'sql'), /carol may have newer writes.*`holdfast move sql --to bob --accept-risk=/);
   equal(view()?.replication?.restart, undefined);
 
-  match(bootstrap('carol'), /does not wait for a quorum/);
+  match(bootstrap('carol'), /is not waiting for a quorum/);
   equal(bootstrap('bob'), '');
   match(bootstrap('alice'), /already being bootstrapped on bob/);
   equal(view()?.replication?.restart, true);

@@ -1,9 +1,9 @@
 /**
- * Groups that run everywhere: on each node of `on`, without a lease. Their records have no lease, so nothing that goes by leases concerns them. Here is which
- * nodes may have something of such a group, and how it fares there; whose turn it is to change it, is in `turns.ts`.
+ * Everywhere groups run on each node of `on`, without a lease, so no lease rule applies to them. This file tracks which
+ * nodes may have an instance, and its state. Rollout slots are assigned in reconcile/.
  *
- * A node is on record before it is told of the group, and until it has said that nothing of it is left, or is dead. So when the group gets a lease, or one
- * of its things goes to another group, it is known who may still run it.
+ * A node is recorded before it is sent the group, and until it reports the group stopped or is dead. So when the group
+ * gets a lease, or one of its resources moves to another group, the nodes that may still run it are known.
  */
 
 import { isServed } from '../../../messages/takeover.ts';
@@ -24,28 +24,28 @@ import { event } from '../model/outcome.ts';
 import { isEqual, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../model/state.ts';
 
-/** Does the document say so? */
+/** True if the document declares the group `everywhere`. */
 export function runsEverywhere({ durable }: ClusterState, group: string): boolean {
   return durable.config?.groups[group]?.everywhere === true;
 }
 
-/** Can the agent of this node do it? Others are not told of such groups: they would stop them. */
+/** True if the node's agent supports everywhere groups. Other agents would stop them, so they are sent none. */
 export function canRunEverywhere({ durable }: ClusterState, node: string): boolean {
   return supports(durable.nodes[node], RUNS_EVERYWHERE);
 }
 
-/** The nodes that may have something of the group without a lease. */
+/** The nodes that may run resources of the group without a lease. */
 export function nodesWith({ everywhere }: GroupRecord): string[] {
   return Object.keys(everywhere?.nodes ?? {});
 }
 
-/** What a node that reports says of the group; undefined: nothing yet, or it does not report. */
+/** The node's report of its instance; undefined if there is none yet, or the node is lost. */
 export function instanceOn(state: ClusterState, group: string, node: string, now: number): InstanceReport | undefined {
   if (!canRunEverywhere(state, node) || lostSince(state, node, now) !== undefined) return undefined;
   return liveNode(state, node)?.instances?.[group];
 }
 
-/** How it fares on a node, also on one that still has it by a lease. */
+/** The group's state on a node, even if that node still holds a lease of it. */
 export function runOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reported | undefined {
   const { name, lease, run } = group;
   if (currentOwner(state, group, now) !== node) return instanceOn(state, name, node, now);
@@ -68,24 +68,24 @@ function isUp(
   now: number,
   isReady: (resource: ResourceReport) => boolean,
 ): boolean {
-  const told = runOn(state, group, node, now);
-  if (told === undefined || !isServed(told.state) || outsideOfQuorum(group, node) !== undefined) return false;
+  const instance = runOn(state, group, node, now);
+  if (instance === undefined || !isServed(instance.state) || outsideOfQuorum(group, node) !== undefined) return false;
   const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
   const needed = new Set(resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
-  return told.resources.every((resource) => isReady(resource) || !needed.has(resource.id));
+  return instance.resources.every((resource) => isReady(resource) || !needed.has(resource.id));
 }
 
-/** Does the node serve it? A check that fails now and then does not change that before it counts as a failure. */
+/** True if the node serves the group. A failing check does not change that until it counts as a failure. */
 export function isServedOn(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   return isUp(state, group, node, now, ({ check, wasUp }) => check !== 'warming' || wasUp === true);
 }
 
-/** Is every check well there, too? Only then may another node be taken down. */
+/** True if the node serves the group and its checks are healthy. Only then may another instance be stopped. */
 export function isWellOn(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   return isUp(state, group, node, now, ({ check = 'well' }) => check === 'well');
 }
 
-const IS: Readonly<Record<InstanceReport['state'], string>> = {
+const STATE_TEXTS: Readonly<Record<InstanceReport['state'], string>> = {
   starting: 'is starting',
   running: 'is running',
   degraded: 'is degraded',
@@ -95,25 +95,25 @@ const IS: Readonly<Record<InstanceReport['state'], string>> = {
   failed: 'has failed',
 };
 
-/** How the group fares on a node, as a predicate of the group: `has failed`. @param where behind the verb, such as ` there`. */
+/** The instance's state as a predicate: `has failed`. @param where follows the verb, such as ` there`. */
 export function instanceStateText({ state, resources }: InstanceReport, where = ''): string {
   const warming = resources.find(({ check }) => check === 'warming');
   if (warming !== undefined) return `waits${where} for the first success of the check of ${warming.id}`;
-  return `${IS[state]}${where}${state === 'held' ? ' until `holdfast group cleanup`' : ''}`;
+  return `${STATE_TEXTS[state]}${where}${state === 'held' ? ' until `holdfast group cleanup`' : ''}`;
 }
 
-/** The same with the reason: `has failed (nginx: exit code 1)`. */
-export function instanceText(told: InstanceReport, where = ''): string {
-  const culprit = culpritOf(told);
-  const why = culprit?.reason === undefined ? told.reason : `${culprit.id}: ${culprit.reason}`;
-  return `${instanceStateText(told, where)}${why === undefined ? '' : ` (${why})`}`;
+/** The instance's state with its reason: `has failed (nginx: exit code 1)`. */
+export function instanceText(instance: InstanceReport, where = ''): string {
+  const culprit = culpritOf(instance);
+  const why = culprit?.reason === undefined ? instance.reason : `${culprit.id}: ${culprit.reason}`;
+  return `${instanceStateText(instance, where)}${why === undefined ? '' : ` (${why})`}`;
 }
 
-/** The same as a sentence, where the node would be taken for what has failed: `nginx failed on alice: exit code 1`. */
-export function instanceSentence(node: string, told: InstanceReport): string {
-  const culprit = culpritOf(told);
-  if (told.state !== 'failed') return `it ${instanceText(told, ` on ${node}`)}`;
-  return `${culprit?.id ?? 'it'} failed on ${node}${because(culprit?.reason ?? told.reason)}`;
+/** A full sentence, so that the failure is not read as the node's: `nginx failed on alice: exit code 1`. */
+export function instanceSentence(node: string, instance: InstanceReport): string {
+  const culprit = culpritOf(instance);
+  if (instance.state !== 'failed') return `it ${instanceText(instance, ` on ${node}`)}`;
+  return `${culprit?.id ?? 'it'} failed on ${node}${because(culprit?.reason ?? instance.reason)}`;
 }
 
 const culpritOf = ({ resources }: InstanceReport) =>
@@ -126,35 +126,35 @@ export const servingNodes = memoized((state, name, now): readonly string[] => {
   return group === undefined ? [] : on.filter((node) => isServedOn(state, group, node, now));
 });
 
-type Told = Pick<GroupReport, 'state' | 'resources'>;
+type ReportedState = Pick<GroupReport, 'state' | 'resources'>;
 
-const isAllDown = ({ resources }: Told) =>
+const isAllDown = ({ resources }: ReportedState) =>
   resources.length > 0 && resources.every(({ state }) => state === 'stopped' || state === 'unknown');
 
-/** The state of an instance for the record. An agent calls one that is paused and down `degraded`, which would count as served. */
-function stateOnRecord(state: ClusterState, name: string, told: Told): Told['state'] {
+/** The state to record. An agent reports a paused, stopped instance as `degraded`, which would count as served. */
+function stateOnRecord(state: ClusterState, name: string, instance: ReportedState): ReportedState['state'] {
   const config = state.durable.config?.groups[name];
   const mayWait = config !== undefined && ordersOf(config).length > 0;
-  return mayWait && told.state === 'degraded' && isAllDown(told) ? 'stopped' : told.state;
+  return mayWait && instance.state === 'degraded' && isAllDown(instance) ? 'stopped' : instance.state;
 }
 
-/** Does the node have something of the group that runs, starts or stops? */
+/** True if a resource of the group is running, starting or stopping on the node. */
 export function hasBegun(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
-  const told = instanceOn(state, group.name, node, now);
-  if (told === undefined) return currentOwner(state, group, now) === node;
-  return told.state !== 'stopped' && told.state !== 'failed' && !isAllDown(told);
+  const instance = instanceOn(state, group.name, node, now);
+  if (instance === undefined) return currentOwner(state, group, now) === node;
+  return instance.state !== 'stopped' && instance.state !== 'failed' && !isAllDown(instance);
 }
 
-/** Takes over what a node says of its groups without a lease. */
+/** Records the node's reports of groups without a lease. */
 export function onInstances(state: ClusterState, report: Report, now: number): ClusterState {
-  // nothing runs both ways: this agent has yet to start what it has a lease of
+  // a group never runs both with and without a lease: the agent has yet to start the leased one
   const leased = new Set(report.leases.map(({ group }) => group));
-  const told = (report.groups ?? []).filter(({ group, epoch }) => epoch === 0 && !leased.has(group));
+  const unleased = (report.groups ?? []).filter(({ group, epoch }) => epoch === 0 && !leased.has(group));
   const live = liveNode(state, report.node);
-  if (told.length === 0 || live === undefined) return state;
+  if (unleased.length === 0 || live === undefined) return state;
   // C7: after a restore the numbers of revisions repeat
   const isByThisData = report.epochs === undefined && live.hasTold;
-  const said = told.map(({ group, epoch: _none, forMs, revision, ...reported }) => {
+  const updates = unleased.map(({ group, epoch: _none, forMs, revision, ...reported }) => {
     const rest = { ...reported, state: stateOnRecord(state, group, reported) };
     const known = live.instances?.[group];
     const by = isByThisData && revision !== undefined ? { revision } : {};
@@ -164,13 +164,13 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
     const one: InstanceReport = { ...rest, since, ...by };
     return [group, isEqual(known, one) ? known : one] as const;
   });
-  if (said.every(([group, one]) => live.instances?.[group] === one)) return state;
+  if (updates.every(([group, one]) => live.instances?.[group] === one)) return state;
   const instances = { ...live.instances };
-  for (const [group, one] of said) if (one !== undefined) instances[group] = one;
+  for (const [group, one] of updates) if (one !== undefined) instances[group] = one;
   return withLive(state, report.node, { ...live, instances });
 }
 
-/** C7: a group that is stopped by restored data, and that a node has started after that stop, was started after the data was saved. */
+/** C7: marks a group as started if restored data has it stopped, but a node started it after that stop. */
 export function enterStarted(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
   const { restored } = before.durable;
@@ -190,7 +190,7 @@ export function enterStarted(before: ClusterState, report: Report, now: number):
   return { state, effects };
 }
 
-/** Brings the record of who may run what in line with the document and the reports. */
+/** Reconciles the recorded instances with the document and the reports. */
 export function updateInstances(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
@@ -199,9 +199,11 @@ export function updateInstances(before: ClusterState, now: number): Outcome {
     const wanted = wantedOn(before, group, now);
     const old = group.everywhere?.nodes ?? {};
     const added = [...wanted, ...unknownOn(before, group.name, now)].filter((node) => old[node] === undefined);
-    const left = Object.keys(old).filter((node) => !wanted.includes(node) && hasNothing(before, group.name, node, now));
+    const left = Object.keys(old).filter(
+      (node) => !wanted.includes(node) && isFullyStopped(before, group.name, node, now),
+    );
     const current = Object.entries(old).filter(
-      ([node, { things }]) => things !== undefined && worksByNewest(before, group.name, node, now),
+      ([node, { things }]) => things !== undefined && hasLatestRevision(before, group.name, node, now),
     );
     if (added.length + left.length + current.length === 0) continue;
     const fresh: Instance = {};
@@ -217,7 +219,7 @@ export function updateInstances(before: ClusterState, now: number): Outcome {
   return { state, effects: [] };
 }
 
-/** The nodes that are told to run it. One that has it by a lease gives that back first. */
+/** The nodes that must run the group. A node that holds its lease releases that first. */
 function wantedOn(state: ClusterState, group: GroupRecord, now: number): string[] {
   if (!runsEverywhere(state, group.name)) return [];
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
@@ -229,23 +231,23 @@ function wantedOn(state: ClusterState, group: GroupRecord, now: number): string[
   });
 }
 
-/** C7: nodes that run it without a lease, of which restored data may know nothing. */
+/** C7: nodes that run the group without a lease. Restored data may not record them. */
 function unknownOn(state: ClusterState, group: string, now: number): string[] {
   return Object.entries(state.volatile.nodes).flatMap(([node, { instances }]) => {
     if (instances?.[group] === undefined || state.durable.nodes[node]?.removed !== false) return [];
-    const told = instanceOn(state, group, node, now);
-    return told === undefined || told.state === 'stopped' ? [] : [node];
+    const instance = instanceOn(state, group, node, now);
+    return instance === undefined || instance.state === 'stopped' ? [] : [node];
   });
 }
 
-function worksByNewest(state: ClusterState, group: string, node: string, now: number): boolean {
+function hasLatestRevision(state: ClusterState, group: string, node: string, now: number): boolean {
   return instanceOn(state, group, node, now)?.revision === revisionFor(state, node);
 }
 
-/** Does the node report that nothing of the group is left, by the newest configuration? */
-function hasNothing(state: ClusterState, group: string, node: string, now: number): boolean {
-  if (worksByNewest(state, group, node, now)) return instanceOn(state, group, node, now)?.state === 'stopped';
-  // an agent that has gone back to an older version stops what runs without a lease, and tells of what it cannot stop
+/** True if the node reports the group fully stopped under the latest configuration. */
+function isFullyStopped(state: ClusterState, group: string, node: string, now: number): boolean {
+  if (hasLatestRevision(state, group, node, now)) return instanceOn(state, group, node, now)?.state === 'stopped';
+  // a downgraded agent stops resources without a lease, and reports those that it cannot stop as orphans
   const live = liveNode(state, node);
   if (live === undefined || canRunEverywhere(state, node) || lostSince(state, node, now) !== undefined) return false;
   return (
@@ -253,18 +255,18 @@ function hasNothing(state: ClusterState, group: string, node: string, now: numbe
   );
 }
 
-/** Groups of which the node may have something without a lease. */
+/** The groups that the node may run without a lease. */
 export function groupsOn({ durable }: ClusterState, node: string): string[] {
   return Object.values(durable.groups).flatMap((group) => (nodesWith(group).includes(node) ? [group.name] : []));
 }
 
-/** The same without for those that it has stopped, as a node in standby does. */
+/** `groupsOn` without the groups that a drained node has stopped. */
 export function instancesOn(state: ClusterState, node: string, now: number): string[] {
   const isDrained = state.durable.nodes[node]?.mode === 'standby';
   return groupsOn(state, node).filter((name) => !isDrained || instanceOn(state, name, node, now)?.state !== 'stopped');
 }
 
-/** Nothing of these groups runs on the node any more. */
+/** Records that these groups no longer run on the node. */
 export function withoutInstances(before: ClusterState, node: string, groups: readonly string[]): ClusterState {
   let state = before;
   for (const name of groups) {

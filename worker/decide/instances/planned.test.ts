@@ -1,4 +1,4 @@
-/** What an operator does to a replicated database: planned changes of the primary, pauses, and documents. */
+/** Operator actions on a replicated database: planned changes of the primary, pauses, and documents. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -108,7 +108,7 @@ test('a drain waits for a standby with a probe rather than trust the score of a 
   deepEqual(cluster.history, ['alice carol', 0]);
 });
 
-test('a drain is called off when the only standby dies after the demote', () => {
+test('a drain is cancelled when the only standby dies after the demote', () => {
   const cluster = lagging();
   cluster.standby('carol');
   cluster.handle(DRAIN);
@@ -179,7 +179,7 @@ for (const [name, change, history] of [
     deepEqual(cluster.history, [history, 0]);
   });
 
-test('a drain is called off when the agent holds every standby to be unfit', () => {
+test('a drain is cancelled when the agent scores every standby as ineligible', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'crash' });
   cluster.unscored = 'DISCONNECT';
   cluster.runSeconds(2);
@@ -250,10 +250,10 @@ for (const isLost of [false, true])
     if (isLost) cluster.kill('bob');
     cluster.runSeconds(15);
     const on = ['alice', 'carol'];
-    const obstacle = () => obstacleToPromotion(cluster.state, databaseDocument({ on }, { on }), cluster.now);
-    match(obstacle(), /^keep bob in `on`.*only in the memory of bob; `holdfast group stop db`/);
+    const blocker = () => obstacleToPromotion(cluster.state, databaseDocument({ on }, { on }), cluster.now);
+    match(blocker(), /^keep bob in `on`.*only in the memory of bob; `holdfast group stop db`/);
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
-    equal(obstacle(), undefined);
+    equal(blocker(), undefined);
   });
 
 test('a handover outlasts a restart of the coordinator', () => {

@@ -1,4 +1,4 @@
-/** Records the beginning and the end of each promotion, and what the probes say of each instance's copy. */
+/** Records the start and end of each promotion, and the probed state of each replica. */
 import type { ReplicationReport, Sample } from '../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
 import { primaryOf, withMember } from '../model/databases.ts';
@@ -22,12 +22,12 @@ export interface Reported {
 /** The version that the roles will have when they are stored. */
 const nextVersion = ({ version }: Roles) => version + 1;
 
-/** The version of the view with which a probe began; -1: none of this life. */
+/** The version of the view with which a probe began; -1: none of this `life`. */
 export function versionSeen({ life }: Roles, probe: ReplicationReport | undefined): number {
   return probe?.seen?.life === life ? probe.seen.version : -1;
 }
 
-/** @param roles with the role and the attributes of this report. */
+/** @param before already has the role and the attributes of this report. */
 export function withPromotionReported(before: Roles, reported: Reported): Roles {
   const { node, report, known } = reported;
   const hasRestarted =
@@ -44,7 +44,7 @@ export function withPromotionReported(before: Roles, reported: Reported): Roles 
   });
 }
 
-/** Stored before the answer leaves, for the node may act on that and never be heard again. */
+/** Stored before the reply is sent, because the node may act on the reply and never report again. */
 function mayFollowAfter(roles: Roles, { report, known }: Reported): Member['mayFollow'] {
   const primary = primaryOf(roles);
   const { link, timeline } = report.replication?.sample ?? {};
@@ -99,14 +99,14 @@ function synchronousBy(roles: Roles, { synchronous, position }: Sample, seen: nu
   if (synchronous === undefined) return undefined;
   // a server outside of the cluster may acknowledge the writes
   if (synchronous.some((node) => roles.members[node] === undefined)) return undefined;
-  // a probe from before the agent's last word about a standby may show an earlier time in which that one was synchronous
+  // a probe from before the agent's last write about a standby may show an outdated synchronous state
   const isNew = (node: string) => seen >= (roles.judgedAt[node] ?? 0);
   const holds = synchronous.every((node) => before?.nodes.includes(node) === true || isNew(node));
   const nodes = holds ? synchronous.toSorted() : [];
   return position === undefined || isEqual(nodes, before?.nodes) ? before : { nodes, position };
 }
 
-/** Any one of the standbys may have confirmed a write alone, so none counts as synchronous until a later probe of the primary says so. */
+/** Any one standby may have confirmed a write alone, so none counts as synchronous until a later primary probe. */
 export function withoutSynchronous(roles: Roles, node: string): Roles {
   const { synchronous } = roles.promotion ?? {};
   if (synchronous === undefined || (synchronous.nodes.length > 0 && !synchronous.nodes.includes(node))) return roles;
@@ -114,7 +114,7 @@ export function withoutSynchronous(roles: Roles, node: string): Roles {
   return withPromotion({ ...roles, judgedAt }, { synchronous: { ...synchronous, nodes: [] } });
 }
 
-/** For a report that may be from before the coordinator's start: the result is safe whether the stored or the reported standbys are current. */
+/** For a report that may predate the coordinator's start: safe whether stored or reported standbys are current. */
 export function withMergedSynchronous(before: Roles, roles: Roles): Roles {
   const stored = before.promotion?.count === roles.promotion?.count ? before.promotion?.synchronous : undefined;
   const reported = roles.promotion?.synchronous;
@@ -136,7 +136,7 @@ export function withPoll(roles: Roles): Roles {
   return { ...roles, poll: nextVersion(roles) };
 }
 
-/** Ends the promotion. Where none is on record, as after a restore, nobody has one from now on. */
+/** Ends the promotion. If none is recorded, as after a restore, records that there is no primary. */
 export function withEnd(before: Roles, isSuspect: boolean): Roles {
   const roles = before.promotion === undefined ? withUnknownSources(before) : before;
   const ended = withPoll({ ...roles, promotion: { count: 0, ...roles.promotion, hasEnded: true } });
@@ -180,15 +180,15 @@ function probeAfter(
   const hasCrashed = known?.role !== 'stopped' && (hasRestarted || report.role === 'stopped');
   return {
     polled: versionSeen(roles, replication) >= poll ? poll : hasRestarted ? undefined : before?.polled,
-    copy: copyAfter(roles, reported, sample, hasCrashed ? copyAfterCrash(roles, known) : before?.copy),
+    copy: replicaAfter(roles, reported, sample, hasCrashed ? replicaAfterCrash(roles, known) : before?.copy),
     persistence: sample?.persistence ?? before?.persistence,
     condition,
     error,
   };
 }
 
-/** It may have replicated from the last primary since its last probe, and its files need not show that. */
-function copyAfterCrash(roles: Roles, known: Member | undefined): Copy | undefined {
+/** The instance may have replicated from the last primary since its last probe, and its files need not show that. */
+function replicaAfterCrash(roles: Roles, known: Member | undefined): Copy | undefined {
   const { promotion, writer = '' } = roles;
   const { copy, persistence } = known?.probe ?? {};
   const mayHaveFollowed =
@@ -199,7 +199,7 @@ function copyAfterCrash(roles: Roles, known: Member | undefined): Copy | undefin
   return { is: 'unknown', promotion: promotion.count, ...(was && { was }) };
 }
 
-function copyAfter(
+function replicaAfter(
   roles: Roles,
   { node, report }: Reported,
   sample: Sample | undefined,

@@ -12,11 +12,11 @@ import type { ClusterState } from '../model/state.ts';
 export interface Quorum {
   /** Nodes whose instance takes writes. */
   readonly serving: readonly string[];
-  /** It runs without a quorum, and merges with the others when it reaches them. */
+  /** Nodes whose instance runs without a quorum, and merges with the others when it reaches them. */
   readonly partitioned: readonly string[];
-  /** Its server is down, and its agent waits for every other node before it chooses one to begin with. */
+  /** Nodes whose server is down, and whose agent awaits all other nodes before it chooses one to bootstrap. */
   readonly waiting: readonly string[];
-  /** It is lost or drained. */
+  /** Lost or drained nodes. */
   readonly absent: readonly string[];
 }
 
@@ -37,13 +37,13 @@ export function quorumOf(state: ClusterState, database: Database, now: number): 
   };
 }
 
-/** True if the partitioned instances cannot merge any more, because another one has restarted, and their agents can bootstrap the cluster. */
+/** True if a restarted peer keeps the partitioned instances from merging, and their agents can bootstrap. */
 export function mustRestart(state: ClusterState, database: Database, now: number): boolean {
   const { serving, waiting, absent } = quorumOf(state, database, now);
   return serving.length === 0 && (database.target !== null || (absent.length === 0 && waiting.length > 0));
 }
 
-/** `move GROUP --to NODE --accept-risk`: the cluster is bootstrapped from the data of this node, without waiting for those that are absent. */
+/** `move GROUP --to NODE --accept-risk`: bootstraps from this node's data, without waiting for absent nodes. */
 export function onBootstrap(state: ClusterState, database: Database, node: string, id: string, now: number): Outcome {
   const { name } = database;
   const { serving, partitioned, waiting } = quorumOf(state, database, now);
@@ -58,7 +58,7 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
     return refuse(
       state,
       'not-possible',
-      `the instance on ${node} does not wait for a quorum; \`holdfast status ${name}\` shows what it does`,
+      `the instance on ${node} is not waiting for a quorum; \`holdfast status ${name}\` shows its state`,
     );
   const isBootstrapping = (other: string) =>
     allowsPromotion(attributeOf(database.roles, other, scoreAttribute(state, name))) &&
@@ -78,7 +78,7 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
   };
 }
 
-/** Gives the chosen instance what its agent would have given it: a score, and for heartbeat:galera the order to bootstrap. */
+/** Sets the attributes that the instance's agent would set: a score, and heartbeat:galera's bootstrap flag. */
 export function followBootstrap(state: ClusterState, database: Database, now: number): Outcome {
   const { name, target, roles } = database;
   if (target === null) return { state, effects: [] };

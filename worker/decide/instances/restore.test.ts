@@ -47,7 +47,7 @@ test('confirm-history vouches only for the nodes that do not report', () => {
   deepEqual(outcome(cluster), [null, 'started']);
 });
 
-test('the wait for instances begins when the coordinator no longer gathers', () => {
+test('the wait for instances begins when the coordinator no longer awaits its nodes', () => {
   const cluster = afterEpochsOf([]);
   const restored = { ...cluster.state.durable.restored, gathers: { spare: '1.0.0000000000000000' } };
   cluster.state = withDurable(cluster.state, { restored });

@@ -21,7 +21,7 @@ const document = () =>
     db: { with: ['pg'], resources: [declare({ type: 'promote', group: 'pg' })] },
   });
 
-/** Agents that say what the test tells them to of their instances. */
+/** Agents whose instance reports the test controls. */
 class Replicated extends ClusterWithAgents {
   #writes = 0;
 
@@ -29,11 +29,11 @@ class Replicated extends ClusterWithAgents {
   constructor(roles: readonly Role[] = []) {
     super(document());
     for (const agent of this.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE, RESTARTS, PROMOTES] };
-    for (const [index, role] of roles.entries()) this.says(NODES[index] ?? '', role);
+    for (const [index, role] of roles.entries()) this.reportRole(NODES[index] ?? '', role);
     this.runFor(SOON_MS);
   }
 
-  says(
+  reportRole(
     node: string,
     role: Role,
     writes: AttributeWrite[] = [],
@@ -52,7 +52,7 @@ class Replicated extends ClusterWithAgents {
   scores(by: string, node: string, value: string, seen = this.stamp): void {
     this.#writes += 1;
     const write = { number: this.#writes, node, name: 'master-pgsql', value, forever: false, seen };
-    this.says(by, this.owner === by ? 'promoted' : 'unpromoted', [write]);
+    this.reportRole(by, this.owner === by ? 'promoted' : 'unpromoted', [write]);
     this.runFor(SOON_MS);
   }
 
@@ -104,7 +104,7 @@ test('a move may go to a lower score, but not to a negative one', () => {
   equal(cluster.owner, 'carol');
 });
 
-test('standbys that are behind take over only when a person accepts the loss', () => {
+test('standbys that are behind take over only when an operator accepts the loss', () => {
   const cluster = running('-INFINITY', '-1000');
   cluster.loses('alice');
   equal(cluster.owner, null);
@@ -131,7 +131,7 @@ test('a node without the lease cannot write about another', () => {
 
 test('a boot takes the score of a node away', () => {
   const cluster = running('100', '-INFINITY');
-  cluster.says('bob', 'unpromoted', [], { session: 's2' });
+  cluster.reportRole('bob', 'unpromoted', [], { session: 's2' });
   cluster.runFor(SOON_MS);
   equal(scoreOn(cluster.state, 'pg', 'bob'), undefined);
 });
@@ -141,7 +141,7 @@ test('an instance that is promoted already gets the first lease; of two neither 
   equal(new Replicated(['unpromoted', 'promoted', 'promoted']).owner, null);
 });
 
-test('after a restore no score counts before the primary has judged the others again', () => {
+test('after a restore no score counts before the primary has scored the others again', () => {
   const cluster = running('100', '-INFINITY');
   const restored = { since: cluster.now, reported: [], longestLeaseMs: 0, confirmed: false };
   cluster.state = withDurable(cluster.state, { restored });
@@ -151,7 +151,7 @@ test('after a restore no score counts before the primary has judged the others a
   const isAble = () =>
     statusOf(cluster.state, cluster.now).groups.db?.candidates.find(({ node }) => node === 'bob')?.eligible;
   equal(isAble(), false);
-  cluster.says('alice', 'promoted', [], { monitored: cluster.stamp.life });
+  cluster.reportRole('alice', 'promoted', [], { monitored: cluster.stamp.life });
   cluster.runFor(SOON_MS);
   equal(isAble(), true);
 });
@@ -160,7 +160,7 @@ test('without any reported role, as in a forecast, the group is placed by the ot
   equal(new Replicated().owner, 'alice');
 });
 
-test('an agent that cannot promote is told neither the instances nor the promotion, and is not granted the group', () => {
+test('an agent that cannot promote is sent neither the instances nor the promotion, and is not granted the group', () => {
   const cluster = new ClusterWithAgents(document());
   for (const agent of cluster.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE] };
   cluster.runFor(SOON_MS);
@@ -221,7 +221,7 @@ test('a plan says that a rename of the instances interrupts the primary, and tha
   match(planned({ pg: instances({ params: { pgport: '1' } }), db: promotes('pg') })?.detail ?? '', /bob, carol, alice/);
 });
 
-test('a plan says that a `promote` that moves to another group does not run on', () => {
+test('a plan says that a `promote` that moves to another group is interrupted', () => {
   const { state } = running('100', '-INFINITY');
   const record = { ...state.durable.nodes.alice, abilities: [...state.durable.nodes.alice.abilities, PASSES_THINGS] };
   const other = { resources: [declare({ type: 'vip', address: '192.0.2.99/24' })] };

@@ -1,4 +1,4 @@
-/** When a rolling change may take down the primary, and when it, a drain or a document may take down an instance whose data is only in memory. */
+/** When a rollout may stop the primary, and when a rollout, drain or document may stop an in-memory instance. */
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
@@ -53,11 +53,11 @@ export function scoreDeadline({ everywhere, roles }: GroupRecord): number | unde
 
 /** True if the instance has data only in its memory, and there is no primary from which it would get that back. */
 export function hasLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
-  return mayHaveLastCopy(state, database, node, now) && isRunning(state, database, node, now);
+  return mayHaveLastReplica(state, database, node, now) && isRunning(state, database, node, now);
 }
 
-/** By its last report, so also of a node that is lost. */
-function mayHaveLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
+/** Uses the node's last report, so it also applies to a lost node. */
+function mayHaveLastReplica(state: ClusterState, database: Database, node: string, now: number): boolean {
   const { roles } = database;
   const primary = primaryOf(roles);
   if (primary !== undefined && isRunning(state, database, primary, now)) return false;
@@ -87,7 +87,7 @@ export function lastCopyAmong(
     return probe === undefined || compareCopies(probe.copy, members[node]?.probe?.copy) === 'newest';
   };
   return leaving.find(
-    (node) => mayHaveLastCopy(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
+    (node) => mayHaveLastReplica(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
   );
 }
 

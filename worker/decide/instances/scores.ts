@@ -1,4 +1,4 @@
-/** The rules of placement for a group that promotes. That the instance runs on the node is the group's implied `with`. */
+/** Placement rules for a group that promotes. Its implied `with` ensures that the instance runs on the node. */
 
 import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
@@ -19,7 +19,7 @@ const HIGHEST_SCORE = 900;
 
 const NONE: readonly Reason[] = [];
 
-/** Most groups have none, and every node is judged for every group. */
+/** Cached: most groups have none, and every node is evaluated for every group. */
 const promotionsOf = computedOnce((config: GroupConfig) =>
   config.resources.filter((one): one is DeclarationOf<'promote'> => one.type === 'promote'),
 );
@@ -45,8 +45,8 @@ export function objectionsByScore(
     const against = (detail: string): Reason[] => [refuses('not-promotable', id, detail)];
     const other = promotedAlready(state, promoter, database, node);
     if (other !== undefined) return against(`the instance on ${other} is promoted already`);
-    const objection = objectionToPromotion({ state, promoter, database, node, now });
-    if (objection === undefined) return [];
+    const violation = objectionToPromotion({ state, promoter, database, node, now });
+    if (violation === undefined) return [];
     const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
     const isRemoved = (one: string) => state.durable.nodes[one]?.removed !== false;
     const drained = config.on.filter((one) => !isRemoved(one) && state.durable.nodes[one]?.mode === 'standby');
@@ -55,7 +55,7 @@ export function objectionsByScore(
     const removed = copies.filter(isRemoved);
     const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
     return against(
-      objectionText(objection, {
+      objectionText(violation, {
         promoter: promoter.name,
         on: config.on,
         removed,
@@ -69,13 +69,13 @@ export function objectionsByScore(
   });
 }
 
-/** True if the primary has gone during a move whose target cannot be promoted. The move would keep out other nodes, and a person's own command. */
+/** True if the primary is gone and a move's target cannot be promoted. The move would block nodes and operators. */
 export function isTargetUnfit(state: ClusterState, promoter: GroupRecord, now: number): boolean {
   const { target } = promoter;
   return target !== null && target.acceptsLoss !== true && unfitness(state, promoter, target.node, now) !== undefined;
 }
 
-/** Why the node cannot take a group that has no owner, where that does not pass by itself. */
+/** The lasting reason, if any, why the node cannot take a group that has no owner. */
 export function unfitness(
   state: ClusterState,
   promoter: GroupRecord,
@@ -85,10 +85,10 @@ export function unfitness(
   if (currentOwner(state, promoter, now) !== undefined) return undefined;
   return databasesOf(state, promoter.name)
     .map((database) => objectionToPromotion({ state, promoter, database, node, now }))
-    .find((objection) => objection !== undefined && isLasting(objection));
+    .find((violation) => violation !== undefined && isLasting(violation));
 }
 
-/** Before the first grant no guard ends an instance that another cluster manager has promoted. Later such a one is a stray. */
+/** Before the first grant, no guard stops an instance that another cluster manager promoted. Later it is an orphan. */
 function promotedAlready(
   { durable }: ClusterState,
   { lease }: GroupRecord,
@@ -103,8 +103,8 @@ function promotedAlready(
 }
 
 /**
- * Speaks for the best of the nodes that could take over: by their positions when the lease has expired, then by their scores. The owner is not outranked
- * by them, nor is the target of a move.
+ * Favours the best successor: by position once the lease has expired, then by promotion score. This never outranks the
+ * owner or the target of a move.
  */
 export function inFavourByScore(
   state: ClusterState,

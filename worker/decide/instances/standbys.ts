@@ -1,6 +1,6 @@
 /**
- * Which standbys are current. A standby loses that standing only by evidence from a time in which the primary was healthy: when the primary fails, every
- * link goes down and every standby stays what it was.
+ * Which standbys are current. Only evidence from a time when the primary was healthy makes a standby stale: when the
+ * primary fails, every link goes down and every standby keeps its status.
  */
 import { REPLICATION_PROBE_MS, STANDBY_CONNECT_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
 import { timingOf } from '../leases/lease.ts';
@@ -64,7 +64,7 @@ export function withPromotionOnDisk(state: ClusterState, instances: GroupRecord,
   return until - since < STANDBY_CONNECT_MS ? roles : withPromotion(roles, { isOnDisk: true });
 }
 
-/** Records which nodes were removed or dropped by the document, and whether a primary has gone on without them. */
+/** Records which nodes were removed or dropped by the document, and whether a primary has continued without them. */
 export function withDropped(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
   const { on = [] } = state.durable.config?.groups[instances.name] ?? {};
   const primary = primaryOf(before);
@@ -87,7 +87,7 @@ function lastHealthyAt(state: ClusterState, instances: GroupRecord, roles: Roles
 
 const markAgeMs = ({ since, until, mark }: Healthy) => until - (mark?.at ?? since - STANDBY_LAG_MS);
 
-/** True if the primary has gone on for so long without a successful probe that no lag would be noticed. */
+/** True if the primary has run for so long without a successful probe that no lag would be noticed. */
 const isUnobserved = (healthy: Healthy) => markAgeMs(healthy) > STANDBY_CONNECT_MS;
 
 /** A standby that was not synchronous at the last successful probe may have confirmed writes alone since. */
@@ -106,7 +106,7 @@ function withLateMembers(before: Roles): Roles {
     .reduce((roles, [node]) => withMember(roles, node, { standing: 'unconfirmed' }), before);
 }
 
-/** When the coordinator was away, it learns only after the primary's failure that a standby had stopped replicating before it. */
+/** After an outage, the coordinator may learn only after the primary's failure that a standby had stalled earlier. */
 function withLateEvidence(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
   const { writer } = before;
   const healthy = writer === undefined ? undefined : healthOf(state, instances, writer);
@@ -120,7 +120,7 @@ function withLateEvidence(state: ClusterState, instances: GroupRecord, before: R
   }, before);
 }
 
-/** True while an obstacle, such as a link that is down, is about to take the group from the primary. No client reaches it meanwhile. */
+/** True while a blocker, such as a down link, is about to move the group off the primary, which no client reaches. */
 function isCutOff(state: ClusterState, instances: GroupRecord, primary: string): boolean {
   const promoter = promoterOf(state, instances.name)?.name;
   const conditions = promoter === undefined ? [] : conditionsOf(state, primary, promoter);
@@ -145,13 +145,13 @@ function replicates(standby: Standby, healthy: Healthy): boolean {
   const { state, instances, node, member } = standby;
   const probed = probedOn(state, instances, node);
   if (probed?.sample?.link !== 'up' || member.role === 'stopped') return false;
-  // the primary may have written on since its last report
+  // the primary may have taken more writes since its last report
   const apartMs = Math.abs(probed.at - probed.agoMs - healthy.until);
   const isMarkRecent = markAgeMs(healthy) <= STANDBY_LAG_MS + 2 * REPLICATION_PROBE_MS;
   return apartMs <= reportedWithinMs(state) && isMarkRecent && hasMark(standby, probed, healthy);
 }
 
-/** How old the newest probe of a node that reports may be. */
+/** The maximum age of a reporting node's latest probe. */
 const reportedWithinMs = (state: ClusterState) => timingOf(state).renewMs + 2 * REPLICATION_PROBE_MS;
 
 function isStale(standby: Standby, healthy: Healthy, now: number): boolean {
@@ -160,17 +160,17 @@ function isStale(standby: Standby, healthy: Healthy, now: number): boolean {
   const graceMs = isConnecting ? STANDBY_CONNECT_MS : STANDBY_LAG_MS;
   const startedAt = state.volatile.nodes[node]?.instances?.[instances.name]?.since ?? 0;
   if (isConnecting && now - Math.max(startedAt, healthy.since) < graceMs) return false;
-  /** Was the primary healthy for the whole grace period within this time? */
+  /** True if the primary was healthy for a whole grace period within this interval. */
   const lasted = (from: number, to: number) => Math.min(to, healthy.until) - Math.max(from, healthy.since) >= graceMs;
   const probed = probedOn(state, instances, node);
   if (probed === undefined) {
-    const unheardSince = state.durable.nodes[node]?.lost === false ? state.volatile.startedAt : 0;
-    return lasted(unheardSince + timingOf(state).renewMs, now);
+    const silentSince = state.durable.nodes[node]?.lost === false ? state.volatile.startedAt : 0;
+    return lasted(silentSince + timingOf(state).renewMs, now);
   }
   const probedAt = probed.at - probed.agoMs;
   if (lasted(probedAt + timingOf(state).renewMs, now)) return true;
   if (probed.downMs !== undefined) return lasted(probedAt - probed.downMs, member.role === 'stopped' ? now : probedAt);
-  // its agent has just started, or its instance: the next probe will show
+  // the agent or the instance has just started; the next probe decides
   if (probed.sample === undefined) return false;
   // a link stays `up` for a minute after its cable is pulled
   const isLate = healthy.mark !== undefined && probedAt - healthy.mark.at >= STANDBY_LAG_MS - REPLICATION_PROBE_MS;

@@ -1,9 +1,9 @@
 /**
  * Stores the roles and attributes of promotable instances, as their nodes report them.
  *
- * An agent that writes about another node waits until that is stored here. So a primary cannot go on without a standby before the standby's score says
- * so, and the stored score is never too old. Two more rules keep it so: only the owner of the lease writes about others, and an instance cannot raise its
- * own score by a view from before the last such write.
+ * An agent that writes about another node waits until the write is stored. So a primary cannot continue without a
+ * standby before that standby's stored score shows it. Two more rules keep scores current: only the lease owner writes
+ * about other nodes, and an instance cannot raise its own score from a view older than the last such write.
  */
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { inTurn } from '../../../schemas/in-turn.ts';
@@ -69,8 +69,8 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
     // mutant: promotion/old-view
     const isAllowed = isFree || (write.node === node ? !raisesBlindly(roles, write, score) : lease === null);
     const written = isAllowed ? withAttribute(roles, node, write, score, state) : undefined;
-    const dealt = { ...member, stored: write.number, ...(written === undefined ? { refused: write.number } : {}) };
-    roles = { ...(written ?? roles), members: { ...roles.members, [node]: dealt } };
+    const processed = { ...member, stored: write.number, ...(written === undefined ? { refused: write.number } : {}) };
+    roles = { ...(written ?? roles), members: { ...roles.members, [node]: processed } };
   }
   roles = withPromotionReported(roles, {
     node,
@@ -102,7 +102,7 @@ function raisesBlindly({ life, judgedAt }: Roles, { node, name, value, seen }: A
   return seen?.life !== life || seen.version < (judgedAt[node ?? ''] ?? 0);
 }
 
-/** @returns undefined: there is no room for it. */
+/** @returns undefined if the attributes would exceed their size limit. */
 function withAttribute(
   roles: Roles,
   by: string,
@@ -115,7 +115,7 @@ function withAttribute(
   if (!fitAttributes(attributes)) return undefined;
   if (node === null || node === by || durable.nodes[node] === undefined) return { ...roles, attributes };
   const judged = { ...roles, attributes, judgedAt: { ...roles.judgedAt, [node]: roles.version + 1 } };
-  // the agent goes on without a standby, or takes it back, between two probes
+  // the agent drops or readmits a standby between two probes
   const flips = name === score && allowsPromotion(value) !== allowsPromotion(attributeOf(roles, node, score));
   return flips ? withoutSynchronous(judged, node) : judged;
 }

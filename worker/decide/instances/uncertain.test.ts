@@ -65,7 +65,7 @@ for (const isJournaled of [true, false])
       return deepEqual(cluster.history, ['alice bob bob', 0]);
     }
     assertNeedsPerson(cluster, 'bob');
-    match(cluster.summary(), /not shown to have all that the copy on carol has/);
+    match(cluster.summary(), /may lack writes that the replica on carol has/);
   });
 
 for (const [what, file, seconds, isNewest] of [
@@ -127,7 +127,7 @@ for (const isJustDropped of [true, false])
     cluster.runSeconds(FAILOVER_SECONDS);
     if (!isJustDropped) cluster.crashAndReboot('alice', 0.1);
     cluster.runSeconds(FAILOVER_SECONDS);
-    if (isJustDropped) match(cluster.move('alice'), /copy on bob has; to keep them, add bob to `on`/);
+    if (isJustDropped) match(cluster.move('alice'), /replica on bob has; to keep them, add bob to `on`/);
     else {
       cluster.move('alice');
       cluster.untilPromotions(2);

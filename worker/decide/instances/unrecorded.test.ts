@@ -5,7 +5,7 @@ import { withGroup } from '../model/records.ts';
 import { ClusterWithDatabase } from '../testing/database.ts';
 import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
 
-test('where no promotion is on record, copies of different timelines are left to a person', () => {
+test('where no promotion is on record, copies of different timelines are left to an operator', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'crash' });
   cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
   cluster.finish();

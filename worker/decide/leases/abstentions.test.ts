@@ -1,4 +1,4 @@
-/** A3, A5: what the coordinator makes of nodes that abstain. */
+/** A3, A5: how the coordinator handles nodes that abstain. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { successor } from '../../../messages/takeover.ts';
@@ -11,7 +11,7 @@ import { promised } from '../testing/forecast.ts';
 
 const abilities = [ABSTAINS];
 
-/** The coordinator was away; alice, which had the group, does not report any more, and bob has written down that it keeps out. */
+/** After a coordinator outage, the owner alice no longer reports, and bob has recorded an abstention. */
 function afterOutage(on = ['alice', 'bob']) {
   const cluster = promised(true, config({ db: on }));
   const { owner, incarnation, epoch } = cluster.lease();
@@ -25,9 +25,9 @@ function afterOutage(on = ['alice', 'bob']) {
 }
 
 describe('a node that abstains from the lease of a lost owner', () => {
-  test('is told that this coordinator says when that is over, and not that it is', () => {
-    const { told } = afterOutage();
-    deepEqual([told().frees, told().over], [true, undefined]);
+  test('receives `frees`, but no `over` yet', () => {
+    const { told: fields } = afterOutage();
+    deepEqual([fields().frees, fields().over], [true, undefined]);
   });
 
   test('is not granted the group, and status says for whom it waits and what to do', () => {
@@ -36,16 +36,16 @@ describe('a node that abstains from the lease of a lost owner', () => {
     equal(state, 'waiting');
     match(
       reason ?? '',
-      /bob keeps out, as alice may run it alone.*boot alice, or, if it is off, `holdfast confirm-dead alice`/,
+      /bob keeps out, as alice may be running it alone.*boot alice, or, if it is off, `holdfast confirm-dead alice`/,
     );
     equal(cluster.report('bob', { abilities, abstained }).observed[0]?.claim, 'never');
   });
 
   test('is free when an operator confirms that the owner is dead', () => {
-    const { cluster, abstained, told } = afterOutage();
+    const { cluster, abstained, told: fields } = afterOutage();
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     deepEqual(
-      told().over,
+      fields().over,
       abstained.map(({ group, incarnation }) => ({ group, incarnation })),
     );
   });
@@ -55,57 +55,57 @@ describe('a node that abstains from the lease of a lost owner', () => {
     ['alice-1', false],
   ] as const)
     test(`is ${isFree ? '' : 'not '}freed by an old confirm-dead of alice-1 when ${incarnation} follows alice-2`, () => {
-      const { cluster, told } = afterOutage();
+      const { cluster, told: fields } = afterOutage();
       cluster.handle({ type: 'confirm-dead', node: 'alice' });
       cluster.report('alice', { incarnation: 'alice-2' });
       cluster.wait(10_000);
       // a group without the proof stands for a later lease of that incarnation
       cluster.state = withLease(cluster.state, cluster.group(), { provenDeadAt: null });
       equal(cluster.report('alice', { incarnation, quarantineMs: 60_000 }).problem, undefined);
-      equal(told().over !== undefined, isFree);
+      equal(fields().over !== undefined, isFree);
     });
 
   test('is not freed by a boot of an owner that has joined again, and status says so', () => {
-    const { cluster, told } = afterOutage();
+    const { cluster, told: fields } = afterOutage();
     cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' });
     cluster.report('alice', { incarnation: 'alice-2' });
-    equal(told().over, undefined);
+    equal(fields().over, undefined);
     match(
       statusOf(cluster.state, cluster.now).groups.db?.reason ?? '',
       /has joined again: if the machine that ran the group is off or has rebooted, `holdfast confirm-dead alice`/,
     );
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
-    equal(told().over?.length, 1);
+    equal(fields().over?.length, 1);
   });
 
-  test('is free when the owner of a later epoch is dead, unless that one never said that it had begun', () => {
+  test('is free when the owner of a later epoch is dead, unless that one never confirmed it', () => {
     for (const begins of [true, false]) {
-      const { cluster, told } = afterOutage(['alice', 'bob', 'carol']);
+      const { cluster, told: fields } = afterOutage(['alice', 'bob', 'carol']);
       for (let second = 0; second < 6; second++) cluster.wait(1_000, ['carol']);
       const [grant] = cluster.claim('carol').grants;
       equal(grant?.epoch, 2);
       if (begins) cluster.renew('carol', 2);
       cluster.wait(10_000);
       cluster.handle({ type: 'confirm-dead', node: 'carol' });
-      equal(told().over?.length, begins ? 1 : undefined);
+      equal(fields().over?.length, begins ? 1 : undefined);
     }
   });
 
-  test('is free when the owner’s machine reports anew, and its quarantine is over', () => {
-    const { cluster, told } = afterOutage();
+  test('is free when the owner’s machine reports as a new incarnation, and its quarantine is over', () => {
+    const { cluster, told: fields } = afterOutage();
     cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, quarantineMs: 2_000 });
-    equal(told().over, undefined);
+    equal(fields().over, undefined);
     cluster.wait(2_001, ['bob', 'alice']);
-    equal(told().over?.length, 1);
+    equal(fields().over?.length, 1);
   });
 
   test('is not freed by a late report of an earlier incarnation, which lacks the epoch', () => {
-    const { cluster, told } = afterOutage();
+    const { cluster, told: fields } = afterOutage();
     equal(cluster.report('alice', { incarnation: 'alice-0', epochs: {} }).problem, undefined);
-    equal(told().over, undefined);
+    equal(fields().over, undefined);
   });
 
-  test('is not free while something of the group is left there, whatever people call that group by now', () => {
+  test('is not free while the owner has an orphan of the group, even after a rename', () => {
     const { cluster, abstained } = afterOutage();
     const { db } = cluster.state.durable.groups;
     const named = config({ shop: ['alice', 'bob'] });
@@ -120,45 +120,45 @@ describe('a node that abstains from the lease of a lost owner', () => {
   });
 
   test('is free when the owner has released it', () => {
-    const { cluster, abstained, told } = afterOutage();
+    const { cluster, abstained, told: fields } = afterOutage();
     const [{ epoch }] = abstained;
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });
-    equal(told().over?.length, 1);
+    equal(fields().over?.length, 1);
   });
 
-  test('is free when the owner, asked about a lease that it does not name any more, says that it is over', () => {
-    const { cluster, abstained, told } = afterOutage();
+  test('is free when the owner confirms on request that an unreported lease has ended', () => {
+    const { cluster, abstained, told: fields } = afterOutage();
     const lease = { group: 'db', epoch: abstained[0].epoch };
     const leases = [{ ...lease, voters: 1 }];
     equal(cluster.report('alice', { abilities, leases }).awaited, undefined);
     equal(cluster.report('alice').awaited, undefined, 'an agent that cannot answer');
     deepEqual(cluster.report('alice', { abilities }).awaited, [lease]);
-    equal(told().over, undefined, 'a report without the lease may be older than its grant');
+    equal(fields().over, undefined, 'a report without the lease may be older than its grant');
     equal(cluster.report('alice', { abilities, letGo: [lease] }).awaited, undefined);
     cluster.report('alice', { abilities });
-    equal(told().over?.length, 1);
+    equal(fields().over?.length, 1);
   });
 
-  test('is not free by the word of another node, or about another lease', () => {
-    const { cluster, abstained, told } = afterOutage();
+  test('is not freed by a confirmation from another node, or for another lease', () => {
+    const { cluster, abstained, told: fields } = afterOutage();
     const [{ epoch }] = abstained;
     const later = abstained.map((one) => ({ ...one, epoch: epoch + 1 }));
     cluster.report('carol', { abilities, letGo: [{ group: 'db', epoch }] });
     cluster.report('alice', { abilities, letGo: [{ group: 'web', epoch }] });
-    equal(told().over, undefined);
+    equal(fields().over, undefined);
     cluster.report('alice', { abilities, letGo: [{ group: 'db', epoch }] });
     equal(cluster.report('bob', { abilities, abstained: later }).over, undefined);
   });
 
   test('is freed by the owner when the group was removed and added again meanwhile', () => {
-    const { cluster, abstained, told } = afterOutage();
+    const { cluster, abstained, told: fields } = afterOutage();
     const lease = { group: 'db', epoch: abstained[0].epoch };
     cluster.report('alice', { releases: [lease] });
     cluster.handle({ type: 'apply', config: config({}) });
     cluster.handle({ type: 'apply', config: config({ db: ['alice', 'bob'] }) });
     equal(cluster.group().lease, null);
     cluster.report('alice', { abilities, letGo: cluster.report('alice', { abilities }).awaited });
-    equal(told().over?.length, 1);
+    equal(fields().over?.length, 1);
   });
 });
 
@@ -216,7 +216,7 @@ describe('an abstention from a lease that the data does not know', () => {
     return { cluster, alice, over: () => cluster.report('bob', { abilities, abstained }).over };
   }
 
-  test('ends when the machine that has the epoch on its disk has started anew', () => {
+  test('ends when the machine that has the epoch on its disk has restarted', () => {
     deepEqual(afterStart({ db: 1 }).over(), [{ group: 'db', incarnation: 'alice-1' }]);
   });
 
@@ -230,21 +230,21 @@ describe('an abstention from a lease that the data does not know', () => {
 });
 
 describe('an expired lease whose owner reports without it', () => {
-  function removedWhileCutOff(told) {
+  function removedWhileCutOff(fields) {
     const cluster = TestCluster.running('alice', config({ db: ['alice'] }));
     cluster.handle({ type: 'apply', config: config({}) });
-    equal(cluster.report('alice', told).awaited, undefined, 'not while it may be a grant on its way');
+    equal(cluster.report('alice', fields).awaited, undefined, 'not while it may be a grant on its way');
     cluster.tickAfter(2 * TAKEOVER_MS);
-    const { awaited } = cluster.report('alice', told);
+    const { awaited } = cluster.report('alice', fields);
     return { cluster, awaited, reason: statusOf(cluster.state, cluster.now).groups.db.reason };
   }
 
   test('is asked about, and its release ends a removed group', () => {
-    const told = { abilities: [ABSTAINS, RELEASES_ON_REQUEST] };
-    const { cluster, awaited, reason } = removedWhileCutOff(told);
+    const fields = { abilities: [ABSTAINS, RELEASES_ON_REQUEST] };
+    const { cluster, awaited, reason } = removedWhileCutOff(fields);
     deepEqual(awaited, [{ group: 'db', epoch: 1 }]);
     equal(reason, 'removed from the configuration; alice has not released it yet');
-    cluster.report('alice', { ...told, releases: [{ group: 'db', epoch: 1, forced: true }] });
+    cluster.report('alice', { ...fields, releases: [{ group: 'db', epoch: 1, forced: true }] });
     deepEqual(cluster.state.durable.groups, {});
   });
 

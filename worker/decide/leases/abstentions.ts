@@ -1,6 +1,6 @@
 /**
- * Abstentions (A3, A5): a node that could not reach the coordinator has written down that it keeps out of a lease, so its owner may have run the group without any
- * other voter since. The node may take the group when that incarnation of the owner is known to be over.
+ * Abstentions (A3, A5). A node that could not reach the coordinator has recorded that it will not take over a lease, so
+ * the owner may run the group alone. The node may take over once that incarnation is known to have ended.
  */
 
 import { refuses } from '../../../messages/refusals.ts';
@@ -19,37 +19,41 @@ import { liveNode, ownerReports } from './liveness.ts';
 
 type Abstained = NonNullable<Report['abstained']>[number];
 
-/** What all nodes say. Every node is judged for every group. */
+/** The abstentions of all nodes. Cached, because every node is evaluated for every group. */
 const abstentionsOf = computedOnce((nodes: ClusterState['volatile']['nodes']) =>
   Object.entries(nodes).flatMap(([by, { ended, abstained = [] }]) =>
-    ended === null ? abstained.map((told) => ({ ...told, by })) : [],
+    ended === null ? abstained.map((abstention) => ({ ...abstention, by })) : [],
   ),
 );
 
-/** A5. @param group that has the lease now; undefined: none has, and `told` has the name of the lease. */
-function isOver(state: ClusterState, group: GroupRecord | undefined, told: Abstained, now: number): boolean {
-  const { owner, incarnation, epoch } = told;
+/** A5. @param group the lease's current group; undefined if there is none, and `abstention` has the lease name. */
+function isOver(state: ClusterState, group: GroupRecord | undefined, abstention: Abstained, now: number): boolean {
+  const { owner, incarnation, epoch } = abstention;
   if (isDeclaredDead(state.durable.nodes[owner], incarnation)) return true;
   if (liveNode(state, owner)?.deadPredecessors?.includes(incarnation) === true) return true;
-  const name = group === undefined ? told.group : leaseName(group);
-  if (isLetGo(state, name, told)) return true;
-  // another machine may have joined under the owner's name; the same one has the epoch on its disk
+  const name = group === undefined ? abstention.group : leaseName(group);
+  if (isConfirmedEnded(state, name, abstention)) return true;
+  // another machine may have joined under the owner's name; only the original has the epoch on disk
   const hasEpoch = (liveNode(state, owner)?.epochs?.[name] ?? 0) >= epoch;
-  // that the data has no such lease proves nothing: it may be older than the lease (C7)
+  // a missing lease proves nothing: the data may be older than the lease (C7)
   if (group === undefined || group.lease === null)
-    return hasEpoch && isReplaced(state, group?.name ?? told.group, told, now);
+    return hasEpoch && isReplaced(state, group?.name ?? abstention.group, abstention, now);
   const { lease } = group;
   if (lease.released && lease.epoch >= epoch) return true;
-  // an owner of a later epoch ends it by its own ask, together with the promise
+  // the owner of a later epoch ends the abstention when it asks for a promise
   if (lease.provenDeadAt !== null && (lease.epoch === epoch || (lease.epoch > epoch && lease.confirmedAt !== null)))
     return true; // mutant: followed-confirmed
   // a late report of an earlier incarnation lacks the epoch too
   const isSameMachine = hasEpoch && (lease.incarnation !== incarnation || lease.barred[owner] === undefined);
-  return isSameMachine && isReplaced(state, group.name, told, now);
+  return isSameMachine && isReplaced(state, group.name, abstention, now);
 }
 
-/** Has this incarnation of the owner said that the lease is over? */
-function isLetGo({ volatile }: ClusterState, lease: string, { owner, incarnation, epoch }: Abstained): boolean {
+/** True if this incarnation of the owner has confirmed that the lease has ended. */
+function isConfirmedEnded(
+  { volatile }: ClusterState,
+  lease: string,
+  { owner, incarnation, epoch }: Abstained,
+): boolean {
   const live = volatile.nodes[owner];
   return live?.incarnation === incarnation && live.letGo?.some(isLease(lease, epoch)) === true;
 }
@@ -57,7 +61,7 @@ function isLetGo({ volatile }: ClusterState, lease: string, { owner, incarnation
 const isLease = (group: string, epoch: number) => (one: { readonly group: string; readonly epoch: number }) =>
   one.group === group && one.epoch === epoch; // mutant: let-go-of-that-epoch
 
-/** Does the owner's machine report as another incarnation, which has found nothing left of the group, and whose quarantine is over? */
+/** True if the owner reports as another incarnation that is past its quarantine and has no orphan of the group. */
 function isReplaced(state: ClusterState, group: string, { owner, incarnation }: Abstained, now: number): boolean {
   const live = liveNode(state, owner);
   // mutant: over-after-quarantine
@@ -65,22 +69,22 @@ function isReplaced(state: ClusterState, group: string, { owner, incarnation }: 
   return !live.leftovers.some((left) => left.group === group);
 }
 
-/** The abstentions from leases of this incarnation, one for each lease, by the names that nodes use. */
+/** The abstentions from this incarnation's leases: one per lease, with lease names. */
 function abstentionsFor({ durable, volatile }: ClusterState, { node, incarnation }: Report): Abstained[] {
-  const its = abstentionsOf(volatile.nodes)
-    .filter((told) => told.owner === node && told.incarnation === incarnation)
-    .map((told) => ({ ...told, group: asNodesSay(durable, told.group) }));
-  return [...new Map(its.map((told) => [`${told.group} ${told.epoch}`, told])).values()];
+  const own = abstentionsOf(volatile.nodes)
+    .filter((abstention) => abstention.owner === node && abstention.incarnation === incarnation)
+    .map((abstention) => ({ ...abstention, group: asNodesSay(durable, abstention.group) }));
+  return [...new Map(own.map((abstention) => [`${abstention.group} ${abstention.epoch}`, abstention])).values()];
 }
 
 /**
- * A5: asks an owner about leases that it does not name any more, while others still abstain from them. It could not give them back, or the record of that is
- * gone: with a removed group, or with a lost coordinator. O5: asks about its expired leases as well, whose release may have ended with an earlier agent.
- * @param report it names groups by their leases.
+ * A5: asks an owner about leases that it no longer reports while others still abstain from them. Either it could not
+ * release them, or the record was lost with a removed group or a lost coordinator.
+ * O5: also asks about its expired leases, whose release an earlier agent may have lost. `report` has lease names.
  */
 export function leasesAwaited(state: ClusterState, report: Report, now: number): Pick<Reply, 'awaited'> {
   const abstainedFrom = abstentionsFor(state, report).filter(
-    (told) => !isOver(state, groupOfLease(state.durable, told.group), told, now),
+    (abstention) => !isOver(state, groupOfLease(state.durable, abstention.group), abstention, now),
   );
   const expired = expiredLeases(state, report).filter(({ group, epoch }) => !abstainedFrom.some(isLease(group, epoch)));
   const awaited = [...abstainedFrom, ...expired]
@@ -98,53 +102,55 @@ function expiredLeases({ durable, volatile }: ClusterState, report: Report): { g
   });
 }
 
-/** Notes the owner's answer to `leasesAwaited`, for the leases from which somebody still abstains. */
+/** Records the owner's reply to `leasesAwaited`, for the leases from which a node still abstains. */
 export function onLetGo(state: ClusterState, report: Report): ClusterState {
   const live = state.volatile.nodes[report.node];
   if (report.letGo === undefined || live === undefined) return state;
-  const said = [...(live.letGo ?? []), ...report.letGo];
-  const letGo = abstentionsFor(state, report).flatMap(({ group, epoch }) => said.find(isLease(group, epoch)) ?? []);
+  const confirmed = [...(live.letGo ?? []), ...report.letGo];
+  const letGo = abstentionsFor(state, report).flatMap(
+    ({ group, epoch }) => confirmed.find(isLease(group, epoch)) ?? [],
+  );
   return withLive(state, report.node, { ...live, letGo });
 }
 
-/** Incarnations of a node that may run a group without those which say so, also where this data knows of no such lease. */
+/** The incarnations of `owner` from whose leases other nodes abstain, including unrecorded leases. */
 export function incarnationsAlone({ volatile }: ClusterState, owner: string): string[] {
-  const told = abstentionsOf(volatile.nodes).filter((one) => one.owner === owner);
-  return [...new Set(told.map(({ incarnation }) => incarnation))];
+  const abstentions = abstentionsOf(volatile.nodes).filter((one) => one.owner === owner);
+  return [...new Set(abstentions.map(({ incarnation }) => incarnation))];
 }
 
 /**
- * C7: lists the groups that a node may run alone by leases which this data does not know. Another machine must not take the node's name meanwhile: it
- * would pass for the owner's next incarnation, and free those that abstain.
+ * C7: the groups that a node may run alone under unrecorded leases. No other machine may take its name meanwhile: that
+ * would pass for the owner's next incarnation, and end the abstentions.
  */
 export function unknownLeasesOf(state: ClusterState, owner: string, now: number): string[] {
-  const told = abstentionsOf(state.volatile.nodes).filter((one) => {
+  const abstentions = abstentionsOf(state.volatile.nodes).filter((one) => {
     const group = state.durable.groups[one.group];
     return one.owner === owner && one.epoch > (group?.lease?.epoch ?? 0) && !isOver(state, group, one, now);
   });
-  return [...new Set(told.map(({ group }) => group))];
+  return [...new Set(abstentions.map(({ group }) => group))];
 }
 
-/** What the node is told of its abstentions. It names groups by their leases. */
+/** The node's abstentions that have ended, for the reply. The report has lease names. */
 export function abstentionsOver(state: ClusterState, { abstained = [] }: Report, now: number): Pick<Reply, 'over'> {
   const over = abstained
-    .filter((told) => isOver(state, groupOfLease(state.durable, told.group), told, now))
+    .filter((abstention) => isOver(state, groupOfLease(state.durable, abstention.group), abstention, now))
     .map(({ group, incarnation }) => ({ group, incarnation }));
   return over.length === 0 ? {} : { over };
 }
 
 type Abstaining = Pick<NodeLive, 'abstained' | 'abstainedAt'>;
 
-/** @returns the old values where the node says the same, so that nothing counts as changed. */
+/** @returns the old values if the report repeats them, so that no change is detected. */
 export function abstentionsAfter(before: Abstaining | undefined, { abstained }: Abstaining, now: number): Abstaining {
   if (isEqual(before?.abstained, abstained)) return { abstained: before?.abstained, abstainedAt: before?.abstainedAt };
   return { abstained, abstainedAt: abstained === undefined ? undefined : now };
 }
 
-/** A3: nodes that abstain from a lease of the group, and so could not take over from its owner before it has reached them (A4, A5). */
+/** A3: the nodes that abstain from a lease of the group. They cannot take over until that ends (A4, A5). */
 export function abstainingNodes(state: ClusterState, group: GroupRecord, now: number): string[] {
   return abstentionsOf(state.volatile.nodes)
-    .filter((told) => told.group === group.name && !isOver(state, group, told, now))
+    .filter((abstention) => abstention.group === group.name && !isOver(state, group, abstention, now))
     .map(({ by }) => by);
 }
 
@@ -155,27 +161,27 @@ export function objectionByAbstention(
   node: string,
   now: number,
 ): Reason | undefined {
-  const told = abstentionsOf(state.volatile.nodes).find(
-    // C7: a lease that this data does not know keeps everybody out
+  const abstention = abstentionsOf(state.volatile.nodes).find(
+    // C7: an unrecorded lease blocks every node
     (one) =>
       one.group === group.name &&
       (one.by === node || one.epoch > (group.lease?.epoch ?? 0)) &&
       !isOver(state, group, one, now),
   );
-  if (told === undefined) return undefined;
+  if (abstention === undefined) return undefined;
   if (group.lease !== null && ownerReports(state, group.lease, now)) return undefined;
-  const { owner } = told;
-  const detail = `${owner} may run it alone since the coordinator was away`;
+  const { owner } = abstention;
+  const detail = `${owner} may be running it alone since a coordinator outage`;
   // a boot of the machine that is known to be the owner's would have ended the abstention
   const isRejoined =
-    (isReplaced(state, group.name, told, now) && liveNode(state, owner)?.epochs !== undefined) ||
-    (group.lease?.incarnation === told.incarnation && group.lease.barred[owner] !== undefined);
+    (isReplaced(state, group.name, abstention, now) && liveNode(state, owner)?.epochs !== undefined) ||
+    (group.lease?.incarnation === abstention.incarnation && group.lease.barred[owner] !== undefined);
   return { ...refuses(isRejoined ? 'abstains-rejoined' : 'abstains', group.name, detail), abstains: owner };
 }
 
 /**
- * Notes that an owner which does not report may have written replicated data without these nodes, until it says itself which of its peers have everything.
- * Placement needs that after the abstention is over.
+ * Records that a silent owner may have written replicated data without these nodes, until it reports which peers are up
+ * to date. Placement needs this after the abstention has ended.
  */
 export function onAbstained(before: ClusterState, report: Report, now: number): ClusterState {
   let state = before;
@@ -191,8 +197,8 @@ export function onAbstained(before: ClusterState, report: Report, now: number): 
 }
 
 /**
- * An owner that went on says with its first report what has changed of its copies. One that has started anew does when it has probed them, which may be
- * before the abstention is reported.
+ * An owner that kept running sends its replica changes with its first report. A restarted owner sends them after its
+ * probe, which may be before the abstention is reported.
  */
 function endAlone(before: ClusterState, { node, incarnation }: Report): ClusterState {
   const hasCopies = before.volatile.nodes[node]?.hasReportedCopies === true;

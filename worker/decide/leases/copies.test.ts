@@ -58,7 +58,7 @@ function running(): TestCluster {
   return cluster;
 }
 
-/** Alice dies; bob notices that he has lost her. */
+/** Alice dies; bob notices that the connection is lost. */
 function aliceDies(cluster: TestCluster, differs: Partial<Copy> = {}): void {
   cluster.wait(TAKEOVER_MS + 10, ['bob', 'carol']);
   cluster.report('bob', { copies: [copy('bob', [lost('alice')], differs)] });
@@ -73,7 +73,7 @@ const against = (cluster: TestCluster, node: string): Reason[] => {
 const rules = (cluster: TestCluster, node: string) => against(cluster, node).map(({ rule }) => rule);
 
 describe('a group is granted where its data is complete', () => {
-  it('and nowhere before the node has told of it', () => {
+  it('and nowhere before the node has reported its replica', () => {
     const cluster = new TestCluster(withDrbd());
     deepEqual(rules(cluster, 'alice'), ['copy-unknown']);
     equal(cluster.claim('alice').grants.length, 0);
@@ -100,11 +100,11 @@ describe('a group is granted where its data is complete', () => {
     }
   });
 
-  it('and nobody is told to force a disk that was catching up with one that is gone', () => {
+  it('without advice to force a disk that was resyncing from a lost peer', () => {
     const cluster = running();
     aliceDies(cluster, { disk: 'Inconsistent' });
     const detail = cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'o1' }).refused?.detail ?? '';
-    match(detail, /it was being synchronised, and goes on when alice is back, which wrote last/);
+    match(detail, /its resync resumes when alice, the last Primary, is back/);
     doesNotMatch(detail, /--force/);
   });
 
@@ -253,7 +253,7 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'alice'), []);
   });
 
-  it('counts who is about to be Primary as the one that wrote last', () => {
+  it('counts a promoting node as the last writer', () => {
     const cluster = running();
     aliceDies(cluster);
     const epoch = cluster.claim('bob').grants[0]?.epoch ?? 0;
@@ -262,13 +262,13 @@ describe('a group is granted where its data is complete', () => {
     deepEqual(rules(cluster, 'alice'), ['copy-behind']);
   });
 
-  it('does not take the word of a node without the lease for that of the Primary', () => {
+  it('does not accept a node without the lease as the Primary', () => {
     const cluster = running();
     cluster.report('bob', { copies: [copy('bob', [lost('alice')], { role: 'Primary' })] });
     equal(cluster.group().writer, 'alice');
   });
 
-  it('where the copy is backed by another, of two that are equal otherwise', () => {
+  it('preferring, of two otherwise equal nodes, the replica with an up-to-date peer', () => {
     const cluster = new TestCluster(withDrbd(['alice', 'bob', 'carol']));
     cluster.report('alice', { copies: [copy('alice', [lost('bob'), lost('carol')])] });
     cluster.report('bob', { copies: [copy('bob', [lost('alice'), peer('carol')])] });
@@ -278,9 +278,9 @@ describe('a group is granted where its data is complete', () => {
       ranked.map(({ node }) => node),
       ['bob', 'carol', 'alice'],
     );
-    match(
-      ranked[0]?.reasons.map((reason) => reasonText(reason)).join('; ') ?? '',
-      /drbd-r0 is UpToDate here, 1 of its peers/,
+    deepEqual(
+      ranked[0]?.reasons.find(({ rule }) => rule === 'copy'),
+      { rule: 'copy', resource: 'drbd-r0', disk: 'UpToDate', replicas: 1, weight: 50 },
     );
   });
 
@@ -291,10 +291,10 @@ describe('a group is granted where its data is complete', () => {
   });
 });
 
-describe('newer writes are given up only in words', () => {
+describe('newer writes are discarded only on explicit request', () => {
   const forced = { type: 'move', group: 'db', to: 'bob', operation: 'o1', acceptsLoss: true } as const;
 
-  it('and never while somebody has the group', () => {
+  it('and never while the group has an owner', () => {
     const cluster = running();
     cluster.renew('alice', 1, { copies: [copy('alice', [lost('bob')], { role: 'Primary' })] });
     const { acceptsLoss: _unsaid, ...unforced } = forced;
@@ -303,13 +303,13 @@ describe('newer writes are given up only in words', () => {
     match(cluster.handle(forced).refused?.detail ?? '', /alice has db, and its copy is the newest/);
   });
 
-  it('then the node takes it, and is the one that wrote last', () => {
+  it('then the node takes the group and becomes the last writer', () => {
     const cluster = running();
     cluster.renew('alice', 1, { copies: [copy('alice', [lost('bob')], { role: 'Primary' })] });
     aliceDies(cluster);
     equal(cluster.claim('bob').grants.length, 0);
     equal(cluster.handle(forced).refused, undefined);
-    match(cluster.events.map(({ detail }) => detail).join('; '), /may be lost/);
+    deepEqual(cluster.eventParams('group.move-requested')?.acceptsLoss, true);
     const epoch = cluster.claim('bob').grants[0]?.epoch;
     equal(epoch, 2);
     cluster.renew('bob', 2, { copies: [copy('bob', [lost('alice')], { role: 'Primary' })] });
@@ -331,7 +331,7 @@ describe('a split brain', () => {
       ...differs,
     });
 
-  it('is told once, with both sides, and speaks against the side that is not served', () => {
+  it('emits one event with both sides, and rules out the side that is not served', () => {
     const cluster = running();
     cluster.report('bob', { copies: [apart('bob', 'alice', 'B000000000000001')] });
     deepEqual(
@@ -340,10 +340,12 @@ describe('a split brain', () => {
     );
     cluster.renew('alice', 1, { copies: [apart('alice', 'bob', 'C000000000000001', { role: 'Primary' })] });
     const event = cluster.events.find(({ kind }) => kind === 'copy.split-brain');
+    equal(event?.params?.name, 'r0');
     match(
-      event?.detail ?? '',
-      /alice is Primary, UpToDate, generation C0+1:A0+, 64 KiB written.*; bob is Secondary, UpToDate, was Primary when it last wrote, generation B0+1:A0+.*resolve-split-brain r0/,
+      String(event?.params?.sides),
+      /alice is Primary, UpToDate, generation C0+1:A0+, 64 KiB written.*; bob is Secondary, UpToDate, was Primary when it last wrote, generation B0+1:A0+/,
     );
+    match(event?.detail ?? '', /resolve-split-brain r0/);
     deepEqual(rules(cluster, 'bob'), ['split-brain']);
     cluster.renew('alice', 1, {
       copies: [apart('alice', 'bob', 'C000000000000001', { role: 'Primary', disk: 'Failed' })],
@@ -351,7 +353,7 @@ describe('a split brain', () => {
     equal(cluster.eventKinds.includes('copy.split-brain'), false, 'once');
   });
 
-  it('is none when one side has only gone on', () => {
+  it('is not reported when one side is merely ahead', () => {
     const cluster = running();
     cluster.report('bob', { copies: [apart('bob', 'alice', ancestor)] });
     cluster.renew('alice', 1, { copies: [apart('alice', 'bob', 'C000000000000001', { role: 'Primary' })] });
@@ -369,18 +371,23 @@ describe('a split brain', () => {
   });
 });
 
-it('what becomes of a copy is told as it changes', () => {
+it('each change of the disk state of a replica emits an event', () => {
   const cluster = running();
   cluster.report('bob', { copies: [copy('bob', [peer('alice')], { disk: 'Inconsistent' })] });
   deepEqual(cluster.eventKinds, ['copy.behind']);
-  match(cluster.events[0]?.detail ?? '', /r0 is Inconsistent, it was UpToDate; peers: halice Connected, UpToDate/);
+  deepEqual(cluster.eventParams('copy.behind'), {
+    name: 'r0',
+    disk: 'Inconsistent',
+    was: 'UpToDate',
+    peers: [{ host: 'halice', connection: 'Connected', disk: 'UpToDate' }],
+  });
   cluster.report('bob', { copies: [copy('bob', [peer('alice')])] });
   deepEqual(cluster.eventKinds, ['copy.current']);
   cluster.report('bob', { copies: [copy('bob', [peer('alice')])] });
   deepEqual(cluster.eventKinds, []);
 });
 
-it('a report that was overtaken tells nothing of copies', () => {
+it('replicas in an overtaken report are ignored', () => {
   const cluster = running();
   cluster.renew('alice', 1, { sentMs: 20, copies: [copy('alice', [lost('bob')], { role: 'Primary' })] });
   cluster.renew('alice', 1, { sentMs: 10, copies: [copy('alice', [peer('bob')], { role: 'Primary' })] });
@@ -398,7 +405,7 @@ describe('an owner that may have written without a peer while the coordinator wa
     return cluster;
   };
 
-  it('has the only copy that is known to be whole, also when it is confirmed dead', () => {
+  it('has the only replica known to be complete, even when it is confirmed dead', () => {
     const cluster = afterOutage();
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     cluster.report('bob');
@@ -409,7 +416,7 @@ describe('an owner that may have written without a peer while the coordinator wa
     );
   });
 
-  it('counts no more when another node writes on by the word of an operator', () => {
+  it('no longer counts once an operator has let another node write', () => {
     const cluster = afterOutage();
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     cluster.report('bob');
@@ -421,7 +428,7 @@ describe('an owner that may have written without a peer while the coordinator wa
     deepEqual(rules(cluster, 'bob'), []);
   });
 
-  it('has said who has everything if it has booted and reported its copy before the abstention is known', () => {
+  it('is authoritative again if it has booted and reported its replica before the abstention is known', () => {
     const cluster = running();
     const { owner, incarnation, epoch } = cluster.lease();
     cluster.wait(TAKEOVER_MS + 10);
@@ -432,7 +439,7 @@ describe('an owner that may have written without a peer while the coordinator wa
     deepEqual(rules(cluster, 'bob'), []);
   });
 
-  it('has not said who has everything if it has booted and has yet to report its copy', () => {
+  it('is not authoritative after a boot until it reports its replica', () => {
     const cluster = afterOutage();
     const other = copy('alice', [peer('bob')], { group: 'files', name: 'r1' });
     for (const copies of [undefined, [other]]) {
@@ -442,32 +449,32 @@ describe('an owner that may have written without a peer while the coordinator wa
     }
   });
 
-  it('says itself who has everything when it is back', () => {
+  it('reports which peers are up to date when it returns', () => {
     const cluster = afterOutage();
     cluster.renew('alice', cluster.lease().epoch, { copies: [copy('alice', [peer('bob')], { role: 'Primary' })] });
     deepEqual(rules(cluster, 'bob'), []);
   });
 });
 
-describe('when the coordinator that knew who wrote last is lost', () => {
+describe('when the record of the last writer is lost with the coordinator', () => {
   const forget = (cluster: TestCluster) => {
     const group = { ...cluster.group(), writerLost: true } as const;
     cluster.state = { ...cluster.state, durable: { ...cluster.state.durable, groups: { db: group } } };
   };
 
-  it('a copy counts only while its peers are connected and up to date, or an operator accepts the loss', () => {
+  it('a replica counts only while its peers are connected and up to date, or an operator accepts the loss', () => {
     const cluster = pair();
     forget(cluster);
     deepEqual(against(cluster, 'bob'), []);
     cluster.report('bob', { copies: [copy('bob', [lost('alice')])] });
     const [reason] = against(cluster, 'bob');
     equal(reason?.rule, 'copy-unfit');
-    match(reasonText(reason as Reason), /the coordinator that knew who wrote last is lost/);
+    match(reasonText(reason as Reason), /the record of the last Primary was lost/);
     const risky = { type: 'move', group: 'db', to: 'bob', operation: 'op_1', acceptsLoss: true } as const;
     equal(cluster.handle(risky).refused, undefined);
   });
 
-  it('it is known again as soon as an owner is Primary', () => {
+  it('the writer is known again as soon as an owner is Primary', () => {
     const cluster = running();
     forget(cluster);
     cluster.renew('alice', 1, { copies: [copy('alice', [peer('bob')], { role: 'Primary' })] });

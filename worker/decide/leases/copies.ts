@@ -1,9 +1,9 @@
 /**
- * Replicated data (DRBD): which nodes have a complete copy, by their reports.
+ * Replicated data (DRBD): which nodes have a complete replica, according to their reports.
  *
- * The node that was Primary last knows which peers have every write. Its last report counts until another node is Primary, also after its death: a peer that
- * it had lost lacks writes, whatever that peer reports. Where the copy is `guarded`, DRBD writes nothing without a peer before that report is stored here, so
- * the report is never too old.
+ * The last Primary knows which peers have every write. Its last report counts until another node is Primary, even after
+ * its death: a peer that it had lost lacks writes, whatever that peer reports. If the replica is `guarded`, DRBD writes
+ * nothing without a peer until that report is stored here, so the report is never stale.
  */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
@@ -22,21 +22,21 @@ type Replicated = Extract<ResourceDeclaration, { type: 'drbd' }>;
 
 const NONE: readonly Reason[] = [];
 
-/** Weight of a copy with an up-to-date peer: less than an entry of `prefer`, more than a place in `on`. */
+/** Weight of a replica with an up-to-date peer: less than an entry of `prefer`, more than a place in `on`. */
 const IN_SYNC = 50;
 
-/** The replicated resources of a group. Most have none, and every node is judged for every group. */
+/** The replicated resources of a group. Cached: most have none, and every node is evaluated for every group. */
 const replicatedOf = computedOnce((config: GroupConfig): readonly Replicated[] =>
   config.resources.filter((resource): resource is Replicated => resource.type === 'drbd'),
 );
 
-function copyOf(state: ClusterState, node: string, group: string, { id, resource }: Replicated): Copy | undefined {
+function replicaOf(state: ClusterState, node: string, group: string, { id, resource }: Replicated): Copy | undefined {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed) return undefined;
   return record.copies?.find((copy) => copy.group === group && copy.resource === id && copy.name === resource);
 }
 
-/** Why the node's copies do not do. With `target.acceptsLoss` an operator accepts that newer writes are lost. */
+/** Why the node's replicas rule it out. With `target.acceptsLoss` an operator accepts the loss of newer writes. */
 export function objectionsByCopy(
   state: ClusterState,
   group: GroupRecord,
@@ -46,10 +46,10 @@ export function objectionsByCopy(
   const replicated = replicatedOf(config);
   if (replicated.length === 0) return NONE;
   const accepted = group.target?.node === node && group.target.acceptsLoss === true;
-  return replicated.flatMap((one) => objection(state, group, node, one, accepted) ?? []);
+  return replicated.flatMap((one) => replicaViolation(state, group, node, one, accepted) ?? []);
 }
 
-function objection(
+function replicaViolation(
   state: ClusterState,
   { name: group, writer, writerCopies, alone, writerLost: isWriterLost }: GroupRecord,
   node: string,
@@ -57,16 +57,16 @@ function objection(
   accepted: boolean,
 ): Reason | undefined {
   const resource = replicated.id;
-  const copy = copyOf(state, node, group, replicated);
+  const copy = replicaOf(state, node, group, replicated);
   if (copy === undefined) return { rule: 'copy-unknown', resource };
   const { disk } = copy;
   if (disk !== 'UpToDate' && disk !== 'Consistent')
     return { rule: 'copy-unfit', resource, disk, ...withDetail(copy.problem ?? nextStep(copy, node, writer)) };
   if (accepted) return undefined;
-  // whoever wrote last has these too, unless it wrote on without them
+  // the last writer is unknown, so only a replica that is in sync with all peers is certain to be complete
   if (isWriterLost && (copy.peers.length === 0 || !copy.peers.every(isCurrent))) {
     const detail =
-      'the coordinator that knew who wrote last is lost, so a copy counts only while all its peers are connected and up to date';
+      'the record of the last Primary was lost with the coordinator, so a replica counts only while all its peers are connected and up to date';
     return { rule: 'copy-unfit', resource, disk, detail };
   }
   const last =
@@ -93,11 +93,11 @@ function objection(
   if (alone?.without.includes(node) === true)
     return { rule: 'copy-behind', resource, owner: alone.owner, connection: 'Unknown', disk: 'DUnknown' };
   if (disk === 'UpToDate' || writer === node || last?.guarded === true) return undefined;
-  const detail = 'it is complete if no peer has gone on without it, which shows when a peer is connected';
+  const detail = 'a peer may have newer writes; this is unknown until a peer connects';
   return { rule: 'copy-unfit', resource, disk, ...withDetail(copy.problem ?? detail) };
 }
 
-/** The node whose DRBD has written without this copy. It counts where the group's writer has no report on the device, as when that comes from another group. */
+/** The node whose DRBD has outdated this replica. Used if the writer has no report, as for another group's device. */
 function outdatedBy(state: ClusterState, node: string, copy: Copy): string | undefined {
   const outdates = (theirs: Copy) => theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
   return Object.values(state.durable.nodes).find(({ name, copies }) => name !== node && copies?.some(outdates))?.name;
@@ -105,7 +105,7 @@ function outdatedBy(state: ClusterState, node: string, copy: Copy): string | und
 
 const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
 
-/** This copy writes under its lease, so the stored reports of former writers that call it outdated are superseded. */
+/** This replica writes under its lease, which supersedes reports of former writers that call it outdated. */
 function withoutOutdatedMarks(before: ClusterState, node: string, primary: Copy): ClusterState {
   const isSuperseded = (theirs: Copy) =>
     theirs.name === primary.name && theirs.group === primary.group && isAhead(theirs, primary);
@@ -129,20 +129,19 @@ function nextStep({ disk, name, peers }: Copy, node: string, writer: string | nu
   if (disk === 'Inconsistent' && peers.some(({ disk: theirs }) => theirs === 'UpToDate'))
     return 'it is being synchronised';
   if (disk === 'Inconsistent' && writer != null && writer !== node)
-    return `it was being synchronised, and goes on when ${writer} is back, which wrote last`;
+    return `its resync resumes when ${writer}, the last Primary, is back`;
   if (disk === 'Inconsistent')
-    return `no copy is complete yet; on the node whose data counts, once: \`drbdadm primary --force ${name}\` and \`drbdadm secondary ${name}\``;
+    return `no replica is complete yet; run once on the node with the data to keep: \`drbdadm primary --force ${name}\` and \`drbdadm secondary ${name}\``;
   if (disk === 'Outdated') return 'it has missed writes; it catches up when its peer is connected';
-  if (disk === 'Diskless' || disk === 'Failed')
-    return `its disk is gone; when it is mended: \`drbdadm attach ${name}\``;
+  if (disk === 'Diskless' || disk === 'Failed') return `its disk is gone; after the repair: \`drbdadm attach ${name}\``;
   return undefined;
 }
 
-/** What speaks for a node: the number of up-to-date peers of its worst copy. */
+/** The node's placement weight, from the number of up-to-date peers of its worst replica. */
 export function inFavourByCopy(state: ClusterState, config: GroupConfig, node: string): Reason | undefined {
   let worst: Extract<Reason, { rule: 'copy' }> | undefined;
   for (const replicated of replicatedOf(config)) {
-    const copy = copyOf(state, node, config.name, replicated);
+    const copy = replicaOf(state, node, config.name, replicated);
     if (copy === undefined) continue;
     const replicas = copy.peers.filter(isCurrent).length;
     if (worst !== undefined && worst.replicas <= replicas) continue;
@@ -151,16 +150,16 @@ export function inFavourByCopy(state: ClusterState, config: GroupConfig, node: s
   return worst;
 }
 
-/** Are the owner's reports on all copies of the group stored? Then its Primary may go on writing without the peers that it has lost. */
+/** True if the owner's reports of all replicas are stored. Its Primary may then write without its lost peers. */
 export function copiesStored(state: ClusterState, group: string, node: string): boolean {
   const config = state.durable.config?.groups[group];
   return config !== undefined && replicatedOf(config).length > 0 && !lacksCopy(state, group, node);
 }
 
-/** True if no report of this node is stored on some copy of the group. */
+/** True if a replica of the group has no stored report from this node. */
 export function lacksCopy(state: ClusterState, group: string, node: string): boolean {
   const config = state.durable.config?.groups[group];
-  return config === undefined || replicatedOf(config).some((one) => copyOf(state, node, group, one) === undefined);
+  return config === undefined || replicatedOf(config).some((one) => replicaOf(state, node, group, one) === undefined);
 }
 
 /** The writer's report on this device, whatever group and id it had then. */
@@ -179,7 +178,7 @@ function writersReport(
   return reported?.find(isSameDevice) ?? (hasCaughtUp ? undefined : last);
 }
 
-/** Call before a node's copies are replaced by `remaining`: the groups that it wrote last keep the reports that go. */
+/** Call before `remaining` replaces a node's replicas: groups that it wrote last keep the dropped reports. */
 export function withWriterCopies(before: ClusterState, node: string, remaining: readonly Copy[] = []): ClusterState {
   let state = before;
   for (const copy of before.durable.nodes[node]?.copies ?? []) {
@@ -191,7 +190,7 @@ export function withWriterCopies(before: ClusterState, node: string, remaining: 
   return state;
 }
 
-/** Stores what a node reports of its copies, and who is Primary. */
+/** Stores a node's replica reports, and which node is Primary. */
 export function onCopies(before: ClusterState, report: Report, now: number): Outcome {
   const record = before.durable.nodes[report.node];
   if (report.copies === undefined || record === undefined) return { state: before, effects: [] };
@@ -200,7 +199,7 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
   if (sentMs !== undefined && sentMs < newestMs) return { state: before, effects: [] };
   const was = record.copies ?? [];
   const copies = isEqual(was, report.copies) ? was : report.copies;
-  // stored also if nothing else has changed; agents send copies only with a change, a retry or a question of DRBD
+  // stored even if nothing else changed; agents send replicas only on a change, a retry or a request from DRBD
   const isBehind = sentMs !== undefined && copies.some((copy) => writes(copy) && !copy.peers.every(isCurrent));
   const next = { ...record, copies, ...(isBehind ? { behindAt: { incarnation, sentMs } } : {}) };
   let state = copies === was && !isBehind ? before : withNode(withWriterCopies(before, report.node, copies), next);
@@ -213,19 +212,19 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
       state = withGroup(state, { ...rest, writer: report.node });
     }
     if (owns && writes(copy)) state = withoutOutdatedMarks(state, report.node, copy);
-    if (copies !== was) effects.push(...news(before, state, report.node, copy, now));
+    if (copies !== was) effects.push(...replicaEvents(before, state, report.node, copy, now));
   }
   return { state, effects };
 }
 
-/** Do all copies count by what this node says of them? */
+/** True if this node's reports are authoritative for all replicas. */
 const isKnownWriter = ({ writer, writerLost, alone }: GroupRecord, node: string): boolean =>
   writer === node && writerLost !== true && alone === undefined;
 
 /** `Promoting`: the agent is about to make it Primary, which may happen before the next report. */
 const writes = ({ role }: Copy): boolean => role === 'Primary' || role === 'Promoting';
 
-function news(before: ClusterState, after: ClusterState, node: string, copy: Copy, now: number): Effect[] {
+function replicaEvents(before: ClusterState, after: ClusterState, node: string, copy: Copy, now: number): Effect[] {
   const same = (other: Copy) => other.group === copy.group && other.resource === copy.resource;
   const old = before.durable.nodes[node]?.copies?.find(same);
   const about = { node, group: copy.group, resource: copy.resource };
@@ -246,7 +245,7 @@ function news(before: ClusterState, after: ClusterState, node: string, copy: Cop
   return effects;
 }
 
-/** By what DRBD says, or else by the generations of both. Connected copies have not diverged. */
+/** Decided by DRBD's own report, or else by the generations. Connected replicas have not diverged. */
 function haveDiverged(one: Copy, other: Copy): boolean {
   const seen = [peerOf(one, other.host), peerOf(other, one.host)];
   if (seen.some((peer) => peer?.connection === 'Connected')) return false;
@@ -264,6 +263,6 @@ function side(node: string, copy: Copy, other: string): string {
     `${node} is ${copy.role}, ${copy.disk}`,
     ...(wasPrimary(copy) === true && copy.role !== 'Primary' ? ['was Primary when it last wrote'] : []),
     ...(generation === undefined ? [] : [`generation ${generation}`]),
-    ...(behind === undefined ? [] : [`${behind} KiB written since they parted`]),
+    ...(behind === undefined ? [] : [`${behind} KiB written since the split`]),
   ].join(', ');
 }

@@ -1,5 +1,5 @@
 /** C7: how a coordinator detects restored data, and what it does with owners that this data does not know of. */
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
@@ -25,21 +25,21 @@ const holds = (epoch: number, voters = 3): Partial<Report> => ({
 });
 
 describe('C7: data that is older than the cluster', () => {
-  test('is betrayed by a node that has heard a later start of the coordinator, or another one of the same count', () => {
-    for (const heard of [
+  test('is detected when a node has seen a later generation, or another instance of the same generation', () => {
+    for (const seen of [
       { generation: 9, instance: 'i9' },
       { generation: 2, instance: 'another' },
     ]) {
       const cluster = TestCluster.running('alice');
       cluster.restart('i2');
-      cluster.report('bob', { coordinator: heard });
+      cluster.report('bob', { coordinator: seen });
       equal(cluster.state.durable.restored === null, false);
-      equal(cluster.state.durable.generation, heard.generation + 1, 'from then on this is the later one');
+      equal(cluster.state.durable.generation, seen.generation + 1, 'from then on this is the later one');
       equal(cluster.eventKinds.includes('coordinator.restored'), true);
     }
   });
 
-  test('is betrayed by a node that has heard of a change of voters since it was saved', () => {
+  test('is detected when a node has seen a later voter change', () => {
     const cluster = TestCluster.running('alice');
     const saved = cluster.state.durable;
     for (let passed = 0; passed <= VOTER_LOST_MS; passed += renewMs) {
@@ -53,7 +53,7 @@ describe('C7: data that is older than the cluster', () => {
     equal(cluster.state.durable.restored === null, false);
   });
 
-  test('is betrayed also by a node that it takes for another, and refuses', () => {
+  test('is detected even in a report that is refused for its identity', () => {
     const cluster = TestCluster.running('alice');
     cluster.restart('i2');
     const refused = cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 2 } });
@@ -63,7 +63,7 @@ describe('C7: data that is older than the cluster', () => {
     equal(cluster.state.durable.highestEpochs.db, 2);
   });
 
-  test('a copy that was taken while an earlier restore was waited out does not believe what it says of who has reported', () => {
+  test('does not trust its list of reported nodes if it was saved during an earlier restore', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('bob', { epochs: { db: 9 } });
     cluster.restart('i2');
@@ -84,7 +84,7 @@ describe('C7: data that is older than the cluster', () => {
     equal(cluster.report('bob').generation, 2);
   });
 
-  test('does not know the voters that its owner names: those are dropped, as it may do without one that is another machine by now', () => {
+  test('drops unrecorded voters of an owner, because one of them may be another machine by now', () => {
     const cluster = TestCluster.running('alice');
     for (const [voters, pending] of [
       [4, ['alice']],
@@ -99,8 +99,8 @@ describe('C7: data that is older than the cluster', () => {
   });
 });
 
-describe('C7: an owner of whose epoch restored data does not know', () => {
-  test('is renewed, entered as the owner with itself as the only voter, and told of', () => {
+describe('C7: an owner whose epoch restored data lacks', () => {
+  test('is renewed and recorded as owner and only voter, with an event', () => {
     const cluster = restored();
     const reply = cluster.report('bob', holds(3));
     equal(reply.leases[0]?.verdict, 'renewed');
@@ -109,16 +109,16 @@ describe('C7: an owner of whose epoch restored data does not know', () => {
     deepEqual(voters, { version: 3, names: ['bob'] });
     deepEqual(eligibleVoters(cluster.lease()), ['bob']);
     const entered = cluster.events.find(({ kind, group }) => kind === 'coordinator.restored' && group === 'db');
-    match(entered?.detail ?? '', /bob runs it in epoch 3, which the coordinator’s data did not know: it goes on there/);
+    deepEqual([entered?.code, entered?.node, entered?.epoch], ['coordinator.restored/unknown-owner', 'bob', 3]);
   });
 
-  test('is entered also when another node was the first to tell of its epoch', () => {
+  test('is recorded even if another node reported its epoch first', () => {
     const cluster = restored();
     cluster.report('carol', { epochs: { db: 3 } });
     equal(cluster.report('bob', holds(3)).leases[0]?.verdict, 'renewed');
   });
 
-  test('goes on for a group that the data does not know at all', () => {
+  test('is renewed for a group that the data does not know at all', () => {
     const cluster = restored();
     const reply = cluster.report('bob', { leases: [{ group: 'web', epoch: 2, voters: 1 }] });
     deepEqual(
@@ -128,7 +128,7 @@ describe('C7: an owner of whose epoch restored data does not know', () => {
     equal(cluster.lease('web').owner, 'bob');
   });
 
-  test('is heard as the newest incarnation of its node, whatever leases of an earlier one are on record', () => {
+  test('is accepted as the newest incarnation of its node, whatever leases of an earlier one are on record', () => {
     const cluster = restored();
     equal(cluster.report('alice', { incarnation: 'alice-2', ...holds(3) }).leases[0]?.verdict, 'renewed');
     equal(cluster.lease().incarnation, 'alice-2');
@@ -143,7 +143,7 @@ describe('C7: an owner of whose epoch restored data does not know', () => {
     equal(cluster.lease().owner, 'bob');
   });
 
-  test('does not take the place of one that this instance has heard: it cannot be right', () => {
+  test('does not replace an owner that has renewed with this instance', () => {
     const cluster = restored();
     cluster.renew('alice', 1);
     equal(cluster.report('bob', holds(9)).leases[0]?.verdict, 'refused');
@@ -173,7 +173,7 @@ describe('C7: an owner of whose epoch restored data does not know', () => {
     equal(later?.verdict === 'renewed' && later.order, 'run');
   });
 
-  test('drops its voters, and gets others when nothing is heard any more of those that the data lacks', () => {
+  test('drops its voters, and gets new ones once no unrecorded voter set can arrive', () => {
     const cluster = restored();
     cluster.report('bob', holds(3));
     deepEqual(cluster.lease().pendingVoters, ['bob']);
@@ -186,18 +186,18 @@ describe('C7: an owner of whose epoch restored data does not know', () => {
 });
 
 describe('C7: restored data', () => {
-  test('asks every node what it has seen when a grant that it does not know of can begin no more', () => {
+  test('asks every node for its epochs once no unrecorded grant can begin', () => {
     const cluster = restored();
-    const told = { epochs: { db: 2 }, coordinator: { generation: 2, instance: 'i2' } };
-    equal(cluster.report('bob', told).tellEpochs, undefined);
+    const fields = { epochs: { db: 2 }, coordinator: { generation: 2, instance: 'i2' } };
+    equal(cluster.report('bob', fields).tellEpochs, undefined);
     cluster.tickAfter(TAKEOVER_MS);
-    const { generation, tellEpochs } = cluster.report('bob', told);
+    const { generation, tellEpochs } = cluster.report('bob', fields);
     equal(tellEpochs, true, 'that report may have been under way since before');
-    equal(cluster.report('bob', { ...told, coordinator: { generation, instance: 'i2' } }).tellEpochs, undefined);
+    equal(cluster.report('bob', { ...fields, coordinator: { generation, instance: 'i2' } }).tellEpochs, undefined);
     deepEqual(cluster.state.durable.restored?.reported, ['bob']);
   });
 
-  test('orders nobody away while nobody else would be granted the group, but stops what an operator has stopped now', () => {
+  test('orders no release while grants are blocked, unless an operator stops the group', () => {
     const cluster = restored((before) => before.handle({ type: 'node-standby', node: 'alice', operation: 'o1' }));
     cluster.report('bob', { epochs: { other: 2 } });
     const order = () => {
@@ -214,7 +214,8 @@ describe('C7: restored data', () => {
     const reply = cluster.report('bob', { ...holds(3), revision: 7, leaseMs: LEASE_PROFILES.fast.leaseMs });
     equal(reply.config, undefined);
     equal(reply.renewInMs <= LEASE_PROFILES.fast.leaseMs / 4, true, 'the pace of a shorter lease');
-    match(cluster.events.map(({ detail }) => detail).join('\n'), /bob works by revision 7 .* data ends at 1/);
+    const stale = cluster.events.find(({ code }) => code === 'coordinator.restored/stale-config');
+    deepEqual([stale?.node, stale?.params], ['bob', { seen: 7, stored: 1 }]);
     cluster.tickAfter(TAKEOVER_MS);
     for (const node of ALL) cluster.report(node, { revision: 7 });
     cluster.handle({ type: 'tick' });
@@ -228,7 +229,7 @@ describe('C7: restored data', () => {
     equal(cluster.report('bob', { revision: 7 }).config?.revision, 8);
   });
 
-  test('shows itself also by the document alone, which the nodes keep', () => {
+  test('is also detected by a later document alone, which the nodes keep', () => {
     const cluster = restored();
     const reply = cluster.report('alice', {
       revision: 2,
@@ -245,19 +246,19 @@ describe('C7: restored data', () => {
     cluster.handle({ type: 'confirm-history' });
     cluster.tickAfter(TAKEOVER_MS);
     equal(cluster.state.durable.restored, null);
-    const { config: told } = cluster.report('bob', { revision: 7 });
-    equal(told?.revision, 8, 'later than what any node has heard');
+    const { config: fields } = cluster.report('bob', { revision: 7 });
+    equal(fields?.revision, 8, 'later than what any node has heard');
     equal(cluster.report('alice', { revision: 7 }).config?.revision, 8);
     equal(cluster.state.durable.restored, null, 'a node that was away proves nothing any more');
   });
 });
 
-test('a restart does not take a node’s newest incarnation for a stranger because an earlier one left a lease behind', () => {
+test('a restart does not refuse a node’s newest incarnation because an earlier one left a lease behind', () => {
   const cluster = TestCluster.running('alice', config({ web: ['alice'], db: ['alice'] }));
   const web = cluster.report('alice', { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] }).grants[0];
   equal(web?.epoch, 1);
   cluster.handle({ type: 'group-stop', group: 'web', operation: 'o1' });
-  // the machine restarts, and takes only db up again
+  // the machine restarts, and reclaims only db
   cluster.tickAfter(2 * TAKEOVER_MS);
   const again = cluster.claim('alice', {}, { incarnation: 'alice-2' }).grants[0];
   equal(again?.epoch, 2);

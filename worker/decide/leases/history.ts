@@ -1,6 +1,6 @@
 /**
- * C7: data that is older than what the nodes have seen. Who holds a lease that it does not know of is entered as its owner; until it is known what
- * else is missing, nothing is granted.
+ * C7: stale data, which is older than the state that the nodes have seen. The holder of an unrecorded lease is recorded
+ * as its owner. Nothing is granted until all other gaps are known.
  */
 
 import type { StaleDataEvidence } from '../../../messages/events/cluster.ts';
@@ -20,9 +20,7 @@ import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 import { liveNode } from './liveness.ts';
 import { withoutRestoredRoles } from './role-lifetime.ts';
 
-/**
- * C7: a node that knows another history is a proof of old data, too. It counts once for each node, or one wrong node could hold grants back for ever.
- */
+/** C7: another history proves stale data. It counts once per node, or one wrong node could block grants for ever. */
 export function otherHistory(before: ClusterState, report: Report, now: number): Outcome {
   const key = `history/${report.node}`;
   if (before.volatile.lastRefusals[key] === report.history) return { state: before, effects: [] };
@@ -49,8 +47,8 @@ export function olderData(
 }
 
 /**
- * C7: a node that has heard of a later generation, or of another instance in this one, proves that the data is an older copy. Epochs alone do not show a lost
- * change of voters.
+ * C7: a node that has seen a later generation, or another instance in this generation, proves that the data is stale.
+ * Epochs alone do not reveal a lost voter change.
  */
 function learnGeneration(before: ClusterState, report: Report, now: number): Outcome {
   const { coordinator } = report;
@@ -64,19 +62,19 @@ function learnGeneration(before: ClusterState, report: Report, now: number): Out
 }
 
 /**
- * C7: looks in a report for proof that the data is older. Also in refused reports: by old data, the right incarnation of a node may look like a wrong
- * one.
+ * C7: checks a report for proof of stale data. Refused reports count too, because stale data can make a node's current
+ * incarnation seem wrong.
  */
 export function learnOfOlder(before: ClusterState, report: Report, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
-  // an epoch that a node has a lease of counts like one that it remembers
-  const told = [
+  // the epoch of a held lease counts like a stored epoch
+  const seen = [
     ...Object.entries(report.epochs ?? {}), // mutant: history/epoch
     // mutant: history/lease
     ...report.leases.map(({ group, epoch }) => [asNodesSay(before.durable, group), epoch] as const),
   ];
-  for (const [name, epoch] of told) {
+  for (const [name, epoch] of seen) {
     const known = highestKnown(state, name);
     if (epoch <= known) continue;
     state = withDurable(state, { highestEpochs: { ...state.durable.highestEpochs, [name]: epoch } });
@@ -93,13 +91,13 @@ function highestKnown({ durable }: ClusterState, lease: string): number {
   return Math.max(groupOfLease(durable, lease)?.lease?.epoch ?? 0, durable.highestEpochs[lease] ?? 0);
 }
 
-/** C7: was this lease granted after the data was saved, and has nobody seen a higher epoch? */
+/** C7: true if the lease was granted after the data was saved, and no node has seen a higher epoch. */
 export function isLater(state: ClusterState, { group, epoch }: Pick<HeldLease, 'group' | 'epoch'>): boolean {
   const known = highestKnown(state, asNodesSay(state.durable, group));
   return epoch > (state.durable.groups[group]?.lease?.epoch ?? 0) && epoch >= known;
 }
 
-/** C7: the same for an accepted report, which also counts as the node's answer after a restore. */
+/** C7: checks an accepted report for proof of stale data, and counts it as the node's reply after a restore. */
 export function learnEpochs(before: ClusterState, report: Report, now: number): Outcome {
   const steps = [learnMembers, learnOfOlder, learnRevision];
   let { state, effects } = inTurn(before, steps, (current, learn) => learn(current, report, now));
@@ -108,34 +106,34 @@ export function learnEpochs(before: ClusterState, report: Report, now: number): 
   // mutant: history/longest-lease
   if (report.leaseMs > restored.longestLeaseMs)
     state = withDurable(state, { restored: { ...unasked(restored), longestLeaseMs: report.leaseMs } });
-  else if (answersAsked(state, report) && !restored.reported.includes(report.node))
+  else if (answersEpochRequest(state, report) && !restored.reported.includes(report.node))
     state = withDurable(state, { restored: { ...restored, reported: [...restored.reported, report.node] } });
   return { state, effects };
 }
 
 /**
- * C7: a node that knows a member which the data lacks proves that the data is older. So does one that knows a member which is removed here, if it has heard of
- * a later start.
+ * C7: a node proves that the data is stale if it knows an unrecorded member, or if it has seen a later start and knows
+ * a member that is recorded as removed.
  */
 function learnMembers(before: ClusterState, report: Report, now: number): Outcome {
   const { nodes } = before.durable;
   const isLater = learnGeneration(before, report, now).state !== before;
-  const isNews = (name: string) => nodes[name] === undefined || (isLater && nodes[name].removed);
-  const told = (report.members ?? []).filter((name) => name !== report.node && isNews(name));
-  if (told.every((name) => before.durable.restored?.unknown?.includes(name))) return { state: before, effects: [] };
-  const { state, effects } = olderData(before, report, { by: 'members', members: told }, now);
+  const isUnrecorded = (name: string) => nodes[name] === undefined || (isLater && nodes[name].removed);
+  const seen = (report.members ?? []).filter((name) => name !== report.node && isUnrecorded(name));
+  if (seen.every((name) => before.durable.restored?.unknown?.includes(name))) return { state: before, effects: [] };
+  const { state, effects } = olderData(before, report, { by: 'members', members: seen }, now);
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
-  const unknown = [...new Set([...(restored.unknown ?? []), ...told])];
+  const unknown = [...new Set([...(restored.unknown ?? []), ...seen])];
   return { state: withDurable(state, { restored: { ...restored, unknown } }), effects };
 }
 
-/** C7: members that this data lacks, and that have not proved yet that they are some (recall.ts). */
+/** C7: unrecorded members that have not proved their membership yet (recall.ts). */
 export function unknownMembers({ durable: { restored, nodes } }: ClusterState): string[] {
   return (restored?.unknown ?? []).filter((name) => nodes[name]?.removed !== false);
 }
 
-/** C7: a later document than the stored one proves that the data is older, too. */
+/** C7: a later document than the stored one also proves that the data is stale. */
 function learnRevision(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
   const revision = documentRevision(report.revision);
@@ -146,12 +144,12 @@ function learnRevision(before: ClusterState, report: Report, now: number): Outco
   if (restored === null) return { state, effects };
   const older = withDurable(state, { restored: { ...restored, revision } });
   if (hasOlderConfig(state)) return { state: older, effects };
-  const told = event(now, 'coordinator.restored/stale-config', { node, seen: revision, stored: ours });
-  return { state: older, effects: [...effects, told] };
+  const stale = event(now, 'coordinator.restored/stale-config', { node, seen: revision, stored: ours });
+  return { state: older, effects: [...effects, stale] };
 }
 
-/** Was the report composed after the node was asked? It names the generation in which all nodes are asked, so it was, however late it arrives. */
-function answersAsked({ durable, volatile }: ClusterState, { epochs, coordinator }: Report): boolean {
+/** True if the report was composed after the request for epochs. Its generation proves that, however late it is. */
+function answersEpochRequest({ durable, volatile }: ClusterState, { epochs, coordinator }: Report): boolean {
   const asked = durable.restored?.asked;
   if (asked === undefined || epochs === undefined || coordinator === undefined) return false;
   return coordinator.generation >= asked && coordinator.instance === volatile.instance; // mutant: told-late/asked
@@ -162,26 +160,26 @@ export function unasked({ asked: _asked, ...restored }: Restored): Restored {
   return { ...restored, reported: [] };
 }
 
-/** Is the node to report its epochs? */
+/** True if the node must report its epochs. */
 export function mustTellEpochs(state: ClusterState, { node, newestOnly }: Report, now: number): boolean {
   const live = state.volatile.nodes[node];
   if (live?.epochsKnown === false || live?.hasTold === false) return true;
-  // its agent has just started, and had not heard this instance when it reported them
+  // the agent has just started, and reported its epochs before its first reply from this instance
   if (inDoubt(state, now) && newestOnly === true && live?.newestOnly !== true) return true;
   return state.durable.restored?.asked !== undefined && yetToReport(state).includes(node);
 }
 
 /**
- * C7: a node with a lease that the data does not know is entered as the owner, unless somebody has seen a higher epoch. Its voters are not known, so only
- * itself may have the lease next. Older decisions about the group are dropped.
+ * C7: records the holder of an unrecorded lease as the owner, unless a node has seen a higher epoch. The voters are
+ * unknown, so only this node may hold the next lease. Older decisions about the group are dropped.
  */
 export function enterOwner(before: ClusterState, report: Report, held: HeldLease, now: number): Outcome {
   if (!isLater(before, held)) return { state: before, effects: [] };
   const known = before.durable.groups[held.group];
-  // the owner on record has renewed in this instance, so there cannot be a later one, unless another coordinator goes on
-  const heard = !gathers(before) && known !== undefined && before.volatile.renewals[held.group] !== undefined;
+  // the recorded owner has renewed with this instance, so there is no later one, unless another coordinator runs
+  const hasRenewed = !gathers(before) && known !== undefined && before.volatile.renewals[held.group] !== undefined;
   // mutant: enter-owner/heard
-  if (heard && currentOwner(before, known, now) !== undefined) return { state: before, effects: [] };
+  if (hasRenewed && currentOwner(before, known, now) !== undefined) return { state: before, effects: [] };
   const { node, incarnation, leaseMs } = report;
   const group = known ?? { ...newGroup(held.group, now), ...unknownLease(before.durable, held.group) };
   const lease: Lease = {
@@ -200,22 +198,22 @@ export function enterOwner(before: ClusterState, report: Report, held: HeldLease
     provenDeadAt: null,
   };
   const failures = withoutKeys(group.failures, [node]);
-  // a spare is as new as the grant: what was paused stays so
-  const isSpare = before.durable.restored?.gathers !== undefined;
-  const forgotten = { target: null, pause: isSpare ? group.pause : null, halt: null, run: null };
+  // a recovery snapshot is as recent as the grant, so its pauses still apply
+  const isAdopted = before.durable.restored?.gathers !== undefined;
+  const forgotten = { target: null, pause: isAdopted ? group.pause : null, halt: null, run: null };
   const entered: GroupRecord = { ...group, ...forgotten, desired: 'started', failures, lease };
   let state = withGroup(before, entered);
   const record = state.durable.nodes[node];
   // it was ready when it was granted the group
-  if (!isSpare && record !== undefined && (record.mode === 'standby' || record.maintenance !== null))
+  if (!isAdopted && record !== undefined && (record.mode === 'standby' || record.maintenance !== null))
     state = withNode(state, { ...record, mode: 'ready', maintenance: null });
   const about = { node, group: group.name, epoch: held.epoch };
   return { state, effects: [event(now, 'coordinator.restored/unknown-owner', about)] };
 }
 
 /**
- * C7: do nodes have a later configuration than this data? They keep it, and nothing is granted until somebody applies the newest document or confirms the
- * old one: groups may have other names and resources by now.
+ * C7: true if nodes have a later configuration than this data. They keep it, and nothing is granted until an operator
+ * applies the newest document or confirms the old one: group names and resources may have changed.
  */
 export function hasOlderConfig({ durable }: ClusterState): boolean {
   return (durable.restored?.revision ?? 0) > durable.revision;
@@ -227,10 +225,10 @@ interface Missing {
   gathers?: { later?: string };
 }
 
-/** What is missing before anything is granted again. */
+/** The conditions that still block grants after a restore. */
 export function missingSinceRestore(state: ClusterState): Missing {
   const revision = state.durable.restored?.revision;
-  const later = laterSpare(state);
+  const later = nodeWithLaterSnapshot(state);
   return {
     waitingFor: [...new Set([...yetToReport(state), ...(gathers(state) ? [] : yetToReportInstances(state))])],
     ...(revision !== undefined && hasOlderConfig(state) ? { revision } : {}),
@@ -238,8 +236,8 @@ export function missingSinceRestore(state: ClusterState): Missing {
   };
 }
 
-/** The member with the newest spare, if that is later than the one which this coordinator began with. */
-function laterSpare({ durable, volatile }: ClusterState): string | undefined {
+/** The member with the newest recovery snapshot, if that is later than the one this coordinator started from. */
+function nodeWithLaterSnapshot({ durable, volatile }: ClusterState): string | undefined {
   const began = durable.restored?.gathers?.spare;
   const [newest] = Object.entries(volatile.nodes)
     .flatMap(([node, { spare }]) => (spare == null || durable.nodes[node]?.removed !== false ? [] : [{ node, spare }]))
@@ -247,19 +245,19 @@ function laterSpare({ durable, volatile }: ClusterState): string | undefined {
   return began !== undefined && newest !== undefined && isLaterSpare(newest.spare, began) ? newest.node : undefined;
 }
 
-/** The next revision of the configuration: later than any that a node works by. */
+/** The next revision of the configuration: higher than any that a node uses. */
 export function nextRevision({ durable }: ClusterState): number {
   return Math.max(durable.revision, durable.restored?.revision ?? 0) + 1;
 }
 
-/** Until when a lease may still begin that was granted after the data was saved. */
+/** Until this time, a lease granted after the data was saved may still begin. */
 export function restoredUntil(state: ClusterState): number {
   const { restored } = state.durable;
   if (restored === null) return 0;
   return restored.since + takeoverWaitMs(restored.longestLeaseMs, timingOf(state).coordinatorMarginMs);
 }
 
-/** When `endRestore` has to run. That time may have passed while the coordinator gathered. */
+/** When `endRestore` has to run. That time may have passed while the coordinator awaited its nodes. */
 export function restoreTimes(state: ClusterState, now: number): number[] {
   const { restored } = state.durable;
   if (restored === null) return [];
@@ -267,22 +265,22 @@ export function restoreTimes(state: ClusterState, now: number): number[] {
   return until > now || (restored.asked === undefined && !gathers(state)) ? [until] : [];
 }
 
-/** C7: may a grant of an earlier instance, which this data may lack, still be on its way? */
+/** C7: true while an unrecorded grant of an earlier instance may still be in flight. */
 export function inDoubt({ volatile }: ClusterState, now: number): boolean {
   return now < volatile.doubtUntil;
 }
 
-/** Whether this instance knows that its data is no older copy: only the report of a node can show that it is. */
+/** True if this instance knows that its data is current. Only a node's report can reveal stale data. */
 export function isVouchedFor(state: ClusterState, now: number): boolean {
   const { durable, volatile } = state;
   const hasRun = Object.values(durable.nodes).some(({ removed, agentVersion }) => !removed && agentVersion !== null);
-  const hasHeard = Object.keys(volatile.nodes).length > 0;
-  return !hasRun || (hasHeard && unheardInDoubt(state, now).length === 0);
+  const hasReports = Object.keys(volatile.nodes).length > 0;
+  return !hasRun || (hasReports && unheardInDoubt(state, now).length === 0);
 }
 
 /**
- * C7: nodes that may still begin by a grant that the data lacks. Until they have heard this instance, nothing that looks free is granted.
- * @param repeated only a grant of this data is sent again: for that, it is enough that the node has reported its epochs.
+ * C7: nodes that may still accept an unrecorded grant. No lease is granted until they have seen this instance.
+ * @param repeated a recorded grant is being resent; then it is enough that the node has reported its epochs.
  */
 export function unheardInDoubt(state: ClusterState, now: number, { repeated = false } = {}): string[] {
   if (!inDoubt(state, now)) return [];
@@ -295,7 +293,7 @@ export function unheardInDoubt(state: ClusterState, now: number, { repeated = fa
     });
 }
 
-/** C7: why nothing new is granted by this data yet; undefined: it is. */
+/** C7: why this data allows no new grant yet; undefined if it does. */
 export function oldDataBlocker(state: ClusterState, now: number): Reason | undefined {
   if (state.durable.restored !== null) return { rule: 'restored', ...missingSinceRestore(state) };
   const waitingFor = unheardInDoubt(state, now);
@@ -304,19 +302,19 @@ export function oldDataBlocker(state: ClusterState, now: number): Reason | undef
 }
 
 /**
- * C7: the data may itself be a copy that was taken during an earlier restore. So after every start all nodes are asked again, and an operator's word
- * counts no more.
+ * C7: the data may itself have been saved during an earlier restore. So every start asks all nodes again, and voids an
+ * operator's confirmation.
  */
 export function restoredAgain(restored: Durable['restored'], now: number): Durable['restored'] {
   return restored === null ? null : { ...unasked(restored), since: now, confirmed: false };
 }
 
-/** Does it still learn who is there and what runs, because another coordinator may live on for some nodes? (decision 0028) */
+/** True while this coordinator awaits its nodes, some of which may still reach the old one (decision 0028). */
 export function gathers({ durable: { restored } }: Pick<ClusterState, 'durable'>): boolean {
   return restored?.gathers !== undefined && !restored.confirmed;
 }
 
-/** C7: nodes that have not reported their epochs since the restore. While it gathers: that have not reported since they heard this instance. */
+/** C7: nodes that have not reported their epochs since the restore or, while nodes are awaited, not switched yet. */
 export function yetToReport(state: ClusterState): string[] {
   const reported = state.durable.restored?.reported ?? [];
   const isHere = gathers(state)
@@ -329,8 +327,9 @@ export function yetToReport(state: ClusterState): string[] {
 }
 
 /**
- * C7: a group that runs everywhere and that the data has as stopped may have been started since, which only its instances show. An agent reports
- * them after its epochs and a probe. These nodes have yet to. The wait has a limit, as a node may not get its replies, or lack the group.
+ * C7: nodes that have yet to report their instance of an everywhere group that is recorded as stopped. It may have been
+ * started since, which an agent reports only after its epochs and a probe. The wait is limited, because a node may not
+ * receive its replies, or may lack the group.
  */
 function yetToReportInstances(state: ClusterState): string[] {
   const { config, groups, nodes } = state.durable;
@@ -345,10 +344,11 @@ function yetToReportInstances(state: ClusterState): string[] {
   );
 }
 
-/** From now on it is the only coordinator that any node listens to: it renews. */
-function endGathering(before: ClusterState, now: number): Outcome {
+/** Once every node has switched to this coordinator, it resumes renewals. */
+function endAwaitingNodes(before: ClusterState, now: number): Outcome {
   const { gathers: known, ...restored } = before.durable.restored ?? {};
-  const isComplete = known !== undefined && laterSpare(before) === undefined && yetToReport(before).length === 0;
+  const isComplete =
+    known !== undefined && nodeWithLaterSnapshot(before) === undefined && yetToReport(before).length === 0;
   if (!isComplete) return { state: before, effects: [] };
   return {
     state: withDurable(before, { restored: restored as Restored }),
@@ -359,7 +359,7 @@ function endGathering(before: ClusterState, now: number): Outcome {
 /** C7: grants continue when every node has answered: then all owners and the highest epochs are known. */
 export function endRestore(before: ClusterState, now: number): Outcome {
   const { restored } = before.durable;
-  if (gathers(before)) return endGathering(before, now);
+  if (gathers(before)) return endAwaitingNodes(before, now);
   if (restored === null || now < restoredUntil(before)) return { state: before, effects: [] }; // mutant: told-late
   const generation = before.durable.generation + 1;
   const state =
@@ -369,7 +369,7 @@ export function endRestore(before: ClusterState, now: number): Outcome {
   const complete = yetToReport(state).length === 0 && !hasOlderConfig(state);
   if (!complete && !restored.confirmed) return { state, effects: [] }; // mutant: told-all
   if (yetToReportInstances(state).length > 0) return { state, effects: [] };
-  // above that of a node which was away: its later document proves nothing any more
+  // exceeds the revision of a node that was absent, so that its later document no longer proves stale data
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;
   const ended = withDurable(withoutRestoredRoles(state), { restored: null, revision }); // mutant: promotion/restored
   if (restored.confirmed) return { state: ended, effects: [] };

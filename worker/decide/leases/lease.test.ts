@@ -21,20 +21,20 @@ describe('C1: a renewal', () => {
       match(answer?.verdict === 'refused' ? answer.reason : '', reason);
     });
 
-  test('of another incarnation is refused, even when the coordinator has forgotten who lives', () => {
+  test('of another incarnation is refused, even when the coordinator has forgotten which one is alive', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(TAKEOVER_MS + 1);
     const [answer] = cluster.renew('alice', 1, { incarnation: 'alice-2' }).leases;
     equal(answer?.verdict, 'refused');
   });
 
-  test('of an epoch below one that somebody has seen is refused, also where nobody is on record', () => {
+  test('of an epoch below one that a node has seen is refused, even without a recorded owner', () => {
     const cluster = new TestCluster();
     cluster.report('bob', { epochs: { db: 2 } });
     equal(cluster.renew('alice', 1).leases[0]?.verdict, 'refused');
   });
 
-  test('counts from its own event: the wait of others begins anew', () => {
+  test('restarts the wait of other nodes', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(TAKEOVER_MS - 1);
     cluster.renew('alice', 1);
@@ -156,7 +156,7 @@ describe('C2: a claim', () => {
     equal(cluster.lease().suspectSince, null);
   });
 
-  test('is not granted again from data that others may know to be old (C7): one of them may have been granted it since', () => {
+  test('is not granted again from data that may be stale (C7): another node may hold the group by now', () => {
     const cluster = new TestCluster();
     cluster.claim('alice');
     cluster.restart();
@@ -201,7 +201,7 @@ describe('C4: after a restart', () => {
     equal(cluster.claim('bob').grants.length, 1);
   });
 
-  test('an earlier doubt stays on record: waking up again and again ends in a failover all the same', () => {
+  test('an earlier suspicion is kept, so repeated restarts still end in a failover', () => {
     const cluster = TestCluster.running('alice');
     cluster.restart('i2');
     const { suspectSince } = cluster.lease();
@@ -224,7 +224,7 @@ describe('C4: after a restart', () => {
     equal(cluster.decision?.reasons[0]?.rule, 'renewal-not-newest');
   });
 
-  test('what was released stays free', () => {
+  test('a released lease stays free', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
     cluster.restart();
@@ -233,7 +233,7 @@ describe('C4: after a restart', () => {
     equal(cluster.claim('alice', { seenForMs: 0 }).grants.length, 1);
   });
 
-  test('what looks free is not granted before T_C has passed: a node that holds nothing may be granted it by what is on its way', () => {
+  test('an apparently free lease is not granted before T_C, because a grant may be in flight', () => {
     const cluster = new TestCluster();
     cluster.restart();
     deepEqual(cluster.claim('bob').grants, []);
@@ -247,19 +247,19 @@ describe('C4: after a restart', () => {
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('what looks free is granted at once when every node has heard this instance, and takes up no earlier grant', () => {
+  test('an apparently free lease is granted at once when every node has seen this instance and rejects earlier grants', () => {
     const cluster = new TestCluster();
     cluster.restart('i2');
-    const told = (instance: string) => ({ newestOnly: true, coordinator: { generation: 2, instance } });
-    for (const node of ['alice', 'bob']) cluster.report(node, told('i2'));
+    const acknowledging = (instance: string) => ({ newestOnly: true, coordinator: { generation: 2, instance } });
+    for (const node of ['alice', 'bob']) cluster.report(node, acknowledging('i2'));
     const early = cluster.report('carol', { newestOnly: true, coordinator: { generation: 1, instance: 'i1' } });
     equal(early.tellEpochs, true, 'carol’s agent has just started, and says so again');
     deepEqual(cluster.claim('alice').grants, []);
-    equal(cluster.report('carol', told('i2')).tellEpochs, undefined);
+    equal(cluster.report('carol', acknowledging('i2')).tellEpochs, undefined);
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('a doubt from before the clock was set back does not block the takeover until that time comes again', () => {
+  test('a suspicion from before the clock was set back does not block the takeover until that time comes again', () => {
     const cluster = TestCluster.running('alice');
     cluster.restart('i2');
     cluster.now -= 3_600_000;
@@ -269,7 +269,7 @@ describe('C4: after a restart', () => {
 });
 
 describe('a step back of the coordinator’s clock', () => {
-  test('makes every lease suspect from now on, durably, and is told', () => {
+  test('makes every lease suspect from now on, durably, and emits an event', () => {
     const cluster = TestCluster.running('alice');
     cluster.now -= 60_000;
     cluster.handle({ type: 'tick' });
@@ -279,7 +279,7 @@ describe('a step back of the coordinator’s clock', () => {
     equal(cluster.claim('bob').grants.length, 1, 'a takeover does not wait until the old time comes again');
   });
 
-  test('counts an earlier doubt anew as well', () => {
+  test('also restarts the wait of an earlier suspicion', () => {
     const cluster = TestCluster.running('alice');
     cluster.restart();
     cluster.now -= 60_000;
@@ -294,7 +294,7 @@ describe('a step back of the coordinator’s clock', () => {
     equal(cluster.lease().suspectSince, null);
   });
 
-  test('does not keep a quarantine or the living from being what they are', () => {
+  test('does not affect quarantines or liveness', () => {
     const cluster = new TestCluster();
     cluster.report('bob', { quarantineMs: 500 });
     cluster.now -= 60_000;
@@ -305,7 +305,7 @@ describe('a step back of the coordinator’s clock', () => {
     );
   });
 
-  test('after an operator’s word of death does not make the group wait for the old time', () => {
+  test('after confirm-dead does not make the group wait for the old time', () => {
     const cluster = new TestCluster();
     cluster.claim('alice');
     cluster.wait(leaseMs);
@@ -318,7 +318,7 @@ describe('a step back of the coordinator’s clock', () => {
 });
 
 describe('proof of death', () => {
-  test('frees at once what its owner has confirmed, whatever the coordinator’s clock says of when', () => {
+  test('frees a confirmed lease at once, regardless of the time of the confirmation', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(2_100, ['bob']);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
@@ -340,7 +340,7 @@ describe('proof of death', () => {
       equal(cluster.claim('bob').grants.length, 1);
     });
 
-  test('refuses the renewals of the dead from then on', () => {
+  test('refuses the renewals of the dead node from then on', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(2_100, ['bob']);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });

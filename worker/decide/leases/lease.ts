@@ -2,7 +2,7 @@
  * When a lease may be renewed, and when it is free to be granted (C1, C2, C4, C5, C7, proof of death).
  *
  * The owner counts L from the moment it sends its report. The coordinator counts T_C > L from when it handles that report, and a claimant counts T_C on
- * its own clock from when it hears of that renewal. A claim is granted when both have passed, so a step of one clock cannot end a lease early.
+ * its own clock from when it learns of that renewal. A claim is granted when both have passed, so a step of one clock cannot end a lease early.
  */
 
 import type { Cause, Reason } from '../../../schemas/api/decisions.ts';
@@ -16,12 +16,12 @@ export function timingOf(state: ClusterState): LeaseTiming {
   return state.durable.config?.timing ?? LEASE_PROFILES.default;
 }
 
-/** T_C of this lease (I3). A change of the configured timing counts from the owner's next renewal. */
+/** T_C of this lease (I3). A change of the configured timing applies from the owner's next renewal. */
 export function takeoverMs(lease: Lease, timing: LeaseTiming): number {
   // a dead owner does not rely on a pause
-  const restMs = lease.provenDeadAt === null ? (lease.rest?.forMs ?? 0) : 0;
+  const extensionMs = lease.provenDeadAt === null ? (lease.rest?.forMs ?? 0) : 0;
   // mutant: takeover-length/lease, rest/wait
-  return takeoverWaitMs(Math.max(lease.leaseMs, restMs), timing.coordinatorMarginMs);
+  return takeoverWaitMs(Math.max(lease.leaseMs, extensionMs), timing.coordinatorMarginMs);
 }
 
 /**
@@ -45,7 +45,7 @@ export function waitOrigin(lease: Lease | null, renewal: Renewal | undefined): {
   return { id: `granted-${lease.epoch}`, at: lease.grantedAt };
 }
 
-/** When the owner last renewed, or an earlier time: a wait that began anew since does not count. For reporting only; no wait counts from it. */
+/** A lower bound for the owner's last renewal, ignoring restarts of the wait. For reporting only. */
 export function lastHeldAt({ volatile }: ClusterState, { name, lease }: GroupRecord): number | null {
   const renewal = volatile.renewals[name];
   const at = waitOrigin(lease, renewal)?.at;
@@ -65,10 +65,15 @@ export function allHeldAt(state: ClusterState, now: number): number {
   return oldest;
 }
 
-type Freedom = { readonly free: true; readonly cause: Cause } | { readonly free: false; readonly until: number };
+type Availability = { readonly free: true; readonly cause: Cause } | { readonly free: false; readonly until: number };
 
-/** Is the lease free by the coordinator's own clock? (The claimant's clock is checked by {@link claimProblem}.) */
-export function freedom(lease: Lease | null, renewal: Renewal | undefined, timing: LeaseTiming, now: number): Freedom {
+/** Whether the lease is free by the coordinator's clock. {@link claimProblem} checks the claimant's clock. */
+export function freedom(
+  lease: Lease | null,
+  renewal: Renewal | undefined,
+  timing: LeaseTiming,
+  now: number,
+): Availability {
   if (lease === null) return { free: true, cause: 'first-start' };
   if (lease.released) return { free: true, cause: 'released' };
   if (freedByProof(lease)) return { free: true, cause: 'declared-dead' };
@@ -85,13 +90,13 @@ export function currentOwner(state: ClusterState, group: GroupRecord, now: numbe
   return freedom(lease, state.volatile.renewals[group.name], timingOf(state), now).free ? undefined : lease.owner;
 }
 
-/** The same for a group that may not exist. */
+/** `currentOwner` for a group that may not exist. */
 export function ownerNamed(state: ClusterState, name: string, now: number): string | undefined {
   const group = state.durable.groups[name];
   return group === undefined ? undefined : currentOwner(state, group, now);
 }
 
-/** Is this the lease of the incarnation that reports, and not given back? */
+/** True if the reporting incarnation holds this lease and has not released it. */
 export function isHeldBy(
   lease: Lease | null,
   { node, incarnation }: Pick<Report, 'node' | 'incarnation'>,
@@ -105,7 +110,7 @@ export function remainingMs(state: ClusterState, { name, lease }: GroupRecord, n
   return still.free ? 0 : still.until - now;
 }
 
-/** Is the lease free whatever the claimant's clock says? */
+/** True if the lease is free regardless of the claimant's clock. */
 export function freeAtOnce(lease: Lease | null): boolean {
   return lease === null || lease.released || freedByProof(lease);
 }
@@ -151,7 +156,7 @@ export function renewalProblem(
   return undefined;
 }
 
-/** C7: has a node seen a higher epoch of the group than its lease has? Then the data was restored, and this lease is not the last. */
+/** C7: true if a node has seen a higher epoch than this lease has, which means that the data was restored. */
 export function isSuperseded(state: ClusterState, { lease, ...group }: GroupRecord): boolean {
   return lease !== null && lease.epoch < (state.durable.highestEpochs[leaseName(group)] ?? 0);
 }
@@ -163,14 +168,14 @@ export function nextEpoch(state: ClusterState, group: GroupRecord): number {
 }
 
 /**
- * C7: voters that this data does not know. The owner is to drop them all before any is added: it may do without one that abstained (A2), and another machine may
- * have that name by now.
+ * C7: replaces an unrecorded voter set. The owner must drop all voters before any is added: it may be running without
+ * one that abstained (A2), and another machine may have that name by now.
  */
 export function unknownVoters(owner: string, version: number): Pick<Lease, 'voters' | 'pendingVoters'> {
   return { voters: { version, names: [owner] }, pendingVoters: [owner] };
 }
 
-/** The longest L that the owner may count by. A report that may be late, as one by an older configuration, does not shorten L. */
+/** The longest L that the owner may use. A report that may be late, or has another revision, does not shorten L. */
 export function countedLeaseMs(state: ClusterState, lease: Lease, report: Report, isOld: boolean): number {
   if (!isOld && documentRevision(report.revision) === state.durable.revision) return report.leaseMs;
   return Math.max(lease.leaseMs, report.leaseMs); // mutant: lease-length/overtaken

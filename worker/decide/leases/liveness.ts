@@ -6,15 +6,15 @@ import { withNode } from '../model/records.ts';
 import type { ClusterState, Lease, NodeLive } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 
-/** What this instance has heard of the node; undefined: nothing, or that incarnation has ended. */
+/** The node's reported state; undefined if it has not reported to this instance, or its incarnation has ended. */
 export function liveNode(state: ClusterState, node: string): NodeLive | undefined {
   const live = state.volatile.nodes[node];
   return live?.ended === null ? live : undefined;
 }
 
 /**
- * Does the owner's machine report as another incarnation? Then the one that had this lease is gone. Another machine under its name does not prove
- * that.
+ * True if the owner's machine reports as another incarnation, so the holder of this lease is gone. Another machine
+ * under the same name does not prove that.
  */
 export function isSucceeded(state: ClusterState, { owner, incarnation, barred }: Lease): boolean {
   const live = liveNode(state, owner);
@@ -22,19 +22,19 @@ export function isSucceeded(state: ClusterState, { owner, incarnation, barred }:
   return live !== undefined && live.incarnation !== incarnation && barred[owner] === undefined;
 }
 
-/** Has the coordinator started so recently that the node had no time to report? Then its silence means nothing yet. */
+/** True if the coordinator started too recently for the node to report, so its silence means nothing yet. */
 export function unheardYet(state: ClusterState, node: string, now: number): boolean {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed || record.lost || record.agentVersion === null) return false;
   return state.volatile.nodes[node] === undefined && now - state.volatile.startedAt <= timingOf(state).leaseMs;
 }
 
-/** How long a node may be silent before it is lost: L, or what it counts by, if that is longer. */
+/** How long a node may be silent before it is lost: the configured L or its own, whichever is longer. */
 export function patienceMs(state: ClusterState, node: string): number {
   return Math.max(timingOf(state).leaseMs, state.volatile.nodes[node]?.leaseMs ?? 0);
 }
 
-/** A node is lost when it has not reported for longer than L, or when its incarnation has ended. @returns undefined: it is not lost. */
+/** A node is lost after more than L without a report, or when its incarnation has ended. Undefined: not lost. */
 export function lostSince(state: ClusterState, node: string, now: number): { lastSeen: number | null } | undefined {
   const live = state.volatile.nodes[node];
   if (live === undefined) return { lastSeen: null };
@@ -43,19 +43,19 @@ export function lostSince(state: ClusterState, node: string, now: number): { las
     : undefined;
 }
 
-/** Is the node lost, and not only unheard since the coordinator started? */
+/** True if the node is lost, and has had time to report since the coordinator started. */
 export function isGone(state: ClusterState, node: string, now: number): boolean {
   return lostSince(state, node, now) !== undefined && !unheardYet(state, node, now);
 }
 
-/** Does the incarnation report that has the lease? */
+/** True if the incarnation that holds the lease is reporting. */
 export function ownerReports(state: ClusterState, { owner, incarnation }: Lease, now: number): boolean {
   return liveNode(state, owner)?.incarnation === incarnation && lostSince(state, owner, now) === undefined;
 }
 
 /**
- * Is a report so late that all its repetitions should have arrived, although the node is not lost yet? After a start of the coordinator the same time
- * counts for the first report.
+ * True if a report and all its retries are overdue, but the node is not lost yet. The same timeout applies to the first
+ * report after a coordinator start.
  */
 export function isSilent(state: ClusterState, node: string, now: number): boolean {
   const live = liveNode(state, node);

@@ -5,6 +5,7 @@ import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
+import { iso } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
 const { renewMs } = LEASE_PROFILES.default;
@@ -18,7 +19,7 @@ const pause = (group: string | null = 'db', forMs = HOUR): CoordinatorEvent => (
   reason: 'disk swap',
 });
 const resume = (group: string | null = 'db'): CoordinatorEvent => ({ type: 'resume', group });
-const rest = (node = 'alice', forMs = HOUR): CoordinatorEvent => ({
+const beginMaintenance = (node = 'alice', forMs = HOUR): CoordinatorEvent => ({
   type: 'node-maintenance',
   node,
   forMs,
@@ -39,11 +40,11 @@ const runs = () => {
   return { cluster, epoch: cluster.runOn('alice') };
 };
 
-describe('the owner is told to leave the group as it is', () => {
+describe('the owner is ordered to leave the group as it is', () => {
   const causes: [string, CoordinatorEvent, CoordinatorEvent][] = [
     ['while the group is paused', pause(), resume()],
     ['while every group is', pause(null), resume(null)],
-    ['while its node is in maintenance', rest(), ready()],
+    ['while its node is in maintenance', beginMaintenance(), ready()],
   ];
   for (const [when, begin, end] of causes) {
     test(`${when}, and may act again after it`, () => {
@@ -72,7 +73,7 @@ describe('the owner is told to leave the group as it is', () => {
         equal(order(cluster, epoch), what === 'a standby of its node' && end.type === 'node-ready' ? 'run' : 'release');
       });
 
-    test(`${when}: a shutdown of its host takes it away all the same`, () => {
+    test(`${when}: a shutdown of its host still moves the group`, () => {
       const { cluster, epoch } = runs();
       cluster.handle(begin);
       const [answer] = cluster.renew('alice', epoch, { leaving: true }).leases;
@@ -80,7 +81,7 @@ describe('the owner is told to leave the group as it is', () => {
     });
 
     for (const type of ['move', 'group-stop', 'group-start'] as const)
-      test(`${when}: ${type} is refused, with what comes first`, () => {
+      test(`${when}: ${type} is refused, with the command to run first`, () => {
         const { cluster } = runs();
         cluster.handle(begin);
         const { refused } = cluster.handle({ type, group: 'db', to: 'bob', operation: 'o' });
@@ -122,7 +123,7 @@ describe('the owner is told to leave the group as it is', () => {
 
   test('a standby in a maintenance says when it begins, and how it begins at once', () => {
     const { cluster } = runs();
-    cluster.handle(rest());
+    cluster.handle(beginMaintenance());
     cluster.handle(standby);
     match(
       cluster.state.durable.operations.drain?.progress ?? '',
@@ -131,14 +132,17 @@ describe('the owner is told to leave the group as it is', () => {
   });
 });
 
-describe('nobody is given a group', () => {
+describe('no node is granted a group', () => {
   test('that is paused, also not its owner or after a release', () => {
     const { cluster, epoch } = runs();
     cluster.handle(pause());
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });
     for (const node of ALL) {
       equal(claim(cluster, node), 'never');
-      match(cluster.claim(node).refused[0]?.reason ?? '', /the group is paused until .*\(disk swap\)/);
+      equal(cluster.claim(node).refused.length, 1);
+      deepEqual(cluster.decision?.reasons, [
+        { rule: 'group-paused', until: iso(cluster.group().pause?.until ?? 0), detail: 'disk swap' },
+      ]);
     }
     deepEqual([shown(cluster)?.state, shown(cluster)?.paused?.reason], ['waiting', 'disk swap']);
     cluster.handle(resume());
@@ -165,28 +169,36 @@ describe('nobody is given a group', () => {
     equal(claim(cluster, 'bob'), 'after');
   });
 
-  test('that is paused, when its owner is declared dead, which says what comes first', () => {
+  test('that is paused, when its owner is declared dead, and the command to run first is named', () => {
     const { cluster } = runs();
     cluster.handle(pause());
     cluster.wait(TAKEOVER_MS - 1, ['bob', 'carol']);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
-    match(cluster.events[0]?.detail ?? '', /powered off; db is paused until .*`holdfast group resume db` first$/);
+    match(
+      String(cluster.eventParams('node.declared-dead')?.blocked),
+      /^db is paused until .*`holdfast group resume db` first$/,
+    );
     equal(claim(cluster, 'bob'), 'never');
   });
 
   test('whose owner is in maintenance and lost its lease, by time or by force', () => {
     const forced = runs();
-    forced.cluster.handle(rest());
+    forced.cluster.handle(beginMaintenance());
     forced.cluster.report('alice', { releases: [{ group: 'db', epoch: forced.epoch, forced: true }] });
     const lost = runs();
-    lost.cluster.handle(rest());
+    lost.cluster.handle(beginMaintenance());
     lost.cluster.wait(2 * TAKEOVER_MS, ['bob', 'carol']);
     for (const { cluster } of [forced, lost]) {
       for (const node of ['bob', 'carol']) equal(claim(cluster, node), 'never');
-      match(
-        cluster.claim('bob').refused[0]?.reason ?? '',
-        /^alice, which has it, is in maintenance until .*\(new kernel\); `holdfast node ready alice`/,
-      );
+      match(cluster.claim('bob').refused[0]?.reason ?? '', /`holdfast node ready alice`/);
+      deepEqual(cluster.decision?.reasons, [
+        {
+          rule: 'maintenance',
+          node: 'alice',
+          until: iso(cluster.state.durable.nodes.alice?.maintenance?.until ?? 0),
+          detail: 'new kernel',
+        },
+      ]);
       match(shown(cluster)?.reason ?? '', /alice, which has it, is in maintenance/);
     }
     equal(claim(forced.cluster, 'alice'), 'never');
@@ -194,19 +206,19 @@ describe('nobody is given a group', () => {
     equal(claim(forced.cluster, 'alice'), 'now');
   });
 
-  test('but one that its owner gave back in order goes on to the next, although that is in maintenance now', () => {
+  test('unless its owner released it cleanly, even if that owner is now in maintenance', () => {
     const { cluster, epoch } = runs();
     cluster.handle(standby);
-    cluster.handle(rest());
+    cluster.handle(beginMaintenance());
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });
     equal(cluster.claim('bob').grants.length, 1);
   });
 });
 
 describe('a node in maintenance', () => {
-  test('is given nothing, and says so', () => {
+  test('is granted nothing, with the reason', () => {
     const cluster = new TestCluster();
-    cluster.handle(rest());
+    cluster.handle(beginMaintenance());
     equal(claim(cluster, 'alice'), 'never');
     equal(claim(cluster, 'bob'), 'now');
     const reason = shown(cluster)?.candidates.find(({ node }) => node === 'alice')?.reasons[0];
@@ -220,7 +232,7 @@ describe('a node in maintenance', () => {
   test('is no target of a move, also not of one that had begun', () => {
     const { cluster } = runs();
     cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
-    cluster.handle(rest('bob'));
+    cluster.handle(beginMaintenance('bob'));
     equal(cluster.group().target, null);
     match(
       cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'o' }).refused?.detail ?? '',
@@ -230,44 +242,45 @@ describe('a node in maintenance', () => {
 
   test('is ready when its maintenance is over, by an operator or by itself', () => {
     const { cluster } = runs();
-    cluster.handle(rest());
+    cluster.handle(beginMaintenance());
     deepEqual(cluster.eventKinds, ['node.maintenance']);
     cluster.handle(ready());
-    deepEqual(
-      [cluster.eventKinds, cluster.events[0]?.detail],
-      [['node.ready'], 'its maintenance is over: may run groups again'],
-    );
-    cluster.handle(rest());
+    deepEqual([cluster.eventKinds, cluster.events[0]?.code], [['node.ready'], 'node.ready/maintenance-ended']);
+    cluster.handle(beginMaintenance());
     cluster.now += HOUR;
     cluster.handle({ type: 'tick' });
-    match(cluster.events.find(({ kind }) => kind === 'node.ready')?.detail ?? '', /ended by itself \(new kernel\)/);
+    deepEqual(cluster.eventParams('node.ready/maintenance-expired'), { reason: 'new kernel' });
     equal(statusOf(cluster.state, cluster.now).nodes.alice?.maintenance, undefined);
   });
 
-  test('must have joined', () => equal(new TestCluster().handle(rest('dave')).refused?.code, 'node-unknown'));
+  test('must have joined', () =>
+    equal(new TestCluster().handle(beginMaintenance('dave')).refused?.code, 'node-unknown'));
 });
 
 describe('a pause', () => {
-  test('ends by itself at its time, and tells so', () => {
+  test('expires on time, with an event', () => {
     const { cluster } = runs();
     cluster.handle(pause('db', 2 * renewMs));
     cluster.wait(2 * renewMs - 1, ALL);
     equal(nextTick(cluster.state, cluster.now), cluster.now + 1);
     cluster.tickAfter(1);
     deepEqual(cluster.eventKinds, ['group.resumed']);
-    match(cluster.events[0]?.detail ?? '', /the pause ended by itself \(disk swap\)/);
+    deepEqual(cluster.eventParams('group.resumed/expired'), { reason: 'disk swap' });
     equal(cluster.group().pause, null);
     deepEqual(cluster.nudged, ALL);
   });
 
-  test('ended by an operator is told as that', () => {
+  test('ended by an operator emits an event that says so', () => {
     const { cluster } = runs();
     cluster.handle(pause());
-    match(cluster.events[0]?.detail ?? '', /^until 2\d{3}-.*: disk swap$/);
+    deepEqual(cluster.eventParams('group.paused'), {
+      until: iso(cluster.group().pause?.until ?? 0),
+      reason: 'disk swap',
+    });
     cluster.handle(resume());
     deepEqual(
-      cluster.events.map(({ kind, detail }) => [kind, detail]),
-      [['group.resumed', 'an operator ends the pause']],
+      cluster.events.map(({ code }) => code),
+      ['group.resumed'],
     );
   });
 
@@ -280,7 +293,7 @@ describe('a pause', () => {
     deepEqual(cluster.group().pause, { since: first?.since, until: cluster.now + 120_000, reason: 'longer' });
   });
 
-  test('of every group covers those that are there', () => {
+  test('of every group covers the existing groups', () => {
     const cluster = new TestCluster(config({ db: ALL, web: ALL }));
     cluster.handle(pause(null));
     deepEqual([shown(cluster)?.paused?.reason, shown(cluster, 'web')?.paused?.reason], ['disk swap', 'disk swap']);
@@ -295,11 +308,11 @@ describe('a pause', () => {
     equal(new TestCluster().handle(resume('web')).refused?.code, 'group-unknown');
   });
 
-  test('that is not there is resumed already, unless something else keeps hands off', () => {
+  test('that does not exist counts as resumed, unless the group is unmanaged for another reason', () => {
     const { cluster } = runs();
     equal(cluster.handle(resume()).refused, undefined);
     deepEqual(cluster.eventKinds, []);
-    cluster.handle(rest());
+    cluster.handle(beginMaintenance());
     match(cluster.handle(resume()).refused?.detail ?? '', /it is not paused, but .*`holdfast node ready alice` first/);
     equal(cluster.handle(resume(null)).refused, undefined);
   });
@@ -320,7 +333,7 @@ describe('a pause', () => {
     test(`never lasts longer than asked when the clock steps back ${between ? 'between two instances' : 'in an instance'}`, () => {
       const { cluster } = runs();
       cluster.handle(pause('db', 60_000));
-      cluster.handle(rest('bob', 60_000));
+      cluster.handle(beginMaintenance('bob', 60_000));
       if (!between) cluster.wait(20_000, ALL);
       cluster.now -= 24 * HOUR;
       if (between) cluster.restart();
@@ -341,7 +354,7 @@ describe('a pause', () => {
 });
 
 describe('a host that is shut down', () => {
-  test('hands over what it runs and is given nothing, as in standby; told once', () => {
+  test('hands over its groups and is granted none, as in standby, with one event', () => {
     const { cluster, epoch } = runs();
     const [answer] = cluster.renew('alice', epoch, { leaving: true }).leases;
     equal(answer?.verdict === 'renewed' && answer.order, 'release');

@@ -1,6 +1,4 @@
-/**
- * Hands off: nothing of a group is started or stopped while it is paused, while its owner is in maintenance, and while it is on hold. Its lease goes on.
- */
+/** Pauses, maintenance and holds leave a group unmanaged: no starts or stops, but its lease is still renewed. */
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -14,19 +12,19 @@ export function inForce(pause: Pause | null, now: number): Pause | null {
   return pause !== null && now < pause.until ? pause : null;
 }
 
-/** The maintenance of the node; null: it is in none. */
+/** The node's current maintenance, or null. */
 export function maintenance(state: ClusterState, node: string, now: number): Pause | null {
   return inForce(state.durable.nodes[node]?.maintenance ?? null, now);
 }
 
-/** Why the group is to be left alone: it is paused, or its owner is in maintenance and has not given it back in order. */
+/** Why the group is frozen: it is paused, or its owner is in maintenance and has not released it cleanly. */
 function frozen(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   const pause = inForce(group.pause, now);
   if (pause !== null) return { rule: 'group-paused', until: iso(pause.until), detail: pause.reason };
   const { lease } = group;
-  const ownerRests = ownersMaintenance(state, group, now);
-  if (lease === null || ownerRests === null) return undefined;
-  return { rule: 'maintenance', node: lease.owner, until: iso(ownerRests.until), detail: ownerRests.reason };
+  const period = ownersMaintenance(state, group, now);
+  if (lease === null || period === null) return undefined;
+  return { rule: 'maintenance', node: lease.owner, until: iso(period.until), detail: period.reason };
 }
 
 function ownersMaintenance(state: ClusterState, { lease }: GroupRecord, now: number): Pause | null {
@@ -34,7 +32,7 @@ function ownersMaintenance(state: ClusterState, { lease }: GroupRecord, now: num
   return maintenance(state, lease.owner, now);
 }
 
-/** Until when nobody is granted the group, because it is paused or its owner in maintenance; undefined: it is neither. */
+/** The end of the pause or owner's maintenance that blocks grants of the group; undefined if there is neither. */
 export function frozenUntil(state: ClusterState, group: GroupRecord, now: number): number | undefined {
   const pauses = [inForce(group.pause, now), ownersMaintenance(state, group, now)];
   const ends = pauses.flatMap((pause) => (pause === null ? [] : [pause.until]));
@@ -45,7 +43,7 @@ export function haltedReason({ node, resource, reason, at }: Halt): Reason {
   return { rule: 'group-halted', node, resource, detail: reason, since: iso(at) };
 }
 
-/** Why the owner is to start and stop nothing of the group; undefined: it may. */
+/** Why the owner must not start or stop the group's resources; undefined if it may. */
 export function handsOff(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   const { halt } = group;
   // a hold ends with the lease
@@ -54,8 +52,8 @@ export function handsOff(state: ClusterState, group: GroupRecord, now: number): 
 }
 
 /**
- * Does the group stay with its owner, whatever placement says? C7: also after a restore, because nobody else would be granted it. It leaves a host that shuts
- * down.
+ * True if the group stays with its owner regardless of placement. C7: it also does after a restore, because no other
+ * node would be granted it. It always leaves a host that shuts down.
  */
 export function staysAsItIs(state: ClusterState, group: GroupRecord, now: number): boolean {
   if (group.lease !== null && liveNode(state, group.lease.owner)?.leaving === true) return false;
@@ -76,13 +74,13 @@ export function requiredFirst(group: string, reason: Reason): string | undefined
     case 'maintenance':
       return `${reason.node}, which has ${group}, is in maintenance until ${reason.until} (${reason.detail}); \`holdfast node ready ${reason.node}\` first`;
     case 'group-halted':
-      return `${reason.resource} of ${group} failed on ${reason.node} (${reason.detail}) and by its policy a person decides; \`holdfast group cleanup ${group}\` first`;
+      return `${reason.resource} of ${group} failed on ${reason.node} (${reason.detail}) and its policy requires an operator; \`holdfast group cleanup ${group}\` first`;
     default:
       return undefined;
   }
 }
 
-/** Ends pauses and maintenances whose time is over. */
+/** Ends expired pauses and maintenance periods. */
 export function endPauses(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
@@ -109,7 +107,7 @@ export function pauseTimes({ durable }: ClusterState): number[] {
   return pauses.flatMap((pause) => (pause === null ? [] : [pause.until]));
 }
 
-/** What an operator has to end first, such as a pause; undefined: nothing. */
+/** Describes the pause, maintenance or halt that an operator must end first; undefined if there is none. */
 export function inTheWay(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const reason = handsOff(state, group, now) ?? startBlocker(state, group, now);
   return reason === undefined ? undefined : requiredFirst(group.name, reason);

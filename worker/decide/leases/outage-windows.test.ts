@@ -117,7 +117,7 @@ test('a node that renews less often than every 30 s is not dropped between two r
   equal(voterTimeoutMs(new TestCluster(config({}, customTiming(120_000, 35_000))).state), 120_000);
 });
 
-test('a delay that is none, or too long, is refused at its place', () => {
+test('an invalid or too long delay is refused with its path', () => {
   for (const written of ['30', 'soon', 'false', '2d', '-1s'])
     deepEqual(
       parsed(`outage: { abstainAfter: ${written} }`).errors.map(({ path, line }) => [path, line]),

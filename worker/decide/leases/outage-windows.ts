@@ -1,4 +1,4 @@
-/** The two times that decide what the loss of a node costs around an outage of the coordinator (A1, C3). */
+/** The two time windows that decide the effect of a node failure around a coordinator outage (A1, C3). */
 import type { OutageWindows } from '../../../schemas/api/status.ts';
 import { ABSTAIN_AFTER_MS, noticesOutageMs, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
@@ -49,7 +49,7 @@ function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWin
   };
 }
 
-/** The same for the leases of these groups that have another voter than their owner; nothing if there is none. */
+/** The outage windows of these groups' leases that have a voter besides the owner; empty if none has. */
 export function windowsOfGroups(state: ClusterState, groups: Iterable<string>): { readonly windows?: OutageWindows } {
   const leases = [...groups].flatMap((name) => {
     const lease = state.durable.groups[name]?.lease;

@@ -1,5 +1,5 @@
 /** O6: how long nobody is granted a group that was paused while its owner was cut off. */
-import { equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { ABANDONED_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
@@ -28,10 +28,10 @@ class Paused extends TestCluster {
     this.handle(event);
   }
 
-  names(forMs: number | undefined, told: Partial<Report> = {}, isKept = true) {
+  names(forMs: number | undefined, fields: Partial<Report> = {}, isKept = true) {
     const rest = forMs === undefined ? {} : { rest: { forMs, isKept } };
     const leases = [{ group: 'db', epoch: this.epoch, voters: this.lease().voters.version, ...rest }];
-    const [answer] = this.report('alice', { ...able, leases, ...told }).leases;
+    const [answer] = this.report('alice', { ...able, leases, ...fields }).leases;
     return answer?.verdict === 'renewed' ? answer.pausedMs : undefined;
   }
 
@@ -39,7 +39,7 @@ class Paused extends TestCluster {
     return statusOf(this.state, this.now).groups.db;
   }
 
-  /** The same, with every clock: a claim as soon as the claimant has waited as long as it was told. */
+  /** Claims as soon as the claimant has waited for the `waitMs` that it received. */
   isGranted(after: number): boolean {
     this.wait(after, ['bob']);
     const seen = this.report('bob').observed.find(({ group }) => group === 'db');
@@ -48,7 +48,7 @@ class Paused extends TestCluster {
   }
 }
 
-test('the owner hears how long the pause lasts, if its guard can leave the group alone', () => {
+test('the owner receives the remaining pause, if its guard supports pause extensions', () => {
   for (const event of [pause, maintenance]) {
     const cluster = new Paused(event);
     equal(cluster.names(undefined), HOUR);
@@ -62,7 +62,7 @@ test('the owner hears how long the pause lasts, if its guard can leave the group
   equal(older.shown?.cutOff, 'stopped');
 });
 
-test('the status tells whether the owner runs it on when it is cut off', () => {
+test('status shows whether the owner keeps running the group when cut off', () => {
   const cluster = new Paused();
   equal(cluster.shown?.cutOff, 'unconfirmed');
   cluster.names(HOUR, {}, false);
@@ -75,7 +75,7 @@ test('the status tells whether the owner runs it on when it is cut off', () => {
   equal(cluster.shown?.cutOff, undefined);
 });
 
-test('the status tells that an owner which is cut off has not heard that the pause lasts longer', () => {
+test('status shows that a cut-off owner is unaware of a longer pause', () => {
   const cluster = new Paused();
   cluster.names(HOUR);
   cluster.now += HOUR / 2;
@@ -86,7 +86,7 @@ test('the status tells that an owner which is cut off has not heard that the pau
   equal(cluster.shown?.cutOff, 'runs-on');
 });
 
-test('who stops, starts or moves the group of an owner that has not heard of the end is told so, and how long that may take', () => {
+test('stop, start and move report that the owner is unaware of the end of the pause, and the maximum wait', () => {
   const cluster = new Paused();
   cluster.names(HOUR);
   cluster.wait(3 * TAKEOVER_MS, ['bob']);
@@ -106,7 +106,7 @@ test('who stops, starts or moves the group of an owner that has not heard of the
   }
 });
 
-test('who removes the owner is told that nobody has the group before the pause is over', () => {
+test('removing the owner reports that no node gets the group before the pause ends', () => {
   const cluster = new Paused();
   const remove = () => cluster.handle({ type: 'node-remove', node: 'alice', force: false }).refused?.detail ?? '';
   equal(remove().includes('pause'), false, 'it relies on none yet');
@@ -115,7 +115,7 @@ test('who removes the owner is told that nobody has the group before the pause i
 });
 
 describe('after the end of a pause nobody is granted the group', () => {
-  test('whose owner has not heard of that, before the time is over that it has named', () => {
+  test('whose owner is unaware of the end, until its pause extension expires', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.now += leaseMs + 1;
@@ -132,16 +132,16 @@ describe('after the end of a pause nobody is granted the group', () => {
     equal(cluster.isGranted(1.01 * HOUR), true);
   });
 
-  test('by a clock of the coordinator that leapt forward: the claimant counts as long', () => {
+  test('because the coordinator’s clock jumped forward: the claimant counts as long', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.now += 2 * HOUR;
     cluster.handle({ type: 'tick' });
     const { refused } = cluster.claim('bob', { seenForMs: 2 * TAKEOVER_MS });
-    match(refused[0]?.reason ?? '', /lease/);
+    deepEqual([refused.length, cluster.decision?.reasons[0]?.rule], [1, 'lease-runs']);
   });
 
-  test('but as soon as an ordinary lease ends, once its owner has heard it', () => {
+  test('but as soon as an ordinary lease ends, once its owner has learned of the end', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.handle(resume);
@@ -151,7 +151,7 @@ describe('after the end of a pause nobody is granted the group', () => {
     equal(cluster.isGranted(TAKEOVER_MS + 1), true);
   });
 
-  test('but as soon as an ordinary lease ends, when its owner has lost it and cannot give it back', () => {
+  test('but as soon as an ordinary lease ends, when its owner has lost it and cannot release it', () => {
     const cluster = new Paused();
     cluster.names(HOUR, { sentMs: 10 });
     cluster.handle(resume);
@@ -173,7 +173,7 @@ describe('after the end of a pause nobody is granted the group', () => {
     ok((cluster.decision?.lastRenewalAt ?? Number.POSITIVE_INFINITY) <= lastAt, 'the outage began with its silence');
   });
 
-  test('but as soon as an ordinary lease ends, when its machine was started anew', () => {
+  test('but as soon as an ordinary lease ends, when its machine has rebooted', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.now += TAKEOVER_MS + 1;
@@ -183,7 +183,7 @@ describe('after the end of a pause nobody is granted the group', () => {
     equal(cluster.isGranted(TAKEOVER_MS + 1), true);
   });
 
-  test('but not before that machine has had the time to say what still runs there', () => {
+  test('but not before that machine has had time to report its orphans', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.now += TAKEOVER_MS + 1;
@@ -210,7 +210,7 @@ describe('after the end of a pause nobody is granted the group', () => {
     equal(cluster.isGranted(TAKEOVER_MS + 1), true);
   });
 
-  test('by a copy of the data that was made before the pause', () => {
+  test('by data that was saved before the pause', () => {
     const cluster = new Paused();
     const { durable } = cluster.state;
     cluster.names(HOUR);
@@ -221,7 +221,7 @@ describe('after the end of a pause nobody is granted the group', () => {
     equal(cluster.isGranted(2 * TAKEOVER_MS), false);
   });
 
-  test('by the word of a machine of its name that has never seen the epoch', () => {
+  test('on the report of a machine with the same name that has never seen the epoch', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.now += TAKEOVER_MS + 1;
@@ -231,7 +231,7 @@ describe('after the end of a pause nobody is granted the group', () => {
   });
 });
 
-describe('of a silent owner that has not heard of the end, the status tells', () => {
+describe('for a silent owner that is unaware of the end of the pause, status shows', () => {
   const silent = (then: (cluster: Paused) => void) => {
     const cluster = new Paused();
     cluster.names(HOUR);
@@ -242,7 +242,7 @@ describe('of a silent owner that has not heard of the end, the status tells', ()
   };
   const until = /its lease runs out at 20\S+Z, or at once after `holdfast confirm-dead alice`/;
 
-  test('until when a group may run there that is stopped, or removed', () => {
+  test('until when a stopped or removed group may still run there', () => {
     const stopped = silent((cluster) => cluster.handle({ type: 'group-stop', group: 'db', operation: 'o1' }));
     const removed = silent((cluster) => cluster.handle({ type: 'apply', config: config({ web: ['bob'] }) }));
     for (const [state, reason] of [stopped, removed]) {
@@ -252,7 +252,7 @@ describe('of a silent owner that has not heard of the end, the status tells', ()
     match(removed[1], /^removed from the configuration/);
   });
 
-  test('that nobody takes over what may run nowhere else', () => {
+  test('that no node takes over a group that may run nowhere else', () => {
     const [state, reason] = silent((cluster) => cluster.handle({ type: 'apply', config: config({ db: ['alice'] }) }));
     equal(state, 'waiting');
     match(reason, until);
@@ -268,7 +268,7 @@ describe('of a silent owner that has not heard of the end, the status tells', ()
     match(reason, until);
   });
 
-  test('that its machine has started anew, and is not lost', () => {
+  test('that its machine has rebooted, and is not lost', () => {
     const [, reason] = silent((cluster) =>
       cluster.report('alice', {
         ...able,
@@ -280,7 +280,7 @@ describe('of a silent owner that has not heard of the end, the status tells', ()
     match(reason, /^alice has started anew; when its lease has run out, bob takes over/);
   });
 
-  test('what is waited for when the time is over, and the next node has not seen all of it', () => {
+  test('the remaining wait of the claimant after the extension has expired', () => {
     const [state, reason] = silent((cluster) => cluster.wait(1.01 * HOUR, ['bob', 'carol']));
     equal(state, 'waiting');
     match(
@@ -289,7 +289,7 @@ describe('of a silent owner that has not heard of the end, the status tells', ()
     );
   });
 
-  test('during the pause that it may still run it', () => {
+  test('during the pause that the owner may still run the group', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.wait(leaseMs + 1, ['bob', 'carol']);
@@ -297,7 +297,7 @@ describe('of a silent owner that has not heard of the end, the status tells', ()
   });
 });
 
-describe('what is on record', () => {
+describe('the stored pause extension', () => {
   test('is little more than the owner relies on, also of a long pause', () => {
     const cluster = new Paused();
     cluster.names(100 * HOUR);
@@ -305,7 +305,7 @@ describe('what is on record', () => {
     equal(cluster.lease().rest?.forMs, 99 * HOUR);
   });
 
-  test('is never less than the owner has named, and is not written with every renewal', () => {
+  test('is never less than the owner has reported, and is not written with every renewal', () => {
     const cluster = new Paused();
     let written = 0;
     for (let left = HOUR; left > 0; left -= 1_000) {

@@ -1,7 +1,7 @@
 /**
- * O6: nobody else is granted a paused group (`startBlocker`), so its owner runs it on, however long it is cut off. The owner's report says for how long it
- * may; that is stored before the answer allows it, and T_C is as long. So after the pause nobody gets the group before the owner has heard of its end, or
- * that time has passed.
+ * O6, pause extension: no other node is granted a paused group (`startBlocker`), so its owner keeps running it while
+ * cut off. The owner reports the extension, which is stored before the reply allows it and lengthens T_C. So after the
+ * pause no node is granted the group until the owner has learned of its end, or the extension has expired.
  */
 
 import type { Status } from '../../../schemas/api/api.ts';
@@ -16,33 +16,34 @@ import { frozenUntil } from './maintenance.ts';
 
 type CutOff = NonNullable<Status['groups'][string]['cutOff']>;
 
-/** The stored time may be longer than the owner's by this part, and at most by ROUNDED_MS, so that it is not written each second. */
+/** To save writes, the stored extension may exceed the reported one by this fraction, at most by ROUNDED_MS. */
 const ROUNDED = 1 / 8;
 const ROUNDED_MS = 300_000;
 
-/** The lease with the time that its owner has just reported. @param isOld a later report has arrived already, so this one shortens nothing. */
-export function withRest(lease: Lease, told: HeldLease['rest'], isOld: boolean): Lease {
-  const { rest: known, ...awake } = lease;
-  if (told === undefined) return known === undefined || isOld ? lease : awake; // mutant: rest/overtaken-report
+/** Stores the reported pause extension. @param isOld the report may be overtaken, so it shortens nothing. */
+export function withRest(lease: Lease, reported: HeldLease['rest'], isOld: boolean): Lease {
+  const { rest: known, ...plain } = lease;
+  if (reported === undefined) return known === undefined || isOld ? lease : plain; // mutant: rest/overtaken-report
   const leastMs = known === undefined ? 0 : known.forMs - Math.min(known.forMs * ROUNDED, ROUNDED_MS);
-  if (!isLonger(lease, told) && (isOld || (told.forMs >= leastMs && told.isKept === known?.isKept))) return lease;
-  return { ...awake, rest: { forMs: told.forMs, isKept: told.isKept } };
+  if (!isLonger(lease, reported) && (isOld || (reported.forMs >= leastMs && reported.isKept === known?.isKept)))
+    return lease;
+  return { ...plain, rest: { forMs: reported.forMs, isKept: reported.isKept } };
 }
 
 /**
- * A lease of an overtaken report. If the pause is over, the answer allows no rest, and the later report has said what the owner still relies on. A node that
- * leaves relies on any answer.
+ * Drops the extension from an overtaken report if the pause is over: the reply allows none, and the later report has
+ * the extension that the owner still relies on. A node that leaves the cluster relies on any reply.
  */
 export function withoutEndedRest(state: ClusterState, held: HeldLease, now: number): HeldLease {
   const group = state.durable.groups[held.group];
-  const { rest, ...awake } = held;
+  const { rest, ...plain } = held;
   if (group === undefined || rest?.forMs === ABANDONED_MS) return held;
-  return frozenUntil(state, group, now) === undefined ? awake : held;
+  return frozenUntil(state, group, now) === undefined ? plain : held;
 }
 
-/** C7: does the owner rely on the lease for longer than an older copy of the data would know? Then the nodes must be able to recognise that copy. */
-export function isLonger({ rest }: Lease, told: HeldLease['rest']): boolean {
-  return told !== undefined && told.forMs > (rest?.forMs ?? 0);
+/** C7: true if the reported extension exceeds the stored one. Nodes must then recognise earlier data as stale. */
+export function isLonger({ rest }: Lease, reported: HeldLease['rest']): boolean {
+  return reported !== undefined && reported.forMs > (rest?.forMs ?? 0);
 }
 
 /** True if the owner has left the cluster with the group running (`holdfast leave`), and nobody has confirmed that it is gone. */
@@ -50,34 +51,34 @@ export function isAbandoned(lease: Lease | null): boolean {
   return lease?.rest?.forMs === ABANDONED_MS && lease.provenDeadAt === null && !lease.released;
 }
 
-/** What the owner is told with its renewal: for how long the pause lasts. */
+/** The remaining pause, which is sent to the owner with its renewal. */
 export function pauseTold(state: ClusterState, group: GroupRecord, now: number): { readonly pausedMs?: number } {
   const until = frozenUntil(state, group, now);
-  if (until === undefined || group.lease === null || !canRest(state, group.lease.owner)) return {};
+  if (until === undefined || group.lease === null || !supportsExtension(state, group.lease.owner)) return {};
   return { pausedMs: Math.floor(until - now) };
 }
 
-/** Would the owner run the group on if it were cut off now? Undefined: nobody has the group, or it is not paused. */
+/** Whether the owner would keep running the group if cut off now. Undefined: no owner, or no pause. */
 export function whenCutOff(state: ClusterState, group: GroupRecord, now: number): CutOff | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || group.lease === null) return undefined;
   const { rest } = group.lease;
   const until = frozenUntil(state, group, now);
   if (rest?.isKept === true) {
-    const heardAt = waitOrigin(group.lease, state.volatile.renewals[group.name])?.at ?? now;
-    if (heardAt + rest.forMs + group.lease.leaseMs >= (until ?? 0)) return 'runs-on';
+    const renewedAt = waitOrigin(group.lease, state.volatile.renewals[group.name])?.at ?? now;
+    if (renewedAt + rest.forMs + group.lease.leaseMs >= (until ?? 0)) return 'runs-on';
   }
   if (until === undefined) return undefined;
-  return canRest(state, owner) ? 'unconfirmed' : 'stopped';
+  return supportsExtension(state, owner) ? 'unconfirmed' : 'stopped';
 }
 
-function canRest({ durable }: ClusterState, node: string): boolean {
+function supportsExtension({ durable }: ClusterState, node: string): boolean {
   return supports(durable.nodes[node], RESTS_PAUSED);
 }
 
 /**
- * Ends the longer wait for a paused group whose owner reports without the lease, or as another incarnation that has its epoch on disk. The wait is L again,
- * which is time for the node to report what still runs there.
+ * Ends the pause extension if the owner reports without the lease, or as another incarnation with the epoch on disk.
+ * The wait is L again, which gives the node time to report its orphans.
  * @param isOld a later report may have arrived already.
  */
 export function endRests(before: ClusterState, report: Report, isOld: boolean, now: number): ClusterState {

@@ -1,4 +1,4 @@
-/** C7 for roles: restored data may call a standby current that has fallen behind since, so it begins a new life, without attributes and standings. */
+/** C7 for roles: restored data may call a stale standby current, so the roles start empty, under a new `life`. */
 
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { allowsPromotion } from '../../../schemas/wire/roles.ts';
@@ -20,11 +20,11 @@ export function trustedRoles({ durable, volatile }: ClusterState, { roles }: Gro
     attributes: [],
     judgedAt: {},
     isDoubted: restoredAt !== undefined,
-    ...(restoredAt === undefined ? {} : { restoredAt, restoredCopies: copiesIn(roles) }),
+    ...(restoredAt === undefined ? {} : { restoredAt, restoredCopies: replicasIn(roles) }),
   };
 }
 
-function copiesIn(roles: Roles | undefined): string[] {
+function replicasIn(roles: Roles | undefined): string[] {
   const { members = {}, isDoubted, restoredCopies = [] } = roles ?? {};
   const recorded = Object.entries(members).flatMap(([node, member]) => (mayBeNewest(member) ? [node] : []));
   return [...new Set([...recorded, ...(isDoubted === true ? restoredCopies : [])])];
@@ -38,8 +38,8 @@ export function withoutRestoredRoles(before: ClusterState): ClusterState {
 }
 
 /**
- * Stores the next version of a group's roles, and has its nodes report, whose agents may be waiting for it. Where a copy of the data from before would
- * promote an instance that must not be promoted any more, the generation rises, so that every node that has seen this can show that copy to be old.
+ * Stores the next version of a group's roles and wakes its nodes, whose agents may be waiting for it. If earlier data
+ * would allow a promotion that is now forbidden, the generation rises, so that nodes can prove such data stale.
  * @param answered the node whose report is being answered.
  */
 export function withRoles(state: ClusterState, group: GroupRecord, roles: Roles, answered?: string): Outcome {

@@ -1,4 +1,4 @@
-/** Which instances of a database can be asked, and which nodes have a copy of its data. */
+/** Which instances of a database are reachable, and which nodes have a replica. */
 
 import { PROMOTES } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
@@ -10,7 +10,7 @@ import type { Member } from '../model/role-state.ts';
 import type { ClusterState } from '../model/state.ts';
 import { isGone } from './liveness.ts';
 
-/** True if the stored role of the node is still being reported. Not of a node that is lost or removed, or that has no instance any more. */
+/** True if the node still reports its role: it is neither lost nor removed, and still has an instance. */
 export function isReporting(state: ClusterState, database: Database, node: string, now: number): boolean {
   const record = state.durable.nodes[node];
   if (record?.removed !== false || database.roles.members[node] === undefined || isGone(state, node, now)) return false;
@@ -45,7 +45,7 @@ export function instanceNodes({ durable }: ClusterState, { name, roles }: Databa
   return primary === undefined || on.includes(primary) ? on : [...on, primary];
 }
 
-/** The other nodes with a copy: also those that are lost, drained or refuse the group. After a restore any node may have one. */
+/** The other nodes with a replica, even if lost, drained or refusing. After a restore any node may have one. */
 export function otherCopies(state: ClusterState, database: Database, except: string): string[] {
   const { members, restoredAt } = database.roles;
   return instanceNodes(state, database).filter((node) => {
@@ -60,10 +60,10 @@ export function mayBeNewest({ standing, dropped }: Member): boolean {
 }
 
 /**
- * The nodes that were removed or dropped, and may have the newest copy. A dropped node stops its instance, which ends data that is only in memory; a removed
- * node hears no such order. Restored data does not show who was a member since, so then every node of `on` counts.
+ * The removed or dropped nodes that may have the newest replica. A dropped node stops its instance and loses in-memory
+ * data; a removed node gets no such order. Restored data lacks later members, so then all of `on` counts.
  */
-function droppedCopies(state: ClusterState, database: Database): string[] {
+function droppedReplicas(state: ClusterState, database: Database): string[] {
   const { members, isDoubted, restoredCopies = [] } = database.roles;
   const listed = instanceNodes(state, database);
   const isRemoved = (node: string) => state.durable.nodes[node]?.removed !== false;
@@ -78,15 +78,17 @@ function droppedCopies(state: ClusterState, database: Database): string[] {
   return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));
 }
 
-/** The removed or never joined nodes that count as a copy only because `on` lists them after a restore. */
+/** The removed or never joined nodes that count as a replica only because `on` lists them after a restore. */
 export function presumedCopies(state: ClusterState, database: Database): string[] {
   const { members, restoredCopies = [] } = database.roles;
-  return droppedCopies(state, database).filter((node) => members[node] === undefined && !restoredCopies.includes(node));
+  return droppedReplicas(state, database).filter(
+    (node) => members[node] === undefined && !restoredCopies.includes(node),
+  );
 }
 
-/** The copies that a node's own has to be compared with after a crash. */
+/** The nodes whose replicas must be compared with this node's after a crash. */
 export function rivalCopies(state: ClusterState, database: Database, node: string): string[] {
-  return [...otherCopies(state, database, node), ...droppedCopies(state, database).filter((one) => one !== node)];
+  return [...otherCopies(state, database, node), ...droppedReplicas(state, database).filter((one) => one !== node)];
 }
 
 /**
@@ -109,7 +111,7 @@ export function precedesStoredRoles({ durable }: ClusterState, { node, incarnati
   return newest?.incarnation === incarnation && sentMs !== undefined && sentMs < newest.sentMs;
 }
 
-/** True until a report of the node answers this instance of the coordinator: the reports before that may be of any age. */
+/** True until the node has acknowledged this coordinator instance. Earlier reports may be of any age. */
 export function mayBeLate({ volatile }: ClusterState, node: string): boolean {
   return volatile.nodes[node]?.hasTold !== true;
 }

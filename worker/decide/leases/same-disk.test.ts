@@ -14,7 +14,7 @@ const group = (name: string, on: readonly string[], device: string, disk: Kind) 
   resources: [declare({ type: 'mount', device, directory: `/srv/${name}`, fstype: 'ext4', fsck: 'auto', disk })],
 });
 
-/** Alice runs db from her disk; bob, who has told his, claims web. */
+/** Alice runs db from her disk; bob, who has reported his, claims web. */
 function twoGroups(hers: readonly string[], his: readonly string[], kinds: readonly [Kind, Kind], on = ['bob']) {
   const groups = {
     db: group('db', ['alice'], '/dev/sdb1', kinds[0]),

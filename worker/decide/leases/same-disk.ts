@@ -19,10 +19,10 @@ interface Mounted {
 }
 
 /** Two copies of one file system have the same UUID, but not the same ids of these kinds. */
-const OF_THE_DISK = ['wwn:', 'dm:'];
+const DEVICE_ID_KINDS = ['wwn:', 'dm:'];
 
 function isSame(a: readonly string[], b: readonly string[]): boolean {
-  for (const kind of OF_THE_DISK) {
+  for (const kind of DEVICE_ID_KINDS) {
     const [one, other] = [a, b].map((ids) => ids.find((id) => id.startsWith(kind)));
     if (one !== undefined && other !== undefined) return one === other;
   }

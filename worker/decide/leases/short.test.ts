@@ -1,4 +1,4 @@
-/** Leases below 1.5 s: who gets them, who is refused them, and what is said when they cannot be kept any more. */
+/** Leases below 1.5 s: which nodes get them, when they are refused, and the events when they become unsustainable. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
@@ -14,12 +14,12 @@ const wanted = config(groups, lan);
 const able = { abilities: [SHORT_LEASES], leaseMs: lan.leaseMs };
 const watchdog = { fuse: { kind: 'watchdog', timeoutMs: 1_000 } } as const;
 
-test('a node is told the shortest leases that it can keep', () => {
+test('a node is sent the shortest lease that it can sustain', () => {
   const cluster = new TestCluster(wanted);
-  const told = (more: object) => cluster.report('bob', { revision: 0, ...more }).config?.timing.leaseMs;
-  equal(told(able), lan.leaseMs);
-  equal(told({ abilities: ['other'] }), fast.leaseMs, 'an agent of the first release');
-  equal(told({ ...able, ...watchdog }), usual.leaseMs);
+  const sentLeaseMs = (more: object) => cluster.report('bob', { revision: 0, ...more }).config?.timing.leaseMs;
+  equal(sentLeaseMs(able), lan.leaseMs);
+  equal(sentLeaseMs({ abilities: ['other'] }), fast.leaseMs, 'an agent of the first release');
+  equal(sentLeaseMs({ ...able, ...watchdog }), usual.leaseMs);
 });
 
 test('a short lease is refused where it could not be kept, with the sum', () => {
@@ -32,7 +32,7 @@ test('a short lease is refused where it could not be kept, with the sum', () => 
   cluster.report('bob', { abilities: [SHORT_LEASES], answersMs: 85 });
   match(
     errors().join(),
-    /^lease: bob cannot keep a lease of 700 ms: the coordinator’s answers usually take 85 ms, .* after 60 ms$/,
+    /^lease: bob cannot keep a lease of 700 ms: the coordinator’s replies usually take 85 ms, .* after 60 ms$/,
   );
   cluster.report('bob', { abilities: [SHORT_LEASES], answersMs: 20, ...watchdog });
   match(
@@ -42,17 +42,15 @@ test('a short lease is refused where it could not be kept, with the sum', () => 
   deepEqual(shortLeaseErrors(cluster.state, config(groups, fast), 80), [], 'no other lease is judged by this');
 });
 
-test('what becomes too slow later runs on, and is told once', () => {
+test('a node that becomes too slow keeps running, with one event', () => {
   const cluster = TestCluster.running('alice', wanted);
   const report = (answersMs: number) => {
     cluster.renew('alice', 1, { ...able, answersMs });
-    return cluster.events.map(({ kind, severity, detail }) => `${kind} ${severity}: ${detail}`);
+    return cluster.events.map(({ code, severity, params }) => [code, severity, params?.leaseMs]);
   };
   deepEqual(report(30), []);
-  match(
-    report(70).join(),
-    /^node.refuses warning: cannot keep leases of 700 ms: the coordinator’s answers usually take 70 ms/,
-  );
+  deepEqual(report(70), [['node.refuses/lease', 'warning', 700]]);
+  match(String(cluster.eventParams('node.refuses/lease')?.reason), /replies usually take 70 ms/);
   match(statusOf(cluster.state, cluster.now).nodes.alice?.unkeptLease ?? '', /take 70 ms/);
   deepEqual(shortLeaseErrors(cluster.state, wanted, undefined), [], 'other changes are not refused for it');
   deepEqual(report(75), []);
@@ -60,15 +58,15 @@ test('what becomes too slow later runs on, and is told once', () => {
   cluster.renew('alice', 1, able);
   deepEqual(cluster.eventKinds.includes('node.accepts'), false, 'nor does a restart of the coordinator end it');
   deepEqual(report(50), [], 'at the limit it would come and go');
-  match(report(40).join(), /^node.accepts info: can keep leases of 700 ms again/);
+  deepEqual(report(40), [['node.accepts/lease', 'info', 700]]);
   equal(statusOf(cluster.state, cluster.now).nodes.alice?.unkeptLease, undefined);
 });
 
-test('a node that can keep them again may refuse other things still: the alarm about it goes on', () => {
+test('the alert continues if a node sustains the lease again but has other refusals', () => {
   const cluster = TestCluster.running('alice', wanted);
   const refusals = [{ group: 'db', resource: 'ip', reason: 'no interface' }];
-  const kinds = (told: object) => {
-    cluster.report('bob', { ...able, ...told });
+  const kinds = (sentLeaseMs: object) => {
+    cluster.report('bob', { ...able, ...sentLeaseMs });
     return cluster.eventKinds;
   };
   deepEqual(kinds({ refusals, answersMs: 90 }), ['node.refuses', 'node.refuses']);
@@ -78,7 +76,7 @@ test('a node that can keep them again may refuse other things still: the alarm a
   deepEqual(kinds({ answersMs: 20 }), ['node.accepts']);
 });
 
-test('C7: a coordinator that starts waits for the longest leases that a node counts by', () => {
+test('C7: a coordinator that starts waits for the longest leases that a node uses', () => {
   const cluster = new TestCluster(config({ db: ['bob', 'alice', 'carol'] }, lan));
   cluster.report('bob', { ...able, ...watchdog, leaseMs: usual.leaseMs });
   const old = cluster.state.durable;
@@ -94,7 +92,7 @@ test('C7: a coordinator that starts waits for the longest leases that a node cou
   equal(granted(usual.takeoverMs), 1);
 });
 
-test('a node is lost when it is silent for longer than it counts by', () => {
+test('a node is lost when it is silent for longer than its own lease', () => {
   const cluster = new TestCluster(wanted);
   for (const node of ['bob', 'carol']) cluster.report(node, able);
   // its agent is being replaced

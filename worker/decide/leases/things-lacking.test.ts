@@ -19,7 +19,7 @@ function ruled(groups: Parameters<typeof documentOf>[0], rules: Record<string, P
   return { ...document, groups: Object.fromEntries(entries) };
 }
 
-/** Alice goes on renewing, and does not let go of mysql. @returns what bob is told to do with web. */
+/** Alice keeps renewing, and does not release mysql. @returns bob's order for web. */
 function orderAfter(cluster: TestCluster, seconds: number): string | undefined {
   for (let second = 0; second < seconds; second++) {
     cluster.wait(1_000);
@@ -34,7 +34,7 @@ function orderAfter(cluster: TestCluster, seconds: number): string | undefined {
 
 const shown = (cluster: TestCluster, name: string) => groupState(cluster.state, recordOf(cluster, name), cluster.now);
 
-describe('C8: a group that runs, and lacks what another lease still covers, could start nowhere else', () => {
+describe('C8: a running group with a resource that another lease still covers could start nowhere else', () => {
   test('it stays when a better node could have it', () => {
     const cluster = begun();
     cluster.handle({ type: 'apply', config: ruled(AFTER, { web: { prefer: ['carol'], failbackMs: 5_000 } }) });
@@ -47,7 +47,7 @@ describe('C8: a group that runs, and lacks what another lease still covers, coul
     equal(orderAfter(cluster, 3), 'run');
   });
 
-  test('a move that was asked for before waits, and says for what', () => {
+  test('an earlier move waits, and names the blocker', () => {
     const cluster = begun();
     cluster.handle({ type: 'move', group: 'web', to: 'carol', operation: 'm' });
     cluster.handle({ type: 'apply', config: documentOf(AFTER) });
@@ -60,7 +60,7 @@ describe('C8: a group that runs, and lacks what another lease still covers, coul
     equal(orderAfter(cluster, 3), 'release');
   });
 
-  test('what comes after it waits until it has everything', () => {
+  test('a group that is `after` it waits until it has all resources', () => {
     const cluster = begun();
     cluster.handle({ type: 'apply', config: documentOf(AFTER) });
     equal(isUp(cluster.state, 'web', cluster.now), false);
@@ -71,7 +71,7 @@ describe('C8: a group that runs, and lacks what another lease still covers, coul
   });
 });
 
-describe('a group that is to have something more', () => {
+describe('a group that gains a resource', () => {
   const more = documentOf({ ...BEFORE, web: 'bob carol: nginx ftp' });
 
   test('is starting until its owner lists it, and runs again when the document takes it back', () => {
@@ -82,7 +82,7 @@ describe('a group that is to have something more', () => {
     equal(shown(cluster, 'web').state, 'running', 'its owner may have nothing new to tell');
   });
 
-  test('runs on as it is while it is paused', () => {
+  test('is unchanged while it is paused', () => {
     const cluster = begun();
     cluster.handle({ type: 'pause', group: 'web', forMs: 60_000, reason: 'work' });
     cluster.handle({ type: 'apply', config: more });
@@ -91,7 +91,7 @@ describe('a group that is to have something more', () => {
     equal(shown(cluster, 'web').state, 'starting');
   });
 
-  test('gets nothing while its owner is lost, for that is told of nothing', () => {
+  test('gets no new key while its owner is lost', () => {
     const cluster = begun();
     for (let second = 0; second < 20; second++) {
       cluster.wait(1_000);

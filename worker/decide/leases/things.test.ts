@@ -8,14 +8,14 @@ import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { clusterRunning, documentOf, group, recordOf, renewals, running, runs, unitsOf } from '../testing/things.ts';
 import { coveredElsewhere, revisionFor } from './things.ts';
 
-describe('C8: a lease covers the things in its group', () => {
-  test('a resource that goes to another group starts there when its old owner has let go of it', () => {
+describe('C8: a lease covers the exclusive keys of its group', () => {
+  test('a resource that goes to another group starts there when its old owner has released it', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql', web: 'bob: nginx' }, { alice: ['db'], bob: ['web'] });
     const before = cluster.state.durable.revision;
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', web: 'bob: nginx mysql' }) });
 
-    const told = cluster.report('bob', { revision: before, leases: renewals(['web']) });
-    deepEqual(unitsOf(told, 'web'), ['nginx'], 'the owner of web is not told of it yet');
+    const reply = cluster.report('bob', { revision: before, leases: renewals(['web']) });
+    deepEqual(unitsOf(reply, 'web'), ['nginx'], 'the owner of web is not told of it yet');
     const stopping = cluster.reportWithoutEpochs('alice', {
       revision: before,
       leases: renewals(['db']),
@@ -32,7 +32,7 @@ describe('C8: a lease covers the things in its group', () => {
     equal(cluster.lease('web').things, undefined);
   });
 
-  test('a group that lacks a resource says who still has it', () => {
+  test('a group that lacks a resource names the node that still holds it', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql', web: 'bob: nginx' }, { alice: ['db'], bob: ['web'] });
     const shown = () => groupState(cluster.state, recordOf(cluster, 'web'), cluster.state.volatile.lastEventAt);
     equal(shown().state, 'running');
@@ -45,7 +45,7 @@ describe('C8: a lease covers the things in its group', () => {
     equal(shown().state, 'running');
   });
 
-  test('what is left out has a number of its own, so that the node is told when it may start', () => {
+  test('a withheld resource changes the revision, so that the node learns when it may start', () => {
     const cluster = clusterRunning({ db: 'alice: a b', web: 'bob: nginx' }, { alice: ['db'], bob: ['web'] });
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: a', web: 'bob: nginx b' }) });
     const partial = revisionFor(cluster.state, 'bob');
@@ -55,7 +55,7 @@ describe('C8: a lease covers the things in its group', () => {
     deepEqual(unitsOf(cluster.report('bob', { leases: renewals(['web']), revision: partial }), 'web'), ['nginx', 'b']);
   });
 
-  test('a new group with a thing of another one is not granted while that one has it', () => {
+  test('a new group with a resource of another one is not granted while that one has it', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql' }, { alice: ['db'] });
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', sql: 'bob: mysql' }) });
     const claim = { claims: [{ group: 'sql', renewal: null, seenForMs: TAKEOVER_MS }] };
@@ -67,31 +67,32 @@ describe('C8: a lease covers the things in its group', () => {
     equal(cluster.report('bob', claim).grants.length, 1);
   });
 
-  test('an agent that does not say by which revision it runs the group has let go of what it lists no more', () => {
+  test('an agent that reports no group revision has released the resources that it no longer lists', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql' }, { alice: ['db'] });
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', sql: 'bob: mysql' }) });
-    const { revision: _untold, ...told } = runs(cluster, 'alice', 'db');
-    const both = [...told.resources, { id: 'mysql', state: 'stopping' as const }];
-    cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [{ ...told, resources: both }] });
+    const { revision: _untold, ...reply } = runs(cluster, 'alice', 'db');
+    const both = [...reply.resources, { id: 'mysql', state: 'stopping' as const }];
+    cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [{ ...reply, resources: both }] });
     const claim = { claims: [{ group: 'sql', renewal: null, seenForMs: TAKEOVER_MS }] };
     deepEqual(cluster.report('bob', claim).grants, []);
-    cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [told] });
+    cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [reply] });
     equal(cluster.report('bob', claim).grants.length, 1);
   });
 
-  test('what such an agent has told while the coordinator started anew, and does not repeat, holds', () => {
+  test('the report of such an agent during a coordinator restart still applies without being repeated', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql' }, { alice: ['db'] });
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', sql: 'bob: mysql' }) });
     cluster.restart();
-    const { revision: _untold, ...told } = runs(cluster, 'alice', 'db');
+    const { revision: _untold, ...reply } = runs(cluster, 'alice', 'db');
     const isHeld = () => coveredElsewhere(cluster.state, cluster.group('sql'), cluster.now, 'bob').length > 0;
-    for (const epochs of [undefined, {}]) cluster.report('alice', { epochs, leases: renewals(['db']), groups: [told] });
+    for (const epochs of [undefined, {}])
+      cluster.report('alice', { epochs, leases: renewals(['db']), groups: [reply] });
     equal(isHeld(), true, 'a document that was lost may have had this number');
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']) });
     equal(isHeld(), false);
   });
 
-  test('of two resources that follow each other under one id, such an agent is not taken to have let go of the first', () => {
+  test('of two resources that follow each other under one id, such an agent is not taken to have released the first', () => {
     const of = (first: string, second: string): Config => {
       const has = (name: string, on: string, address: string): GroupConfig => {
         const units = group(name, [on], [name]);
@@ -102,8 +103,8 @@ describe('C8: a lease covers the things in its group', () => {
     const cluster = new TestCluster(of('192.0.2.1/24', '192.0.2.2/24'));
     running(cluster, 'alice', ['db']);
     cluster.handle({ type: 'apply', config: of('192.0.2.3/24', '192.0.2.1/24') });
-    const told = { group: 'db', epoch: 1, state: 'starting', forMs: 0 } as const;
-    const stops = { ...told, resources: [{ id: 'ip', state: 'stopping' } as const] };
+    const reply = { group: 'db', epoch: 1, state: 'starting', forMs: 0 } as const;
+    const stops = { ...reply, resources: [{ id: 'ip', state: 'stopping' } as const] };
     const isHeld = () => coveredElsewhere(cluster.state, cluster.group('web'), cluster.now, 'bob').length > 0;
     for (let twice = 0; twice < 2; twice++)
       cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [stops] });
@@ -113,7 +114,7 @@ describe('C8: a lease covers the things in its group', () => {
     equal(isHeld(), false, 'an agent that says by which revision it runs the group is believed');
   });
 
-  test('a group that was removed keeps its things until it is given back, also when its owner is silent', () => {
+  test('a group that was removed keeps its keys until it is released, even when its owner is silent', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql', web: 'bob: nginx' }, { alice: ['db'], bob: ['web'] });
     cluster.handle({ type: 'apply', config: documentOf({ web: 'bob: nginx disk mysql' }) });
     for (let seconds = 0; seconds < 60; seconds++) {
@@ -129,7 +130,7 @@ describe('C8: a lease covers the things in its group', () => {
     ]);
   });
 
-  test('whoever takes the old group over has not what was taken out of it', () => {
+  test('the next owner of the old group does not hold the removed resource', () => {
     const cluster = clusterRunning(
       { db: 'alice bob: disk mysql', web: 'carol: nginx' },
       { alice: ['db'], carol: ['web'] },
@@ -143,19 +144,19 @@ describe('C8: a lease covers the things in its group', () => {
     deepEqual(Object.keys(cluster.lease('web').things ?? {}), [], 'the lease of alice is over, and mysql is free');
   });
 
-  describe('a node that can pass things on', () => {
+  describe('a node that can transfer resources', () => {
     const abilities = [PASSES_THINGS];
 
-    test('is told at once what comes into another of its groups, and lets go of it by its own word', () => {
+    test('is sent a resource at once that moves between its groups, and releases the old key by its report', () => {
       const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql', web: 'alice bob: nginx' }));
       for (const node of ['alice', 'bob']) cluster.report(node, { abilities });
       running(cluster, 'alice', ['db', 'web']);
       const before = cluster.state.durable.revision;
       const next = { db: 'alice: disk', web: 'alice bob: nginx mysql' } as const;
       cluster.handle({ type: 'apply', config: documentOf(next) });
-      const told = cluster.report('alice', { abilities, revision: before, leases: renewals(['db', 'web']) });
-      deepEqual(unitsOf(told, 'web'), ['nginx', 'mysql']);
-      deepEqual(unitsOf(told, 'db'), ['disk']);
+      const reply = cluster.report('alice', { abilities, revision: before, leases: renewals(['db', 'web']) });
+      deepEqual(unitsOf(reply, 'web'), ['nginx', 'mysql']);
+      deepEqual(unitsOf(reply, 'db'), ['disk']);
       deepEqual(
         coveredElsewhere(cluster.state, cluster.group('web'), cluster.now, 'bob').length,
         1,
@@ -178,7 +179,7 @@ describe('C8: a lease covers the things in its group', () => {
     });
   });
 
-  test('a disk is the same under another name, where nodes say so', () => {
+  test('a disk is the same under another name, if nodes report the same ids', () => {
     const mount = (device: string, directory: string) =>
       declare({ type: 'mount', device, directory, fstype: 'ext4', fsck: 'auto', disk: 'shared' });
     const disk = (name: string, on: string, device: string): GroupConfig => ({
@@ -213,12 +214,13 @@ describe('C8: a lease covers the things in its group', () => {
     running(cluster, 'bob', ['web']);
     cluster.report('bob', { abilities: [], leases: renewals(['web']) });
     cluster.handle({ type: 'apply', config: of([], [mount('/dev/mapper/san', '/srv/web')]) });
-    const told = () => unitsOf(cluster.report('bob', { abilities: [], leases: renewals(['web']), revision: 1 }), 'web');
-    deepEqual(told(), ['web']);
+    const sentUnits = () =>
+      unitsOf(cluster.report('bob', { abilities: [], leases: renewals(['web']), revision: 1 }), 'web');
+    deepEqual(sentUnits(), ['web']);
     const { reason } = groupState(cluster.state, recordOf(cluster, 'web'), cluster.now);
     match(reason ?? '', /alice has not let go of a disk that may be device \/dev\/mapper\/san yet/);
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
-    deepEqual(told(), ['web', 'mount-srv-web']);
+    deepEqual(sentUnits(), ['web', 'mount-srv-web']);
   });
 
   test('two groups may have the same agent with the same parameters', () => {

@@ -1,7 +1,7 @@
 /**
- * C8: a lease covers the things of its group: addresses, disks, units. When a new document takes a thing out of a group, the lease covers it until the
- * owner reports that it has let go of it, or until the lease is over. Meanwhile no lease of another node covers it, so it never runs on two nodes. A thing
- * that changes its group on one node goes on running, if the agent can pass it on.
+ * C8: a lease covers the exclusive keys of its group: addresses, disks, units. If a document removes a key from a
+ * group, the lease covers it until the owner reports its release or the lease ends. Meanwhile no other node's lease
+ * covers it. A resource that changes groups on one node keeps running, if the agent can transfer it.
  */
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { type Things, thingsIn } from '../../../schemas/resources/index.ts';
@@ -20,10 +20,10 @@ import { handsOff } from './maintenance.ts';
 import { promisingNodes } from './voters.ts';
 
 const NONE: Things = {};
-const thingsOfGroup = computedOnce((group: GroupConfig): Things => thingsIn(group.resources));
+const keysOfGroup = computedOnce((group: GroupConfig): Things => thingsIn(group.resources));
 
 export function declaredThings(group: GroupConfig | undefined): Things {
-  return group === undefined ? NONE : thingsOfGroup(group);
+  return group === undefined ? NONE : keysOfGroup(group);
 }
 
 function declaredOf({ durable }: ClusterState, { name }: GroupRecord): Things {
@@ -48,25 +48,25 @@ function withDisks(state: ClusterState, node: string, declared: Things): Things 
   return ids.length === 0 ? declared : { ...declared, ...Object.fromEntries(ids) };
 }
 
-/** Has the node yet to report what this disk is? It may be any disk until then. Agents of older versions never report disks, nor abilities. */
-function isUnknownDisk({ durable }: ClusterState, node: string, thing: string): boolean {
+/** True until the node identifies this disk, which may be any. Older agents report no disks and no capabilities. */
+function isUnknownDisk({ durable }: ClusterState, node: string, key: string): boolean {
   const { disks, abilities } = durable.nodes[node] ?? {};
-  if (!thing.startsWith(DEVICE) || (disks === undefined && abilities === undefined)) return false;
-  return disks?.some(({ device }) => thing === `${DEVICE}${device}`) !== true;
+  if (!key.startsWith(DEVICE) || (disks === undefined && abilities === undefined)) return false;
+  return disks?.some(({ device }) => key === `${DEVICE}${device}`) !== true;
 }
 
-/** A thing that another group's lease still covers. */
+/** An exclusive key that another group's lease still covers. */
 export interface CoveredThing {
   readonly thing: string;
   readonly group: string;
   readonly owner: string;
   /** Both groups have a disk, and nobody knows yet whether it is the same. */
   readonly perhaps?: true;
-  /** No lease covers it: the node may run the group as one of several (everywhere/). */
+  /** No lease covers the key: the node may run an instance of an everywhere group. */
   readonly unleased?: true;
 }
 
-/** Can nothing run by this lease any more? That it has expired is not enough: its owner may go on by promises. */
+/** True if nothing can run under this lease any more. Expiry is not enough: the owner may continue on promises. */
 export function isOver(state: ClusterState, group: GroupRecord, now: number): boolean {
   const { lease } = group;
   if (lease === null || freeAtOnce(lease)) return true;
@@ -74,31 +74,30 @@ export function isOver(state: ClusterState, group: GroupRecord, now: number): bo
   return lease.provenDeadAt !== null || isSucceeded(state, lease); // mutant: removed-group/voters
 }
 
-/** Things that the document has taken out of a group, and that its owner has not let go of yet. */
-const removedThings = memoized((state, _all, now): ReadonlyMap<string, CoveredThing> => {
+/** Keys that the document has removed from a group, and that the owner has not released yet. */
+const removedKeys = memoized((state, _all, now): ReadonlyMap<string, CoveredThing> => {
   const left = new Map<string, CoveredThing>();
   for (const group of Object.values(state.durable.groups)) {
     // mutant: everywhere/things
-    for (const [owner, { things = NONE }] of Object.entries(group.everywhere?.nodes ?? {}))
-      for (const thing of missingIn(declaredOn(state, group, owner), things))
-        left.set(thing, { thing, group: group.name, owner, unleased: true });
-    const things = group.lease?.things;
-    if (group.lease === null || things === undefined || isOver(state, group, now)) continue;
+    for (const [owner, { things: keys = NONE }] of Object.entries(group.everywhere?.nodes ?? {}))
+      for (const key of missingIn(declaredOn(state, group, owner), keys))
+        left.set(key, { thing: key, group: group.name, owner, unleased: true });
+    const keys = group.lease?.things;
+    if (group.lease === null || keys === undefined || isOver(state, group, now)) continue;
     const { owner } = group.lease;
-    for (const thing of missingIn(declaredOn(state, group, owner), things))
-      left.set(thing, { thing, group: group.name, owner });
+    for (const key of missingIn(declaredOn(state, group, owner), keys))
+      left.set(key, { thing: key, group: group.name, owner });
   }
   return left;
 });
 
-const missingIn = (declared: Things, things: Things) =>
-  Object.keys(things).filter((thing) => declared[thing] === undefined);
+const missingIn = (declared: Things, keys: Things) => Object.keys(keys).filter((key) => declared[key] === undefined);
 
 /**
- * Can the node pass on things of this group to another of its groups while they run? C7: only after it has renewed the lease in this instance, because by
- * data that is lost another node may have it.
+ * True if the node can transfer running resources from this group to another of its groups. C7: it must first renew the
+ * lease with this instance, because lost data may have granted the lease to another node.
  */
-function passesThings({ durable, volatile }: ClusterState, node: string, name: string): boolean {
+function canTransfer({ durable, volatile }: ClusterState, node: string, name: string): boolean {
   const lease = durable.groups[name]?.lease ?? null;
   // mutant: passes-on/same-node
   if (lease?.owner !== node || volatile.nodes[node]?.incarnation !== lease.incarnation) return false;
@@ -107,49 +106,49 @@ function passesThings({ durable, volatile }: ClusterState, node: string, name: s
 }
 
 /**
- * Things of this group that the lease of another group still covers.
- * @param node that is to run the group: without things that it has itself and can pass on.
+ * The keys of this group that another group's lease still covers.
+ * @param node the intended owner. Keys that it holds and can transfer are omitted.
  */
 export function coveredElsewhere(state: ClusterState, group: GroupRecord, now: number, node?: string): CoveredThing[] {
-  const left = removedThings(state, '', now);
+  const left = removedKeys(state, '', now);
   if (left.size === 0) return [];
   const isOthers = (held: CoveredThing) =>
     held.group !== group.name &&
-    (node === undefined || held.unleased === true || !passesThings(state, node, held.group));
+    (node === undefined || held.unleased === true || !canTransfer(state, node, held.group));
   const others = [...left.values()].filter(isOthers);
-  const disk = others.find(({ thing }) => thing.startsWith(DISK));
+  const disk = others.find(({ thing: key }) => key.startsWith(DISK));
   const declared = node === undefined ? declaredOf(state, group) : declaredOn(state, group, node);
-  return Object.keys(declared).flatMap((thing) => {
-    const held = others.find((other) => other.thing === thing);
+  return Object.keys(declared).flatMap((key) => {
+    const held = others.find((other) => other.thing === key);
     if (held !== undefined) return [held];
-    return disk !== undefined && node !== undefined && isUnknownDisk(state, node, thing)
-      ? [{ ...disk, thing, perhaps: true }]
+    return disk !== undefined && node !== undefined && isUnknownDisk(state, node, key)
+      ? [{ ...disk, thing: key, perhaps: true }]
       : [];
   });
 }
 
-/** Resources of this group that run on the node by the lease of another group, and that it can pass on. */
+/** Resources of this group that run on the node under another group's lease, and that the node can transfer. */
 export function runningElsewhere(state: ClusterState, group: GroupRecord, node: string, now: number): string[] {
   const declared = declaredOf(state, group);
-  const ids = [...removedThings(state, '', now).values()].flatMap((held) => {
+  const ids = [...removedKeys(state, '', now).values()].flatMap((held) => {
     const id = declared[held.thing];
     const stays = id === undefined || held.group === group.name || held.unleased === true;
-    return stays || !passesThings(state, node, held.group) ? [] : [id];
+    return stays || !canTransfer(state, node, held.group) ? [] : [id];
   });
   return [...new Set(ids)];
 }
 
 /** Ids of new resources that the owner is not sent yet, because another lease covers them. */
 export function withheld(state: ClusterState, group: GroupRecord): ReadonlySet<string> {
-  const things = group.lease?.things;
-  if (group.lease === null || group.lease.released || things === undefined) return NOTHING;
-  const missing = Object.entries(declaredOf(state, group)).filter(([thing]) => things[thing] === undefined);
+  const keys = group.lease?.things;
+  if (group.lease === null || group.lease.released || keys === undefined) return NOTHING;
+  const missing = Object.entries(declaredOf(state, group)).filter(([key]) => keys[key] === undefined);
   return new Set(missing.map(([, resource]) => resource));
 }
 
 const NOTHING: ReadonlySet<string> = new Set();
 
-/** The same for all groups of a node. */
+/** The resources withheld from a node, by group. */
 export function withheldFrom(state: ClusterState, node: string): ReadonlyMap<string, ReadonlySet<string>> {
   const from = new Map<string, ReadonlySet<string>>();
   for (const group of Object.values(state.durable.groups)) {
@@ -159,18 +158,18 @@ export function withheldFrom(state: ClusterState, node: string): ReadonlyMap<str
   return from;
 }
 
-/** Of a group that runs everywhere: resources whose things the node still has by the lease of another group. */
+/** For an everywhere group: the resources whose keys the node still holds under another group's lease. */
 function takenHere(state: ClusterState, group: GroupRecord, node: string): ReadonlySet<string> {
   if (group.everywhere?.nodes[node] === undefined) return NOTHING;
   const declared = declaredOf(state, group);
-  const held = [...removedThings(state, '', state.volatile.lastEventAt).values()].flatMap((one) => {
+  const held = [...removedKeys(state, '', state.volatile.lastEventAt).values()].flatMap((one) => {
     const id = declared[one.thing];
     return id === undefined || one.owner !== node || one.unleased === true ? [] : [id];
   });
   return held.length === 0 ? NOTHING : new Set(held);
 }
 
-/** Does the node have this group by a lease, although the document says that it runs everywhere? Until that is over it is told of it as of any other. */
+/** True if the node still holds a lease of an everywhere group. Until that ends it is sent an ordinary group. */
 export function isToldByLease(
   { durable }: ClusterState,
   { name, lease, everywhere }: GroupRecord,
@@ -185,12 +184,12 @@ export function defersStarts(group: GroupRecord | undefined, node: string): bool
   return group?.lease?.owner === node && !group.lease.released && group.lease.pendingPrerequisites !== undefined;
 }
 
-/** The revision of the configuration that the node is to work by. */
+/** The configuration revision that the node must use. */
 export function revisionFor(state: ClusterState, node: string): number {
   return revisionNow(state, node, state.volatile.lastEventAt);
 }
 
-/** It is asked for each group of each node. */
+/** Cached, because it is needed for each group of each node. */
 const revisionNow = memoized((state, node): number => {
   let missing = 0;
   for (const resources of withheldFrom(state, node).values()) missing += resources.size;
@@ -201,54 +200,53 @@ const revisionNow = memoized((state, node): number => {
   return toldRevision(state.durable.revision, missing);
 });
 
-/** Writes down what the lease covers, before another document comes into force and says otherwise. */
+/** Records the keys that the lease covers, before a new document changes the declared ones. */
 export function keepThings(state: ClusterState, group: GroupRecord, next: GroupConfig | undefined): GroupRecord {
-  if (sameThings(declaredOf(state, group), declaredThings(next))) return group;
+  if (sameKeys(declaredOf(state, group), declaredThings(next))) return group;
   const { lease, everywhere } = group;
   const kept = everywhere === undefined ? group : { ...group, everywhere: keptBy(state, group, everywhere) };
   if (lease === null || lease.released || lease.things !== undefined) return kept;
   return { ...kept, lease: { ...lease, things: declaredOn(state, group, lease.owner) } }; // mutant: things-stay
 }
 
-/** A node that has yet to take up the document before may have things of both. */
+/** A node that has not applied the previous document yet may hold keys of both. */
 function keptBy(state: ClusterState, group: GroupRecord, { nodes, turn }: Everywhere): Everywhere {
   const kept = Object.entries(nodes).map(
-    ([node, { things }]) => [node, { things: { ...things, ...declaredOn(state, group, node) } }] as const,
+    ([node, { things: keys }]) => [node, { things: { ...keys, ...declaredOn(state, group, node) } }] as const,
   );
   return { turn, nodes: Object.fromEntries(kept) };
 }
 
-function sameThings(a: Things, b: Things): boolean {
+function sameKeys(a: Things, b: Things): boolean {
   const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((thing) => b[thing] !== undefined);
+  return names.length === Object.keys(b).length && names.every((key) => b[key] !== undefined);
 }
 
 /**
- * Lets leases cover the new things of their groups as soon as no other lease does. A lost owner gets nothing new. C7: while this data may be older than
- * what the nodes have seen, an owner gets only what it has by another of its leases.
+ * Extends leases to the new keys of their groups once no other lease covers those. A lost owner gets no new keys. C7:
+ * while the data may be stale, an owner gets only keys that it holds under another lease.
  */
 export function updateThings(before: ClusterState, now: number): Outcome {
   let state = before;
   const mayBeOld = oldDataBlocker(before, now) !== undefined; // mutant: old-data/nothing-new
   for (const group of Object.values(before.durable.groups)) {
-    const things = group.lease?.things;
-    if (group.lease === null || group.lease.released || things === undefined) continue;
+    const keys = group.lease?.things;
+    if (group.lease === null || group.lease.released || keys === undefined) continue;
     const { owner } = group.lease;
     const declared = declaredOn(state, group, owner);
-    const held = new Set(coveredElsewhere(state, group, now, owner).map(({ thing }) => declared[thing]));
+    const held = new Set(coveredElsewhere(state, group, now, owner).map(({ thing: key }) => declared[key]));
     const running = mayBeOld ? new Set(runningElsewhere(state, group, owner, now)) : undefined;
     const lost = state.durable.nodes[owner]?.lost !== false;
     const free = Object.entries(declared).filter(
-      ([thing, resource]) =>
-        !lost && things[thing] === undefined && !held.has(resource) && running?.has(resource) !== false,
+      ([key, resource]) => !lost && keys[key] === undefined && !held.has(resource) && running?.has(resource) !== false,
     );
-    const next = covering(state, group, free.length === 0 ? things : { ...things, ...Object.fromEntries(free) });
+    const next = covering(state, group, free.length === 0 ? keys : { ...keys, ...Object.fromEntries(free) });
     if (next !== group) state = withGroup(state, next);
   }
   return { state, effects: [] };
 }
 
-/** Does the owner's last report lack new resources of the group? Not while the group is to be left as it is: its owner starts nothing then. */
+/** True if the owner's last report lacks new resources. False for an unmanaged group, whose owner starts nothing. */
 export function isIncomplete(state: ClusterState, group: GroupRecord, now: number): boolean {
   const listed = group.run?.resources ?? [];
   const declared = state.durable.config?.groups[group.name]?.resources ?? [];
@@ -256,59 +254,59 @@ export function isIncomplete(state: ClusterState, group: GroupRecord, now: numbe
   return handsOff(state, group, now) === undefined;
 }
 
-function covering(state: ClusterState, group: GroupRecord, things: Things): GroupRecord {
+function covering(state: ClusterState, group: GroupRecord, keys: Things): GroupRecord {
   const { lease } = group;
   if (lease === null) return group;
   const declared = declaredOn(state, group, lease.owner);
-  const nothingLeft = Object.keys(things).every((thing) => declared[thing] !== undefined);
-  const nothingMissing = Object.keys(declaredOf(state, group)).every((thing) => things[thing] !== undefined);
+  const nothingLeft = Object.keys(keys).every((key) => declared[key] !== undefined);
+  const nothingMissing = Object.keys(declaredOf(state, group)).every((key) => keys[key] !== undefined);
   if (!nothingLeft || !nothingMissing)
-    return things === lease.things ? group : { ...group, lease: { ...lease, things } };
+    return keys === lease.things ? group : { ...group, lease: { ...lease, things: keys } };
   const { things: _declared, ...rest } = lease;
   return { ...group, lease: rest };
 }
 
 /**
- * C7: takes over from the owner's first report to this instance which things it has by its leases. The data may be older than that. Agents of older
- * versions do not report it.
+ * C7: adopts the held keys from the owner's first report to this instance, because the stored ones may be stale. Older
+ * agents do not report them.
  */
-export function onThingsHeld(before: ClusterState, report: Report, toldBefore: boolean): ClusterState {
-  if (toldBefore || before.volatile.nodes[report.node]?.hasTold !== true) return before; // mutant: old-data/first-word
+export function onThingsHeld(before: ClusterState, report: Report, hadReported: boolean): ClusterState {
+  if (hadReported || before.volatile.nodes[report.node]?.hasTold !== true) return before; // mutant: old-data/first-word
   let state = before;
   // mutant: old-data/own-word
-  for (const { group: name, things } of report.things ?? []) {
+  for (const { group: name, things: keys } of report.things ?? []) {
     const group = state.durable.groups[name];
     const lease = group?.lease ?? null;
     const held = report.leases.find((one) => one.group === name);
     if (group === undefined || !isHeldBy(lease, report) || lease.epoch !== held?.epoch) continue;
-    const next = covering(state, group, withDisks(state, report.node, things));
+    const next = covering(state, group, withDisks(state, report.node, keys));
     if (next !== group) state = withGroup(state, next);
   }
   return state;
 }
 
 /**
- * Ends the cover of things that the owner reports to have let go of. An agent of an older version does not report the revision by which it runs the group,
- * only its resources with those that it is stopping. Where one has replaced another under the same id, that does not say which of them is there.
+ * Drops the keys that the owner reports as released. An older agent reports no revision for the group, only its
+ * resources, including stopping ones. That is ambiguous if one resource has replaced another under the same id.
  */
 export function onThingsTold(
   state: ClusterState,
   group: GroupRecord,
-  told: Pick<GroupReport, 'revision'> & Pick<GroupRun, 'resources'>,
+  reported: Pick<GroupReport, 'revision'> & Pick<GroupRun, 'resources'>,
   report: Report,
 ): GroupRecord {
-  const things = group.lease?.things;
-  if (things === undefined || !isByThisData(state, report)) return group;
-  if ((told.revision ?? report.revision) !== revisionFor(state, report.node)) return group; // mutant: things-stay/told
+  const keys = group.lease?.things;
+  if (keys === undefined || !isByThisData(state, report)) return group;
+  if ((reported.revision ?? report.revision) !== revisionFor(state, report.node)) return group; // mutant: things-stay/told
   const declared = declaredOn(state, group, report.node);
   const ids = new Set(Object.values(declared));
-  const listed = told.revision === undefined ? told.resources.map(({ id }) => id) : [];
+  const listed = reported.revision === undefined ? reported.resources.map(({ id }) => id) : [];
   if (listed.some((id) => !ids.has(id))) return group;
-  const left = Object.entries(things).filter(([thing, id]) => declared[thing] !== undefined || listed.includes(id));
-  return left.length === Object.keys(things).length ? group : covering(state, group, Object.fromEntries(left));
+  const left = Object.entries(keys).filter(([key, id]) => declared[key] !== undefined || listed.includes(id));
+  return left.length === Object.keys(keys).length ? group : covering(state, group, Object.fromEntries(left));
 }
 
-/** Agents of older versions report a group only when something of it changes. So their last report of it counts until then. */
+/** Older agents report a group only when it changes, so their last report still applies. */
 export function onNothingTold(before: ClusterState, report: Report): ClusterState {
   if (report.abilities !== undefined) return before;
   let state = before;
@@ -322,8 +320,8 @@ export function onNothingTold(before: ClusterState, report: Report): ClusterStat
 }
 
 /**
- * C7: does the revision in this report belong to this data? After a restore the numbers repeat, and a node that still reports its epochs has not got the
- * configuration of this instance yet.
+ * C7: true if the report's revision refers to this data. Revision numbers repeat after a restore, and a node that still
+ * reports its epochs has not received this instance's configuration yet.
  */
 function isByThisData({ volatile }: ClusterState, { node, epochs }: Report): boolean {
   return epochs === undefined && volatile.nodes[node]?.hasTold === true; // mutant: old-data/number

@@ -46,9 +46,9 @@ describe('C3: the voters of a lease', () => {
     const cluster = new TestCluster();
     cluster.restart();
     const coordinator = { generation: cluster.state.durable.generation, instance: cluster.state.volatile.instance };
-    const heard = { coordinator, newestOnly: true, peers: 'earlier' };
-    for (const node of ALL) cluster.report(node, heard);
-    const { grants, peers } = cluster.claim('alice', {}, heard);
+    const acknowledged = { coordinator, newestOnly: true, peers: 'earlier' };
+    for (const node of ALL) cluster.report(node, acknowledged);
+    const { grants, peers } = cluster.claim('alice', {}, acknowledged);
     deepEqual([grants[0].voters.names, peers], [['alice'], undefined]);
   });
 

@@ -10,7 +10,7 @@ import { baseAfter, earlierOwnerNames, eligibleVoters } from './voters.ts';
 const { renewMs, leaseMs } = LEASE_PROFILES.default;
 const ALL = ['alice', 'bob', 'carol'];
 
-/** Time passes while alice renews epoch 1 and these report; ticks come. */
+/** Advances time, with ticks, while alice renews epoch 1 and these nodes report. */
 function lasts(cluster: TestCluster, ms: number, others: readonly string[], voters?: number): void {
   for (let passed = 0; passed < ms; passed += renewMs) {
     cluster.wait(renewMs, others);
@@ -27,7 +27,7 @@ function dropping(): TestCluster {
 }
 
 describe('C3: the voters of a lease', () => {
-  test('are its owner and every node of `on` that is there', () => {
+  test('are its owner and every node of `on` that is alive', () => {
     const cluster = new TestCluster(config({ db: ['bob', 'alice'] }));
     cluster.claim('bob');
     deepEqual(cluster.lease().voters, { version: 1, names: ['bob', 'alice'] });
@@ -43,10 +43,10 @@ describe('C3: the voters of a lease', () => {
     deepEqual(cluster.lease().pendingVoters, ['alice', 'bob']);
   });
 
-  test('change one step at a time, told with the renewal, complete when the request carries it', () => {
+  test('change one step at a time, sent with the renewal, complete when the request carries it', () => {
     const cluster = dropping();
-    const told = cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 1 }] }).leases[0];
-    deepEqual(told?.verdict === 'renewed' ? told.voters : undefined, { version: 2, names: ['alice', 'bob'] });
+    const answer = cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 1 }] }).leases[0];
+    deepEqual(answer?.verdict === 'renewed' ? answer.voters : undefined, { version: 2, names: ['alice', 'bob'] });
     equal(cluster.lease().voters.version, 1);
     cluster.report('carol');
     deepEqual(cluster.lease().pendingVoters, ['alice', 'bob'], 'no second change while one is under way');
@@ -58,7 +58,7 @@ describe('C3: the voters of a lease', () => {
     equal(cluster.lease().voters.version, 2);
   });
 
-  test('while a change is under way only who is in both may take over', () => {
+  test('while a change is under way only nodes in both sets may take over', () => {
     const cluster = dropping();
     deepEqual(eligibleVoters(cluster.lease()), ['alice', 'bob']);
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
@@ -102,7 +102,7 @@ describe('C3: the voters of a lease', () => {
     equal(cluster.lease().pendingVoters, null);
   });
 
-  test('are left as they are while their owner is not heard of: nobody would take a change up', () => {
+  test('do not change while their owner is silent and could not apply a change', () => {
     const cluster = TestCluster.running('alice');
     for (let passed = 0; passed < 2 * VOTER_LOST_MS; passed += renewMs) {
       cluster.tickAfter(renewMs, ['bob']);
@@ -113,7 +113,7 @@ describe('C3: the voters of a lease', () => {
 });
 
 describe('C2, C3: a takeover', () => {
-  test('is refused to a node that does not vote, with who may', () => {
+  test('is refused to a node that does not vote, with the eligible nodes', () => {
     const cluster = dropping();
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
     cluster.wait(TAKEOVER_MS + leaseMs, ['carol']);
@@ -137,7 +137,7 @@ describe('C2, C3: a takeover', () => {
     equal(cluster.claim('bob').grants[0]?.released, 1);
   });
 
-  test('C6: until an epoch is confirmed only who could have been granted it counts', () => {
+  test('C6: until an epoch is confirmed only nodes that were eligible for it may take over', () => {
     const cluster = dropping();
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
     cluster.wait(TAKEOVER_MS + leaseMs, ['carol', 'bob']);
@@ -154,17 +154,17 @@ describe('C2, C3: a takeover', () => {
     deepEqual(eligibleVoters(cluster.lease()), ['bob', 'alice', 'carol']);
   });
 
-  test('is open to everybody after a word that the owner is off, also long after its lease has expired', () => {
+  test('is open to everybody after confirm-dead of the owner, even long after its lease has expired', () => {
     const cluster = dropping();
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
     for (let passed = 0; passed < 60_000; passed += renewMs) cluster.wait(renewMs, ['carol']);
     deepEqual(cluster.claim('carol').grants, []);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
-    match(cluster.events[0]?.detail ?? '', /freed: db/);
+    deepEqual(cluster.eventParams('node.declared-dead')?.freed, ['db']);
     equal(cluster.claim('carol').grants.length, 1);
   });
 
-  test('0015: a proof of death widens who may only if the epoch was confirmed', () => {
+  test('0015: a proof of death widens the eligible nodes only if the epoch was confirmed', () => {
     const cluster = dropping();
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 2 }] });
     cluster.wait(TAKEOVER_MS + leaseMs, ['carol', 'bob']);
@@ -180,7 +180,7 @@ describe('C2, C3: a takeover', () => {
   });
 });
 
-describe('an operator’s word about what ran before', () => {
+describe('confirm-dead of an earlier owner', () => {
   const waiting = (on: readonly string[] = ALL) => {
     const cluster = TestCluster.running('alice', config({ db: [...on] }));
     lasts(cluster, VOTER_LOST_MS + renewMs, [], 1);
@@ -190,12 +190,12 @@ describe('an operator’s word about what ran before', () => {
     return cluster;
   };
 
-  test('counts also for a node that was taken out of the cluster before it was said', () => {
+  test('also applies to a node that was already removed', () => {
     const cluster = waiting();
     cluster.handle({ type: 'node-remove', node: 'alice', force: false });
     deepEqual(cluster.claim('bob').grants, []);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
-    match(cluster.events[0]?.detail ?? '', /freed: db/);
+    deepEqual(cluster.eventParams('node.declared-dead')?.freed, ['db']);
     cluster.wait(TAKEOVER_MS, ['bob']);
     equal(cluster.claim('bob').grants[0]?.epoch, 2);
     equal(
@@ -209,14 +209,14 @@ describe('an operator’s word about what ran before', () => {
     const cluster = waiting(['alice']);
     cluster.handle({ type: 'node-remove', node: 'alice', force: false });
     cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' });
-    const told = { incarnation: 'alice-2' };
-    cluster.report('alice', told);
-    deepEqual(cluster.claim('alice', {}, told).grants, []);
+    const answer = { incarnation: 'alice-2' };
+    cluster.report('alice', answer);
+    deepEqual(cluster.claim('alice', {}, answer).grants, []);
     match(JSON.stringify(statusOf(cluster.state, cluster.now).groups.db), /nor was any machine that is here now/);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     equal(cluster.state.durable.nodes.alice?.declaredDead, null, 'the new machine lives');
     cluster.wait(TAKEOVER_MS);
-    equal(cluster.claim('alice', {}, told).grants[0]?.epoch, 2);
+    equal(cluster.claim('alice', {}, answer).grants[0]?.epoch, 2);
     equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused?.code, 'node-alive');
   });
 });
@@ -241,7 +241,7 @@ describe('C6: a dead owner that had not confirmed its lease', () => {
   test('is followed only by a node that could have been granted that lease, even if it is no voter', () => {
     const cluster = unconfirmed();
     match(
-      cluster.events[0]?.detail ?? '',
+      String(cluster.eventParams('node.declared-dead')?.blocked),
       /so alice may still run the group; only alice or bob may take over; `holdfast confirm-dead alice`/,
     );
     cluster.wait(TAKEOVER_MS, ['carol']);
@@ -256,7 +256,7 @@ describe('C6: a dead owner that had not confirmed its lease', () => {
     const cluster = unconfirmed();
     cluster.wait(TAKEOVER_MS, ['carol']);
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
-    match(cluster.events[0]?.detail ?? '', /freed: db/);
+    deepEqual(cluster.eventParams('node.declared-dead')?.freed, ['db']);
     equal(cluster.claim('carol').grants[0]?.epoch, 3);
   });
 
@@ -279,7 +279,7 @@ describe('C6: a dead owner that had not confirmed its lease', () => {
   });
 });
 
-describe('a group whose owner lives on promises', () => {
+describe('a group whose owner runs on promises', () => {
   test('is shown as degraded, by whose promise, and nobody is passed over for it', () => {
     const cluster = TestCluster.running('alice');
     for (let passed = 0; passed < 120_000; passed += renewMs) {
@@ -296,13 +296,13 @@ describe('a group whose owner lives on promises', () => {
     equal(statusOf(cluster.state, cluster.now).groups.db?.state, 'running');
   });
 
-  test('is not one that has just begun, whose voter tells of its first promise', () => {
+  test('is not one that has just begun, whose voter reports its first promise', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('bob', { promised: [{ group: 'db', epoch: 1 }] });
     equal(statusOf(cluster.state, cluster.now).groups.db?.state, 'running');
   });
 
-  test('is told of with the very report that says so, and of its end', () => {
+  test('is detected with the first report of a promise, and so is its end', () => {
     const cluster = TestCluster.running('alice');
     cluster.tickAfter(TAKEOVER_MS + 1, ['carol']);
     cluster.report('bob', { promised: [{ group: 'db', epoch: 1 }] });
@@ -313,19 +313,19 @@ describe('a group whose owner lives on promises', () => {
     equal(cluster.group().shown === 'degraded', false);
   });
 
-  test('is granted to nobody, not even to another incarnation of its owner or after a word that it is off', () => {
-    for (const [claimant, told] of [
+  test('is granted to nobody, not even to another incarnation of its owner or after confirm-dead', () => {
+    for (const [claimant, answer] of [
       ['alice', { incarnation: 'alice-2' }],
       ['carol', {}],
     ] as const) {
       const cluster = TestCluster.running('alice');
       cluster.wait(TAKEOVER_MS + leaseMs, ['carol']);
-      cluster.report(claimant, told);
+      cluster.report(claimant, answer);
       cluster.report('bob', { promised: [{ group: 'db', epoch: 1 }] });
       if (claimant === 'carol') cluster.handle({ type: 'confirm-dead', node: 'alice' });
-      deepEqual(cluster.claim(claimant, {}, told).grants, []);
+      deepEqual(cluster.claim(claimant, {}, answer).grants, []);
       cluster.report('bob', { leaving: true });
-      equal(cluster.claim(claimant, {}, told).grants.length, 1);
+      equal(cluster.claim(claimant, {}, answer).grants.length, 1);
     }
   });
 
@@ -346,7 +346,7 @@ describe('a group whose owner lives on promises', () => {
     deepEqual(cluster.decision?.reasons, [{ rule: 'not-voter', voters: ['alice', 'bob'] }]);
   });
 
-  test('is forgotten when it was removed and its owner is proven dead, has given it back, or speaks as another incarnation', () => {
+  test('is forgotten when it was removed and its owner is proven dead, has released it, or reports as another incarnation', () => {
     for (const ends of [
       (cluster: TestCluster) => cluster.handle({ type: 'confirm-dead', node: 'alice' }),
       (cluster: TestCluster) => cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] }),
@@ -361,7 +361,7 @@ describe('a group whose owner lives on promises', () => {
     }
   });
 
-  test('is not forgotten for a machine that was joined anew under its owner’s name: that proves nothing of the one before', () => {
+  test('is not forgotten for a machine that rejoined under its owner’s name: that proves nothing of the one before', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(TAKEOVER_MS + 1, ['carol']);
     cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' });
@@ -379,7 +379,7 @@ describe('a group whose owner lives on promises', () => {
   });
 });
 
-describe('a machine that is joined anew under the name of a voter', () => {
+describe('a machine that rejoins under the name of a voter', () => {
   const rejoined = (name: string) => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'node-remove', node: name, force: true });
@@ -405,7 +405,7 @@ describe('a machine that is joined anew under the name of a voter', () => {
     equal(cluster.claim('bob').grants.length, 1);
   });
 
-  test('votes again when the owner has let go of the one before and taken up this one', () => {
+  test('votes again when the owner has dropped its predecessor and added it', () => {
     const cluster = rejoined('bob');
     for (const [voters, eligible] of [
       [1, ['alice', 'carol']],
@@ -418,7 +418,7 @@ describe('a machine that is joined anew under the name of a voter', () => {
   });
 });
 
-describe('a group that is stopped while its owner is not heard of', () => {
+describe('a group that is stopped while its owner is silent', () => {
   const stopping = (others: readonly string[]) => {
     const cluster = TestCluster.running('alice', config({ db: ['alice', 'bob'] }));
     cluster.renew('alice', 1, { leases: [{ group: 'db', epoch: 1, voters: 1, backed: true }] });
@@ -429,13 +429,13 @@ describe('a group that is stopped while its owner is not heard of', () => {
   const ended = (cluster: TestCluster) =>
     cluster.effects.flatMap((effect) => (effect.kind === 'operation' ? [effect.operation] : []))[0];
 
-  test('is stopped for certain when a voter that it would need does not keep out for it', () => {
+  test('is certain to be stopped when a required voter has no promise to the owner', () => {
     const cluster = stopping(['bob', 'carol']);
     cluster.handle({ type: 'tick' });
     equal(ended(cluster)?.state, 'succeeded');
   });
 
-  test('is not said to be stopped while a voter keeps out for it, nor when no voter is heard', () => {
+  test('is not shown as stopped while a voter has a promise to the owner, or no voter reports', () => {
     const kept = stopping(['carol']);
     kept.report('bob', { promised: [{ group: 'db', epoch: 1 }] });
     match(kept.state.durable.operations.o?.progress ?? '', /alice has to hear of it: .* by the promise of bob/);
@@ -446,7 +446,7 @@ describe('a group that is stopped while its owner is not heard of', () => {
   });
 });
 
-test('C3: an owner that the document leaves out keeps the voters it has until it has given the group back', () => {
+test('C3: an owner that the document drops keeps its voters until it releases the group', () => {
   const cluster = TestCluster.running('alice');
   cluster.handle({ type: 'apply', config: config({ db: ['bob', 'carol'] }) });
   for (let passed = 0; passed < VOTER_LOST_MS + renewMs; passed += renewMs) {
@@ -456,7 +456,7 @@ test('C3: an owner that the document leaves out keeps the voters it has until it
   equal(cluster.lease().pendingVoters, null);
 });
 
-test('C3: an owner is its only voter where the document gives the group no lease any more: nobody else is told of this one', () => {
+test('C3: the owner is the only voter once the group runs everywhere, because no other node is sent the lease', () => {
   const wanted = config({ db: ['alice', 'bob', 'carol'] });
   const cluster = TestCluster.running('alice', wanted);
   const groups = Object.fromEntries(

@@ -1,6 +1,6 @@
 /**
- * The voters of a lease (C3, C6). By their promises the owner may outlive an outage of the coordinator, so only they may take over from it. One change is
- * made at a time. It is complete when the owner's report names the new voters; until then only nodes in both sets may take over.
+ * The voters of a lease (C3, C6). Their promises let the owner survive a coordinator outage, so only they may take
+ * over. Changes are made one at a time; until the owner confirms one, only nodes in both sets may take over.
  */
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Voters } from '../../../schemas/wire/report.ts';
@@ -47,7 +47,7 @@ export function earlierOwnerNames(lease: Lease | null): string[] {
   return [...new Set(earlierOwnersOf(lease).map(({ owner }) => owner))];
 }
 
-/** C6: what a new lease keeps of this one until it is confirmed. */
+/** C6: the takeover restrictions that the next lease inherits until it is confirmed. */
 export function baseAfter(lease: Lease | null): Pick<Lease, 'eligibleBase' | 'earlierOwners'> {
   const eligibleBase = eligibleVoters(lease);
   if (lease === null || eligibleBase === null) return { eligibleBase };
@@ -58,7 +58,7 @@ export function baseAfter(lease: Lease | null): Pick<Lease, 'eligibleBase' | 'ea
   return { eligibleBase, earlierOwners: lease.provenDeadAt === null ? [...earlier, { owner, incarnation }] : earlier };
 }
 
-/** C6: earlier owners are proven dead. Without the last of them, nobody relies on the base. */
+/** C6: removes earlier owners that are proven dead. The base is dropped with the last of them. */
 export function withoutEarlierOwners(
   lease: Lease,
   isDead: (one: EarlierOwner) => boolean,
@@ -72,7 +72,7 @@ export function newestVoters({ voters, pendingVoters }: Lease): Voters {
   return pendingVoters === null ? voters : { version: voters.version + 1, names: [...pendingVoters] };
 }
 
-/** Another machine has joined under this name, and the owner may still rely on the promise of the one before. */
+/** True if a new machine has this name, and the owner may still rely on its predecessor's promise. */
 function isExcluded({ barred }: Lease, node: string, version: number): boolean {
   return version <= (barred[node] ?? 0);
 }
@@ -83,8 +83,8 @@ export function excludeVoter(lease: Lease, node: string): Lease['barred'] {
 }
 
 /**
- * C3: a change is complete when the owner's report names its version. C7: a later version than this data knows is of a change that was lost in a restore.
- * Nobody knows those voters, so only the owner may have the lease until the next change.
+ * C3: a change is complete when the owner reports its version. C7: an unrecorded later version means that a restore
+ * lost a change. Those voters are unknown, so only the owner may hold the lease until the next change.
  */
 export function withVotersTold(lease: Lease, version: number | undefined): Pick<Lease, 'voters' | 'pendingVoters'> {
   const { voters, pendingVoters } = lease;
@@ -104,7 +104,7 @@ export function firstVoters(state: ClusterState, group: GroupRecord, owner: stri
   return { version: 1, names: wantedVoters(state, group, { owner, certain }, now) };
 }
 
-/** The names that no list of this node can have for another machine. Known only if it first joined this instance: earlier data may not record a replacement. */
+/** Peers that were never replaced. Known only if `node` first joined this instance: older data may not record it. */
 function unreplacedPeers({ durable, volatile }: ClusterState, node: string): string[] {
   const unchanged = Object.values(durable.nodes).filter(({ memberChangedAt }) => memberChangedAt === undefined);
   const isNew = unchanged.some(({ name, joinedAt }) => name === node && joinedAt >= volatile.startedAt);
@@ -112,8 +112,8 @@ function unreplacedPeers({ durable, volatile }: ClusterState, node: string): str
 }
 
 /**
- * The owner, and the nodes of `on` that are there: also those in standby, or where the group has failed. A node that is lost or refuses the group stays a
- * voter for a while: a cable that is out when the owner dies may be in again a moment later.
+ * The owner and the live nodes of `on`, even in standby or after the group failed there. A lost or refusing node stays
+ * a voter for a while: a link that is down when the owner dies may be up a moment later.
  * @param certain the nodes that may vote even if the owner's list of peers is outdated.
  */
 function wantedVoters(
@@ -123,7 +123,7 @@ function wantedVoters(
   now: number,
 ): string[] {
   const { on = [], everywhere } = state.durable.config?.groups[group.name] ?? {};
-  // nobody else is granted it, nor told of a lease to promise for
+  // no other node is granted the group, or learns of a lease to promise for
   if (everywhere === true) return [owner];
   // mutant: current-peers
   const candidates = hasCurrentPeers(state, owner) ? on : on.filter((node) => certain.includes(node));
@@ -131,7 +131,7 @@ function wantedVoters(
   return [owner, ...candidates.filter((node) => node !== owner && mayVote(state, group, node, now))];
 }
 
-/** C3: a voter is a name. By an earlier list of peers the owner could count the promise of a machine that has been replaced. */
+/** C3: voters are names. With an outdated peer list the owner could count the promise of a replaced machine. */
 export function hasCurrentPeers(state: ClusterState, owner: string): boolean {
   const version = state.volatile.nodes[owner]?.peers;
   return version === undefined || version === peersOf(state, owner).version;
@@ -157,7 +157,7 @@ function refusalSince(state: ClusterState, { name }: GroupRecord, node: string):
   return state.volatile.nodes[node]?.refusesSince?.[name] ?? state.volatile.startedAt;
 }
 
-/** Does the owner report, so that it can confirm a change? */
+/** True if the owner is reporting, so it can confirm a change. */
 function ownerRenews(state: ClusterState, lease: Lease, now: number): boolean {
   if (lease.released || lease.provenDeadAt !== null || lease.confirmedAt === null) return false;
   return ownerReports(state, lease, now);
@@ -165,14 +165,14 @@ function ownerRenews(state: ClusterState, lease: Lease, now: number): boolean {
 
 /** C3: begins a change of voters where nodes have come or gone. */
 export function updateVoters(before: ClusterState, now: number): Outcome {
-  // C7: an answer that this data does not know may still bring the owner other voters under the same version
+  // C7: an unrecorded reply may still deliver other voters under the same version
   const { restored } = before.durable;
   if (inDoubt(before, now) || (restored !== null && restored.asked === undefined))
     return { state: before, effects: [] }; // mutant: enter-alone/voters
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { lease } = group;
-    // a group that was removed, or that its owner may not run any more, is about to be given back
+    // a group that was removed, or that its owner may no longer run, is about to be released
     if (!state.durable.config?.groups[group.name]?.on.includes(lease?.owner ?? '')) continue;
     // mutant: one-change
     if (lease === null || lease.pendingVoters !== null || !ownerRenews(state, lease, now)) continue;
@@ -183,7 +183,7 @@ export function updateVoters(before: ClusterState, now: number): Outcome {
     if (sameNodes(wanted, lease.voters.names)) continue;
     state = withLease(state, group, { pendingVoters: wanted });
   }
-  // C7: an older copy of the data has the same epochs, so nodes recognise it by this count
+  // C7: stale data has the same epochs, so nodes recognise it by the generation
   // mutant: restored/voters
   if (state !== before) state = withDurable(state, { generation: state.durable.generation + 1 });
   return { state, effects: [] };
@@ -209,7 +209,7 @@ export function voterTimes(state: ClusterState, now: number): number[] {
   return [...since].map((at) => at + voterTimeoutMs(state)).filter((at) => at > now);
 }
 
-/** Nodes that report a promise to the group's owner: it runs the group on, and does not reach the coordinator. */
+/** Nodes that report a promise to the group's owner, which keeps running the group without the coordinator. */
 export function promisingNodes(state: ClusterState, { name, lease }: GroupRecord, now: number): string[] {
   if (lease === null || lease.released) return [];
   return Object.entries(state.volatile.nodes)

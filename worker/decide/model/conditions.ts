@@ -1,4 +1,4 @@
-/** The conditions that nodes report, read from the lists in which they are kept. Unmet needs are in placement/needs.ts. */
+/** The conditions that nodes report, read from their stored lists. Unmet needs are in placement/needs.ts. */
 import { type ConditionList, type NodeCondition, toCondition } from '../../../schemas/wire/conditions.ts';
 import type { Refusal } from '../../../schemas/wire/report.ts';
 import type { Effect } from './events.ts';
@@ -28,7 +28,7 @@ export function isDeclaredOn({ durable }: ClusterState, node: string, { group, r
 }
 
 /**
- * One event ends the alarm about all that `node.refuses` has told of a node, so it comes when nothing of that is left.
+ * One event clears all `node.refuses` alerts of a node, so it is emitted only when none of their causes remains.
  * @param accepts names the condition that ended last.
  */
 export function acceptsAgain(state: ClusterState, node: string, accepts: Effect): Effect[] {

@@ -1,11 +1,11 @@
-/** The two groups of a replicated database: one runs the instances, and under the lease of the other one of them is promoted. */
+/** The two groups of a replicated database: one runs the instances, the other's lease allows the promotion. */
 import { promotableOf, promotedBy } from '../../../schemas/document/promotion.ts';
 import { scoreName } from '../../../schemas/wire/roles.ts';
 import { isEqual } from './records.ts';
 import type { Member, Roles } from './role-state.ts';
 import type { ClusterState, GroupRecord } from './state.ts';
 
-/** A group of instances of which a node has reported. */
+/** A group of instances for which a node has reported roles. */
 export type Database = GroupRecord & { readonly roles: Roles };
 
 export const isDatabase = (group: GroupRecord | undefined): group is Database => group?.roles !== undefined;
@@ -16,14 +16,14 @@ export function promoterOf({ durable }: ClusterState, instances: string): GroupR
   return config === undefined ? undefined : durable.groups[config.name];
 }
 
-/** Those whose instances this group promotes. */
+/** The databases whose instances this group promotes. */
 export function databasesOf({ durable }: ClusterState, promoter: string): Database[] {
   return promotedBy(durable.config?.groups[promoter])
     .map((name) => durable.groups[name])
     .filter(isDatabase);
 }
 
-/** The group, and those that are one database with it. */
+/** The group, and the other groups of the same database. */
 export function groupsOfDatabase(state: ClusterState, name: string): string[] {
   const promoter = promoterOf(state, name)?.name ?? name;
   return [...new Set([name, promoter, ...promotedBy(state.durable.config?.groups[promoter])])];
@@ -52,7 +52,7 @@ export function isOnlyInMemory({ members }: Roles, node: string): boolean {
   return members[node]?.probe?.persistence === 'none';
 }
 
-/** The primary, if the document has dropped its node from `on` and it still has the lease. Its instance runs on until it has handed over. */
+/** The primary, if its node was dropped from `on` but holds the lease. Its instance runs until the handover. */
 export function droppedPrimary(state: ClusterState, { name, roles }: GroupRecord): readonly string[] {
   const primary = roles && primaryOf(roles);
   if (primary === undefined || state.durable.config?.groups[name]?.on.includes(primary) !== false) return [];
@@ -67,5 +67,3 @@ export function withMember(roles: Roles, node: string, change: Partial<Member>):
   const isSame = Object.entries(change).every(([key, value]) => isEqual(member[key as keyof Member], value));
   return isSame ? roles : { ...roles, members: { ...roles.members, [node]: { ...member, ...change } } };
 }
-
-/** As they are stored: a key whose value is undefined counts as left out. */

@@ -1,4 +1,4 @@
-/** How long starts and stops take is told with the grant, and kept for as long as the group is there. */
+/** Start and stop durations are recorded with the grant, and kept as long as the group exists. */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Release } from '../../../schemas/wire/report.ts';
@@ -8,14 +8,14 @@ import { TestCluster } from '../testing/cluster.ts';
 
 const stops = [{ resource: 'ip', ms: 40 }];
 
-/** alice is to give `db` away. */
+/** alice is ordered to release `db`. */
 function draining(): TestCluster {
   const cluster = TestCluster.running('alice');
   cluster.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
   return cluster;
 }
 
-/** alice gives `db` back, and bob starts it. */
+/** alice releases `db`, and bob starts it. */
 function moved(release: Partial<Release>): TestCluster {
   const cluster = draining();
   cluster.report('alice', { releases: [{ group: 'db', epoch: 1, stops, ...release }] });
@@ -32,7 +32,7 @@ function report(cluster: TestCluster, resource: { readonly startMs?: number; rea
   cluster.renew(owner, epoch, { groups: [{ group: 'db', epoch, state: 'running', forMs: 0, resources }] });
 }
 
-test('a node that has not stopped a resource yet has the time from the node before, until it knows its own', () => {
+test('the stop duration of the previous owner is used until the new owner has measured its own', () => {
   const cluster = moved({});
   report(cluster, { startMs: 700 });
   deepEqual(stopMs(cluster), [['ip', 40]]);
@@ -42,7 +42,7 @@ test('a node that has not stopped a resource yet has the time from the node befo
   deepEqual(stopMs(cluster), [['ip', 60]]);
 });
 
-test('a stop by force or after a failure does not tell how long a planned one takes', () => {
+test('a forced stop or a stop after a failure is not recorded as a planned one', () => {
   const failure = { resource: 'ip', severity: 'soft', reason: 'died' } as const;
   for (const release of [{ forced: true }, { failure }, { stops: [{ resource: 'other', ms: 1 }] }]) {
     const cluster = moved(release);

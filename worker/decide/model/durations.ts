@@ -10,7 +10,7 @@ export function startsOf({ resources }: GroupReport): Took[] {
   );
 }
 
-/** The stops that a release tells of, where they were planned: what failed or was stopped by force says nothing of those. */
+/** Records the stop durations of a planned release. A failed or forced stop is no measure of a planned one. */
 export function withPlannedStops({ durable }: ClusterState, group: GroupRecord, release: Release): GroupRecord {
   const { stops, forced, failure } = release;
   if (stops === undefined || forced === true || failure !== undefined) return group;
@@ -19,7 +19,7 @@ export function withPlannedStops({ durable }: ClusterState, group: GroupRecord, 
   return { ...group, stopMs: Object.fromEntries(Object.entries(known).filter(([id]) => ids.has(id))) };
 }
 
-/** What the owner reports of the resources. One that has not stopped any there yet does not know how long that takes: the owner before has told it. */
+/** The owner's resource reports. Stop durations that it has not measured yet come from an earlier owner. */
 export const resourcesOf = computedOnce(({ run, stopMs: known }: GroupRecord): readonly ResourceReport[] => {
   const reported = run?.resources ?? [];
   if (known === undefined) return reported;

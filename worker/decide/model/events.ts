@@ -1,4 +1,4 @@
-/** What goes into a decision and what comes out: the events that happen to a cluster, and the effects that the shell carries out. */
+/** The input and output of a decision: cluster events, and the effects that the shell carries out. */
 
 import type { NewEvent } from '../../../messages/events/index.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
@@ -23,13 +23,13 @@ export interface NewDecision {
   readonly lastRenewalAt: number | null;
   readonly lastServedAt?: number | undefined;
   readonly lastServedBy?: string | undefined;
-  /** How long the resources took to stop on the owner before, and to start on this one; the latter is added when the group runs. */
+  /** Stop durations on the previous owner, and start durations on the new one (added once the group runs). */
   readonly stops?: readonly Took[];
   readonly starts?: readonly Took[];
   readonly at: number;
 }
 
-/** What the shell does when the new state is stored, in this order. */
+/** The shell carries out effects in order, after it has stored the new state. */
 export type Effect =
   | { readonly kind: 'event'; readonly event: NewEvent }
   | { readonly kind: 'decision'; readonly decision: NewDecision }
@@ -41,7 +41,7 @@ export type Effect =
       readonly at: number;
       readonly starts: readonly Took[];
     }
-  /** Groups have new names: by the old name, the new one. */
+  /** Groups were renamed. Maps each old name to the new one. */
   | {
       readonly kind: 'renamed';
       readonly groups: ReadonlyMap<string, string>;
@@ -50,9 +50,9 @@ export type Effect =
     }
   /** The document of the revision `backTo` is in force again, under a new number. */
   | { readonly kind: 'rolled-back'; readonly revision: number; readonly backTo: number; readonly at: number }
-  /** An operation has ended, and is to be kept. */
+  /** An operation has finished and must be archived. */
   | { readonly kind: 'operation'; readonly operation: Operation }
-  /** This node is to report at once. */
+  /** Wakes the node, so that it reports at once. */
   | { readonly kind: 'nudge'; readonly node: string };
 
 export interface Outcome {
@@ -60,11 +60,11 @@ export interface Outcome {
   readonly effects: readonly Effect[];
   /** Why an operator's action was refused. The state is unchanged then. */
   readonly refused?: { readonly code: ProblemCode; readonly detail: string };
-  /** Of a report: the answers to its leases and claims, for `buildReply`. */
+  /** For a report: the verdicts on its leases and claims, which `buildReply` needs. */
   readonly verdicts?: Verdicts;
 }
 
-/** The answers to one report. */
+/** The verdicts on one report. */
 export interface Verdicts {
   readonly problem: Reply['problem'];
   readonly leases: readonly LeaseAnswer[];
@@ -79,7 +79,7 @@ export interface GroupDrill {
   readonly stayMs: number;
 }
 
-/** What may be ordered for a later time. */
+/** The actions that can be scheduled. */
 export type Schedulable =
   | { readonly type: 'move'; readonly group: string; readonly to: string | null }
   | { readonly type: 'node-standby'; readonly node: string }
@@ -100,11 +100,11 @@ export type CoordinatorEvent =
   | { readonly type: 'confirm'; readonly revision: number | null }
   | { readonly type: 'schedule'; readonly action: Schedulable; readonly at: number; readonly operation: string }
   | (GroupDrill & { readonly operation: string })
-  /** A tick comes so much too late: the process stood still, or its clock leapt forward, or it `slept` without a timer. */
+  /** A tick is `byMs` late: the process stalled, its clock jumped forward, or it `slept` without a timer. */
   | { readonly type: 'late'; readonly byMs: number; readonly slept?: boolean }
   | { readonly type: 'enrol'; readonly node: string; readonly publicKey: string }
   | { readonly type: 'rekey'; readonly node: string; readonly publicKey: string }
-  /** C7: a node proves that it is a member with this key since then, which the data does not know. */
+  /** C7: a node proves a membership, with this key and since this time, that the stored data lacks. */
   | { readonly type: 'recall'; readonly node: string; readonly publicKey: string; readonly since: number }
   | {
       readonly type: 'move';
@@ -115,7 +115,7 @@ export type CoordinatorEvent =
     }
   | { readonly type: 'group-stop'; readonly group: string; readonly operation: string }
   | { readonly type: 'group-start'; readonly group: string; readonly operation: string }
-  /** `resource`: only this one, with what depends on it. */
+  /** `resource`: restart only this resource and its dependents. */
   | { readonly type: 'group-restart'; readonly group: string; readonly operation: string; readonly resource?: string }
   | { readonly type: 'cleanup'; readonly group: string }
   /** `group`: null means every group. */
@@ -129,6 +129,6 @@ export type CoordinatorEvent =
   | { readonly type: 'confirm-dead'; readonly node: string }
   | { readonly type: 'confirm-history' }
   | { readonly type: 'drill'; readonly forMs: number; readonly operation: string }
-  /** Takes the place of a lost coordinator. `config`: the document of the spare; null: it has none. */
+  /** Replaces a lost coordinator. `config`: the document of the recovery snapshot, or null if it has none. */
   | { readonly type: 'adopt'; readonly adoption: Adoption; readonly config: Config | null }
   | { readonly type: 'cancel'; readonly operation: string };

@@ -41,7 +41,7 @@ const namesIn = computedOnce((groups: Durable['groups']): Names | null => {
 /** Marks a lease that is no longer on record, and whose name another group has now. No name of a group has this character. */
 const NO_GROUP = '?';
 
-/** The report with the names of the document, but for `epochs`, which are by lease. */
+/** Translates a report's lease names to the document's group names. `epochs` stays keyed by lease. */
 export function asPeopleSay(durable: Durable, report: Report): Report {
   const names = namesIn(durable.groups);
   if (names === null) return report;
@@ -71,7 +71,9 @@ export function asPeopleSay(durable: Durable, report: Report): Report {
     ...(abstained === undefined ? {} : { abstained: renamed(abstained) }),
     ...(events === undefined
       ? {}
-      : { events: events.map((told) => (told.group === undefined ? told : { ...told, group: called(told.group) })) }),
+      : {
+          events: events.map((event) => (event.group === undefined ? event : { ...event, group: called(event.group) })),
+        }),
   };
 }
 
@@ -84,7 +86,7 @@ export function unknownLease({ groups }: Durable, called: string): Pick<GroupRec
   return { name, id };
 }
 
-/** The name of a group that was entered after the report was translated. */
+/** Resolves the name of a group that was recorded after the report was translated. */
 export function nameNow(durable: Durable, called: string): string {
   return called.startsWith(NO_GROUP) ? (namesIn(durable.groups)?.toPeople.get(called.slice(1)) ?? called) : called;
 }

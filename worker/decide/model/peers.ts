@@ -1,4 +1,4 @@
-/** Where the peers of each node listen, and their keys. A removed node is on no list. */
+/** The endpoints and keys of each node's peers. Removed nodes are not listed. */
 import type { Peer } from '../../../schemas/wire/peer.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { ClusterState, Durable } from './state.ts';

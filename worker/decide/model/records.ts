@@ -28,8 +28,8 @@ export function withLive(state: ClusterState, name: string, live: NodeLive): Clu
 }
 
 /**
- * Records a renewal under an id of its own. A request that arrives twice renews twice, so that claimants, who count from the id that they saw last,
- * begin anew.
+ * Records a renewal under a new id. A duplicated request renews twice, so that claimants, which count from the last id
+ * they saw, restart their wait.
  */
 export function withRenewal(
   state: ClusterState,
@@ -73,7 +73,7 @@ export function supports(agent: Pick<NodeRecord, 'abilities'> | undefined, capab
   return agent?.abilities?.includes(capability) === true;
 }
 
-/** Do both have the same keys and values? */
+/** True if both records have the same keys and values. */
 export function haveSameEntries<T>(a: Readonly<Record<string, T>>, b: Readonly<Record<string, T>>): boolean {
   const names = Object.keys(a);
   return names.length === Object.keys(b).length && names.every((name) => a[name] === b[name]);
@@ -110,12 +110,12 @@ export function newNode(name: string, publicKey: string, now: number): NodeRecor
   };
 }
 
-/** Since when a node is a member with its present key, or is none any more. */
+/** When the node got its current key, or was removed. */
 export function memberSince({ joinedAt, memberChangedAt = joinedAt }: NodeRecord): number {
   return memberChangedAt;
 }
 
-/** The incarnations that an operator has confirmed to be over. */
+/** The incarnations that an operator has confirmed dead. */
 export function deadIncarnations(node: NodeRecord | undefined): string[] {
   const dead = node?.declaredDead;
   return dead == null ? [] : [dead.incarnation, ...(dead.others ?? [])];

@@ -1,8 +1,8 @@
 /**
- * The state of a cluster; events.ts has what changes it. States are never changed in place, so the shell finds what to store by comparing references.
+ * The immutable state of a cluster. events.ts lists its changes, which the shell detects by comparing references.
  *
- * Times are milliseconds of the coordinator's wall clock. It may step either way, so nothing is decided by it alone (C2). Everything in `Durable` is
- * stored as it stands here: its keys are those of older versions, too.
+ * Times are milliseconds of the coordinator's wall clock, which may step either way, so no decision depends on it alone
+ * (C2). `Durable` is stored as declared here, and older versions use the same keys.
  */
 import type { GroupState, Operation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
@@ -29,7 +29,7 @@ export interface Failure {
   readonly severity: (typeof severities)[number];
   readonly reason: string;
   readonly at: number;
-  /** How often the node has given the group up since it last ran well there. */
+  /** How often the group has failed on the node since it was last healthy there. */
   readonly count: number;
   /** When the node may try again. */
   readonly until: number;
@@ -43,8 +43,8 @@ export interface Pause {
 }
 
 /**
- * A resource failed, and its policy leaves the rest to a person. `hold`: its owner keeps the group as it is; `stop`: the group was stopped and starts
- * nowhere.
+ * A resource failed, and its policy requires an operator. `hold`: the owner leaves the group as it is. `stop`: the
+ * group was stopped and starts nowhere.
  */
 export interface Halt {
   readonly kind: 'hold' | 'stop';
@@ -58,48 +58,48 @@ export interface Lease {
   readonly owner: string;
   readonly incarnation: string;
   readonly epoch: number;
-  /** The voters V. The owner may go on by the promises of all of them (O2), so only they may take over (C3). */
+  /** The voters V. The owner may keep running while all of them promise (O2), so only they may take over (C3). */
   readonly voters: Voters;
   /** The next version of V, until the owner has confirmed it. Meanwhile only nodes in both sets may take over. */
   readonly pendingVoters: readonly string[] | null;
-  /** C6: until the owner confirms this epoch, only these may take over: the nodes that could have been granted it. Null: every node. */
+  /** C6: until the owner confirms the epoch, only nodes that were eligible for it may take over. Null: any node. */
   readonly eligibleBase: readonly string[] | null;
-  /** The owners of earlier epochs that may still rely on the promises of `eligibleBase`. Left out: an older version did not record them. */
+  /** Owners of earlier epochs that may still rely on promises of `eligibleBase`. Older versions omit them. */
   readonly earlierOwners?: readonly EarlierOwner[];
   /**
-   * By voter: another machine has joined under its name, and knows nothing of the promises of the one before. It may not take over until the owner has
-   * confirmed a later version of the voters than this.
+   * By voter: a new machine has joined under its name, unaware of its predecessor's promises. It may not take over
+   * until the owner has confirmed a voter set with a higher version than this.
    */
   readonly barred: Readonly<Record<string, number>>;
-  /** The epoch whose release made room for this one. Promises up to that epoch are void (P2). */
+  /** The epoch whose release preceded this grant. Promises up to that epoch are void (P2). */
   readonly followsRelease: number | null;
   readonly grantedAt: number;
-  /** L as the owner counts it; T_C of this lease follows from it, whatever the configuration says meanwhile. */
+  /** L as the owner counts it. T_C of this lease derives from it, even if the configuration changes. */
   readonly leaseMs: number;
   /**
-   * C6: when a renewal first said that the epoch is on its owner's disk. By then the owner had no promise for the group and its quarantine was over, so no
-   * earlier owner relies on this one.
+   * C6: when a renewal first reported that the epoch is on the owner's disk. By then the owner had no promise for the
+   * group and its quarantine was over, so no earlier owner relies on this one.
    */
   readonly confirmedAt: number | null;
-  /** The owner gave it back (O5). The record stays for its epoch. */
+  /** The owner has released the lease (O5). The record is kept for its epoch. */
   readonly released: boolean;
-  /** C4: from when T_C is counted, where the time of the last renewal is lost with an earlier instance, or wrong after a step of the clock. */
+  /** C4: the start of T_C if a restart lost the time of the last renewal, or a clock step invalidated it. */
   readonly suspectSince: number | null;
   /** When an operator confirmed that the owner is powered off. */
   readonly provenDeadAt: number | null;
-  /** The owner lost the lease, and gave it back after it had stopped everything by force. */
+  /** The owner lost the lease, and released it after a forced stop. */
   readonly forced?: boolean;
-  /** The owner gave it back because the group failed there. */
+  /** The owner released the lease because the group failed there. */
   readonly failed?: boolean;
-  /** How long its resources took to stop before the owner gave it back. Left out: it did not say. */
+  /** How long the resources took to stop before the release. Absent: not reported. */
   readonly stops?: readonly Took[];
-  /** T_C has passed, and an event says so. A renewal undoes this. */
+  /** T_C has passed, and the expiry event was emitted. A renewal resets this. */
   readonly expired?: boolean;
-  /** O6: while its group is paused, the owner may rely on the lease for so long after a renewal. `isKept`: so does its guard. */
+  /** O6, pause extension: the owner may rely on the lease this long after a renewal. `isKept`: so does its guard. */
   readonly rest?: { readonly forMs: number; readonly isKept: boolean };
-  /** C8: the things that it covers (things.ts). Left out: those that the configuration declares for the group. */
+  /** C8: the exclusive keys that the lease covers. Absent: those that the configuration declares for the group. */
   readonly things?: Things;
-  /** Things that have moved to a group that this one is `after`, and do not run there yet (prerequisites.ts). Never empty. */
+  /** Keys that moved to a group that this one is `after`, and do not run there yet (prerequisites.ts). Never empty. */
   readonly pendingPrerequisites?: readonly string[];
   /** How the lease before this one ended. */
   readonly before?: { readonly owner: string; readonly how: 'released' | 'forced' | 'lease-expired' | 'declared-dead' };
@@ -116,7 +116,7 @@ export interface Took {
   readonly ms: number;
 }
 
-/** How a group fares on its owner, by the owner's reports in this epoch. */
+/** The state of a group on its owner, as reported in this epoch. */
 export interface GroupRun {
   readonly epoch: number;
   readonly state: GroupReport['state'];
@@ -124,35 +124,35 @@ export interface GroupRun {
   readonly resources: readonly ResourceReport[];
 }
 
-/** What a node may have of a group that runs everywhere. There is no lease of it. */
+/** A node's instance of an everywhere group. It has no lease. */
 export interface Instance {
-  /** C8: the things that it may have (things.ts). Left out: those that the configuration declares for the group. */
+  /** C8: the exclusive keys that it may hold. Absent: those that the configuration declares for the group. */
   readonly things?: Things;
 }
 
-/** Everything up to this document and this number of ordered restarts. */
+/** All changes up to this revision and this number of requested restarts. */
 export interface Changes {
   readonly revision: number;
   readonly restarts: number;
 }
 
-/** Of a group that runs everywhere, or did until the document said otherwise (everywhere/). */
+/** The state of a group that runs everywhere, or did under an earlier document (instances/instances.ts). */
 export interface Everywhere {
-  /** By node that was told to run it, until nothing of it is left there or the node is dead. */
+  /** By node that was ordered to run the group, until the group has fully stopped there or the node is dead. */
   readonly nodes: Readonly<Record<string, Instance>>;
   /**
-   * The only node that may take down what runs, to take up a change. Null: none has to. `begun`: the changes for which it is told so. Left out: what runs
-   * with the group still leaves the node, and another may have the turn instead.
+   * The rollout slot: the only node that may stop resources to apply a change; null if none needs to. `begun`: the
+   * changes that it may apply; absent while colocated groups still leave it and the slot may be reassigned.
    */
   readonly turn: { readonly node: string; readonly since: number; readonly begun?: Changes } | null;
 }
 
 export interface GroupRecord {
   readonly name: string;
-  /** The name of its lease, which nodes use (group-names.ts). Left out: `name`. */
+  /** The name of its lease, which nodes use (group-names.ts). Absent: `name`. */
   readonly id?: string;
   readonly desired: 'started' | 'stopped';
-  /** When a group that runs everywhere was last ordered to stop. Left out: never, or by an older coordinator. */
+  /** When a group that runs everywhere was last ordered to stop. Absent: never, or by an older coordinator. */
   readonly stoppedAt?: number;
   readonly lease: Lease | null;
   /** The node that a planned move goes to. */
@@ -160,39 +160,39 @@ export interface GroupRecord {
     readonly node: string;
     readonly operation: string;
     readonly aboveEpoch: number;
-    /** The operator accepts that the copy of the data there may lack writes. */
+    /** The operator accepts that the target's replica may lack writes. */
     readonly acceptsLoss?: true;
   } | null;
-  /** This owner may have written replicated data without these nodes: they have abstained from its lease (leases/abstentions.ts). Left out: none has. */
+  /** This owner may have written replicated data without these nodes, which abstained (leases/abstentions.ts). */
   readonly alone?: { readonly owner: string; readonly incarnation: string; readonly without: readonly string[] };
-  /** The node that was last Primary for the group's data. Left out: none was yet. */
+  /** The node that was last Primary for the group's data. Absent: none was yet. */
   readonly writer?: string;
-  /** The writer's last report on copies that it reports no more, because it was removed, replaced or taken out of `on`. */
+  /** The writer's last report of replicas that it no longer reports: it was removed, replaced or dropped from `on`. */
   readonly writerCopies?: readonly Copy[];
-  /** This data comes from a spare, and no node has been Primary since: nobody knows who has every write. */
+  /** The data is from a recovery snapshot and no node has been Primary since, so the last writer is unknown. */
   readonly writerLost?: true;
-  /** By node that gave the group up. Kept for a while after the node may try again (failure.ts). */
+  /** By node on which the group failed. Kept for a while after the node may retry (failure.ts). */
   readonly failures: Readonly<Record<string, Failure>>;
   readonly pause: Pause | null;
   readonly halt: Halt | null;
-  /** Counts the cleanups. An owner reports the last one it has heard of, so that an old hold is not taken for a new one. */
+  /** Counts cleanups. The owner reports the last one that it received, so an old hold is not taken for a new one. */
   readonly cleanups: number;
-  /** What the owner reported last. */
+  /** The owner's last report of the group. */
   readonly run: GroupRun | null;
-  /** The newest restart that a person has ordered. Left out: none. */
+  /** The latest restart that an operator has requested, if any. */
   readonly restart?: Restart;
-  /** The owner has yet to do it, under the lease of this epoch (operations/restart.ts). */
+  /** The restart is pending under the lease of this epoch (operations/restart.ts). */
   readonly restarting?: { readonly epoch: number; readonly operation: string };
-  /** Left out: it never ran everywhere. */
+  /** Absent: it never ran everywhere. */
   readonly everywhere?: Everywhere;
-  /** Of a group with a promotable resource. Left out: no node has reported one. */
+  /** Of a group with a promotable resource. Absent: no node has reported one. */
   readonly roles?: Roles;
-  /** By resource, how long its last planned stop took, on whatever node. Left out: none was told of. */
+  /** By resource: the duration of its last planned stop, on any node. Absent: none was reported. */
   readonly stopMs?: Readonly<Record<string, number>>;
   /** The state that `status` shows, and since when. */
   readonly shown: GroupState;
   readonly since: number;
-  /** When it was last served, as far as is known. Left out: it is served, is not wanted, or never was served. */
+  /** When it was last served, as far as is known. Absent: it is served, is not wanted, or never was served. */
   readonly lastServedAt?: number;
   /** The node that served it then. */
   readonly lastServedBy?: string | undefined;
@@ -203,38 +203,38 @@ export interface NodeRecord extends Facts<'record'> {
   /** Ed25519, raw, base64url. */
   readonly publicKey: string;
   readonly joinedAt: number;
-  /** When it got its present key, or was removed. Left out: when it joined. */
+  /** When it got its present key, or was removed. Absent: when it joined. */
   readonly memberChangedAt?: number;
   readonly mode: 'ready' | 'standby';
-  /** Meanwhile the node keeps what it runs as it is, and gets no other group. */
+  /** During maintenance the node leaves its groups as they are, and is granted no others. */
   readonly maintenance: Pause | null;
   readonly removed: boolean;
   /** An operator declared this incarnation dead: its reports are refused for good. */
   readonly declaredDead: {
     readonly incarnation: string;
     readonly at: number;
-    /** Earlier ones that other nodes abstained for. Left out: none. */
+    /** Earlier incarnations from whose leases other nodes abstained, if any. */
     readonly others?: readonly string[];
   } | null;
   readonly refusals: readonly Refusal[];
-  /** Resources that groups would run without on this node (conditions.ts). Left out: it has reported none. */
+  /** Resources that groups would run without on this node (conditions.ts). Absent: it has reported none. */
   readonly lacks?: readonly Refusal[];
-  /** Groups of which an event says that this node does not meet their needs (reconcile/conditions.ts). Left out: none. */
+  /** Groups whose needs this node does not meet, once the event was emitted (reconcile/conditions.ts). */
   readonly unmet?: readonly string[];
-  /** An event says that it cannot keep the leases of the document (leases/short.ts). */
+  /** An event was emitted because the node cannot sustain the configured lease timing (leases/short.ts). */
   readonly unkept?: true;
-  /** Its copies of replicated data. Left out: it has reported none. */
+  /** Its DRBD replicas. Absent: it has reported none. */
   readonly copies?: readonly Copy[];
-  /** The last report in which a peer was behind. An earlier one that arrives after a restart of the coordinator must not undo it. */
+  /** The last report with a lagging peer. An earlier one that arrives after a coordinator restart must not undo it. */
   readonly behindAt?: { readonly incarnation: string; readonly sentMs: number };
   /** The last report that changed the stored roles of a database, for the same reason. */
   readonly rolesAt?: { readonly incarnation: string; readonly sentMs: number };
   readonly agentVersion: string | null;
-  /** How its groups are ended when their leases are. Left out: it has not reported that. */
+  /** How the node fences a group whose lease ends. Absent: not reported. */
   readonly fuse?: Fencing;
   /** Where it listens for its peers. Null: it has not reported that. */
   readonly endpoint: PeerEndpoint | null;
-  /** An event says that it is lost. Cleared by its next report. */
+  /** `node.lost` was emitted. Cleared by the node's next report. */
   readonly lost: boolean;
 }
 
@@ -242,23 +242,23 @@ export interface NodeRecord extends Facts<'record'> {
 export interface Restored {
   readonly since: number;
   /**
-   * The generation in which every node is asked which epochs it has seen. That is done when no lease can begin any more that was granted after this copy
-   * was saved. Left out: it is too early.
+   * The generation in which every node is asked for the epochs that it has seen. Absent while a lease that was granted
+   * after this data was saved may still begin.
    */
   readonly asked?: number;
   /** Nodes that have answered. */
   readonly reported: readonly string[];
-  /** The longest lease that a node has reported since. An owner that this data does not know may rely on its lease for so long. */
+  /** The longest lease reported since the restore. An unrecorded owner may rely on its lease for this long. */
   readonly longestLeaseMs: number;
   /** An operator confirmed the data: nodes that have not reported are not waited for. */
   readonly confirmed: boolean;
-  /** Members that others know and this data does not: one may have a group and no connection. Left out: none. */
+  /** Members that nodes know but this data lacks. Such a member may run a group while disconnected. */
   readonly unknown?: readonly string[];
   /** The latest revision of the configuration that a node has, where it is later than that of this data. */
   readonly revision?: number;
   /**
-   * This coordinator has taken the place of a lost one, which may live on for some nodes: it renews and grants nothing before every node has gone over. `spare`:
-   * the version that it began with.
+   * This coordinator replaces a lost one that some nodes may still reach, so it renews and grants nothing until every
+   * node has switched. `spare`: the version of the recovery snapshot that it started from.
    */
   readonly gathers?: { readonly spare: string };
 }
@@ -267,17 +267,17 @@ export interface Durable {
   readonly cluster: string;
   readonly history: string;
   /**
-   * Counts the starts of the object, the changes of voters, the pauses that became longer for an owner, and the ends of trials and scheduled operations. Agents remember it: by a lower number they
-   * know an older copy of this data (C7).
+   * Counts object starts, voter changes, lengthened pause extensions, and the ends of trials and scheduled operations.
+   * Agents store it, and recognise stale data by a lower number (C7).
    */
   readonly generation: number;
   readonly revision: number;
   readonly config: Config | null;
-  /** While a document is on trial: the one that returns (operations/trial.ts). The shell reads it from the stored revisions. */
+  /** During a trial: the document to roll back to (operations/trial.ts). Loaded from the stored revisions. */
   readonly fallback?: Config | undefined;
   readonly nodes: Readonly<Record<string, NodeRecord>>;
   readonly groups: Readonly<Record<string, GroupRecord>>;
-  /** Those that run. The shell keeps the finished ones. */
+  /** Running operations. The shell keeps the finished ones. */
   readonly operations: Readonly<Record<string, Operation>>;
   /** Not null: nothing is granted until every node has reported, or an operator has confirmed. */
   readonly restored: Restored | null;
@@ -286,20 +286,20 @@ export interface Durable {
 }
 
 /**
- * How a group fares on a node that runs it without a lease. `since`: when it came into its state, by the coordinator's clock. `revision`: left out while the
- * node may mean that of other data (C7).
+ * The state of a group on a node that runs it without a lease. `since`: when that state began, by the coordinator's
+ * clock. `revision`: absent while it may refer to other data (C7).
  */
 export type InstanceReport = Omit<GroupReport, 'group' | 'epoch' | 'forMs'> & { readonly since: number };
 
-/** What this instance has heard of a node. */
+/** A node's state as reported to this coordinator instance. */
 export interface NodeLive extends Facts<'memory'> {
   readonly incarnation: string;
   readonly lastSeenAt: number;
-  /** When it reported again after it was lost. Left out: it was not. */
+  /** When it reported again after it was lost. Absent: it was not. */
   readonly backAt?: number | undefined;
   /** L, by which it counts its leases. */
   readonly leaseMs: number;
-  /** How long it waits for answers. Left out: unknown. */
+  /** Its usual reply latency. Absent: unknown. */
   readonly answersMs?: number | undefined;
   /** Not null: the incarnation has ended. The entry is kept for `lastSeenAt`. */
   readonly ended: 'retired' | 'declared-dead' | null;
@@ -316,39 +316,39 @@ export interface NodeLive extends Facts<'memory'> {
   readonly epochs?: Report['epochs'] | undefined;
   /** A5: earlier incarnations, also of another machine with this name, that an operator has confirmed dead. */
   readonly deadPredecessors?: readonly string[] | undefined;
-  /** C8: it has told this instance what it has, so it may be sent the configuration. */
+  /** C8: it has reported its exclusive keys to this instance, so it may be sent the configuration. */
   readonly hasTold: boolean;
-  /** C7: it has heard this instance, and will not take up a grant of an earlier one. */
+  /** C7: it has received a reply from this instance, and accepts no grant of an earlier one. */
   readonly newestOnly?: boolean;
   /** P4: groups that it would claim, but for its promise to the owner of that epoch. */
   readonly promised: readonly { readonly group: string; readonly epoch: number }[];
-  /** A3: leases of others from which it abstains. Left out: none. */
+  /** A3: leases of others from which it abstains. Absent: none. */
   readonly abstained?: Report['abstained'] | undefined;
-  /** When it first reported just these. Left out: it abstains from none. */
+  /** When it first reported exactly these abstentions. Absent: it has none. */
   readonly abstainedAt?: number | undefined;
-  /** This incarnation has reported its copies of replicated data to this instance. */
+  /** This incarnation has reported its replicas to this instance. */
   readonly hasReportedCopies?: boolean;
-  /** The first report of this incarnation to this instance, or the first since the node was lost or the coordinator gathered. */
+  /** This incarnation's first report to this instance, or the first after it was lost or all nodes were awaited. */
   readonly firstSeenAt?: number;
-  /** A5: leases, by the names that nodes use, that this incarnation has said to be over. Left out: none. */
+  /** A5: the leases, by lease name, that this incarnation has confirmed as ended. */
   readonly letGo?: Report['letGo'] | undefined;
-  /** Strays, by its newest report: what it still has of groups without a lease. `told`: an event has reported it. */
+  /** Orphans in its latest report: resources that run without a lease. `told`: the event was emitted. */
   readonly leftovers: readonly (Leftover & { readonly told: boolean })[];
   /** By group that it refuses: since when, as far as this instance knows. */
   readonly refusesSince?: Readonly<Record<string, number>> | undefined;
   /**
-   * By group that never had an owner: its resources that run on this node already. A group is missing until the node has looked. Left out: the agent
-   * is of a version that does not look.
+   * By group that never had an owner: the resources that already run on this node. A group is missing until the node
+   * has probed it. Absent: the agent is too old to probe.
    */
   readonly found?: Readonly<Record<string, readonly string[]>> | undefined;
-  /** By group that runs everywhere: how it fares on this node, by its word to this instance of the coordinator. Left out: it has said nothing. */
+  /** By everywhere group: its state on this node. Absent: nothing was reported to this coordinator instance. */
   readonly instances?: Readonly<Record<string, InstanceReport>> | undefined;
   /**
    * By group with `needs`: whether the node meets them. `sinceMs`: when that last changed, by the node's clock; `at`: the same by the coordinator's. A group
-   * is missing until the node has looked.
+   * is missing until the node has probed them.
    */
   readonly standings?: Readonly<Record<string, Omit<Standing, 'group'> & { readonly at: number }>> | undefined;
-  /** By the name that nodes use for a group with a promotable agent: its newest replication probe. Undefined: it has an instance, but no probe. */
+  /** By lease name of a promotable group: the latest replication probe. Undefined: an instance without a probe. */
   readonly replication?: Readonly<Record<string, Probed | undefined>> | undefined;
   /** Another incarnation that reported as this node while this one was alive. */
   readonly rival: { readonly incarnation: string; readonly at: number; readonly told: boolean } | null;
@@ -357,9 +357,9 @@ export interface NodeLive extends Facts<'memory'> {
 export interface Renewal {
   readonly id: string;
   readonly at: number;
-  /** For reporting: what `at` was before the wait began anew. Left out: it has not. */
+  /** For reporting: the value of `at` before the wait restarted, if it did. */
   readonly madeAt?: number;
-  /** Every other voter has promised its owner to keep out: the group outlives an outage of the coordinator. */
+  /** Every other voter has promised not to take over, so the group survives a coordinator outage. */
   readonly backed: boolean;
   /** When the owner last confirmed a change of voters, as far as this instance knows. */
   readonly votersAt: number;
@@ -369,7 +369,7 @@ export interface Renewal {
 export interface Volatile {
   readonly instance: string;
   readonly startedAt: number;
-  /** For reporting: the instance before saw every lease renewed at this time or later. Left out: unknown. */
+  /** For reporting: the previous instance saw every lease renewed at this time or later. Absent: unknown. */
   readonly heldAt?: number | undefined;
   /** Counts the renewals of this instance, so that each gets an id of its own. */
   readonly renewalCount: number;
@@ -384,15 +384,15 @@ export interface Volatile {
   readonly renewals: Readonly<Record<string, Renewal>>;
   /** By `group/node`: the refusal that was recorded last. A node repeats its claim every second, and the same refusal is recorded once. */
   readonly lastRefusals: Readonly<Record<string, string>>;
-  /** By node: the refusals of which an event has told, and when each was last in force. */
+  /** By node: the refusals for which an event was emitted, and when each was last in force. */
   readonly toldRefusals: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** By group: the epoch whose lease has expired. */
   readonly expired: Readonly<Record<string, number>>;
   /** By group: a node that is preferred to its owner, and since when it could run the group (failback.ts). */
   readonly better: Readonly<Record<string, { readonly node: string; readonly since: number }>>;
   /**
-   * By group: its owner of this epoch is to give it back, as it does not meet the needs and `to` does (giving-way.ts). The entry stays for `count`: how
-   * often that was so lately, last `at`. `why`: what it does not meet, in words. `foreseen`: nothing has failed, a change is about to take that down.
+   * By group: the owner of this epoch must yield, because `to` meets the needs and it does not. `why`: the unmet needs
+   * as text. `foreseen`: a change is about to break them. Kept for `count`: recent yields, the last one `at`.
    */
   readonly givesWay: Readonly<
     Record<

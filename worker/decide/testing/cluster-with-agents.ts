@@ -9,7 +9,7 @@ import { Instances } from './instances.ts';
 
 type Rules = Partial<Omit<GroupConfig, 'name'>>;
 
-/** alice, bob and carol, and groups with these rules; `on` left out: all three. */
+/** alice, bob and carol, and groups with these rules. `on` defaults to all three. */
 export function ruled(groups: Record<string, Rules>, labels: Config['labels'] = {}): Config {
   const plain = config(Object.fromEntries(Object.keys(groups).map((name) => [name, ['alice', 'bob', 'carol']])));
   const entries = Object.entries(plain.groups).map(([name, group]) => [name, { ...group, ...groups[name] }] as const);
@@ -31,7 +31,7 @@ interface Agent {
   readonly groupReports: Map<string, Partial<GroupReport>>;
   /** Groups that it runs without a lease, if it can. */
   readonly instances: Instances;
-  /** The instance of the coordinator that it has heard, and the configuration that it has from it. */
+  /** The coordinator instance that last replied, and the configuration received from it. */
   heard: string;
   revision: number;
   /** O6: for how much longer a group is paused. */
@@ -53,7 +53,7 @@ export class ClusterWithAgents extends TestCluster {
   readonly failures = new Map<string, Failure>();
   /** Groups whose stop never ends. */
   readonly hangingStops = new Set<string>();
-  /** What came up and went down, in order: `+db alice`, `-db alice`. */
+  /** Starts and stops, in order: `+db alice`, `-db alice`. */
   readonly log: string[] = [];
 
   constructor(wanted: Config) {
@@ -87,7 +87,7 @@ export class ClusterWithAgents extends TestCluster {
     this.handle({ type: 'tick' });
   }
 
-  /** Rounds for this time. */
+  /** Runs rounds for this long. */
   runFor(ms: number): void {
     for (const until = this.now + ms; this.now < until; ) this.round();
   }
@@ -152,7 +152,7 @@ export class ClusterWithAgents extends TestCluster {
     this.log.push(`-${group} ${node}`);
   }
 
-  /** The group gives up on its node after a failure. */
+  /** The group fails on its node. */
   fail(group: string): void {
     const node = this.place(group);
     const agent = this.agent(node);
@@ -172,7 +172,7 @@ export class ClusterWithAgents extends TestCluster {
     agent.observed = [];
   }
 
-  /** The node goes on, but its reports do not arrive; or arrive again. */
+  /** Cuts off or reconnects a node, which keeps running. */
   cutOff(node: string, isCutOff = true): void {
     this.agent(node).alive = !isCutOff;
   }
@@ -210,7 +210,7 @@ export function settled(...rules: Parameters<typeof ruled>): ClusterWithAgents {
   return cluster;
 }
 
-/** Of the group, as the status says it. */
+/** The group's reason in the status. */
 export const reasonOf = (cluster: ClusterWithAgents, group: string) =>
   statusOf(cluster.state, cluster.now).groups[group]?.reason ?? '';
 export const stateOf = (cluster: ClusterWithAgents, group: string) =>

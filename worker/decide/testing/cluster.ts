@@ -69,16 +69,16 @@ export class TestCluster {
   }
 
   /** The node reports. Fields that are not given are those of an idle node. */
-  report(node: string, told: Partial<Report> = {}): Reply {
-    return this.#answers({ ...this.#atRest(node), ...told });
+  report(node: string, fields: Partial<Report> = {}): Reply {
+    return this.#reply({ ...this.#idleReport(node), ...fields });
   }
 
   /** The same for a node that has reported its epochs to this instance. */
-  reportWithoutEpochs(node: string, told: Partial<Report> = {}): Reply {
-    return this.report(node, { epochs: undefined, ...told });
+  reportWithoutEpochs(node: string, fields: Partial<Report> = {}): Reply {
+    return this.report(node, { epochs: undefined, ...fields });
   }
 
-  #atRest(node: string): Report {
+  #idleReport(node: string): Report {
     this.#reports += 1;
     const { generation, restored } = this.state.durable;
     const { instance } = this.state.volatile;
@@ -108,21 +108,21 @@ export class TestCluster {
     this.handle({ type: 'tick' });
   }
 
-  #answers(report: Report): Reply {
+  #reply(report: Report): Reply {
     const { verdicts } = this.handle({ type: 'report', report });
     if (verdicts === undefined) throw new Error('a report was not judged');
     return buildReply(this.state, report, verdicts, this.now);
   }
 
   /** The node claims db, and has waited long enough. */
-  claim(node: string, claim: Partial<Claim> = {}, told: Partial<Report> = {}): Reply {
-    const renewal = this.#seen(node, told);
-    return this.report(node, { ...told, claims: [{ group: 'db', renewal, seenForMs: TAKEOVER_MS, ...claim }] });
+  claim(node: string, claim: Partial<Claim> = {}, fields: Partial<Report> = {}): Reply {
+    const renewal = this.#seen(node, fields);
+    return this.report(node, { ...fields, claims: [{ group: 'db', renewal, seenForMs: TAKEOVER_MS, ...claim }] });
   }
 
-  renew(node: string, epoch: number, told: Partial<Report> = {}): Reply {
+  renew(node: string, epoch: number, fields: Partial<Report> = {}): Reply {
     const voters = this.group().lease?.voters.version ?? 1;
-    return this.report(node, { leases: [{ group: 'db', epoch, voters }], ...told });
+    return this.report(node, { leases: [{ group: 'db', epoch, voters }], ...fields });
   }
 
   /** The node is granted db, renews once and reports it running. @returns the epoch. */
@@ -139,7 +139,7 @@ export class TestCluster {
     for (const node of alive) this.report(node);
   }
 
-  /** The same, and then the coordinator looks at its deadlines. */
+  /** The same, and then the coordinator checks its deadlines. */
   tickAfter(ms: number, alive: readonly string[] = []): void {
     this.wait(ms, alive);
     this.handle({ type: 'tick' });
@@ -152,8 +152,8 @@ export class TestCluster {
     this.effects = outcome.effects;
   }
 
-  #seen(node: string, told: Partial<Report>): string | null {
-    return this.report(node, told).observed.find((seen) => seen.group === 'db')?.renewal ?? null;
+  #seen(node: string, fields: Partial<Report>): string | null {
+    return this.report(node, fields).observed.find((seen) => seen.group === 'db')?.renewal ?? null;
   }
 
   group(name = 'db'): GroupRecord {
@@ -174,6 +174,11 @@ export class TestCluster {
 
   get eventKinds(): string[] {
     return this.events.map((event) => event.kind);
+  }
+
+  /** The parameters of the last step's event with this code; undefined if there is none. */
+  eventParams(code: string): NewEvent['params'] {
+    return this.events.find((event) => event.code === code)?.params;
   }
 
   get decision(): NewDecision | undefined {

@@ -1,4 +1,4 @@
-/** For tests: a cluster whose nodes tell whether they meet the needs of its groups. */
+/** For tests: a cluster whose nodes report whether they meet the needs of its groups. */
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
@@ -12,10 +12,10 @@ export const unmet = [{ need: 'service haproxy', reason: 'it is inactive' }];
 
 type Rules = Partial<Omit<GroupConfig, 'name'>>;
 
-/** Groups with needs, of which each node tells whether it meets them. The clocks of the nodes are those of the coordinator, an hour behind. */
+/** Groups with needs, whose status each node reports. The nodes' clocks are one hour behind the coordinator's. */
 export class Conditions {
   readonly cluster: ClusterWithAgents;
-  /** What a node lacks that does not meet them. */
+  /** The unmet needs that an unhealthy node reports. */
   lacks: Standing['unmet'] = unmet;
   readonly #well = new Map<string, boolean>();
 

@@ -33,11 +33,11 @@ export function databaseDocument(db: Rules = {}, pg: Rules = {}): Config {
 export interface DatabaseOptions {
   readonly db?: Rules;
   readonly pg?: Rules;
-  /** Left out: `stop`. */
+  /** Absent: `stop`. */
   readonly persistence?: Persistence;
   /** Nodes whose agent reports no probes. */
   readonly released?: readonly string[];
-  /** By node. Left out: `up`. */
+  /** By node. Absent: `up`. */
   readonly links?: Readonly<Record<string, Server['link']>>;
 }
 
@@ -152,7 +152,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     this.round();
   }
 
-  /** @throws unless it comes true within a few minutes. */
+  /** @throws unless the condition holds within a few minutes. */
   until(isTrue: () => boolean): void {
     for (let rounds = 0; !isTrue(); rounds += 1) {
       if (rounds === 200)
@@ -186,7 +186,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     } satisfies Partial<Server>);
   }
 
-  /** The server crashes and loses its data, while its node goes on. */
+  /** The server crashes and loses its data, while its node keeps running. */
   crashServer(node: string): void {
     Object.assign(this.server(node), { role: 'stopped', follows: undefined, data: this.#timelineAfter(undefined) });
   }
@@ -277,7 +277,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     server.coordinator = { generation: reply.generation, instance: reply.instance };
     this.#followView(node, server, reply.roles?.[0]);
     const leases = reply.leases.map((answer) =>
-      // a demote is not called off once it has begun
+      // a demote is not cancelled once it has begun
       answer.verdict === 'renewed' && (answer.order === 'release' || (server.role === 'promoted' && server.demotion))
         ? { ...answer, order: this.#demote(server) ? ('release' as const) : ('run' as const) }
         : answer,

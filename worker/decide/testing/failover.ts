@@ -1,4 +1,4 @@
-/** What the tests of a database's failover share. */
+/** Shared helpers of the database failover tests. */
 import { equal, match } from 'node:assert/strict';
 import type { ClusterWithDatabase } from './database.ts';
 
@@ -6,7 +6,7 @@ export const STANDBYS = ['bob', 'carol'];
 /** Longer than any failover takes. */
 export const FAILOVER_SECONDS = 15;
 
-/** Asserts that nobody is promoted, and that status has the command by which a person promotes this node. */
+/** Asserts that nobody is promoted, and that status has the command by which an operator promotes this node. */
 export function assertNeedsPerson(cluster: ClusterWithDatabase, node: string): void {
   cluster.runSeconds(FAILOVER_SECONDS);
   equal(cluster.primary, '');

@@ -1,4 +1,4 @@
-/** For the tests beside this file: a cluster that is asked what would become of it. */
+/** For forecast tests: clusters to run simulations on. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { type Simulation, simulationSchema } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
@@ -12,7 +12,7 @@ export const nothing: WhatIf = { down: [], standby: [], move: [], stop: [], coor
 /** The start of `db`’s address was measured: 700 ms. */
 export const measured: ResourceReport[] = [{ id: 'ip', state: 'running', startMs: 700 }];
 
-/** The forecast of this, which comes to an end and leaves the cluster as it was. */
+/** Runs a forecast, which must finish and leave the cluster unchanged. */
 export function simulate(cluster: TestCluster, whatIf: Partial<WhatIf>): Simulation {
   const before: ClusterState = structuredClone(cluster.state);
   const begun = beginForecast(cluster.state, { ...nothing, ...whatIf }, cluster.now);
@@ -33,7 +33,7 @@ export function running(wanted?: Config, resources: ResourceReport[] = measured)
   return cluster;
 }
 
-/** What becomes of `db`. */
+/** The forecast for `db`. */
 export function db(simulation: Simulation) {
   const group = simulation.groups.db;
   ok(group !== undefined);

@@ -1,10 +1,10 @@
-/** For tests: how an agent treats groups that run everywhere. It reports them with epoch 0, and takes down what runs only in its turn. */
+/** For tests: an agent's everywhere groups. They have epoch 0, and restart only in its rollout slot. */
 
 import type { EverywhereOrder, Reply } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 
 interface Instance {
-  /** What it runs, as the document declared it; null: nothing. */
+  /** The declaration that it runs; null: none. */
   declared: string | null;
   state: GroupReport['state'];
   revision: number;
@@ -14,11 +14,11 @@ interface Instance {
 
 export class Instances {
   readonly running = new Map<string, Instance>();
-  /** Groups that do not come up here by these declarations: text that they contain. */
+  /** Groups fail to start here if their declaration contains one of these texts. */
   readonly failing = new Map<string, string>();
   /** Groups that it must not run. */
   readonly refusing = new Set<string>();
-  /** What it has taken down in its turn, in order. */
+  /** The groups that it has stopped in its rollout slot, in order. */
   readonly takenDown: string[] = [];
   #orders: ReadonlyMap<string, EverywhereOrder> = new Map();
   #declared = new Map<string, string>();

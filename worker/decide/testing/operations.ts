@@ -40,7 +40,7 @@ export class ClusterWithOperations extends ClusterWithAgents {
     for (const until = this.now + ms; this.now < until; ) this.round(1_000);
   }
 
-  /** Copies the data, lets something happen, and starts a coordinator on the copy. The nodes say what they heard last. */
+  /** Saves the data, runs a callback, and restarts on the saved data. The nodes report the generation they saw last. */
   putBackAfter(happen: () => void): void {
     const copy = this.state;
     happen();

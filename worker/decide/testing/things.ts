@@ -25,7 +25,7 @@ export function documentOf(groups: Readonly<Record<string, string>>): Config {
   return { ...config({}), groups: Object.fromEntries(entries) };
 }
 
-/** A node runs these groups, each in its first epoch, and has said so. */
+/** A node runs these groups, each in its first epoch, and has reported that. */
 export function running(cluster: TestCluster, node: string, groups: readonly string[]): void {
   const claims = groups.map((name) => ({ group: name, renewal: null, seenForMs: TAKEOVER_MS }));
   const { grants } = cluster.report(node, { claims });
@@ -49,7 +49,7 @@ export function clusterRunning(
   return cluster;
 }
 
-/** How the node fares with the group by the configuration that it is to work by. */
+/** Reports the group's state under the node's current revision. */
 export function runs(
   cluster: TestCluster,
   node: string,
