@@ -8,16 +8,17 @@
  *
  * The longest ask and the longest answer fit into MAX_PEER_MESSAGE_BYTES (peers/message.test.ts).
  */
+
 import * as z from 'zod';
-import { MAX_EPOCH, MAX_LEASE_MS, MAX_PROMISES_PER_MESSAGE, MAX_SPAN_MS } from '../limits.ts';
+import { MAX_EPOCH, MAX_LEASE_MS, MAX_PROMISES_PER_MESSAGE } from '../limits.ts';
 import { nameSchema } from '../names.ts';
+import { durationMs } from './fields.ts';
 
 /** A UUID fits. */
 const id = z.string().min(1).max(36);
 /** 128 random bits, base64url. */
 const session = z.string().min(1).max(22);
 const epoch = z.int().nonnegative().max(MAX_EPOCH);
-const bootMs = z.int().nonnegative().max(MAX_SPAN_MS);
 const leases = z.array(z.object({ group: nameSchema, epoch })).max(MAX_PROMISES_PER_MESSAGE);
 
 /** A longer URL is not sent to peers. */
@@ -48,9 +49,9 @@ const peerAskSchema = z.object({
    * The sender gets no reply from the coordinator, so the receiver may abstain from these leases (A1). The value is the
    * sender's CLOCK_BOOTTIME in ms, above any that it has revoked. Older agents ignore this field and `free`.
    */
-  abstain: bootMs.optional(),
+  abstain: durationMs.optional(),
   /** Revokes the abstentions from these leases up to this number: the sender no longer relies on them (A4). */
-  free: bootMs.optional(),
+  free: durationMs.optional(),
 });
 export type PeerAsk = z.infer<typeof peerAskSchema>;
 
@@ -68,7 +69,7 @@ const peerAnswerSchema = z.object({
   promised: leases,
   refused: leases,
   /** The sender abstains from all leases in `promised`. The value is the `abstain` of the request for that (A2). */
-  abstained: bootMs.optional(),
+  abstained: durationMs.optional(),
   /** With `abstained`: the sender reaches the coordinator, so the abstention should be revoked (A4). */
   hears: z.boolean().optional(),
 });
@@ -100,13 +101,7 @@ export type PeerWhere = z.infer<typeof peerWhereSchema>;
  * The sender knows a later coordinator. Only a hint: the receiver switches only if that server has the key, the
  * cluster's history and a later generation (decision 0028), or is the same one at a newer URL (decision 0030).
  */
-const peerThereSchema = z.object({
-  type: z.literal('there'),
-  id,
-  from: nameSchema,
-  to: nameSchema,
-  knows: coordinatorSchema,
-});
+const peerThereSchema = peerWhereSchema.extend({ type: z.literal('there') });
 export type PeerThere = z.infer<typeof peerThereSchema>;
 
 /** Agents of earlier versions drop `where` and `there`. */

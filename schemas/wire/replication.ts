@@ -2,12 +2,13 @@
  * The replication state of a database instance as its node probes it, and the coordinator's reply. Nodes report facts;
  * worker/decide/instances/ decides. Durations count back from the report's creation, on the node's clock.
  */
+
 import * as z from 'zod';
-import { MAX_NODES, MAX_SPAN_MS } from '../limits.ts';
+import { MAX_NODES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
+import { durationMs } from './fields.ts';
 
 const count = z.int().nonnegative();
-const durationMs = count.max(MAX_SPAN_MS);
 const nodes = z.array(nameSchema).max(MAX_NODES);
 
 /** Characters of an error or a command in a report. */

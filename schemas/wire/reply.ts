@@ -20,7 +20,7 @@ import { onNode } from '../resources/index.ts';
 import { durationMs, identifier, text } from './fields.ts';
 import { nodeGroupSchema } from './node-group.ts';
 import { peerSchema } from './peer.ts';
-import { epoch, versionSchema, votersSchema } from './report.ts';
+import { epoch, leaseListSchema, versionSchema, votersSchema } from './report.ts';
 import { roleViewSchema } from './roles.ts';
 import { memberSchema, successorSchema } from './session.ts';
 import { spareSchema } from './spare.ts';
@@ -206,10 +206,7 @@ export const replySchema = z.object({
     .max(MAX_GROUPS)
     .optional(),
   /** Unreported leases that expired (O5) or have abstainers (A5). The node lists ended ones in `releases`, `letGo`. */
-  awaited: z
-    .array(z.object({ group: nameSchema, epoch }))
-    .max(MAX_GROUPS)
-    .optional(),
+  awaited: leaseListSchema.optional(),
   /** The coordinator sends `over`; otherwise no node abstains. Needs `ABSTAINS`; absent with `abstainAfter: never`. */
   frees: z.boolean().optional(),
   /** For the node's current and former everywhere groups (`RUNS_EVERYWHERE`). An omitted group keeps its last order. */

@@ -33,6 +33,7 @@ import { taskResultFields } from './tasks.ts';
 export const epoch = z.int().nonnegative().max(MAX_EPOCH);
 const reportedEpoch = z.int().nonnegative().max(MAX_TOLD_EPOCH);
 
+export const leaseListSchema = z.array(z.object({ group: nameSchema, epoch })).max(MAX_GROUPS);
 export const versionSchema = z.tuple([z.int().nonnegative(), z.int().nonnegative()]);
 export type Version = z.infer<typeof versionSchema>;
 
@@ -305,10 +306,7 @@ export const reportSchema = z.object({
   groups: z.array(groupReportSchema).max(MAX_GROUPS).optional(),
   events: z.array(agentEventSchema).max(MAX_EVENTS_PER_REPORT).optional(),
   /** P4: leases that this node has promised not to take over, and whose owner has not renewed for T_C by its clock. */
-  promised: z
-    .array(z.object({ group: nameSchema, epoch }))
-    .max(MAX_GROUPS)
-    .optional(),
+  promised: leaseListSchema.optional(),
   /**
    * Leases of other nodes from which this node abstains (A3): it does not take the group before that incarnation of the owner is known to be over. In every
    * report while there are any.
@@ -321,10 +319,7 @@ export const reportSchema = z.object({
    * The `awaited` leases under which this incarnation runs nothing any more, and whose epochs it has on disk (A5). That
    * stays true however late the report arrives.
    */
-  letGo: z
-    .array(z.object({ group: nameSchema, epoch }))
-    .max(MAX_GROUPS)
-    .optional(),
+  letGo: leaseListSchema.optional(),
   /** The agent ends on purpose, nothing runs any more, and a new incarnation will follow. */
   retiring: z.boolean().optional(),
   /** The machine shuts down: its groups are to be handed over, and it gets no new ones. */

@@ -174,7 +174,7 @@ export function isPublicKey(text: string): boolean {
 
 /** @returns 128 bits of a public key's SHA-256 in lower-case hex, which identifies the key in output and tokens. */
 export function fingerprintOf(publicKey: string): string {
-  return createHash('sha256').update(publicKey).digest('hex').slice(0, 32);
+  return sha256Hex(publicKey).slice(0, 32);
 }
 
 /** Fingerprint of the cluster's key in a join token (`hfj1_FINGERPRINT_ID_SECRET…`); undefined if malformed. */

@@ -33,7 +33,7 @@ import { droppedPrimary } from './model/databases.ts';
 import type { Verdicts } from './model/events.ts';
 import { asNodesSay } from './model/group-names.ts';
 import { peersOf } from './model/peers.ts';
-import { supports } from './model/records.ts';
+import { mapValues, supports } from './model/records.ts';
 import type { ClusterState, GroupRecord } from './model/state.ts';
 import { drillFor } from './operations/drill.ts';
 import { mayClaim } from './reconcile/grant-conditions.ts';
@@ -139,23 +139,19 @@ function configFor(state: ClusterState, node: string): NodeConfig {
 }
 
 function withDroppedPrimaries(state: ClusterState, config: Config): Config {
-  const groups = Object.values(config.groups).map((group) => {
+  const groups = mapValues(config.groups, (group) => {
     const record = state.durable.groups[group.name];
-    return [
-      group.name,
-      { ...group, on: [...group.on, ...(record === undefined ? [] : droppedPrimary(state, record))] },
-    ];
+    return record === undefined ? group : { ...group, on: [...group.on, ...droppedPrimary(state, record)] };
   });
-  return { ...config, groups: Object.fromEntries(groups) };
+  return { ...config, groups };
 }
 
 /** An everywhere group is sent to capable nodes, and as an ordinary group to a node that still holds its lease. */
 function asSentTo(state: ClusterState, node: string): (group: NodeGroup) => NodeGroup[] {
   return (group) => {
     if (group.everywhere !== true) return [group];
-    const { abilities = [] } = state.durable.nodes[node] ?? {};
     // without its promotable resource the group would pass for running
-    if (promotableOf(group) !== undefined && !abilities.includes(PROMOTES)) return [];
+    if (promotableOf(group) !== undefined && !supports(state.durable.nodes[node], PROMOTES)) return [];
     const record = state.durable.groups[group.name];
     if (record?.everywhere?.nodes[node] !== undefined) return canRunEverywhere(state, node) ? [group] : [];
     const { everywhere: _not, ...plain } = group;

@@ -95,10 +95,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     const id = `${report.node}/${reported.id}`;
     effects.push({ kind: 'event', event: { ...reported, kind, code: kind, node: report.node, id, at } });
   }
-  if (gathers(state)) {
-    const answer = answerGathering(state, report);
-    return { ...answer, effects };
-  }
+  if (gathers(state)) return { ...answerGathering(state, report), effects };
   const recorded = { ...state.volatile.lastRefusals };
   for (const claim of report.claims) {
     const answer = onClaim(state, report, claim, now, recorded, (wait) => explainWait(state, wait, now));

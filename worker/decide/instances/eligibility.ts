@@ -36,7 +36,7 @@ export type Objection =
 /** `verified`: the probes prove the instance eligible. Undefined: they are inconclusive, so the score decides. */
 type Verdict = Objection | 'verified' | undefined;
 
-interface Candidate {
+export interface Candidate {
   readonly state: ClusterState;
   readonly promoter: GroupRecord;
   readonly database: Database;

@@ -20,6 +20,9 @@ export interface Quorum {
   readonly absent: readonly string[];
 }
 
+const hasScore = (state: ClusterState, { name, roles }: Database, node: string) =>
+  allowsPromotion(attributeOf(roles, node, scoreAttribute(state, name)));
+
 export function quorumOf(state: ClusterState, database: Database, now: number): Quorum {
   const { members } = database.roles;
   const { on = [] } = state.durable.config?.groups[database.name] ?? {};
@@ -27,12 +30,10 @@ export function quorumOf(state: ClusterState, database: Database, now: number): 
   const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
   const promoted = present.filter((node) => members[node]?.role === 'promoted');
   const partitioned = promoted.filter((node) => members[node]?.probe?.condition?.kind === 'partitioned');
-  const hasScore = (node: string) =>
-    allowsPromotion(attributeOf(database.roles, node, scoreAttribute(state, database.name)));
   return {
     serving: promoted.filter((node) => !partitioned.includes(node)),
     partitioned,
-    waiting: present.filter((node) => members[node]?.role === 'unpromoted' && !hasScore(node)),
+    waiting: present.filter((node) => members[node]?.role === 'unpromoted' && !hasScore(state, database, node)),
     absent: on.filter((node) => !present.includes(node) || isDrained(node)),
   };
 }
@@ -47,25 +48,20 @@ export function mustRestart(state: ClusterState, database: Database, now: number
 export function onBootstrap(state: ClusterState, database: Database, node: string, id: string, now: number): Outcome {
   const { name } = database;
   const { serving, partitioned, waiting } = quorumOf(state, database, now);
+  const impossible = (detail: string) => refuse(state, 'not-possible', detail);
   const [first] = serving;
   if (first !== undefined)
-    return refuse(
-      state,
-      'not-possible',
-      `${name} takes writes on ${first}, and the other instances join it by themselves`,
-    );
+    return impossible(`${name} takes writes on ${first}, and the other instances join it by themselves`);
   if (!partitioned.includes(node) && !waiting.includes(node))
-    return refuse(
-      state,
-      'not-possible',
+    return impossible(
       `the instance on ${node} is not waiting for a quorum; \`holdfast status ${name}\` shows its state`,
     );
   const isBootstrapping = (other: string) =>
-    allowsPromotion(attributeOf(database.roles, other, scoreAttribute(state, name))) &&
+    hasScore(state, database, other) &&
     database.roles.members[other]?.role === 'unpromoted' &&
     isReporting(state, database, other, now);
   const other = database.target?.node ?? Object.keys(database.roles.members).find(isBootstrapping);
-  if (other !== undefined) return refuse(state, 'not-possible', `${name} is already being bootstrapped on ${other}`);
+  if (other !== undefined) return impossible(`${name} is already being bootstrapped on ${other}`);
   const target = { node, operation: id, aboveEpoch: database.lease?.epoch ?? 0, acceptsLoss: true } as const;
   const progress = `waiting for ${node} to take writes`;
   return {
@@ -86,14 +82,9 @@ export function followBootstrap(state: ClusterState, database: Database, now: nu
   if (serving.length > 0) return { state: withGroup(state, { ...database, target: null }), effects: [] };
   if (partitioned.length > 0 || !waiting.includes(target.node)) return { state, effects: [] };
   const { id = '', agent = '' } = promotableOf(state.durable.config?.groups[name]) ?? {};
-  const values = [
-    ...(agent.endsWith(':galera') ? [[`${id}-bootstrap`, 'true']] : []),
-    [scoreAttribute(state, name), '100'],
-  ];
-  const attributes = values.reduce(
-    (all, [attribute = '', value = '']) =>
-      withWrite(all, { node: target.node, name: attribute, value, forever: false }),
-    roles.attributes,
-  );
+  const write = (all: typeof roles.attributes, attribute: string, value: string) =>
+    withWrite(all, { node: target.node, name: attribute, value, forever: false });
+  const flagged = agent.endsWith(':galera') ? write(roles.attributes, `${id}-bootstrap`, 'true') : roles.attributes;
+  const attributes = write(flagged, scoreAttribute(state, name), '100');
   return withRoles(state, database, { ...roles, attributes });
 }

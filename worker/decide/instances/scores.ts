@@ -6,13 +6,13 @@ import type { GroupConfig } from '../../../schemas/document/config.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { isReporting, isRunning, presumedCopies, rivalCopies } from '../leases/role-presence.ts';
+import { isRunning } from '../leases/role-presence.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from '../model/databases.ts';
 import { computedOnce } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { type Objection, objectionToPromotion } from './eligibility.ts';
 import { probedOn } from './standbys.ts';
-import { isLasting, objectionText } from './words.ts';
+import { isLasting, violationText } from './words.ts';
 
 /** More than `prefer` and `on` together, less than being the owner. */
 const HIGHEST_SCORE = 900;
@@ -45,27 +45,9 @@ export function objectionsByScore(
     const against = (detail: string): Reason[] => [refuses('not-promotable', id, detail)];
     const other = promotedAlready(state, promoter, database, node);
     if (other !== undefined) return against(`the instance on ${other} is promoted already`);
-    const violation = objectionToPromotion({ state, promoter, database, node, now });
-    if (violation === undefined) return [];
-    const isVacant = promoter.lease === null || currentOwner(state, promoter, now) === undefined;
-    const isRemoved = (one: string) => state.durable.nodes[one]?.removed !== false;
-    const drained = config.on.filter((one) => !isRemoved(one) && state.durable.nodes[one]?.mode === 'standby');
-    const drainedFit = drained.filter((one) => database.roles.members[one]?.standing === 'current');
-    const copies = [...Object.keys(database.roles.members), ...rivalCopies(state, database, node)];
-    const removed = copies.filter(isRemoved);
-    const mayAcceptRisk = isVacant && isReporting(state, database, node, now);
-    return against(
-      objectionText(violation, {
-        promoter: promoter.name,
-        on: config.on,
-        removed,
-        presumed: presumedCopies(state, database),
-        drained,
-        drainedFit,
-        node,
-        mayAcceptRisk,
-      }),
-    );
+    const candidate = { state, promoter, database, node, now };
+    const violation = objectionToPromotion(candidate);
+    return violation === undefined ? [] : against(violationText(violation, candidate, config.on));
   });
 }
 

@@ -2,37 +2,35 @@
 
 import { namesText } from '../../../schemas/phrases.ts';
 import { NEWER_WRITES_RISK } from '../../../schemas/wire/copies.ts';
-import type { Objection } from './eligibility.ts';
+import { currentOwner } from '../leases/lease.ts';
+import { isReporting, presumedCopies, rivalCopies } from '../leases/role-presence.ts';
+import type { Candidate, Objection } from './eligibility.ts';
 
 export const acceptRiskCommand = (group: string, node: string): string =>
   `\`holdfast move ${group} --to ${node} --accept-risk=${NEWER_WRITES_RISK}\``;
 
-/** @param about `mayAcceptRisk`: the group has no owner and this node has an instance, so a loss can be accepted. */
-export function objectionText(
-  violation: Objection,
-  about: {
-    readonly promoter: string;
-    readonly on: readonly string[];
-    readonly removed: readonly string[];
-    /** The nodes that count as a replica only while `on` lists them. */
-    readonly presumed: readonly string[];
-    /** The drained nodes, and those of them that still replicated when the primary was last healthy. */
-    readonly drained: readonly string[];
-    readonly drainedFit: readonly string[];
-    readonly node: string;
-    readonly mayAcceptRisk: boolean;
-  },
-): string {
-  const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(about.promoter, about.node)}`;
-  const rival = rivalOf(violation);
-  const drained = about.drained.find((one) => one === rival) ?? about.drainedFit.find((one) => one !== about.node);
-  let lossless = '';
-  if (drained !== undefined) lossless = `; try the replica on ${drained} first: \`holdfast node ready ${drained}\``;
-  else if (rival !== undefined && about.presumed.includes(rival))
-    lossless = `; join ${rival}, or take it out of \`on\` if it has no newer data`;
-  else if (rival !== undefined && about.removed.includes(rival)) lossless = `; to keep them, join ${rival} again`;
-  else if (rival !== undefined && !about.on.includes(rival)) lossless = `; to keep them, add ${rival} to \`on\``;
-  return `${causeText(violation)}${about.mayAcceptRisk && isLasting(violation) ? lossless + anyway : ''}`;
+/** The cause, with remedies if it lasts and the group has no owner. @param on the nodes of the promoting group. */
+export function violationText(violation: Objection, candidate: Candidate, on: readonly string[]): string {
+  const { state, promoter, database, node, now } = candidate;
+  const mayAcceptRisk = currentOwner(state, promoter, now) === undefined && isReporting(state, database, node, now);
+  if (!mayAcceptRisk || !isLasting(violation)) return causeText(violation);
+  const anyway = `; if the newest data is lost for good: ${acceptRiskCommand(promoter.name, node)}`;
+  return causeText(violation) + losslessRemedy(candidate, rivalOf(violation), on) + anyway;
+}
+
+function losslessRemedy({ state, database, node }: Candidate, rival: string | undefined, on: readonly string[]) {
+  const { members } = database.roles;
+  const isRemoved = (one: string) => state.durable.nodes[one]?.removed !== false;
+  const drained = on.filter((one) => !isRemoved(one) && state.durable.nodes[one]?.mode === 'standby');
+  const isCurrentPeer = (one: string) => one !== node && members[one]?.standing === 'current';
+  const best = drained.find((one) => one === rival) ?? drained.find(isCurrentPeer);
+  if (best !== undefined) return `; try the replica on ${best} first: \`holdfast node ready ${best}\``;
+  if (rival === undefined) return '';
+  if (presumedCopies(state, database).includes(rival))
+    return `; join ${rival}, or take it out of \`on\` if it has no newer data`;
+  const replicas = [...Object.keys(members), ...rivalCopies(state, database, node)];
+  if (replicas.includes(rival) && isRemoved(rival)) return `; to keep them, join ${rival} again`;
+  return on.includes(rival) ? '' : `; to keep them, add ${rival} to \`on\``;
 }
 
 /** The node whose replica may be newer. */
@@ -43,11 +41,8 @@ function rivalOf(violation: Objection): string | undefined {
 
 /** True unless the violation is transient. */
 export function isLasting(violation: Objection): boolean {
-  return (
-    needsDecision(violation) ||
-    violation.kind === 'restored' ||
-    (violation.kind === 'score' && violation.score !== undefined)
-  );
+  if (violation.kind === 'score') return violation.score !== undefined;
+  return violation.kind === 'restored' || needsDecision(violation);
 }
 
 /** True if the violation lasts until another replica returns or an operator accepts the loss. */

@@ -11,7 +11,7 @@ import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { compareSpares, isLaterSpare } from '../../../schemas/wire/spare.ts';
-import type { Effect, Outcome } from '../model/events.ts';
+import type { Outcome } from '../model/events.ts';
 import { asNodesSay, groupOfLease, unknownLease } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { newGroup, supports, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../model/records.ts';
@@ -66,22 +66,18 @@ function learnGeneration(before: ClusterState, report: Report, now: number): Out
  * incarnation seem wrong.
  */
 export function learnOfOlder(before: ClusterState, report: Report, now: number): Outcome {
-  let state = before;
-  const effects: Effect[] = [];
   // the epoch of a held lease counts like a stored epoch
   const seen = [
     ...Object.entries(report.epochs ?? {}), // mutant: history/epoch
     // mutant: history/lease
     ...report.leases.map(({ group, epoch }) => [asNodesSay(before.durable, group), epoch] as const),
   ];
-  for (const [name, epoch] of seen) {
-    const known = highestKnown(state, name);
-    if (epoch <= known) continue;
-    state = withDurable(state, { highestEpochs: { ...state.durable.highestEpochs, [name]: epoch } });
-    const held = olderData(state, report, { by: 'epoch', lease: name, seen: epoch, stored: known }, now);
-    state = held.state;
-    effects.push(...held.effects);
-  }
+  const { state, effects } = inTurn(before, seen, (current, [name, epoch]): Outcome => {
+    const known = highestKnown(current, name);
+    if (epoch <= known) return { state: current, effects: [] };
+    const raised = withDurable(current, { highestEpochs: { ...current.durable.highestEpochs, [name]: epoch } });
+    return olderData(raised, report, { by: 'epoch', lease: name, seen: epoch, stored: known }, now);
+  });
   const later = learnGeneration(state, report, now);
   return { state: later.state, effects: [...effects, ...later.effects] };
 }
@@ -219,14 +215,8 @@ export function hasOlderConfig({ durable }: ClusterState): boolean {
   return (durable.restored?.revision ?? 0) > durable.revision;
 }
 
-interface Missing {
-  waitingFor: string[];
-  revision?: number;
-  gathers?: { later?: string };
-}
-
 /** The conditions that still block grants after a restore. */
-export function missingSinceRestore(state: ClusterState): Missing {
+export function missingSinceRestore(state: ClusterState) {
   const revision = state.durable.restored?.revision;
   const later = nodeWithLaterSnapshot(state);
   return {

@@ -100,11 +100,10 @@ export function endPauses(before: ClusterState, now: number): Outcome {
 
 /** When pauses and maintenances end. */
 export function pauseTimes({ durable }: ClusterState): number[] {
-  const pauses = [
-    ...Object.values(durable.groups).map((group) => group.pause),
-    ...Object.values(durable.nodes).map((node) => node.maintenance),
+  return [
+    ...Object.values(durable.groups).flatMap((group) => group.pause?.until ?? []),
+    ...Object.values(durable.nodes).flatMap((node) => node.maintenance?.until ?? []),
   ];
-  return pauses.flatMap((pause) => (pause === null ? [] : [pause.until]));
 }
 
 /** Describes the pause, maintenance or halt that an operator must end first; undefined if there is none. */

@@ -10,7 +10,7 @@ import { fencingProblem, type HostReset } from '../../../schemas/wire/fencing.ts
 import { acceptsAgain } from '../model/conditions.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { withNode } from '../model/records.ts';
+import { supports, withNode } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 import { liveNode } from './liveness.ts';
@@ -22,15 +22,13 @@ const resetOf = ({ fuse }: Pick<NodeRecord, 'fuse'>): HostReset => ({
   kind: fuse === undefined || fuse.kind === 'guard' ? 'none' : fuse.kind,
 });
 
-const supportsShort = ({ abilities = [] }: Pick<NodeRecord, 'abilities'>) => abilities.includes(SHORT_LEASES);
-
 /** The timing sent to a node: the document's, or the shortest profile that the node can sustain. */
 export function timingFor(state: ClusterState, node: string): LeaseTiming {
   const timing = timingOf(state);
   const record = state.durable.nodes[node];
   if (!isShort(timing) || record === undefined) return timing;
   const fits = (one: LeaseTiming) =>
-    (!isShort(one) || supportsShort(record)) && fencingProblem(one, resetOf(record)) === undefined;
+    (!isShort(one) || supports(record, SHORT_LEASES)) && fencingProblem(one, resetOf(record)) === undefined;
   return [timing, LEASE_PROFILES.fast].find(fits) ?? LEASE_PROFILES.default;
 }
 
@@ -57,7 +55,7 @@ export function unkeptLease(state: ClusterState, node: string): string | undefin
   const timing = timingOf(state);
   const record = state.durable.nodes[node];
   const why = liveNode(state, node) === undefined ? undefined : leaseProblem(state, node, timing);
-  if (why !== undefined || record === undefined || !isShort(timing) || supportsShort(record)) return why;
+  if (why !== undefined || record === undefined || !isShort(timing) || supports(record, SHORT_LEASES)) return why;
   return `its agent is too old for leases below ${LEASE_PROFILES.fast.leaseMs} ms`;
 }
 

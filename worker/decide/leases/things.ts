@@ -11,7 +11,7 @@ import { toldRevision } from '../../../schemas/wire/revisions.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { computedOnce, memoized } from '../model/memo.ts';
-import { supports, withGroup } from '../model/records.ts';
+import { mapValues, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, GroupRun } from '../model/state.ts';
 import { oldDataBlocker } from './history.ts';
 import { currentOwner, freeAtOnce, isHeldBy } from './lease.ts';
@@ -211,16 +211,11 @@ export function keepThings(state: ClusterState, group: GroupRecord, next: GroupC
 
 /** A node that has not applied the previous document yet may hold keys of both. */
 function keptBy(state: ClusterState, group: GroupRecord, { nodes, turn }: Everywhere): Everywhere {
-  const kept = Object.entries(nodes).map(
-    ([node, { things: keys }]) => [node, { things: { ...keys, ...declaredOn(state, group, node) } }] as const,
-  );
-  return { turn, nodes: Object.fromEntries(kept) };
+  const kept = mapValues(nodes, ({ things }, node) => ({ things: { ...things, ...declaredOn(state, group, node) } }));
+  return { turn, nodes: kept };
 }
 
-function sameKeys(a: Things, b: Things): boolean {
-  const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((key) => b[key] !== undefined);
-}
+const sameKeys = (a: Things, b: Things) => missingIn(a, b).length === 0 && missingIn(b, a).length === 0;
 
 /**
  * Extends leases to the new keys of their groups once no other lease covers those. A lost owner gets no new keys. C7:
@@ -257,9 +252,8 @@ export function isIncomplete(state: ClusterState, group: GroupRecord, now: numbe
 function covering(state: ClusterState, group: GroupRecord, keys: Things): GroupRecord {
   const { lease } = group;
   if (lease === null) return group;
-  const declared = declaredOn(state, group, lease.owner);
-  const nothingLeft = Object.keys(keys).every((key) => declared[key] !== undefined);
-  const nothingMissing = Object.keys(declaredOf(state, group)).every((key) => keys[key] !== undefined);
+  const nothingLeft = missingIn(declaredOn(state, group, lease.owner), keys).length === 0;
+  const nothingMissing = missingIn(keys, declaredOf(state, group)).length === 0;
   if (!nothingLeft || !nothingMissing)
     return keys === lease.things ? group : { ...group, lease: { ...lease, things: keys } };
   const { things: _declared, ...rest } = lease;

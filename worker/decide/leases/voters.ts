@@ -212,14 +212,8 @@ export function voterTimes(state: ClusterState, now: number): number[] {
 /** Nodes that report a promise to the group's owner, which keeps running the group without the coordinator. */
 export function promisingNodes(state: ClusterState, { name, lease }: GroupRecord, now: number): string[] {
   if (lease === null || lease.released) return [];
-  return Object.entries(state.volatile.nodes)
-    .filter(
-      ([node, { ended, promised }]) =>
-        ended === null && promised.some(isThis) && lostSince(state, node, now) === undefined,
-    )
-    .map(([node]) => node);
-
-  function isThis(promise: { readonly group: string; readonly epoch: number }): boolean {
-    return promise.group === name && promise.epoch === lease?.epoch;
-  }
+  return Object.entries(state.volatile.nodes).flatMap(([node, { promised }]) => {
+    const hasPromised = promised.some(({ group, epoch }) => group === name && epoch === lease.epoch);
+    return hasPromised && lostSince(state, node, now) === undefined ? [node] : [];
+  });
 }
