@@ -171,7 +171,7 @@ describe('an operation reports how it ended', () => {
     [
       'by force, when the lease ran out',
       (cluster) => cluster.tickAfter(TAKEOVER_MS, ['bob']),
-      /^by force: the lease of alice ran out$/,
+      /^by force: the lease of alice expired$/,
     ],
     [
       'by force, when the owner lost its lease before it was down',
@@ -205,7 +205,7 @@ describe('an operation reports how it ended', () => {
     cluster.runOn('bob');
     deepEqual(
       [operation(cluster)?.state, operation(cluster)?.progress],
-      ['succeeded', 'runs on bob, taken over by force: the lease of alice ran out'],
+      ['succeeded', 'runs on bob, taken over by force: the lease of alice expired'],
     );
   });
 

@@ -152,7 +152,7 @@ describe('a change', () => {
     deepEqual(downed(cluster), []);
     equal(
       whyWeb(cluster),
-      'the change waits on alice and carol: it failed on bob; mend that, or `holdfast node drain bob` to go on without it',
+      'the change waits on alice and carol: it failed on bob; fix that, or `holdfast node drain bob` to continue without it',
     );
     cluster.standby('bob');
     cluster.runFor(ROLLED_MS);
@@ -363,7 +363,7 @@ describe('by a new document', () => {
     apply(cluster, { web: everywhere, app: { resources: [{ ...unit('app'), id: 'app' }] } });
     cluster.runFor(10 * SOON_MS);
     deepEqual([cluster.place('app'), stateOf(cluster, 'app')], ['', 'waiting']);
-    match(reasonOf(cluster, 'app'), /carol has not let go of its unit app.*confirm-dead carol/);
+    match(reasonOf(cluster, 'app'), /carol has not released its unit app.*confirm-dead carol/);
     cluster.cutOff('carol', false);
     cluster.runFor(SOON_MS);
     equal(cluster.place('app'), 'alice');

@@ -74,7 +74,7 @@ test('a document waits for a standby that does not catch up, and status says so'
   cluster.standbys({ link: 'stalled' });
   cluster.handle(apply(WITHOUT_ALICE, WITHOUT_ALICE));
   cluster.runSeconds(35);
-  match(cluster.summary(), /^degraded: .*goes on here until a standby has caught up: bob did not catch up/);
+  match(cluster.summary(), /^degraded: .*keeps running here until a standby has caught up: bob did not catch up/);
   cluster.standbys({ link: 'up' });
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);

@@ -36,7 +36,7 @@ describe('a node that abstains from the lease of a lost owner', () => {
     equal(state, 'waiting');
     match(
       reason ?? '',
-      /bob keeps out, as alice may be running it alone.*boot alice, or, if it is off, `holdfast confirm-dead alice`/,
+      /bob abstains, as alice may be running it alone.*boot alice, or, if it is off, `holdfast confirm-dead alice`/,
     );
     equal(cluster.report('bob', { abilities, abstained }).observed[0]?.claim, 'never');
   });
@@ -187,7 +187,7 @@ describe('a node that still abstains although the owner reports', () => {
   test('is named if that lasts', () => {
     const { outage } = renewed(['bob', 'carol'], 12);
     deepEqual([outage?.takeover, outage?.settling], [false, undefined]);
-    match(outage?.reason ?? '', /^bob and carol keep out since the coordinator was away, until alice reaches them/);
+    match(outage?.reason ?? '', /^bob and carol abstain since a coordinator outage, until alice reaches them/);
   });
 
   test('leaves the takeover to another voter, and status warns when that one is drained', () => {
@@ -196,7 +196,7 @@ describe('a node that still abstains although the owner reports', () => {
     equal(successor(statusOf(cluster.state, cluster.now).groups.db), 'carol');
     cluster.handle({ type: 'node-standby', node: 'carol', operation: 'op_1' });
     const note = verdictOf(statusOf(cluster.state, cluster.now)).notes.find(({ kind }) => kind === 'no-takeover');
-    match(note?.text ?? '', /bob keeps out since the coordinator was away/);
+    match(note?.text ?? '', /bob abstains since a coordinator outage/);
   });
 
   test('raises no note in the first seconds', () => {

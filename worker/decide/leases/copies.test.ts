@@ -300,7 +300,7 @@ describe('newer writes are discarded only on explicit request', () => {
     const { acceptsLoss: _unsaid, ...unforced } = forced;
     const plain = cluster.handle(unforced);
     match(plain.refused?.detail ?? '', /bob cannot take db: it may lack writes/);
-    match(cluster.handle(forced).refused?.detail ?? '', /alice has db, and its copy is the newest/);
+    match(cluster.handle(forced).refused?.detail ?? '', /alice has db, and its replica is the newest/);
   });
 
   it('then the node takes the group and becomes the last writer', () => {
@@ -319,7 +319,7 @@ describe('newer writes are discarded only on explicit request', () => {
   it('but not for a disk that has no complete data at all', () => {
     const cluster = running();
     aliceDies(cluster, { disk: 'Inconsistent' });
-    match(cluster.handle(forced).refused?.detail ?? '', /has no complete copy: drbd-r0 is Inconsistent here/);
+    match(cluster.handle(forced).refused?.detail ?? '', /has no complete replica: drbd-r0 is Inconsistent here/);
   });
 });
 

@@ -102,7 +102,7 @@ test('stop, start and move report that the owner is unaware of the end of the pa
   ];
   for (const action of actions) {
     cluster.handle(action);
-    match(progress(), /^alice is lost and may still run it, as it has not heard .* its lease runs out at /);
+    match(progress(), /^alice is lost and may still run it, as it does not know .* its lease expires at /);
   }
 });
 
@@ -123,7 +123,7 @@ describe('after the end of a pause nobody is granted the group', () => {
     equal(cluster.isGranted(2 * TAKEOVER_MS), false);
     match(
       cluster.shown?.reason ?? '',
-      /^alice is lost and may still run it, as it has not heard that the pause is over/,
+      /^alice is lost and may still run it, as it does not know that the pause is over/,
     );
     match(
       cluster.shown?.reason ?? '',
@@ -240,7 +240,7 @@ describe('for a silent owner that is unaware of the end of the pause, status sho
     then(cluster);
     return [cluster.shown?.state, cluster.shown?.reason ?? ''] as const;
   };
-  const until = /its lease runs out at 20\S+Z, or at once after `holdfast confirm-dead alice`/;
+  const until = /its lease expires at 20\S+Z, or at once after `holdfast confirm-dead alice`/;
 
   test('until when a stopped or removed group may still run there', () => {
     const stopped = silent((cluster) => cluster.handle({ type: 'group-stop', group: 'db', operation: 'o1' }));
@@ -277,7 +277,7 @@ describe('for a silent owner that is unaware of the end of the pause, status sho
         quarantineMs: TAKEOVER_MS,
       }),
     );
-    match(reason, /^alice has started anew; when its lease has run out, bob takes over/);
+    match(reason, /^alice has restarted; when its lease has expired, bob takes over/);
   });
 
   test('the remaining wait of the claimant after the extension has expired', () => {

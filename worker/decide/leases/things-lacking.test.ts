@@ -54,7 +54,7 @@ describe('C8: a running group with a resource that another lease still covers co
     equal(orderAfter(cluster, 3), 'run');
     match(
       cluster.state.durable.operations.m?.progress ?? '',
-      /^bob keeps it: it waits for db.*has not let go of its unit/,
+      /^bob keeps it: it waits for db.*has not released its unit/,
     );
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
     equal(orderAfter(cluster, 3), 'release');
@@ -101,7 +101,7 @@ describe('a group that gains a resource', () => {
     }
     equal(shown(cluster, 'web').state, 'degraded');
     cluster.handle({ type: 'apply', config: more });
-    match(shown(cluster, 'web').reason ?? '', /^bob does not reach the coordinator and runs it on/);
+    match(shown(cluster, 'web').reason ?? '', /^bob does not reach the coordinator and keeps running it on/);
     // another node may have it at once
     cluster.handle({ type: 'apply', config: documentOf({ ...BEFORE, db: 'alice: disk mysql ftp' }) });
     deepEqual(unitsOf(cluster.report('alice', { leases: renewals(['db']), revision: 1 }), 'db'), [

@@ -38,7 +38,7 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
     equal(shown().state, 'running');
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', web: 'bob: nginx mysql' }) });
     equal(shown().state, 'starting');
-    match(shown().reason ?? '', /waits for db.*alice has not let go of its unit mysql\.service yet/);
+    match(shown().reason ?? '', /waits for db.*alice has not released its unit mysql\.service yet/);
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
     equal(shown().state, 'starting', 'bob has yet to start it');
     cluster.reportWithoutEpochs('bob', { leases: renewals(['web']), groups: [runs(cluster, 'bob', 'web')] });
@@ -61,7 +61,7 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
     const claim = { claims: [{ group: 'sql', renewal: null, seenForMs: TAKEOVER_MS }] };
     const refused = cluster.report('bob', claim);
     deepEqual(refused.grants, []);
-    match(refused.refused[0]?.reason ?? '', /waits for db.*alice has not let go of its unit mysql\.service yet/);
+    match(refused.refused[0]?.reason ?? '', /waits for db.*alice has not released its unit mysql\.service yet/);
     equal(refused.observed.find((seen) => seen.group === 'sql')?.claim, 'never');
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
     equal(cluster.report('bob', claim).grants.length, 1);
@@ -218,7 +218,7 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
       unitsOf(cluster.report('bob', { abilities: [], leases: renewals(['web']), revision: 1 }), 'web');
     deepEqual(sentUnits(), ['web']);
     const { reason } = groupState(cluster.state, recordOf(cluster, 'web'), cluster.now);
-    match(reason ?? '', /alice has not let go of a disk that may be device \/dev\/mapper\/san yet/);
+    match(reason ?? '', /alice has not released a disk that may be device \/dev\/mapper\/san yet/);
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
     deepEqual(sentUnits(), ['web', 'mount-srv-web']);
   });

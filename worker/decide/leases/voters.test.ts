@@ -120,7 +120,7 @@ describe('C2, C3: a takeover', () => {
     deepEqual(cluster.claim('carol').grants, []);
     deepEqual(cluster.decision?.reasons, [{ rule: 'not-voter', voters: ['alice', 'bob'] }]);
     equal(statusOf(cluster.state, cluster.now).groups.db?.state, 'waiting');
-    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /carol was no voter/);
+    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /carol was not a voter/);
     cluster.report('bob');
     equal(cluster.claim('bob').grants.length, 1);
   });
@@ -289,7 +289,7 @@ describe('a group whose owner runs on promises', () => {
     }
     const shown = statusOf(cluster.state, cluster.now).groups.db;
     equal(shown?.state, 'degraded');
-    match(shown?.reason ?? '', /alice does not reach the coordinator and runs it on by the promise of bob/);
+    match(shown?.reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);
     deepEqual(cluster.state.volatile.awaited, {});
     equal(cluster.renew('alice', 1).leases[0]?.verdict, 'renewed', 'it goes on when its owner is heard of again');
     cluster.report('bob');
@@ -438,7 +438,10 @@ describe('a group that is stopped while its owner is silent', () => {
   test('is not shown as stopped while a voter has a promise to the owner, or no voter reports', () => {
     const kept = stopping(['carol']);
     kept.report('bob', { promised: [{ group: 'db', epoch: 1 }] });
-    match(kept.state.durable.operations.o?.progress ?? '', /alice has to hear of it: .* by the promise of bob/);
+    match(
+      kept.state.durable.operations.o?.progress ?? '',
+      /alice has not received the order: .* on the promise of bob/,
+    );
     const unknown = stopping(['carol']);
     unknown.handle({ type: 'tick' });
     equal(ended(unknown)?.state, 'failed');
