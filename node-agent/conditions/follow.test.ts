@@ -1,4 +1,4 @@
-/** When the verdict about a condition changes, and what is told of it. */
+/** When the verdict on a condition changes, and how the change is emitted. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Condition } from '../../schemas/resources/index.ts';
@@ -11,7 +11,7 @@ import { surroundings } from './testing/surroundings.ts';
 const PACE = { everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 2 };
 const SCRIPT = { kind: 'script', name: 'x', ...PACE } as const;
 
-/** A script that the policy does not name fails each time; what it says can be looked up as often. */
+/** Records the verdicts and probes of a condition. By default the policy defines no script, so scripts fail. */
 function followed(condition: Condition, differs: Partial<LookSurroundings> = {}) {
   const clock = new FakeClock();
   const told: string[] = [];
@@ -29,7 +29,7 @@ function followed(condition: Condition, differs: Partial<LookSurroundings> = {})
   return { clock, told, looked, end };
 }
 
-/** Units that are as the test says. */
+/** Fake units whose state the test sets. */
 function units() {
   let heard: () => void = () => undefined;
   const activity: Activity = { active: 'active', sub: 'running', job: false };
@@ -58,9 +58,9 @@ function units() {
 
 const SERVICE = { kind: 'service', unit: 'haproxy.service', everyMs: 1_000, timeoutMs: 1_000, rise: 2 } as const;
 
-test('so many failures in a row make it bad, which is told once with the reason and since when', async () => {
+test('`fall` consecutive failures emit one bad verdict, with the reason and the time of the first', async () => {
   const { clock, told, looked } = followed(SCRIPT);
-  // the second look comes after half a period, by the chance of this clock
+  // with this clock's random value the second probe comes after half a period
   await clock.pass(2_500);
   deepEqual([told, looked], [[], [false]]);
   await clock.pass(5_000);
@@ -69,7 +69,7 @@ test('so many failures in a row make it bad, which is told once with the reason 
   equal(told.length, 1);
 });
 
-test('the first success makes it well at once; after a failure it takes as many as `rise`', async () => {
+test('the first success counts at once; a recovery takes `rise` successes', async () => {
   const service = units();
   const { clock, told } = followed({ ...SERVICE, fall: 2 }, service);
   await clock.pass(0);
@@ -87,7 +87,7 @@ test('the first success makes it well at once; after a failure it takes as many 
   equal(told[2], 'well since 11');
 });
 
-test('a unit is told of at the moment of its event, and is hardly looked at between two', async () => {
+test('a unit is probed at each event, and rarely between events', async () => {
   const service = units();
   const { clock, told } = followed({ ...SERVICE, fall: 1 }, service);
   await clock.pass(20_000);
@@ -114,7 +114,7 @@ test('the events of a restart are one failure, however many there are', async ()
   match(told[1] ?? '', /^bad since 20.*haproxy.service is inactive, 3 times in a row$/);
 });
 
-test('a unit that nobody has installed is not called inactive', async () => {
+test('a unit that is not installed is reported as missing, not inactive', async () => {
   const service = units();
   const { clock, told } = followed({ ...SERVICE, fall: 1 }, service);
   await clock.pass(1_000);
@@ -123,7 +123,7 @@ test('a unit that nobody has installed is not called inactive', async () => {
   equal(told[1], 'bad since 1: haproxy.service does not exist on this node');
 });
 
-test('in the grace after a start no failure counts; after it they count from the first', async () => {
+test('failures count only after the grace period', async () => {
   const { clock, told, looked } = followed({ ...SCRIPT, graceMs: 60_000 });
   await clock.pass(60_000);
   deepEqual([told, looked], [[], [false]]);
@@ -131,7 +131,7 @@ test('in the grace after a start no failure counts; after it they count from the
   deepEqual(told, ['bad since 62.5: the policy names no script x, 3 times in a row']);
 });
 
-test('what was well once has no grace any more', async () => {
+test('the first success ends the grace period', async () => {
   const service = units();
   const checked = { ...SERVICE, fall: 1, graceMs: 60_000 } as unknown as Condition; // only checks have a grace period, and none probes a unit
   const { clock, told } = followed(checked, service);
@@ -141,7 +141,7 @@ test('what was well once has no grace any more', async () => {
   equal(told.length, 2);
 });
 
-test('nothing is told after its end, not even of a look that was under way', async () => {
+test('nothing is emitted after the end, not even for a probe in flight', async () => {
   const service = units();
   const { clock, told, end } = followed({ ...SERVICE, fall: 1 }, service);
   await clock.pass(1_000);
@@ -171,7 +171,7 @@ test('an interface is found by its alternative name, and has to have a link', as
   deepEqual(told, ['well since 0', 'bad since 1: interface uplink has no link']);
 });
 
-test('a hundred that begin together are not looked at together', async () => {
+test('probes of a hundred conditions that start together are spread out', async () => {
   const clock = new FakeClock();
   const atMs: number[] = [];
   const beganMs = clock.bootMs();
@@ -187,7 +187,7 @@ test('a hundred that begin together are not looked at together', async () => {
   equal(new Set(atMs).size, 100);
 });
 
-test('lines of ping: an answer, none, and why', () => {
+test('ping output is parsed into a reply, a missed reply or an error', () => {
   deepEqual(readLine('64 bytes from 192.0.2.1: icmp_seq=1 ttl=64 time=0.244 ms'), { ms: 0.244 });
   equal(readLine('no answer yet for icmp_seq=1'), 'none');
   deepEqual(readLine('From 192.0.2.2 icmp_seq=1 Destination Host Unreachable'), {

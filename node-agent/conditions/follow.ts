@@ -1,27 +1,27 @@
-/** Looks at a condition again and again. */
+/** Probes a condition periodically. */
 import type { Condition } from '../../schemas/resources/index.ts';
 import type { Timer } from '../system/index.ts';
 import type { Look, LookSurroundings } from './look.ts';
 import { lookerAt } from './looker.ts';
 import { followPing } from './ping.ts';
 
-/** `sinceMs`: the first look of those that made it so, by `Clock.bootMs`. */
+/** `sinceMs`: the time of the first probe that counted towards the verdict, by `Clock.bootMs`. */
 export type Told = Verdict;
 
-/** The first looks of all that begin at one moment are spread over this time, and the later ones over their whole period. */
+/** First probes are spread over this time, and later ones over their whole period. */
 const FIRST_WITHIN_MS = 1_000;
-/** What events tell of is looked at this often all the same. */
+/** An event-driven condition is still polled this often, in case an event was missed. */
 const EVENTS_MISSED_MS = 30_000;
 
-/** Looks once; `fall`, `rise` and a grace are not asked. */
+/** Probes once, ignoring `fall`, `rise` and the grace period. */
 export function lookOnce(condition: Condition, around: LookSurroundings, signal: AbortSignal): Promise<Look> {
   return lookerAt(condition, around)(signal);
 }
 
 /**
- * Tells the first verdict and each change of it.
- * @param looked called for the first look, and for each that ends otherwise than the one before: also what does not count yet.
- * @returns what ends it; nothing is told afterwards.
+ * Emits the first verdict and every change of it.
+ * @param onProbe called for the first probe and whenever the result flips, even if the verdict stays.
+ * @returns a function that stops the probes; no callback runs afterwards.
  */
 export function follow(
   condition: Condition,
@@ -39,10 +39,10 @@ export function follow(
   const isSettled = () => tally.verdict !== undefined && tally.against === 0;
   const heard = (look: Look) => {
     const before = tally.verdict;
-    // nearly every look: not worth reading the clock for
+    // the common case: skip reading the clock
     if (look.ok && last === true && before?.is === 'well' && isSettled()) return;
     const nowMs = clock.bootMs();
-    // a restart has several events, and is no row of failures
+    // a restart emits several events, which must not count as consecutive failures
     if (events !== undefined && tally.against > 0 && look.ok === last && nowMs - countedMs < condition.everyMs / 2)
       return;
     countedMs = nowMs;
@@ -58,7 +58,7 @@ export function follow(
   return repeat(condition, around, heard, events === undefined ? undefined : { ...events, isSettled });
 }
 
-/** A unit that was stopping is down by now: what events tell of is said as it is. */
+/** Keeps the reason of an event-driven condition current: a unit that was stopping may be down by now. */
 function withReason(tally: Tally, look: Look): Tally {
   const { verdict } = tally;
   if (look.ok || verdict?.is !== 'bad' || tally.cause === look.reason) return tally;
@@ -66,11 +66,11 @@ function withReason(tally: Tally, look: Look): Tally {
 }
 
 interface Events {
-  /** Calls back when it may have changed. */
+  /** Calls back when the condition may have changed. */
   readonly watch: (changed: () => void) => () => void;
 }
 
-/** Undefined: nothing tells of its changes. */
+/** Undefined if the condition can only be polled. */
 function eventsOf(condition: Condition, { units, addresses }: LookSurroundings): Events | undefined {
   if (condition.kind === 'service') return { watch: (changed) => units.watch(condition.unit, changed) };
   if (condition.kind === 'interface') return { watch: (changed) => addresses.watchHost(changed) };
@@ -89,7 +89,7 @@ function repeat(
   const end = new AbortController();
   let timer: Timer | undefined;
   let isLooking = false;
-  /** Something has changed since this look began. */
+  /** An event arrived during the current probe. */
   let again = false;
   let isFirst = true;
   const after = (ms: number) => {
@@ -106,7 +106,7 @@ function repeat(
       heard(found);
       if (end.signal.aborted) return;
       const spent = clock.now() - beganMs;
-      // looks that began together part here
+      // jitter separates probes that began together
       const periodMs = isFirst ? everyMs * (0.5 + clock.random()) : everyMs;
       isFirst = false;
       if (again) after(0);
@@ -125,13 +125,13 @@ function repeat(
   };
 }
 
-// What a row of looks says about a condition. Pure.
+// The verdict that follows from a series of probes. Pure.
 
 interface Pace {
-  /** So many looks in a row change the verdict. */
+  /** The number of consecutive probes that changes the verdict. */
   readonly fall: number;
   readonly rise: number;
-  /** Until then no failure counts, unless it has been well before. */
+  /** Failures before this time do not count, unless a probe has already passed. */
   readonly graceUntilMs: number;
 }
 
@@ -140,9 +140,9 @@ type Verdict =
   | { readonly is: 'bad'; readonly reason: string; readonly sinceMs: number };
 
 interface Tally {
-  /** Undefined: there is none yet. */
+  /** Undefined until the first verdict. */
   readonly verdict: Verdict | undefined;
-  /** The looks in a row that speak against it, and when the first of them was. */
+  /** The number of consecutive probes that contradict the verdict, and the time of the first. */
   readonly against: number;
   readonly againstSinceMs: number;
   /** The reason of the probe that a bad verdict quotes. */
@@ -151,7 +151,7 @@ interface Tally {
 
 const NO_LOOKS: Tally = { verdict: undefined, against: 0, againstSinceMs: 0 };
 
-/** The very first success makes it well: `rise` is about what has been bad. */
+/** The first success counts at once: `rise` applies only to a recovery. */
 function judge(before: Tally, look: Look, { fall, rise, graceUntilMs }: Pace, nowMs: number): Tally {
   const { verdict } = before;
   const agrees = verdict !== undefined && look.ok === (verdict.is === 'well');

@@ -1,6 +1,6 @@
 /**
- * HTTP requests over a plain socket, which takes half the processor time of node:http. What it has to understand is little: the status, where the body
- * begins and ends, and whether a text is in it.
+ * HTTP probes over a plain socket, which takes half the CPU time of node:http. The parser needs only the status, the
+ * bounds of the body, and whether the body contains a text.
  */
 
 import { isIP } from 'node:net';
@@ -12,7 +12,7 @@ import { type End, talk, whyNot } from './tcp.ts';
 
 type Http = Extract<Condition, { kind: 'http' }>;
 
-/** Of an answer, with its headers; what follows is not read. */
+/** Limits of a response; the rest is not read. */
 const MAX_HEAD_BYTES = 32 * 1024;
 const MAX_BODY_BYTES = 64 * 1024;
 
@@ -46,13 +46,13 @@ export function askHttp(condition: Http, around: LookSurroundings): Looker {
     const end = await talk(target, begin, timeoutMs, around, signal);
     const isWhole = end === 'enough' || (isOver(end) && answer.endsWithConnection);
     const { code } = answer;
-    if (code === 'tls') return bad(`${name} speaks TLS: ask it by https://`);
-    if (code === 'other') return bad(`${name} answers with something else than HTTP`);
+    if (code === 'tls') return bad(`${name} speaks TLS: use https://`);
+    if (code === 'other') return bad(`${name} does not speak HTTP`);
     if (end === 'late' && code !== undefined)
-      return bad(`no end of the answer within ${formatDuration(timeoutMs)} from ${name}`);
+      return bad(`no complete response within ${formatDuration(timeoutMs)} from ${name}`);
     if (!isWhole || code === undefined) {
-      // so HAProxy and OpenSSL refuse who does not begin with TLS
-      const remedy = !isSafe && isOver(end) && answer.isEmpty ? ' (if the port speaks TLS, ask it by https://)' : '';
+      // this is how HAProxy and OpenSSL reject a client that does not start with TLS
+      const remedy = !isSafe && isOver(end) && answer.isEmpty ? ' (if the port speaks TLS, use https://)' : '';
       return bad(`${whyNot(end === 'enough' ? 'closed' : end, name, timeoutMs)}${remedy}`);
     }
     if (!status.some(([first, last]) => code >= first && code <= last))
@@ -61,47 +61,47 @@ export function askHttp(condition: Http, around: LookSurroundings): Looker {
       );
     if (answer.isFound) return WELL;
     const remedy = code >= 300 ? remedyFor(condition, answer) : '';
-    return bad(`the answer of ${name} does not contain “${contains}”${remedy}`);
+    return bad(`the response from ${name} does not contain “${contains}”${remedy}`);
   };
 }
 
-/** What to do about an answer by which the server works, but the question is wrong. In brackets: a number of times may follow. */
+/** A hint for a working server and a misconfigured probe. In parentheses, because a failure count may follow. */
 function remedyFor({ host }: Http, { code, leadsToTls, wantsTls }: Answer): string {
-  if (wantsTls) return ' (the port speaks TLS: ask it by https://)';
-  if (code === 401) return ' (it wants a password: ask a path that needs none, or set `status: 401`)';
-  if (code === 403) return ' (it refuses who asks: allow this machine the path, or ask another one)';
+  if (wantsTls) return ' (the port speaks TLS: use https://)';
+  if (code === 401) return ' (authentication required: use a path that needs none, or set `status: 401`)';
+  if (code === 403) return ' (access denied: allow this machine to request the path, or use another path)';
   if (host === undefined && (code === 400 || code === 404 || code === 421))
-    return ' (if it knows the site by name only, set `host`)';
+    return ' (for a name-based virtual host, set `host`)';
   if (code !== 304 && typeof code === 'number' && code >= 300 && code < 400)
-    return ` (a redirect, which is not followed: ask ${leadsToTls ? 'by https://' : 'the path that it leads to'})`;
+    return ` (redirects are not followed: use ${leadsToTls ? 'https://' : 'the target path'})`;
   return '';
 }
 
-/** Scripts behind inetd answer without reading the request; the kernel then ends the connection with a reset, after all that they have said. */
+/** Scripts behind inetd respond without reading the request, so the kernel sends a reset after their output. */
 function isOver(end: End): boolean {
   return end === 'closed' || (typeof end === 'object' && (end.code === 'ECONNRESET' || end.code === 'EPIPE'));
 }
 
 const rangeText = ([first, last]: readonly [number, number]) => (first === last ? `${first}` : `${first}-${last}`);
 
-/** TLS knows no addresses, and no ports. */
+/** SNI allows neither addresses nor ports. */
 function serverName(host: string): string {
   const name = host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
   return isIP(name) === 0 ? name : '';
 }
 
-/** How nginx, Apache and programs in Go say it, with status 400. */
+/** The body of the 400 with which nginx, Apache and Go servers reject plain HTTP on a TLS port. */
 const ASKED_PLAINLY = /HTTP request (?:was )?(?:sent )?to (?:an )?HTTPS|plain HTTP to an SSL-enabled/;
 
 class Answer {
-  /** `other`: what came is not HTTP. `tls`: it is the refusal of a server that expects TLS. */
+  /** `other`: the response is not HTTP. `tls`: it is an alert from a server that expects TLS. */
   code: number | 'tls' | 'other' | undefined;
-  /** It is a redirect to https://. */
+  /** True for a redirect to https://. */
   leadsToTls = false;
   isFound: boolean;
   readonly #text: Buffer | undefined;
   #received: Buffer = Buffer.alloc(0);
-  /** Where the body begins. */
+  /** The offset of the body. */
   #body: number | undefined;
   #length: number | 'chunked' | undefined;
 
@@ -110,7 +110,7 @@ class Answer {
     this.isFound = contains === undefined;
   }
 
-  /** It says neither its length nor that it comes in chunks. */
+  /** True if the response has neither a content length nor chunked encoding. */
   get endsWithConnection(): boolean {
     return this.#body !== undefined && this.#length === undefined;
   }
@@ -138,7 +138,7 @@ class Answer {
     return { isWhole: body.length >= length, content: length < body.length ? body.subarray(0, length) : body };
   }
 
-  /** @returns whether the head is whole. */
+  /** @returns whether the headers are complete. */
   #readHead(): boolean {
     const { end, next } = blankLineIn(this.#received);
     const head = this.#received.toString('latin1', 0, end === -1 ? 16 : end);
@@ -153,7 +153,7 @@ class Answer {
       return false;
     }
     if (end === -1) return false;
-    // an interim answer, such as 103: the real one follows
+    // an interim response, such as 103: the final one follows
     if (code?.startsWith('1') === true && code !== '101') {
       this.#received = this.#received.subarray(next);
       return this.#received.length > 0 && this.#readHead();
@@ -169,14 +169,14 @@ class Answer {
   }
 }
 
-/** Where the head ends, and what follows it begins. Many a script ends its lines with a line feed alone, or some of them. */
+/** Finds the end of the headers and the start of the body. Many scripts end some or all lines with a bare LF. */
 function blankLineIn(received: Buffer): { readonly end: number; readonly next: number } {
   const usual = received.indexOf('\n\r\n');
   const bare = (usual === -1 ? received : received.subarray(0, usual)).indexOf('\n\n');
   return bare === -1 ? { end: usual, next: usual + 3 } : { end: bare, next: bare + 2 };
 }
 
-/** The content of a body that comes in chunks, as far as it is there. */
+/** Decodes as much of a chunked body as has arrived. */
 function unchunked(body: Buffer): { readonly isWhole: boolean; readonly content: Buffer } {
   const parts: Buffer[] = [];
   for (let at = 0; ; ) {

@@ -1,4 +1,4 @@
-/** What one look says about a web server, a port and a script of this machine. */
+/** Single probes of a web server, a port and a script on this machine. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -21,7 +21,7 @@ async function listening(server: Server, address = '127.0.0.1'): Promise<number>
   return (server.address() as AddressInfo).port;
 }
 
-/** A server that says exactly this, in these pieces, to whoever connects. `open`: and does not hang up. */
+/** A server that sends these pieces to every client. `open`: it then keeps the connection open. */
 async function saying(pieces: readonly string[], open = false): Promise<{ port: number; asked: string[] }> {
   const asked: string[] = [];
   const sockets = new Set<Socket>();
@@ -56,7 +56,7 @@ function http(port: number, differs: Partial<Extract<Check, { kind: 'http' }>> =
 const reasonOf = (look: Look) => (look.ok ? 'well' : look.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
 const ask = async (check: Check) => reasonOf(await lookOnce(check, surroundings(), never));
 
-test('a web server answers: the request is one that any server takes, and the status counts', async () => {
+test('an HTTP probe sends a standard request and checks the status', async () => {
   const { port, asked } = await saying(['HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready'], true);
   equal(await ask(http(port, { host: 'www.example.org' })), 'well');
   match(
@@ -76,7 +76,7 @@ test('a web server answers: the request is one that any server takes, and the st
   );
 });
 
-test('a redirect is an answer, and is not followed', async () => {
+test('a redirect counts as a response, and is not followed', async () => {
   const other = await saying(['HTTP/1.1 200 OK\r\n\r\n']);
   const { port } = await saying([
     `HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${other.port}/\r\nContent-Length: 0\r\n\r\n`,
@@ -84,25 +84,25 @@ test('a redirect is an answer, and is not followed', async () => {
   equal(await ask(http(port)), 'well');
   equal(
     await ask(http(port, { status: [[200, 299]] })),
-    'http://127.0.0.1:PORT/healthz?… answers 302, expected 200-299 (a redirect, which is not followed: ask the path that it leads to)',
+    'http://127.0.0.1:PORT/healthz?… answers 302, expected 200-299 (redirects are not followed: use the target path)',
   );
   deepEqual(other.asked, []);
 });
 
-test('a server that works and was asked the wrong question: the reason says what to ask', async () => {
+test('a misconfigured probe of a working server fails with a hint', async () => {
   const said = async (head: string, differs: Parameters<typeof http>[1] = {}, body = '') => {
     const { port } = await saying([`HTTP/1.1 ${head}\r\nContent-Length: ${body.length}\r\n\r\n${body}`]);
     return (await ask(http(port, differs))).replace('http://127.0.0.1:PORT/healthz?…', 'it');
   };
   equal(
     await said('401 Unauthorized\r\nWWW-Authenticate: Basic realm="secret"'),
-    'it answers 401, expected 200-399 (it wants a password: ask a path that needs none, or set `status: 401`)',
+    'it answers 401, expected 200-399 (authentication required: use a path that needs none, or set `status: 401`)',
   );
-  match(await said('403 Forbidden'), /\(it refuses who asks: /);
+  match(await said('403 Forbidden'), /\(access denied: /);
   const safe = '301 Moved Permanently\r\nLocation: https://www.example.org/?key=secret';
-  const redirect = '(a redirect, which is not followed: ask by https://)';
+  const redirect = '(redirects are not followed: use https://)';
   equal(await said(safe, { status: [[200, 299]] }), `it answers 301, expected 200-299 ${redirect}`);
-  equal(await said(safe, { contains: 'ready' }), `the answer of it does not contain “ready” ${redirect}`);
+  equal(await said(safe, { contains: 'ready' }), `the response from it does not contain “ready” ${redirect}`);
   for (const body of [
     '<center>The plain HTTP request was sent to HTTPS port</center>',
     "Reason: You're speaking plain HTTP to an SSL-enabled server port.<br />",
@@ -110,16 +110,16 @@ test('a server that works and was asked the wrong question: the reason says what
   ])
     equal(
       await said('400 Bad Request', {}, body),
-      'it answers 400, expected 200-399 (the port speaks TLS: ask it by https://)',
+      'it answers 400, expected 200-399 (the port speaks TLS: use https://)',
     );
-  const byName = ' (if it knows the site by name only, set `host`)';
+  const byName = ' (for a name-based virtual host, set `host`)';
   equal(await said('400 Bad Request'), `it answers 400, expected 200-399${byName}`);
   equal(await said('404 Not Found', { host: 'www.example.org' }), 'it answers 404, expected 200-399');
   const { port } = await saying([Buffer.from('15030100020232', 'hex').toString('latin1')]);
-  equal(await ask(http(port)), 'http://127.0.0.1:PORT/healthz?… speaks TLS: ask it by https://');
+  equal(await ask(http(port)), 'http://127.0.0.1:PORT/healthz?… speaks TLS: use https://');
 });
 
-test('a database whose connections are used up still takes one for tcp://', async () => {
+test('a tcp:// probe passes for a database that is out of connections', async () => {
   const server = createServer((socket) => {
     socket.on('error', () => undefined);
     socket.end('\x17\0\0\0\xff\x10\x04Too many connections', 'latin1');
@@ -127,7 +127,7 @@ test('a database whose connections are used up still takes one for tcp://', asyn
   equal(await ask({ kind: 'tcp', address: '127.0.0.1', port: await listening(server), ...PACE }), 'well');
 });
 
-test('a text is found wherever the answer is cut, in chunks or not, and not in what follows the body', async () => {
+test('the text is found across packets and chunks, but not beyond the body', async () => {
   const contains = 'grün';
   const found = async (...pieces: string[]) => ask(http((await saying(pieces)).port, { contains }));
   equal(
@@ -140,15 +140,15 @@ test('a text is found wherever the answer is cut, in chunks or not, and not in w
   );
   equal(
     await found('HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nrotgrün'),
-    'the answer of http://127.0.0.1:PORT/healthz?… does not contain “grün”',
+    'the response from http://127.0.0.1:PORT/healthz?… does not contain “grün”',
   );
   equal(
     await found('HTTP/1.1 200 OK\r\n\r\n', 'x'.repeat(70_000), contains),
-    'the answer of http://127.0.0.1:PORT/healthz?… does not contain “grün”',
+    'the response from http://127.0.0.1:PORT/healthz?… does not contain “grün”',
   );
 });
 
-test('a script that somebody wrote for this is heard as well: bare line feeds, and an end without having read the request', async () => {
+test('a script’s response is accepted with bare line feeds, or with a reset for the unread request', async () => {
   const lines = ['HTTP/1.0 200 OK', 'Content-Length: 6', '', 'ready', ''];
   equal(await ask(http((await saying([lines.join('\n')], true)).port, { contains: 'ready' })), 'well');
   // echo -e "…\r\n"
@@ -156,38 +156,38 @@ test('a script that somebody wrote for this is heard as well: bare line feeds, a
 
   const resets = createServer({ pauseOnConnect: true }, (socket) => {
     socket.on('error', () => undefined);
-    // once the request is there, and not read
+    // wait until the request has arrived, unread
     setTimeout(() => socket.write('HTTP/1.1 200 OK\r\n\r\nready', () => socket.destroy()), 20);
   });
   equal(await ask(http(await listening(resets), { contains: 'ready' })), 'well');
 });
 
-test('what is no whole answer is a failure, with a reason that names neither query nor answer', async () => {
+test('an incomplete response fails, with a reason that quotes neither query nor response', async () => {
   const said = async (pieces: string[], differs = {}) =>
     ask(http((await saying(pieces, 'timeoutMs' in differs)).port, differs));
   equal(
     await said([]),
-    'http://127.0.0.1:PORT/healthz?… closes the connection without a whole answer (if the port speaks TLS, ask it by https://)',
+    'http://127.0.0.1:PORT/healthz?… closes the connection without a complete response (if the port speaks TLS, use https://)',
   );
   equal(
     await said(['HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nready']),
-    'http://127.0.0.1:PORT/healthz?… closes the connection without a whole answer',
+    'http://127.0.0.1:PORT/healthz?… closes the connection without a complete response',
   );
-  equal(await said(['SSH-2.0-OpenSSH\r\n']), 'http://127.0.0.1:PORT/healthz?… answers with something else than HTTP');
+  equal(await said(['SSH-2.0-OpenSSH\r\n']), 'http://127.0.0.1:PORT/healthz?… does not speak HTTP');
   const { port } = await saying(['HTTP/1.1 400 Bad Request\r\n\r\n']);
   equal(
     await ask(http(port, { url: `https://127.0.0.1:${port}/` })),
-    'https://127.0.0.1:PORT/ does not speak TLS: ask it by http://',
+    'https://127.0.0.1:PORT/ does not speak TLS: use http://',
   );
   equal(await said([], { timeoutMs: 50 }), 'no answer within 50ms from http://127.0.0.1:PORT/healthz?…');
-  // a busy machine may not even get to the head in this time
+  // a busy machine may not even receive the headers in this time
   match(
     await said(['HTTP/1.1 200 OK\r\n\r\n'], { timeoutMs: 200 }),
-    /^no (?:end of the )?answer within 0\.2s from http/,
+    /^no (?:answer|complete response) within 0\.2s from http/,
   );
 });
 
-test('localhost is either loopback address; where nothing listens is said', async (t) => {
+test('localhost means either loopback address, and a closed port is reported as such', async (t) => {
   const server = createHttp((_request, response) => response.end('ready'));
   const port = await listening(server, '::1').catch(() => undefined);
   if (port === undefined) return t.skip('no IPv6');
@@ -200,10 +200,10 @@ test('localhost is either loopback address; where nothing listens is said', asyn
   return undefined;
 });
 
-/** In a network of its own, where the kernel has few ports to choose from for our end. */
+/** Runs in a network namespace, and leaves the kernel only two source ports. */
 const FEW_PORTS = 'ip link set lo up && echo "40000 40001" > /proc/sys/net/ipv4/ip_local_port_range && exec "$@"';
 
-test('a port where nothing listens does not answer, also when the connection finds itself there', {
+test('a closed port fails even after a TCP self-connect', {
   skip: spawnSync('unshare', ['--net', 'true']).status === 0 ? false : 'this machine gives no network of its own',
 }, () => {
   const at = (file: string) => JSON.stringify(new URL(file, import.meta.url));
@@ -222,23 +222,23 @@ const own = Object.values(networkInterfaces())
   .flat()
   .find((one) => one?.internal === false && one.family === 'IPv4')?.address;
 
-test('a port at an address of its own is asked from loopback, which no database shuts out', {
+test('a port on a local address is probed from loopback, which no database blocks', {
   skip: own === undefined ? 'this machine has no address' : false,
 }, async () => {
   const from: (string | undefined)[] = [];
   const server = createServer((socket) => from.push(socket.remoteAddress));
   const port = await listening(server, own);
   equal(await ask({ kind: 'tcp', address: own ?? '', port, ...PACE }), 'well');
-  await until('it is heard', () => from.length > 0);
+  await until('the connection arrives', () => from.length > 0);
   deepEqual(from, ['127.0.0.1']);
 });
 
-test('an address that this machine does not have is not asked', async () => {
+test('an address that this machine does not have is not probed', async () => {
   const check = { kind: 'tcp', address: '192.0.2.250', port: 3306, ...PACE } as const;
-  equal(await ask(check), 'tcp://192.0.2.250:PORT was not asked: no interface of this node has the address');
+  equal(await ask(check), 'tcp://192.0.2.250:PORT was not probed: no interface of this node has the address');
   equal(
     await ask(http(1, { url: 'https://192.0.2.250/' })),
-    'https://192.0.2.250/ was not asked: no interface of this node has the address',
+    'https://192.0.2.250/ was not probed: no interface of this node has the address',
   );
 });
 
@@ -257,7 +257,7 @@ test('a script: its exit code counts, its last line is the reason, and nothing o
   equal(reasonOf(await runs('echo one; echo "no primary" >&2; exit 3')), 'script primary ended with 3: no primary');
   equal(
     reasonOf(await runs('echo "FATAL:  sorry, too many clients already" >&2; exit 2')),
-    'script primary ended with 2: FATAL:  sorry, too many clients already (raise the limit, or keep a connection for the check)',
+    'script primary ended with 2: FATAL:  sorry, too many clients already (raise the limit, or reserve a connection for the check)',
   );
   equal(reasonOf(await runs('echo asks; sleep 600', 300)), 'script primary did not end within 0.3s: asks');
   const left = await runs('setsid sleep 600 > /dev/null 2>&1 & echo $!; exit 1');
@@ -265,7 +265,7 @@ test('a script: its exit code counts, its last line is the reason, and nothing o
   await until('what it left is killed', () => !isAlive(pid));
 });
 
-test('a script that hangs in the kernel is not run again before that is over', async () => {
+test('a script that hangs in the kernel is not run again until it has exited', async () => {
   const path = mkdtempSync(join(tmpdir(), 'holdfast-hangs-'));
   after(() => rmSync(path, { recursive: true }));
   let hangs = true;

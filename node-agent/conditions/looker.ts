@@ -1,4 +1,4 @@
-/** How each kind of condition is looked at. */
+/** The probe for each kind of condition. */
 
 import { formatDuration } from '../../schemas/duration.ts';
 import { type Condition, conditionText } from '../../schemas/resources/index.ts';
@@ -8,7 +8,7 @@ import { bad, type Looker, type LookSurroundings, WELL } from './look.ts';
 import { pingOnce } from './ping.ts';
 import { connect } from './tcp.ts';
 
-/** What is the same at each look is made once. */
+/** Does the setup that all probes of the condition share. */
 export function lookerAt(condition: Condition, around: LookSurroundings): Looker {
   const look = around.looker?.(condition) ?? makeLooker(condition, around);
   return (signal) => look(signal).catch((error: unknown) => bad(`${conditionText(condition)}: ${textOf(error)}`));
@@ -27,9 +27,9 @@ function makeLooker(condition: Condition, around: LookSurroundings): Looker {
     case 'service':
       return async () => {
         const { active } = await around.units.activity(condition.unit);
-        // what reloads goes on serving
+        // a reloading unit keeps serving
         if (/^(?:active|reloading|refreshing)$/.test(active)) return WELL;
-        // systemd calls a misspelt one inactive as well
+        // systemd also reports a misspelt unit as inactive
         const exists = active !== 'inactive' || (await around.units.origin(condition.unit)).load !== 'not-found';
         return bad(exists ? `${condition.unit} is ${active}` : `${condition.unit} does not exist on this node`);
       };
@@ -46,28 +46,28 @@ function makeLooker(condition: Condition, around: LookSurroundings): Looker {
   }
 }
 
-// Commands of the node's own policy, each run in a cgroup of its own, where nothing outlives it.
+// Scripts from the node's policy. Each runs in its own cgroup, so that no child process outlives it.
 
-/** Characters of its output, in a reason. */
+/** How many characters of a script's output a reason quotes. */
 const MAX_SAID = 200;
 
-/** How MariaDB and PostgreSQL refuse who logs in, while they work. */
+/** The errors with which a healthy MariaDB or PostgreSQL rejects a login. */
 const NO_CONNECTION_LEFT = /too many (?:connections|clients)|remaining connection slots are reserved/i;
 
 /**
- * By command: where an earlier run has left what no signal ends, such as `df` on a dead NFS server. Until that is over it is not run again: the processes would
- * pile up until the node can start none.
+ * By command: the cgroup in which an earlier run left unkillable processes, such as `df` on a dead NFS server. The
+ * command is not run again until they exit, or they would pile up until the node cannot fork.
  */
 const hanging = new Map<string, Cgroup>();
 
 function runScript(condition: Extract<Condition, { kind: 'script' }>, around: LookSurroundings): Looker {
   const { name, timeoutMs } = condition;
   return async (signal) => {
-    // at each run: it may have changed
+    // resolved for each run, because the policy may have changed
     const found = await around.script(name);
     if ('problem' in found) return bad(found.problem);
     const { cgroup: parent } = around;
-    if (parent === undefined) return bad(`script ${name} was not run: the kernel gives this agent no cgroups`);
+    if (parent === undefined) return bad(`script ${name} was not run: cgroups are unavailable to this agent`);
     const before = hanging.get(found.command);
     if (before?.populated() === true)
       return bad(`script ${name} still hangs in the kernel, and cannot be killed: ${before.processNames().join(', ')}`);
@@ -81,7 +81,7 @@ function runScript(condition: Extract<Condition, { kind: 'script' }>, around: Lo
       const said = lastLine(ended.output);
       if (ended.timedOut) return bad(`script ${name} did not end within ${formatDuration(timeoutMs)}${said}`);
       const remedy = NO_CONNECTION_LEFT.test(ended.output)
-        ? ' (raise the limit, or keep a connection for the check)'
+        ? ' (raise the limit, or reserve a connection for the check)'
         : '';
       return bad(`script ${name} ended with ${ended.signal ?? ended.code ?? 'nothing'}${said}${remedy}`);
     });

@@ -1,4 +1,4 @@
-/** Echoes of another address. While one is followed, a single `ping` of iputils goes on asking: no process for each look. */
+/** Ping probes. Periodic probes share one long-running iputils `ping`, which saves a process per probe. */
 import { existsSync } from 'node:fs';
 import { formatDuration } from '../../schemas/duration.ts';
 import type { Condition } from '../../schemas/resources/index.ts';
@@ -25,13 +25,13 @@ export function pingOnce(condition: Ping, _around: LookSurroundings): Looker {
   };
 }
 
-/** Of a refusal by a router or by this machine, what it says. */
+/** Extracts the error that a router or this machine returned. */
 function reasonIn(output: string): string {
   const [, refused] = /^From \S+:? icmp_seq=\d+ (.+)$/m.exec(output) ?? [];
   return refused?.trim() ?? /^ping: (?:\S+: )?(.+)$/m.exec(output)?.[1]?.trim() ?? '';
 }
 
-/** What a line of `ping -O` says: an answer with its time, that there was none, or why. */
+/** Parses a line of `ping -O`: a reply with its round-trip time, a missed reply, or an error. */
 export function readLine(line: string): { readonly ms: number } | 'none' | { readonly why: string } | undefined {
   const [, ms] = / bytes from .* time=([\d.]+) ms/.exec(line) ?? [];
   if (ms !== undefined) return { ms: Number(ms) };
@@ -40,10 +40,10 @@ export function readLine(line: string): { readonly ms: number } | 'none' | { rea
   return why === '' ? undefined : { why };
 }
 
-/** @param heard called for each echo that came or did not come. */
+/** @param onResult called for each reply, received or missed. */
 export function followPing(condition: Ping, { clock, log }: LookSurroundings, heard: (look: Look) => void): () => void {
   const { address, everyMs, timeoutMs } = condition;
-  // only the next echo shows that the one before has no answer
+  // ping reports a missed reply only when it sends the next request
   const periodMs = Math.max(everyMs, timeoutMs);
   let program: Followed | undefined;
   let why = '';
@@ -51,7 +51,7 @@ export function followPing(condition: Ping, { clock, log }: LookSurroundings, he
   let over = false;
   const told = (look: Look, silentMs = 1.5 * periodMs) => {
     clock.clear(silence);
-    // also of a program that ended or hangs
+    // the timer also catches a ping that has exited or hangs
     silence = clock.setTimeout(beginOrMiss, silentMs).unref();
     heard(look);
   };

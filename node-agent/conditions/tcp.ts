@@ -1,4 +1,4 @@
-/** Connections to this machine, a new one for each look. */
+/** Connections to this machine, a new one for each probe. */
 import { connect as connectTcp, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
@@ -11,17 +11,17 @@ export interface Target {
   /** An IP address, or `localhost`. */
   readonly address: string;
   readonly port: number;
-  /** Name for TLS, empty where there is none; left out: without TLS. */
+  /** The TLS server name, which may be empty. Absent: no TLS. */
   readonly tls?: string;
 }
 
 export interface Talk {
   readonly request?: string;
-  /** @returns whether that is enough. Left out: the connection is. */
+  /** @returns true once enough has been read. Absent: connecting is enough. */
   readonly heard?: (chunk: Buffer) => boolean;
 }
 
-/** `closed`: by the other side, before it was enough. */
+/** `closed`: the peer closed the connection before enough was read. */
 export type End = 'enough' | 'closed' | 'late' | 'aborted' | { readonly code: string };
 
 export function connect(condition: Extract<Condition, { kind: 'tcp' }>, around: LookSurroundings): Looker {
@@ -32,7 +32,7 @@ export function connect(condition: Extract<Condition, { kind: 'tcp' }>, around: 
   };
 }
 
-/** @param begin called for each connection that is tried. */
+/** @param begin called for each connection attempt. */
 export async function talk(
   target: Target,
   begin: () => Talk,
@@ -47,31 +47,32 @@ export async function talk(
   const end = await talkTo({ ...target, address: '127.0.0.1' }, begin(), timeoutMs, around, signal);
   if (typeof end !== 'object') return end;
   const six = await talkTo({ ...target, address: '::1' }, begin(), timeoutMs, around, signal);
-  // a machine without IPv6 has more to say about the first
+  // on a machine without IPv6 the IPv4 error is more useful
   return typeof six === 'object' && six.code !== 'ECONNREFUSED' ? end : six;
 }
 
 const isLoopback = (address: string) => address.startsWith('127.') || address === '::1';
 
-/** Does an interface of this node have the address now? */
+/** True if an interface of this node has the address now. */
 async function isOwn(address: string, { addresses }: LookSurroundings): Promise<boolean> {
   const has = Object.values(networkInterfaces()).some((list) => list?.some((one) => one.address === address));
   // the list above leaves out an interface that has no link
   return has || (await addresses.read({ only: address })).length > 0;
 }
 
-/** Made once: it is the dearest part of a connection. */
+/** Created once: it is the most expensive part of a connection. */
 let secure: SecureContext | undefined;
 
-/** @param says whether anything is sent. */
+/** @param sendsData false if the probe only connects. */
 function open({ address: host, port, tls }: Target, says: boolean): Socket {
-  // A packet cannot leave the machine then if the address leaves it at this moment. A database counts connections that come to nothing, and after a hundred
-  // shuts out whoever makes them (`max_connect_errors`), but never loopback; from the address itself that would be all programs here that use it.
+  // A local source keeps packets on the machine even if the address is removed meanwhile. Connect-only probes come from
+  // loopback: after a hundred aborted connections a database blocks any other source (`max_connect_errors`), which
+  // would lock out every local client of the address.
   const own = says ? host : host.includes(':') ? '::1' : '127.0.0.1';
   const to = { host, port, ...(isLoopback(host) ? {} : { localAddress: own }) };
   if (tls === undefined) return connectTcp(to);
   secure ??= createSecureContext();
-  // it is this machine, and a certificate is not made out to its address
+  // the peer is this machine, and certificates are not issued for its address
   const trust = { secureContext: secure, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] };
   return connectTls({ ...to, ...trust, ...(tls === '' ? {} : { servername: tls }) });
 }
@@ -97,7 +98,7 @@ function talkTo(
     const timer = clock.setTimeout(() => finish('late'), timeoutMs);
     socket.once(target.tls === undefined ? 'connect' : 'secureConnect', () => {
       if (isWithItself(socket)) {
-        // else the port would stay taken for a minute, and the service could not start
+        // otherwise the port would stay in use for a minute, and the service could not start
         socket.resetAndDestroy();
         finish({ code: 'ECONNREFUSED' });
       } else if (heard === undefined) finish('enough');
@@ -112,28 +113,28 @@ function talkTo(
   });
 }
 
-/** Nothing listens, and the kernel has taken this very port for our end: TCP lets such a connection come about. */
+/** Detects a TCP self-connect: nothing listens, and the kernel chose the target port as the source port. */
 function isWithItself({ localPort, remotePort, localAddress, remoteAddress }: Socket): boolean {
   return localPort === remotePort && localAddress === remoteAddress;
 }
 
-/** @param name what was asked. */
+/** @param name the target of the probe. */
 export function whyNot(end: Exclude<End, 'enough'>, name: string, timeoutMs: number): string {
   if (end === 'late') return `no answer within ${formatDuration(timeoutMs)} from ${name}`;
-  if (end === 'closed') return `${name} closes the connection without a whole answer`;
-  if (end === 'aborted') return `${name} was not asked to the end`;
+  if (end === 'closed') return `${name} closes the connection without a complete response`;
+  if (end === 'aborted') return `${name} was not probed: the probe was aborted`;
   switch (end.code) {
     case 'ECONNREFUSED':
       return `${name} refuses the connection: nothing listens there`;
     case 'ECONNRESET':
     case 'EPIPE':
-      return `${name} breaks the connection off`;
+      return `${name} resets the connection`;
     case 'FOREIGN':
     case 'EADDRNOTAVAIL':
     case 'EINVAL':
-      return `${name} was not asked: no interface of this node has the address`;
+      return `${name} was not probed: no interface of this node has the address`;
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
-      return `${name} does not speak TLS: ask it by http://`;
+      return `${name} does not speak TLS: use http://`;
     default:
       return `no connection to ${name}: ${end.code}`;
   }

@@ -1,4 +1,4 @@
-/** Probes, starts, repairs and stops the resources of one group. What is done with one resource never overlaps. */
+/** Probes, starts, repairs and stops the resources of one group. Actions on one resource never overlap. */
 import type { GuardClient } from '../guard/index.ts';
 import type { Outcome, Probe, Resource } from '../resources/index.ts';
 import { aborted, anySignal, type Clock, type Log, textOf } from '../system/index.ts';
@@ -8,7 +8,7 @@ import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
 import { isToRun, whyStops } from './runner/state.ts';
 import type { Arrival, Slot } from './slot.ts';
 
-/** What a resource's own time-out is given beyond it, so that the reason names the time-out and what it ended. */
+/** Lets a resource's own timeout fire first, so that the reason names the timeout and the interrupted step. */
 const OUTER_TIMEOUT_MARGIN_MS = 500;
 
 export type Action = Extract<RunEffect, { kind: 'probe' | 'start' | 'repair' | 'stop' }>;
@@ -19,19 +19,19 @@ export interface ActionsOptions {
   readonly clock: Clock;
   readonly log: Log;
   /**
-   * Takes over what another group of this node has run until now, or waits until that one has stopped it. Before the first look under a lease, so
-   * that what only changed its group goes on running.
+   * Takes over a resource from another group of this node, or waits until that group has stopped it. Runs before the
+   * first probe under a lease, so that a resource that only changed its group keeps running.
    */
   readonly inherit?: (arrival: Arrival) => Promise<void>;
-  /** True if another group of this node owns one of these. @param isLeased of this group. */
+  /** True if another group of this node owns one of the exclusive keys. @param isLeased this group has a lease. */
   readonly isElsewhere?: (things: readonly string[], isLeased: boolean) => boolean;
-  /** Settles when the resource is named on disk, for the next agent. @returns why it is not; undefined: it is. */
+  /** Settles when the saved configuration names the resource. @returns the reason if saving failed. */
   readonly record?: ((key: string) => Promise<string | undefined>) | undefined;
-  /** The runner's state as it is when it is asked for. */
+  /** The runner's current state. */
   readonly state: () => RunState;
-  /** Told of every outcome. */
+  /** Receives every outcome. */
   readonly apply: (event: RunEvent) => void;
-  /** What the guard holds for a resource is gone: only its stop commands go on. */
+  /** The guard holds nothing for a resource any more; only its stop commands are still running. */
   readonly onLetGo: () => void;
 }
 
@@ -80,7 +80,7 @@ export class Actions {
       case 'stop': {
         const { method } = effect;
         const why = whyStops(this.#options.state());
-        // a forced stop has no time-out but this one
+        // a forced stop has no other timeout
         const limitMs = method === 'stop' ? slot.checkUp.stopMs(timeoutMs) + OUTER_TIMEOUT_MARGIN_MS : timeoutMs;
         this.#act(slot, limitMs, async (resource, signal) => {
           // mutant: passes-on/owner
@@ -98,7 +98,7 @@ export class Actions {
     }
   }
 
-  /** The guard has forgotten what it held for it. */
+  /** True if the guard has released the resource's holdings. */
   hasLetGo(resource: Resource | undefined): boolean {
     return this.#holdings.hasLetGo(resource);
   }
@@ -128,7 +128,7 @@ export class Actions {
     await inherit?.({ key, resource: slot.resource, things: slot.things, signal, isWanted, own });
   }
 
-  /** Queues an action behind the one that may still be ending, and tells its outcome. `first` has as much time as it needs. */
+  /** Queues an action behind the previous one and applies its outcome. The timeout does not cover `first`. */
   #act(
     slot: Slot,
     timeoutMs: number,
@@ -147,7 +147,7 @@ export class Actions {
         const outcome = await action(slot.resource, this.#limited(calledOff.signal, timeoutMs));
         if (!slot.isEnded) apply(outcome);
       } catch (error) {
-        // A resource reports failures as outcomes; what is thrown is a defect, and must not pass for success.
+        // A resource reports failures as outcomes. An exception is a bug, and must not pass for success.
         const { id } = slot.resource;
         log.warn(`${name}: ${id}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`, {
           group: name,
@@ -159,12 +159,12 @@ export class Actions {
     });
   }
 
-  /** What ends by itself has no time-out. */
+  /** The timeout is infinite for an action that is bounded elsewhere. */
   #limited(signal: AbortSignal, timeoutMs: number): AbortSignal {
     return Number.isFinite(timeoutMs) ? anySignal([signal, this.#options.clock.limit(timeoutMs)]) : signal;
   }
 
-  /** A look while the group is down here. Whatever else is to be done with the resource ends it. */
+  /** Probes a resource while the group is down here. Any other action on the resource aborts the probe. */
   lookIdly(key: string, slot: Slot): void {
     const { state, apply, log, name } = this.#options;
     const find = () => state().resources.find((resource) => resource.key === key);
@@ -182,14 +182,14 @@ export class Actions {
       if (probe.state === 'failed' && unsure) slot.idle?.again();
     };
     slot.queue = slot.queue.then(look).catch((error: unknown) => {
-      log.warn(`${name}: ${slot.resource.id}: could not be looked at: ${textOf(error)}`, {
+      log.warn(`${name}: ${slot.resource.id}: could not be probed: ${textOf(error)}`, {
         group: name,
         resource: slot.resource.id,
       });
     });
   }
 
-  /** What runs here may belong to another group of this node, which is told the same: two may have one agent with the same parameters. */
+  /** Counts another local group's resource as stopped: two groups may declare one agent with the same parameters. */
   #notOurs(slot: Slot, probe: Probe): Probe {
     if (this.#options.state().leased || probe.state === 'stopped') return probe;
     return this.#options.isElsewhere?.(slot.things, false) === true ? { state: 'stopped' } : probe;
@@ -197,7 +197,7 @@ export class Actions {
 
   async #probe(resource: Resource, recurring: boolean, wasFailed: boolean, signal: AbortSignal): Promise<Probe> {
     const probe = await resource.probe({ recurring, signal });
-    // Adopted under a lease: the guard must know what it would have to take away. What was not well may run elsewhere by now.
+    // The guard must know the holdings of an adopted resource. Those of a failed resource may have changed.
     // mutant: hold-first/more
     const unheard = !recurring || wasFailed || (probe.state === 'running' && probe.holdsMore === true);
     if (probe.state === 'running' && unheard && this.#options.state().want === 'up') {
@@ -213,7 +213,7 @@ export class Actions {
   }
 }
 
-/** With what has kept it from succeeding, where that is known to be something else than the resource. */
+/** Adds the blocker, if a cause outside the resource is known to have made the action fail. */
 async function withObstacle(
   resource: Resource,
   action: Promise<Outcome>,

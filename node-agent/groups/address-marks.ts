@@ -1,8 +1,8 @@
-/** What agents from before addresses had a mark have put there: it goes with a lease, and must not be taken for the host's own. */
+/** Marks leased addresses that an older agent added without a mark, so that they do not pass for the host's own. */
 import type { GuardState } from '../guard/index.ts';
 import { type Addresses, bootMs, type Log } from '../system/index.ts';
 
-/** Before anything else looks at them. The guard knows which they are: whatever it was told of was added for a lease. */
+/** Must run before any probe. Every address that the guard holds was added under a lease. */
 export async function markAddresses(
   found: GuardState,
   addresses: Pick<Addresses, 'read' | 'mark'>,
@@ -25,6 +25,6 @@ export async function markAddresses(
     if (remainingMs <= 0) continue;
     const lifetimeSeconds = Math.floor(remainingMs / 1_000);
     const marked = await addresses.mark({ interface: name, address, prefixLength, lifetimeSeconds });
-    if (!marked.ok) log.warn(`${address} on ${name} could not be marked as one of a lease: ${marked.reason}`);
+    if (!marked.ok) log.warn(`${address} on ${name} could not be marked as a leased address: ${marked.reason}`);
   }
 }

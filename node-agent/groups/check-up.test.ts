@@ -1,4 +1,4 @@
-/** The check of a resource, as a group follows it: what it makes of the resource, and when it is not looked at. */
+/** How a resource's check affects the resource, and when the group runs the check. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { OPERATION_TIMES, UNANSWERING_STOP_MS } from '../../schemas/limits.ts';
@@ -21,10 +21,12 @@ const CHECK: Check = {
   rise: 1,
   graceMs: 60_000,
 };
+/** Events whose detail carries no data, so that the kind is enough. */
+const FIXED_TEXT = ['resource.recovered', 'resource.ignored'];
 const BAD = { is: 'bad', reason: 'no answer, 3 times', sinceMs: 0 } as const;
 const WELL = { is: 'well', sinceMs: 0 } as const;
 
-/** Runs, whatever its check says. */
+/** Keeps running regardless of its check. */
 class Service implements Resource {
   readonly id = 'web';
   readonly type = 'service';
@@ -49,7 +51,7 @@ class Service implements Resource {
   }
 }
 
-/** A group of one resource with a check, whose looks the test makes. */
+/** A group of one resource with a check, whose results the test supplies. */
 async function started(policy: Partial<FailurePolicy> = {}, repairable = false) {
   const clock = new FakeClock();
   const resource = new Service();
@@ -72,7 +74,7 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
       clock,
       log: silent,
       guard: { hold: async () => undefined, unhold: async () => undefined },
-      onNews: ({ kind, detail }) => news.push(`${kind}: ${detail}`),
+      onNews: ({ kind, detail }) => news.push(FIXED_TEXT.includes(kind) ? kind : `${kind}: ${detail}`),
       onDown: (failure) => news.push(`down: ${failure?.reason}`),
       onStuck: () => undefined,
       onChange: () => undefined,
@@ -97,7 +99,7 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
   return { clock, resource, group, news, followed, last, shown, plan };
 }
 
-test('it begins when the resource is up; a failure restarts the resource, with the reason, and the check with it', async () => {
+test('the check starts when the resource is up; a failure restarts both, and the reason is reported', async () => {
   const { clock, news, followed, last, shown, group } = await started();
   equal(shown(), 'running warming');
   last().looked({ ok: false, reason: 'nothing listens' });
@@ -122,7 +124,7 @@ test('it begins when the resource is up; a failure restarts the resource, with t
   equal(shown(), 'stopped');
 });
 
-test('what hangs is killed when its stop has had its time, and not when somebody else wants it to stop', async () => {
+test('a hanging stop is forced after a failed check, but not during a planned stop', async () => {
   const { clock, resource, news, last, group } = await started();
   resource.stop = (signal) =>
     new Promise((done) => {
@@ -140,7 +142,7 @@ test('what hangs is killed when its stop has had its time, and not when somebody
   equal(resource.runs, true);
 });
 
-test('a check that fails again and again makes the node give the group up', async () => {
+test('a check that keeps failing makes the node give up the group', async () => {
   const { clock, news, last } = await started();
   for (let time = 0; time < 3; time += 1) {
     last().tell(BAD);
@@ -149,7 +151,7 @@ test('a check that fails again and again makes the node give the group up', asyn
   equal(news.at(-1), 'down: no answer, 3 times (failed 3 times within 10m)');
 });
 
-test('what can be repaired is restarted for its check, as a repair would change nothing', async () => {
+test('a failed check restarts a repairable resource, because a repair would change nothing', async () => {
   const { clock, news, last } = await started({}, true);
   last().tell(BAD);
   await clock.pass(0);
@@ -163,7 +165,7 @@ test('`fall` of the resource does not count on top of that of its check', async 
   equal(news[0], 'resource.failed: no answer, 3 times');
 });
 
-test('an ignored failure is told once, goes on being looked at, and is over with the check', async () => {
+test('an ignored failure is reported once, is still probed, and clears when the check passes', async () => {
   const { clock, news, followed, last, shown, resource } = await started({ onFail: 'ignore' });
   last().tell(BAD);
   await clock.pass(60_000);
@@ -172,11 +174,11 @@ test('an ignored failure is told once, goes on being looked at, and is over with
   last().tell(WELL);
   await clock.pass(0);
   equal(shown(), 'running well');
-  equal(news.at(-1), 'resource.recovered: is well again');
+  equal(news.at(-1), 'resource.recovered');
   deepEqual([followed.length, resource.runs], [1, true]);
 });
 
-test('in a paused group and in one on hold nothing is restarted for a check', async () => {
+test('a failed check restarts nothing in a group that is paused or on hold', async () => {
   const { clock, group, last, resource, shown, news } = await started();
   group.pause(true);
   last().tell(BAD);
@@ -192,7 +194,7 @@ test('in a paused group and in one on hold nothing is restarted for a check', as
   deepEqual([other.group.report().state, other.resource.runs], ['held', true]);
 });
 
-test('a person who starts the resource gives it its time to warm up, as every start does', async () => {
+test('a manual start gets the grace period, like any other start', async () => {
   const { clock, group, last, followed, resource, shown, news } = await started();
   last().tell(WELL);
   await clock.pass(resource.times.monitorIntervalMs + 1);
@@ -207,7 +209,7 @@ test('a person who starts the resource gives it its time to warm up, as every st
   equal(followed.length, 2, 'once for each start');
 });
 
-test('another check takes effect without a restart, and the verdict of the old one is forgotten', async () => {
+test('a changed check takes effect without a restart, and the old verdict is dropped', async () => {
   const { clock, group, last, followed, plan, resource, shown } = await started({ onFail: 'ignore' });
   last().tell(BAD);
   await clock.pass(0);
@@ -220,7 +222,7 @@ test('another check takes effect without a restart, and the verdict of the old o
   equal(resource.runs, true);
 });
 
-test('nothing is restarted for a changed check that has not passed once, until the resource starts anew', async () => {
+test('a changed check causes no restart until it has passed once or the resource has restarted', async () => {
   const { clock, group, last, plan, resource, shown, news } = await started();
   last().tell(WELL);
   group.declare(plan({ ...CHECK, port: 81 }));
@@ -228,9 +230,9 @@ test('nothing is restarted for a changed check that has not passed once, until t
   last().looked({ ok: false, reason: 'nothing listens' });
   last().tell(BAD);
   await clock.pass(60_000);
-  const why = 'no answer, 3 times; nothing is restarted for it, as this check was changed and has not passed since';
+  const why = 'no answer, 3 times; no restart, because this check has not passed since it was changed';
   deepEqual([shown(), resource.life], [`failed failing ${why}`, 1]);
-  deepEqual(news, [`resource.failed: ${why}`, 'resource.ignored: nothing is done about it']);
+  deepEqual(news, [`resource.failed: ${why}`, 'resource.ignored']);
 
   group.declare(plan({ ...CHECK, port: 82 }));
   last().tell(BAD);
@@ -240,7 +242,7 @@ test('nothing is restarted for a changed check that has not passed once, until t
   last().looked({ ok: true });
   last().tell(WELL);
   await clock.pass(0);
-  deepEqual([shown(), news.at(-1)], ['running well', 'resource.recovered: is well again']);
+  deepEqual([shown(), news.at(-1)], ['running well', 'resource.recovered']);
   last().tell(BAD);
   await clock.pass(0);
   equal(news.at(-1), 'resource.restarting: restart 1 of 2 in place');
@@ -257,7 +259,7 @@ test('nothing is restarted for a changed check that has not passed once, until t
   equal(news.at(-1)?.startsWith('resource.restarting'), true);
 });
 
-test('that is so from the first moment on, before any monitor', async () => {
+test('an external restart is detected even before the first monitor', async () => {
   const { clock, followed, resource } = await started();
   resource.life += 1;
   resource.changed('systemd: inactive (dead)');
@@ -265,7 +267,7 @@ test('that is so from the first moment on, before any monitor', async () => {
   equal(followed.length, 2);
 });
 
-test('what was up before its check began goes on serving', async () => {
+test('a resource that was up before its check began keeps serving', async () => {
   const { clock, group, last, plan, resource } = await started();
   const serves = () =>
     group
@@ -278,7 +280,7 @@ test('what was up before its check began goes on serving', async () => {
   await clock.pass(0);
   equal(serves(), 'warming true');
   last().looked({ ok: false, reason: 'no answer' });
-  equal(serves(), 'warming true', 'one look that fails is no failure');
+  equal(serves(), 'warming true', 'a single failed probe is no failure');
   last().looked({ ok: true });
   last().tell(WELL);
   await clock.pass(resource.times.monitorIntervalMs + 1);
@@ -289,7 +291,7 @@ test('what was up before its check began goes on serving', async () => {
   equal(serves(), 'warming false');
 });
 
-test('an agent that has just started checks what it finds running', async () => {
+test('a starting agent checks the resources that it adopts', async () => {
   const before = await started();
   const { group, clock, resource, followed } = await started();
   resource.runs = true;

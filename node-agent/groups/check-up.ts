@@ -1,6 +1,6 @@
 /**
- * The `check` of one resource, followed for as long as it is up. A failed check makes the next monitor fail, so that everything follows from it as from any
- * other failure; the runner knows nothing of checks.
+ * Runs the `check` of one resource while the resource is up. A failed check fails the next monitor and is then handled
+ * like any other failure; the runner knows nothing of checks.
  */
 import { UNANSWERING_STOP_MS } from '../../schemas/limits.ts';
 import type { Check } from '../../schemas/resources/index.ts';
@@ -10,7 +10,7 @@ import type { Probe } from '../resources/index.ts';
 import { MAX_REPORTED_REASON } from './runner/report.ts';
 import type { ResourceState } from './runner/state.ts';
 
-const UNTRIED = 'nothing is restarted for it, as this check was changed and has not passed since';
+const UNTRIED = 'no restart, because this check has not passed since it was changed';
 
 export interface PlannedCheck {
   readonly check: Check;
@@ -25,22 +25,22 @@ export class CheckUp {
   #end: (() => void) | undefined;
   #verdict: Told | undefined;
   #look: Look | undefined;
-  /** Of the resource, as the last monitor found it. */
+  /** The resource's instance id at the last monitor. */
   #life: string | undefined;
-  /** It was up already when the check began, and serves on until this. */
+  /** Set if the resource was already up when the check began: how long it still counts as serving. */
   #trusted: 'until a look fails' | 'until it counts' | undefined;
 
-  /** Its last life ended with a failed check. */
+  /** The check was failing when the resource last went down. */
   #endedBad = false;
-  /** It was new or changed while the resource was up and well, and has not passed since: most likely it is wrong, not the resource. */
+  /** The check was added or changed on a healthy resource and has not passed since, so it is probably wrong. */
   #isUntried = false;
 
-  /** @param changed `verdict`: the resource is to be monitored now. */
+  /** @param changed `verdict`: the resource must be monitored now. */
   constructor(changed: (what: 'verdict' | 'report') => void) {
     this.#changed = changed;
   }
 
-  /** A check that is new or changed has its grace from now on, and counts only when it has passed once or the resource starts anew. */
+  /** A new or changed check starts its grace period now. It counts once it has passed or the resource restarts. */
   declare(planned: PlannedCheck | undefined): void {
     if (JSON.stringify(planned?.check) === JSON.stringify(this.#planned?.check)) return;
     const served = this.#planned === undefined || this.#verdict?.is === 'well' || this.#isTrusted;
@@ -50,8 +50,8 @@ export class CheckUp {
   }
 
   /**
-   * It begins with each start of the resource, also with one that an agent before this one has made.
-   * @param wasFound it was not started here, but found as it runs.
+   * Starts the check with each start of the resource, including a start by a previous agent.
+   * @param wasFound the resource was adopted while running.
    */
   follow(isUp: boolean, wasFound: boolean): void {
     if (isUp === this.#isUp) return;
@@ -67,7 +67,7 @@ export class CheckUp {
     this.#end = undefined;
   }
 
-  /** How long its stop may take, where it would else have no limit of ours. */
+  /** The stop timeout. An unlimited stop gets a limit if the check was failing. */
   stopMs(limitMs: number): number {
     return Number.isFinite(limitMs) || !this.#endedBad ? limitMs : UNANSWERING_STOP_MS;
   }
@@ -102,22 +102,22 @@ export class CheckUp {
     this.#changed(bears ? 'verdict' : 'report');
   }
 
-  /** @returns what a monitor has found, or the failure of the check. */
+  /** @returns the monitor's result, or the failure of the check. */
   judge(probe: Probe): Probe {
     this.#follow(probe);
     if (probe.state !== 'running' || this.#verdict?.is !== 'bad') return probe;
-    // it was looked at as often as it takes: `fall` of the resource's policy does not count besides
+    // the check has applied its own `fall`, so that of the resource's policy does not apply on top
     const { reason } = this.#verdict;
     const failed = { state: 'failed', severity: 'soft', ended: true } as const;
     return this.#isUntried ? { ...failed, reason: `${reason}; ${UNTRIED}`, ignored: true } : { ...failed, reason };
   }
 
-  /** It may have been restarted, perhaps before any monitor has seen it. */
+  /** Notes that the resource may have been restarted, perhaps before its first monitor. */
   suspect(): void {
     this.#life ??= 'unseen';
   }
 
-  /** A restart by hand, or by something else, begins the check anew. */
+  /** Restarts the check if the resource was restarted outside Holdfast. */
   #follow(probe: Probe): void {
     const before = this.#life;
     if (probe.state === 'running') this.#life = probe.life ?? 'up';
@@ -137,7 +137,7 @@ export class CheckUp {
   }
 }
 
-/** Whether something is there to be checked: also what has failed and is left as it is. */
+/** True if the resource is up, or has failed and is left alone. */
 export function isCheckable(state: ResourceState): boolean {
   if (state.is === 'running' || state.is === 'repairing') return true;
   if (state.is === 'checking') return state.was !== 'unstarted';

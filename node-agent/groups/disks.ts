@@ -1,11 +1,11 @@
-/** By what the disks of this node's mounts are known on every machine that reaches them. */
+/** The ids of the disks behind this node's mounts, which are the same on every machine that reaches them. */
 import { MAX_DISK_IDS, MAX_DISKS } from '../../schemas/limits.ts';
 import { thingsOf } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { Disk } from '../../schemas/wire/report.ts';
 import { type Clock, diskIds, type Timer } from '../system/index.ts';
 
-/** A disk may come later than the configuration that names it (iSCSI, multipath), and get another file system. */
+/** A disk may appear after the configuration that names it (iSCSI, multipath), or be reformatted. */
 const LOOK_MS = 30_000;
 
 export class Disks {
@@ -25,7 +25,7 @@ export class Disks {
     return this.#told;
   }
 
-  /** Settles when all that the configuration names have been looked at. */
+  /** Settles when the ids of all configured disks have been read. */
   async follow(config: NodeConfig): Promise<void> {
     const resources = config.groups.flatMap((group) => group.resources);
     const devices = resources.flatMap(thingsOf).flatMap(({ what, name }) => (what === 'device' ? [name] : []));

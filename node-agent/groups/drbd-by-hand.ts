@@ -1,4 +1,4 @@
-/** What a person does with the copy on this machine when DRBD has parted two of them. Nothing in the agent calls this. */
+/** Manual recovery of this machine's replica after a DRBD split brain. The agent never calls this. */
 import { hostname } from 'node:os';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import { copyFrom, Drbd } from '../resources/index.ts';
@@ -7,14 +7,14 @@ export type CopyHere = Pick<Copy, 'role' | 'disk' | 'peers' | 'generation'>;
 
 export type Looked = { readonly copy: CopyHere } | { readonly problem: string; readonly next?: string };
 
-/** Undefined: it is done. Else the last that was said. */
+/** Undefined on success, otherwise the last lines of output. */
 type Done = readonly string[] | undefined;
 
 export interface CopyByHand {
   look(): Promise<Looked>;
-  /** Connects it so that the peer's data takes the place of what is here. */
+  /** Connects the replica and discards its data in favour of the peer's. */
   giveUp(): Promise<Done>;
-  /** Connects it, and keeps what is here. */
+  /** Connects the replica and keeps its data. */
   connect(): Promise<Done>;
 }
 
@@ -27,7 +27,7 @@ export function copyByHand(resource: string, drbd = new Drbd()): CopyByHand {
   return {
     look: () => look(resource, drbd),
     async giveUp() {
-      // a connection that is down already cannot be ended; what counts is the connect
+      // the disconnect fails if the connection is already down; only the connect matters
       await drbd.adm(['disconnect', resource]);
       return await done(['connect', '--discard-my-data']);
     },

@@ -19,7 +19,7 @@ async function isAnswered(lease: LeaseAnswer, number: number | undefined): Promi
   return await Promise.race([wait, new Promise<false>((resolve) => setImmediate(() => resolve(false)))]);
 }
 
-test('a fence is answered by a renewal whose report left after the question, and by nothing else', async () => {
+test('a fence-peer request is confirmed only by the renewal of a report that was sent after it', async () => {
   const table: readonly [what: string, lease: LeaseAnswer, number: number | undefined, expected: boolean][] = [
     ['stored after the question', renewed('stored'), 8, true],
     ['a report that was composed before', renewed('stored'), 7, false],

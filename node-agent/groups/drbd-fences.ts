@@ -1,7 +1,7 @@
 /**
- * The questions of DRBD's fence-peer handler: may a Primary go on without a peer? It may once the coordinator has stored what this
- * node has seen after the question was asked, in a report that also renewed the lease: from then on that peer is not granted the
- * group. Nothing of it is decided by a peer or by time.
+ * Requests from DRBD's fence-peer handler. A Primary may continue without a peer once the coordinator has stored a
+ * report that was composed after the request and also renewed the lease: from then on that peer is not granted the
+ * group. Neither a peer nor a timeout decides this.
  */
 
 import { FENCE_ANSWER_MS } from '../../schemas/limits.ts';
@@ -9,18 +9,18 @@ import type { Reply } from '../../schemas/wire/reply.ts';
 import { type Clock, systemClock } from '../system/index.ts';
 
 /**
- * outdated: the coordinator keeps the peer out. pending: it has not answered; ask again. owned: another node has the lease. none: nobody
- * knows of one, or of the resource.
+ * outdated: the coordinator excludes the peer. pending: no reply yet; ask again. owned: another node has the lease.
+ * none: no lease is known, or the resource is unknown.
  */
 export type FenceVerdict =
   | { readonly verdict: 'outdated' | 'owned' }
-  /** `frozen`: writes wait for the answer, so it is worth waiting; else a promotion does. */
+  /** `frozen`: writes are blocked on the verdict, so it is worth waiting for; otherwise a promotion is. */
   | { readonly verdict: 'pending'; readonly frozen: boolean; readonly why: string }
   | { readonly verdict: 'none'; readonly why: string };
 
 interface Question {
   readonly group: string;
-  /** Number of the last request that had been sent when it was asked: clocks are too coarse to tell which came first. */
+  /** The number of the last report sent before the handler asked. Clocks are too coarse to order the two. */
   readonly after: number;
   readonly answered: () => void;
 }
@@ -34,9 +34,9 @@ export class Fences {
   }
 
   /**
-   * Waits for the answer to a report that was composed later. What was seen has to be ready to be reported before.
-   * @param after the number of the last request.
-   * @returns whether it came within the time that one question may take.
+   * Waits for the reply to a later report. The replica's state must be ready to report before the call.
+   * @param after the number of the last request to the coordinator.
+   * @returns whether the reply came within `FENCE_ANSWER_MS`.
    */
   async wait(group: string, after: number): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
@@ -52,7 +52,7 @@ export class Fences {
     }
   }
 
-  /** @param number of the request that this answers; undefined: it is not known any more. */
+  /** @param number identifies the request that was replied to; undefined if it is no longer known. */
   answered({ leases, problem }: Pick<Reply, 'leases' | 'problem'>, number: number | undefined): void {
     if (number === undefined || problem !== undefined) return;
     for (const question of this.#open) {

@@ -4,13 +4,13 @@ import { COPY_LOOK_MS } from '../../schemas/limits.ts';
 import type { FenceVerdict } from './drbd-fences.ts';
 import { Thaw } from './drbd-thaw.ts';
 
-/** One resource, frozen at first; what the coordinator would say of it, and what was done. */
+/** One resource, initially frozen, with the coordinator's verdict and a log of actions. */
 function around(t: TestContext) {
   t.mock.timers.enable({ apis: ['setInterval'] });
   const is: { frozen: boolean; verdict: FenceVerdict } = { frozen: true, verdict: { verdict: 'outdated' } };
   const done: string[] = [];
   const thaw = async () => {
-    done.push('goes on');
+    done.push('resumes');
     is.frozen = false;
     return true;
   };
@@ -33,22 +33,22 @@ function around(t: TestContext) {
   return { is, done, thawing, later };
 }
 
-test('frozen writes that no handler asks for go on by the same answer as for a handler', async (t) => {
+test('frozen writes without a handler resume on the same verdict as with a handler', async (t) => {
   const { is, done, later } = around(t);
   await later();
   deepEqual(done, [], 'the handler may not have been called yet');
   is.verdict = { verdict: 'pending', frozen: true, why: 'no coordinator' };
   await later(2);
-  deepEqual(done, ['asks for r0', 'asks for r0'], 'nothing goes on without that answer');
+  deepEqual(done, ['asks for r0', 'asks for r0'], 'writes stay frozen without that verdict');
   is.verdict = { verdict: 'none', why: 'no lease' };
   await later();
   is.verdict = { verdict: 'outdated' };
   done.length = 0;
   await later(3);
-  deepEqual(done, ['asks for r0', 'goes on']);
+  deepEqual(done, ['asks for r0', 'resumes']);
 });
 
-test('what a handler asks for is left to it', async (t) => {
+test('the agent does not ask while a handler does', async (t) => {
   const { done, thawing, later } = around(t);
   for (let look = 0; look < 3; look++) {
     await thawing.handler('r0');
@@ -57,5 +57,5 @@ test('what a handler asks for is left to it', async (t) => {
   deepEqual([...new Set(done)], ['asks for r0']);
   deepEqual(done.length, 3);
   await later();
-  deepEqual(done.at(-1), 'goes on', 'it is gone');
+  deepEqual(done.at(-1), 'resumes', 'it is gone');
 });

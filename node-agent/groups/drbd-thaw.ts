@@ -1,7 +1,8 @@
 /**
- * Writes of DRBD that wait although nobody asks for them any more. The kernel calls the fence-peer handler once for each peer that it loses; where
- * that was killed, has given up (that of an earlier version does after ten minutes) or was told of no lease while an agent began, they would wait
- * until a person comes. So the agent asks the question of the handler itself (drbd-fences.ts), and lets them go on by the same answer.
+ * Resumes frozen DRBD writes that no handler is waiting on. The kernel calls the fence-peer handler once per lost peer.
+ * If the handler was killed, gave up (an older one does after ten minutes) or found no lease while the agent was
+ * starting, writes would stay frozen until an operator steps in. So the agent makes the handler's request itself
+ * (drbd-fences.ts), and resumes the writes on the same verdict.
  */
 import { COPY_LOOK_MS } from '../../schemas/limits.ts';
 import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
@@ -10,12 +11,12 @@ import type { FenceVerdict } from './drbd-fences.ts';
 export interface Frozen {
   /** The name of the DRBD resource. */
   readonly name: string;
-  /** @returns whether it has resumed the writes. */
+  /** @returns whether the writes were resumed. */
   readonly thaw: (isLeaseHeld: () => boolean) => Promise<boolean>;
 }
 
 export interface ThawOptions {
-  /** As they were last seen. */
+  /** The resources that were frozen at their last probe. */
   readonly frozen: () => readonly Frozen[];
   readonly ask: (resource: string) => Promise<FenceVerdict>;
   readonly isLeaseHeld: (resource: string) => boolean;
@@ -25,11 +26,11 @@ export interface ThawOptions {
 
 export class Thaw {
   readonly #options: ThawOptions;
-  /** Handlers that wait for an answer, by the name of the resource. */
+  /** The number of waiting handlers, by resource name. */
   readonly #waiting = new Map<string, number>();
-  /** What a handler has asked for since the last look. */
+  /** Resources that a handler has asked about since the last poll. */
   readonly #asked = new Set<string>();
-  /** What was frozen at the last look. */
+  /** Resources that were frozen at the last poll. */
   #before: ReadonlySet<string> = new Set();
   readonly #clock: Clock;
   readonly #timer: Timer;
@@ -37,11 +38,11 @@ export class Thaw {
   constructor(options: ThawOptions) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
-    // a handler asks several times between two looks
+    // a live handler asks several times between two polls
     this.#timer = this.#clock.setInterval(() => void this.look(), COPY_LOOK_MS).unref();
   }
 
-  /** The question of a handler, which is not asked in its place. */
+  /** Serves a handler's request, and records it so that the agent does not ask as well. */
   async handler(resource: string): Promise<FenceVerdict> {
     this.#asked.add(resource);
     this.#waiting.set(resource, (this.#waiting.get(resource) ?? 0) + 1);
@@ -71,10 +72,10 @@ export class Thaw {
       // mutant: fence-peer/in-its-place
       if (verdict === 'outdated' && (await thaw(() => isLeaseHeld(name))))
         log.info(
-          `drbd ${name}: its writes waited and no handler asked for them; the coordinator knows of the lost peer, so they go on`,
+          `drbd ${name}: resumed frozen writes without a fence-peer handler; the coordinator knows of the lost peer`,
         );
     } catch (error) {
-      log.warn(`drbd ${name}: its writes are frozen, and could not be let go on: ${textOf(error)}`);
+      log.warn(`drbd ${name}: frozen writes could not be resumed: ${textOf(error)}`);
     }
   }
 

@@ -1,4 +1,4 @@
-/** What a node says of a document that is not in force, by its policy and by what there is on it. Nothing is started. */
+/** Preflight of a document that is not in force, against the node's policy and machine. Nothing is started. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { CHECK_PACE, MAX_EXAMINED_REFUSALS } from '../../schemas/limits.ts';
@@ -16,12 +16,12 @@ import { Examinations, type Examiner, examine } from './examine.ts';
 const POLICY = 'allow:\n  vip: ["192.0.2.0/24"]\n  mount: ["/srv/*"]\n';
 const policy = new Policy(parsePolicy(POLICY, 'policy.yaml'), { vip: [], drbd: [] });
 
-/** On this machine, whose addresses are read only; no cgroups, so that no agent is asked for anything. */
+/** Only reads this machine's addresses. Without cgroups, no OCF agent is run. */
 const context: ResourceContext = {
   group: 'web',
   announcer: {
-    announce: () => Promise.reject(new Error('an examination announces nothing')),
-    probe: () => Promise.reject(new Error('an examination asks no neighbours')),
+    announce: () => Promise.reject(new Error('a preflight announces nothing')),
+    probe: () => Promise.reject(new Error('a preflight asks no neighbours')),
   },
   addresses: new Addresses(),
   cgroups: undefined,
@@ -66,9 +66,9 @@ describe('the needs of a group', () => {
     needDeclaration.parse({ ...pace, kind: 'ping', address: '192.0.2.1' }),
   ];
 
-  test('that are not met now are told, and a script that the policy does not name is never looked for', async () => {
+  test('are reported if unmet, and a script that the policy does not define is never run', async () => {
     const looked: string[] = [];
-    const look: Examiner['look'] = async ({ kind }) => {
+    const look: Examiner['probe'] = async ({ kind }) => {
       looked.push(kind);
       return kind === 'service' ? { ok: false, reason: 'haproxy.service is inactive' } : { ok: true };
     };
@@ -85,10 +85,10 @@ describe('the needs of a group', () => {
   });
 });
 
-test('a check that fails now is told beside what there is against the resource', async () => {
+test('a failing check is reported beside the refusals of its resource', async () => {
   const check = checkDeclaration.parse({ kind: 'tcp', address: '127.0.0.1', port: 8081, ...CHECK_PACE });
   const address = declare(vip('192.0.2.10/24', 'lo'));
-  const look: Examiner['look'] = async () => ({ ok: false, reason: 'nothing listens there' });
+  const look: Examiner['probe'] = async () => ({ ok: false, reason: 'nothing listens there' });
   const { refusals } = await ask([{ ...group('web'), resources: [{ ...address, check }] }], { look });
   const told = refusals.filter((one) => one.check !== undefined);
   deepEqual(told, [
@@ -102,14 +102,14 @@ test('a check that fails now is told beside what there is against the resource',
   ]);
 });
 
-describe('a node that is shown a document', () => {
-  test('says what its policy forbids, with the place in the policy', async () => {
+describe('a preflight', () => {
+  test('reports a forbidden resource, with the line of the policy', async () => {
     const { judged, refusals } = await ask([group('web', vip('203.0.113.7/24'))]);
     equal(judged, 1);
     match(refusals[0]?.reason ?? '', /^policy\.yaml:2: /);
   });
 
-  test('says which interface is missing, and which one may be meant', async () => {
+  test('reports a missing interface, and suggests a similar name', async () => {
     const link = (await new Addresses().read()).find(({ loopback }) => !loopback)?.name;
     const { refusals } = await ask([group('web', vip('192.0.2.7/24', `${link ?? 'eth0'}x`))]);
     match(refusals[0]?.reason ?? '', /there is no interface/);
@@ -127,7 +127,7 @@ describe('a node that is shown a document', () => {
     deepEqual(await meant(vip('192.0.2.7/24'), 'backup'), ['backup']);
   });
 
-  test('tells what may pass from what is wrong with the document', async (t) => {
+  test('distinguishes transient blockers from errors in the document', async (t) => {
     const lan: NetworkInterface = { name: 'lan0', up: false, loopback: false, neighbours: true, addresses: [] };
     const read = t.mock.method(context.addresses, 'read', () => Promise.resolve([lan]));
     const passes = async () =>
@@ -139,7 +139,7 @@ describe('a node that is shown a document', () => {
     deepEqual(await passes(), [false], 'no such interface');
   });
 
-  test('tells who answers for an address, and asks only for those that no node has', async (t) => {
+  test('reports an address conflict, and probes only addresses that no node holds', async (t) => {
     const entry = { address: '192.0.2.1', prefixLength: 24, family: 4, finite: false } as const;
     const lan: NetworkInterface = { name: 'lan0', up: true, loopback: false, neighbours: true, addresses: [entry] };
     t.mock.method(context.addresses, 'read', () => Promise.resolve([lan]));
@@ -167,30 +167,30 @@ describe('a node that is shown a document', () => {
     ]);
   });
 
-  test('cannot run anything where its policy cannot be read', async () => {
+  test('refuses every resource if the policy cannot be read', async () => {
     const { refusals } = await ask([group('web', vip('192.0.2.7/24'))], {
       policy: () => Promise.resolve({ problem: 'policy.yaml:1: no YAML' }),
     });
     deepEqual(refusals, [{ group: 'web', resource: 'vip-192.0.2.7', reason: 'policy.yaml:1: no YAML' }]);
   });
 
-  test('tells of a hundred groups, as many refusals as fit', async () => {
+  test('reports as many refusals of a hundred groups as fit', async () => {
     const hundred = Array.from({ length: 100 }, (_, index) => group(`g${index}`, vip('203.0.113.7/24')));
     const { judged, refusals } = await ask(hundred);
     deepEqual([judged, refusals.length], [MAX_EXAMINED_REFUSALS, MAX_EXAMINED_REFUSALS]);
   });
 
-  test('tells what it has found when the time is up', async () => {
+  test('returns a partial result at its timeout', async () => {
     const never = new Promise<never>(() => undefined);
     const found = await ask([group('web', vip('192.0.2.7/24'))], { policy: () => never }, AbortSignal.abort());
     deepEqual(found, { id: 'q', judged: 0, refusals: [] });
   });
 });
 
-describe('questions of the coordinator', () => {
+describe('preflight requests', () => {
   const question = (id: string): Question => ({ id, groups: [] });
 
-  test('are answered once each, and the answer is told until the coordinator has it', async () => {
+  test('run once each, and the result is reported until the coordinator has it', async () => {
     const asked: string[] = [];
     let told = 0;
     const examinations = new Examinations(
@@ -212,7 +212,7 @@ describe('questions of the coordinator', () => {
     deepEqual(examinations.result(), undefined);
   });
 
-  test('end the look at an older one', async () => {
+  test('abort an older preflight', async () => {
     const answers = new Map<string, { signal: AbortSignal; done: (answer: Examined) => void }>();
     const examinations = new Examinations(
       ({ id }, signal) => new Promise((done) => answers.set(id, { signal, done })),

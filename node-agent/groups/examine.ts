@@ -1,6 +1,6 @@
 /**
- * Could this node run groups of a document that is not in force? The policy is asked, then the machine, by the functions by which groups are planned
- * and started; nothing is started, stopped or changed for it, and what runs is not touched.
+ * Preflight: checks whether this node could run the groups of a document that is not in force. It consults the policy
+ * and then the machine, with the functions that plan and start groups, but starts, stops and changes nothing.
  */
 import { dirname } from 'node:path';
 import { EXAMINE_MS, MAX_EXAMINED_CHARACTERS, MAX_EXAMINED_REFUSALS } from '../../schemas/limits.ts';
@@ -23,26 +23,26 @@ import { objectionToNeed } from './needs.ts';
 
 type Refused = Examined['refusals'][number];
 
-/** So many groups are looked at side by side: they share what is read of the machine. */
+/** The number of groups that are checked concurrently, sharing their reads of the machine's state. */
 const AT_ONCE = 8;
 
-/** How long a look at the needs of a group may take. */
+/** The timeout for probing a group's needs, or its checks. */
 const LOOK_MS = EXAMINE_MS / 2;
 
-/** What an examination needs of the node. */
+/** The dependencies of a preflight. */
 export interface Examiner {
-  /** What the node may be asked to run by the document in force. */
+  /** The groups that the document in force lets this node run. */
   readonly inForce: readonly NodeGroup[];
   policy(groups: readonly NodeGroup[]): Promise<{ readonly policy?: Policy; readonly problem?: string }>;
-  /** Makes a resource of the group, which is only asked whether it could run here. */
+  /** Creates a resource only to check whether it could run here. */
   create(declared: ResourceDeclaration, group: NodeGroup): Promise<Created>;
   /** The names on this node that the declaration may have mistyped. */
   alternatives(declared: ResourceDeclaration): Promise<Alternatives | undefined>;
-  /** Looks once at a condition that the policy allows. */
+  /** Probes a condition once. The policy must allow it. */
   look(condition: Condition, policy: Policy, signal: AbortSignal): Promise<Look>;
 }
 
-/** @returns what there is against the groups, as far as it could be found before the signal came. */
+/** @returns the refusals that were found before the signal fired. */
 export async function examine(
   { id, groups, free = [] }: Question,
   examiner: Examiner,
@@ -74,7 +74,7 @@ export async function examine(
   return { id, judged, refusals: truncateReasons(refusals, MAX_EXAMINED_CHARACTERS) };
 }
 
-/** @param policy or why there is none. */
+/** @param policy the policy, or the reason why it is unavailable. */
 async function objections(
   group: NodeGroup,
   policy: Policy | string,
@@ -97,9 +97,9 @@ async function objections(
   return found.filter((one) => one !== undefined);
 }
 
-/** The needs that this node does not meet at this moment. The group is not refused for them: that may pass at any time. */
+/** The needs that are unmet now. They may be met at any time, so the group is not refused for them. */
 async function unmetNow(group: NodeGroup, policy: Policy, { look }: Examiner): Promise<Refused[]> {
-  // one that takes longer is not known to fail
+  // a probe that takes longer does not count as failed
   const limit = AbortSignal.timeout(LOOK_MS);
   const found = await Promise.all(
     (group.needs ?? []).map(async (need): Promise<Refused | undefined> => {
@@ -112,14 +112,14 @@ async function unmetNow(group: NodeGroup, policy: Policy, { look }: Examiner): P
         return { ...about, reason: `${forbidden}${allow}` };
       }
       const seen = await look(need, policy, limit);
-      // that another node leads is as it should be
+      // a leader-only need is expected to be unmet while another node leads
       return seen.ok || limit.aborted || need.leader === true ? undefined : { ...about, reason: seen.reason };
     }),
   );
   return found.filter((one) => one !== undefined);
 }
 
-/** Checks that fail at this moment. The coordinator knows whether what they ask runs here. */
+/** The checks that fail now. The coordinator knows whether their resources run here. */
 async function failingNow(group: NodeGroup, policy: Policy, { look }: Examiner): Promise<Refused[]> {
   const limit = AbortSignal.timeout(LOOK_MS);
   const found = await Promise.all(
@@ -140,7 +140,7 @@ async function failingNow(group: NodeGroup, policy: Policy, { look }: Examiner):
   return found.filter((one) => one !== undefined);
 }
 
-/** Why this node could not run it; undefined: nothing is known against it. */
+/** Why this node could not run the resource; undefined if no reason is known. */
 async function objectionTo(
   declared: ResourceDeclaration,
   group: NodeGroup,
@@ -156,18 +156,18 @@ async function objectionTo(
     const created = await create(declared, group);
     if ('problem' in created) return { reason: created.problem, ...(created.absent === true ? { absent: true } : {}) };
     const obstacle = isFreed(declared, inForce) ? undefined : await created.obstacle?.();
-    // the group starts without it
+    // the group would start without an optional resource
     if (obstacle !== undefined) return isNeeded(declared.policy) ? obstacle : { ...obstacle, passes: true };
     const isFree = declared.type === 'vip' && thingNames(declared).every((name) => free.has(name));
     const stranger = isFree ? await created.stranger?.() : undefined;
     return stranger === undefined ? undefined : { reason: stranger, passes: true, taken: true };
   } catch (error) {
-    // it could not be looked at, as when systemd does not answer
+    // the probe itself failed, for example because systemd does not respond
     return { reason: textOf(error), passes: true };
   }
 }
 
-/** What is mounted in its place by the document in force goes before it comes. */
+/** True if the document in force has a mount on the same directory, which would be unmounted first. */
 function isFreed(declared: ResourceDeclaration, inForce: readonly NodeGroup[]): boolean {
   return (
     declared.type === 'mount' &&
@@ -178,7 +178,7 @@ function isFreed(declared: ResourceDeclaration, inForce: readonly NodeGroup[]): 
   );
 }
 
-/** Of what the policy allows, so that nobody learns by it what else is on this machine. */
+/** Suggests a name for a typo. Offers only names that the policy allows, so as not to reveal others. */
 async function meantBy(
   declared: ResourceDeclaration,
   policy: Policy,
@@ -194,17 +194,17 @@ async function meantBy(
   return allowed.find((one) => one.word === word)?.name;
 }
 
-/** Answers the coordinator's questions with the reports, the newest one only. */
+/** Runs the coordinator's newest preflight request, and keeps the result for the reports. */
 export class Examinations {
   readonly #examine: (question: Question, signal: AbortSignal) => Promise<Examined>;
   readonly #onAnswer: () => void;
-  /** By the coordinator's last answer it waits for this one. */
+  /** The id of the request in the coordinator's last reply. */
   #asked: string | undefined;
-  /** What is being looked at, or was last. */
+  /** The running or most recent preflight. */
   #begun: { readonly id: string; readonly end: AbortController } | undefined;
   #answer: Examined | undefined;
 
-  /** @param onAnswer there is something to report. */
+  /** @param onResult called when a result is ready to report. */
   constructor(examine: (question: Question, signal: AbortSignal) => Promise<Examined>, onAnswer: () => void) {
     this.#examine = examine;
     this.#onAnswer = onAnswer;
@@ -226,7 +226,7 @@ export class Examinations {
         this.#answer = answer;
         this.#onAnswer();
       },
-      // whoever waits for an answer goes on without it
+      // the coordinator proceeds without this node's result
       () => undefined,
     );
   }

@@ -1,4 +1,4 @@
-/** The standing work of replicated data: from when a group is known to when it is forgotten, with or without a lease. */
+/** Replicas are monitored for as long as their group is known, with or without a lease. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,7 +33,7 @@ class Replica implements Resource {
   watch = () => () => undefined;
 
   attend(tell: (copy: CopyFacts) => void): Attendance {
-    this.log.push('attend');
+    this.log.push('monitor');
     this.tell = tell;
     return { look: async () => this.visible, end: () => this.log.push('end') };
   }
@@ -56,7 +56,7 @@ async function around(t: TestContext) {
       onDown: nothing,
       onStuck: nothing,
       onChange: nothing,
-      onCopies: () => log.push('told'),
+      onCopies: () => log.push('reported'),
     },
     [{ declared: declared('r0'), resource: replica }],
   );
@@ -69,28 +69,28 @@ async function around(t: TestContext) {
   return { group, replica, log };
 }
 
-it('a replica is attended without a lease, and what changes of it is told once', async (t) => {
+it('a replica is monitored without a lease, and each change is reported once', async (t) => {
   const { group, replica, log } = await around(t);
   deepEqual(group.copies, []);
   replica.tell(copyFacts('Inconsistent'));
   replica.tell(copyFacts('Inconsistent'));
   replica.tell(copyFacts('UpToDate'));
-  deepEqual(log, ['attend', 'told', 'told']);
+  deepEqual(log, ['monitor', 'reported', 'reported']);
   deepEqual(group.copies, [{ group: 'db', resource: 'r0', ...copyFacts('UpToDate') }]);
 });
 
-it('a look says whether everything could be seen', async (t) => {
+it('probing the replicas returns whether all probes succeeded', async (t) => {
   const { group, replica } = await around(t);
   equal(await group.lookAtCopies(), true);
   replica.visible = false;
   equal(await group.lookAtCopies(), false);
 });
 
-it('the work ends with the resource, or with the group', async (t) => {
+it('monitoring ends when the resource is removed', async (t) => {
   const { group, log } = await around(t);
   group.begin();
   await until('it is down', () => group.isDown);
   group.declare([]);
-  await until('the work has ended', () => log.includes('end'));
+  await until('monitoring has ended', () => log.includes('end'));
   deepEqual(group.copies, []);
 });

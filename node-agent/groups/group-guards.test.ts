@@ -1,4 +1,4 @@
-/** What a group must ask its guard, and in which order: before a start, after a stop, and about what it finds. */
+/** A group's requests to the guard, and their order: before a start, after a stop, and on adoption. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { declared } from './testing/track.ts';
 
 const OK: Outcome = { ok: true };
 
-/** An address that comes and goes as it is told, and what happens to it, in order, between what the guard is asked. */
+/** A fake address that logs its actions, interleaved with the requests to the guard. */
 class Address implements Resource {
   readonly id = 'ip';
   readonly type = 'vip';
@@ -35,7 +35,7 @@ class Address implements Resource {
   holdings = async () => [{ kind: 'vip', interface: 'lan0', address: '192.0.2.10/24' } as const];
   probe = async () => this.is;
   obstacle = async () => ({ reason: 'the link is down', passes: true }) as const;
-  /** Has it looked at again. */
+  /** Triggers a probe. */
   changed: (what: string) => void = () => undefined;
 
   watch(changed: (what: string) => void): () => void {
@@ -107,7 +107,7 @@ async function around(
   return { fake, address, group, log, downs, state };
 }
 
-it('what a start makes exclusive is known to the guard before it begins', async (t) => {
+it('the guard knows the holdings of a resource before its start begins', async (t) => {
   const { group, log, state } = await around(t);
   group.begin();
   group.up(1, false);
@@ -115,7 +115,7 @@ it('what a start makes exclusive is known to the guard before it begins', async 
   deepEqual(log, ['hold db vip', 'start', 'started']);
 });
 
-it('what is not installed is gone without, and started under the guard once it is', async (t) => {
+it('a group runs without a missing optional resource, and starts it under the guard once installed', async (t) => {
   const problem = 'it is not installed';
   let isInstalled = false;
   const { group, log, state } = await around(t, {}, { ...DEFAULT_POLICY, critical: false }, (address) => {
@@ -136,7 +136,7 @@ it('what is not installed is gone without, and started under the guard once it i
   deepEqual(log, ['hold db vip', 'start', 'started']);
 });
 
-it('nothing is started that the guard does not take', async (t) => {
+it('a resource does not start if the guard refuses its holdings', async (t) => {
   const { fake, group, log } = await around(t);
   fake.refusals.set('hold', 'error late the instant to fire was 1, it is 2');
   group.begin();
@@ -146,7 +146,7 @@ it('nothing is started that the guard does not take', async (t) => {
   ok(!log.includes('start'), log.join());
 });
 
-it('what already runs is taken up under a lease only when the guard knows of it', async (t) => {
+it('a running resource is adopted only if the guard accepts its holdings', async (t) => {
   const { fake, address, group, log, state } = await around(t);
   address.is = { state: 'running' };
   group.up(1, false);
@@ -160,17 +160,17 @@ it('what already runs is taken up under a lease only when the guard knows of it'
   await until('it is stopped', () => other.log.includes('stop'));
 });
 
-it('what a resource holds besides, once it runs, is known to the guard when it is found', async (t) => {
+it('holdings that a running resource gains are registered when a probe finds them', async (t) => {
   const { address, group, log, state } = await around(t);
   group.begin();
   group.up(1, false);
   await state('running');
   address.is = { state: 'running', holdsMore: true };
   address.changed('it holds more');
-  await until('the guard hears of it', () => log.filter((line) => line === 'hold db vip').length === 2);
+  await until('the guard has the new holding', () => log.filter((line) => line === 'hold db vip').length === 2);
 });
 
-it('a stop is believed when the guard finds nothing left; otherwise it is forced', async (t) => {
+it('a stop succeeds only if the guard finds no holding left; otherwise it is forced', async (t) => {
   const { fake, group, log, downs, state } = await around(t);
   group.begin();
   group.up(1, false);
@@ -179,12 +179,12 @@ it('a stop is believed when the guard finds nothing left; otherwise it is forced
   group.down('graceful');
   await until('it is forced', () => log.includes('force'));
   await until('it is stuck', () => log.includes('stuck'));
-  equal(downs.length, 0, 'it is not said to be down');
+  equal(downs.length, 0, 'the group is not reported as down');
   fake.refusals.delete('unhold');
   await until('it is down', () => downs.length === 1);
 });
 
-it('a stop waits for the end of the start that was called off', async (t) => {
+it('a stop waits until an aborted start has ended', async (t) => {
   const { address, group, log, downs } = await around(t);
   const { promise, resolve } = Promise.withResolvers<void>();
   address.started = promise;
@@ -199,7 +199,7 @@ it('a stop waits for the end of the start that was called off', async (t) => {
   ok(log.indexOf('force') > log.indexOf('started'), log.join());
 });
 
-it('what another group of this node has by its lease is no copy without one', async (t) => {
+it('a resource that another group of this node owns is not an orphan', async (t) => {
   const asked: (readonly string[])[] = [];
   const isElsewhere = (things: readonly string[]) => {
     asked.push(things);
@@ -213,7 +213,7 @@ it('what another group of this node has by its lease is no copy without one', as
   deepEqual([log, asked], [[], [['address 192.0.2.10']]]);
 });
 
-it('the guard forgets what a resource held before its stop commands begin, and the group when nothing else is to come', async (t) => {
+it('holdings are released before the stop commands begin, and the group once only those remain', async (t) => {
   const { address, group, log, downs, state } = await around(t);
   const { promise, resolve } = Promise.withResolvers<void>();
   address.stopped = promise;
@@ -228,7 +228,7 @@ it('the guard forgets what a resource held before its stop commands begin, and t
   await until('it is down', () => downs.length === 1);
 });
 
-it('the guard is not to forget a group that still holds something', async (t) => {
+it('the guard does not forget a group that still has a holding', async (t) => {
   const { address, fake, group, log, state } = await around(t);
   address.stopped = Promise.resolve();
   group.begin();
@@ -240,7 +240,7 @@ it('the guard is not to forget a group that still holds something', async (t) =>
   ok(!log.includes('only stops'), log.join());
 });
 
-it('what a group can do without keeps it away from no node', async (t) => {
+it('a blocked optional resource does not block its group', async (t) => {
   const needed = await around(t);
   deepEqual(await needed.group.obstacle(), { resource: 'ip', reason: 'the link is down' });
   for (const policy of [{ critical: false }, { onFail: 'ignore' }] as const) {

@@ -1,6 +1,6 @@
 /**
- * One group on this node: carries out what its runner (run.ts) decides. Actions of one resource never overlap: a stop waits until the
- * start that was called off has really ended.
+ * One group on this node: carries out the decisions of its runner (runner/runner.ts). Actions on one resource never
+ * overlap: a stop waits until an aborted start has really ended.
  */
 
 import { MAX_TIMER_MS } from '../../schemas/limits.ts';
@@ -40,29 +40,29 @@ import { Slots } from './slots.ts';
 /** A refused event leaves nothing scheduled, so monitoring resumes with a tick after this time. */
 const AFTER_REFUSAL_MS = 1_000;
 
-/** What is stopped sooner than this is told of by its event alone. */
+/** An orphan that stops within this time causes an event, but no refusal. */
 const TOLD_AFTER_MS = 2_000;
 
 export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | 'onLetGo'> {
   readonly everywhere?: boolean;
-  /** What becomes of what the first look finds without a lease; see `tolerate`. */
+  /** Applies to orphans that the first probe finds; see `tolerate`. */
   readonly tolerance?: StrayTolerance | undefined;
-  /** Of the first declaration; see {@link Regrouping}. */
+  /** Applies to the first declaration; see {@link Regrouping}. */
   readonly startsDeferred?: boolean;
-  /** Left out: the product's own. */
+  /** Default: the real runner. */
   readonly run?: typeof run;
   readonly onNews: (news: ResourceEvent) => void;
-  /** Everything is verified to be down. */
+  /** Every resource is verified to be down. */
   readonly onDown: (failure: GiveUp | undefined) => void;
   readonly onStuck: (reason: string) => void;
   readonly onBroken: (broken: Broken) => void;
-  /** The lease is lost, and nothing is left that the guard could take away: only stop commands go on. */
+  /** The lease is lost and the guard holds nothing for the group; only stop commands are still running. */
   readonly onOnlyStops?: () => void;
-  /** What `report` says may have changed. */
+  /** The result of `report` may have changed. */
   readonly onChange: () => void;
-  /** What `copies` says has changed. */
+  /** The state of a replica has changed. */
   readonly onCopies?: () => void;
-  /** Of the node; left out: it has no other groups. */
+  /** Shared by all groups of the node. Absent if this is the only group. */
   readonly idleLooks?: IdleLooks;
 }
 
@@ -70,7 +70,7 @@ export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | '
 interface Regrouping {
   /** Keys of resources that another group of this node takes over as they run. */
   readonly leaving?: ReadonlySet<string> | undefined;
-  /** Keys of resources that this group takes over so. */
+  /** Keys of running resources that this group takes over. */
   readonly inherited?: ReadonlySet<string> | undefined;
   /** No resource starts: a prerequisite has moved to a group that does not run it yet. */
   readonly startsDeferred?: boolean;
@@ -87,7 +87,7 @@ export class Group {
   readonly #clock: Clock;
   #timer: Timer | undefined;
   #disposed = false;
-  /** Of the configuration that declares it, and of the one by which it runs, with nothing left of what others declared. */
+  /** The revision that declares the group, and the last revision that is completely applied. */
   #declared: number;
   #revision: number;
   #applying = false;
@@ -117,7 +117,7 @@ export class Group {
     };
   }
 
-  /** Looks at everything for the first time; without a lease, stops what runs. */
+  /** Runs the first probe of every resource. Without a lease, running resources are stopped. */
   begin(): void {
     this.#apply({ type: 'tick' });
   }
@@ -127,28 +127,28 @@ export class Group {
     for (const { resource } of this.#slots.values()) resource.prepare?.();
   }
 
-  /** @param paused up, but only to look at what runs. */
+  /** @param paused only probe the resources. */
   up(epoch: number, paused: boolean): void {
     const elsewhere = [...this.#slots].filter(([, { things }]) => this.#options.isElsewhere?.(things, false) === true);
     this.#apply({ type: 'want', want: 'up', epoch, paused, inherits: new Set(elsewhere.map(([key]) => key)) });
   }
 
-  /** Starts, stops and mends nothing more, and goes on looking; or acts again. */
+  /** Pauses or resumes the group. A paused group is probed, but not started, stopped or repaired. */
   pause(paused: boolean): void {
     this.#apply({ type: 'pause', paused });
   }
 
-  /** A person has forgiven its failures. @param askedMs when the request left whose answer says so. */
+  /** Clears the group's failures. @param askedMs the send time of the request whose reply ordered the cleanup. */
   cleanup(askedMs: number): void {
     this.#apply({ type: 'cleanup', askedMs });
   }
 
-  /** By order of a person. What is told again is restarted once. */
+  /** Restarts on an operator's order. A repeated order has no effect. */
   restart(order: Restart): void {
     this.#apply({ type: 'restart', ...order });
   }
 
-  /** What it goes on without, until that is tried again. */
+  /** Failed non-critical resources that wait for a retry. */
   get waiting(): Waiting[] {
     if (this.#state.want !== 'up') return [];
     return this.#state.resources.flatMap(({ key, id, policy, state, reason = '' }) =>
@@ -156,7 +156,7 @@ export class Group {
     );
   }
 
-  /** The same, for who looks whether something is in its way. */
+  /** The `waiting` resources, in the form that blocker polling needs. */
   get missing(): Missing[] {
     return this.waiting.map(({ key, untilMs }) => ({
       name: `${this.name}/${key} ${untilMs}`,
@@ -165,7 +165,7 @@ export class Group {
     }));
   }
 
-  /** What has kept it from running may be mended. */
+  /** Retries a resource now, because the cause of its failure may be fixed. */
   tryAgain(key: string): void {
     this.#apply({ type: 'mended', key });
   }
@@ -174,12 +174,12 @@ export class Group {
     this.#apply({ type: 'want', want: how === 'graceful' ? 'down' : 'down-now', epoch: this.#state.epoch });
   }
 
-  /** What runs here without a lease is to be left alone; or, with undefined, to be stopped. */
+  /** Sets the reason to leave orphans alone. With undefined they are stopped. */
   tolerate(why: StrayTolerance | undefined): void {
     const before = this.#state.tolerance;
     if (why === before) return;
     this.#apply({ type: 'tolerate', why });
-    // a person may have started something by hand, and hands were off for that
+    // an operator may have started a resource while the group was unmanaged
     if (before === 'unmanaged') for (const { idle } of this.#slots.values()) idle?.soon();
   }
 
@@ -200,25 +200,25 @@ export class Group {
     this.#apply({ type: 'declare', resources, leaving, elsewhere, startsDeferred });
   }
 
-  /** Another document has this number now: the coordinator's data was restored. */
+  /** The revision number now belongs to another document, because the coordinator's data was restored. */
   forgetRevision(number: number): void {
     if (this.#declared === number) this.#declared = 0;
     if (this.#revision === number) this.#revision = 0;
   }
 
-  /** What another group takes over from now on; what is no longer among it is stopped. */
+  /** Sets the resources that another group will take over. A resource that drops out of the set is stopped. */
   leave(keys: ReadonlySet<string>): void {
     const { leaving } = this.#state;
     if (keys.size > 0 || leaving.size > 0) this.#apply({ type: 'leave', keys });
   }
 
-  /** The configuration no longer names it. @param leaving see {@link Regrouping}. */
+  /** The configuration no longer names the group. @param leaving see {@link Regrouping}. */
   undeclare(leaving = NOTHING): void {
     this.leave(leaving);
     if (this.#state.next !== undefined) this.#apply({ type: 'undeclare' });
   }
 
-  /** What runs well by this key, for another group to take over. */
+  /** The running resource with this key, if another group may take it over. */
   lends(key: string): Resource | undefined {
     const resource = this.#state.resources.find((one) => one.key === key);
     const lends = this.#state.leased && resource !== undefined && isLeaving(this.#state, resource);
@@ -226,7 +226,7 @@ export class Group {
     return lent instanceof AbsentResource ? lent.present : lent;
   }
 
-  /** Another group has it now. */
+  /** Another group has taken over the resource. */
   passed(key: string): void {
     this.#slots.get(key)?.calledOff.abort();
     this.#apply({ type: 'passed', key });
@@ -237,7 +237,7 @@ export class Group {
     return this.#state.resources.flatMap(({ key }) => (this.#isElsewhere(key) ? [] : key));
   }
 
-  /** It has its lease, or has not finished stopping for its end. Never of a group that runs everywhere. */
+  /** True while the group has its lease or is stopping at its end. Always false for an everywhere group. */
   get hasLease(): boolean {
     return this.#state.leased && this.#state.epoch > 0;
   }
@@ -252,17 +252,17 @@ export class Group {
     return this.#state.resources.some((resource) => resource.key === key);
   }
 
-  /** What runs here without a lease is left alone. */
+  /** True if orphans are left alone. */
   get spares(): boolean {
     return this.#state.tolerance !== undefined && !this.#state.leased;
   }
 
-  /** Resources that run here without a lease and are left alone. */
+  /** Ids of the orphans that are left alone. */
   get strays(): string[] {
     return this.#state.resources.flatMap(({ id, state }) => (state.is === 'stray' ? [id] : []));
   }
 
-  /** What runs here without a lease, with what is done about it, for as long as it does. */
+  /** Orphans that are left alone or slow to stop, each with how it is being handled. */
   get unleased(): { resource: string; reason: string }[] {
     const { want, leased, strayed, sinceMs, resources } = this.#state;
     if (want === 'up' || leased) return [];
@@ -272,17 +272,17 @@ export class Group {
     );
   }
 
-  /** It runs, starts or is mended. */
+  /** True if the group is running, starting or being repaired. */
   get isUp(): boolean {
     return this.#state.want === 'up';
   }
 
-  /** Nothing is done about what runs: it is paused or on hold. */
+  /** True if the group is paused or on hold. */
   get isLeftAlone(): boolean {
     return whyUnmanaged(this.#state) !== undefined;
   }
 
-  /** What this declaration would change: no resource; some, and stop nothing that works, as far as is known; or stop something. */
+  /** same: the plan changes no resource. stops: it would stop a resource that may be running. goes-on: neither. */
   changeBy(plan: readonly Planned[]): 'same' | 'goes-on' | 'stops' {
     const { resources } = this.#state;
     const after = plan.map(({ declared }) => declared);
@@ -295,17 +295,17 @@ export class Group {
     return stops ? 'stops' : 'goes-on';
   }
 
-  /** Verified to be down, and nothing in flight; but for what is left alone. */
+  /** True if the group is verified to be down with no action in flight, tolerated orphans aside. */
   get isDown(): boolean {
     return this.#state.want !== 'up' && this.#state.downSent && allStopped(this.#state);
   }
 
-  /** Down; or running here before it had an owner anywhere, so that this node may become its first. */
+  /** True if the group is down, or runs here and never had an owner, so that this node may become the first. */
   isReady(tolerance: StrayTolerance | undefined): boolean {
     return this.isDown && (this.strays.length === 0 || tolerance === 'unowned');
   }
 
-  /** A new declaration waits until what it changes has been stopped under the old one. */
+  /** True while a new declaration waits for the resources that it changes to stop or move. */
   get pending(): boolean {
     return this.#state.next !== undefined || this.#state.leaving.size > 0;
   }
@@ -325,24 +325,24 @@ export class Group {
     };
   }
 
-  /** What a release of this epoch tells. */
+  /** The stop durations to report with the release of this epoch. */
   stops(epoch: number): NonNullable<Release['stops']> {
     return stopsOf(this.#state, epoch);
   }
 
-  /** Resources, by their ids, that run without a process of their own, or did and are not down yet. */
+  /** Ids of the resources that have no process of their own and are not stopped. */
   get outside(): string[] {
     return this.#state.resources
       .filter(({ key, state: { is } }) => is !== 'stopped' && this.#slots.get(key)?.resource.outside === true)
       .map(({ id }) => id);
   }
 
-  /** What of it is still here, provided that this node has no lease of it. */
+  /** The orphan to report, provided that this node has no lease for the group. */
   leftover(): Leftover | undefined {
     return leftoverOf(this.#state, this.#clock.bootMs());
   }
 
-  /** True if it owns a resource with one of these. */
+  /** True if the group owns a resource with one of these exclusive keys. */
   has(things: readonly string[]): boolean {
     return this.#state.resources.some(({ key }) => this.#slots.owns(key, things));
   }
@@ -352,12 +352,12 @@ export class Group {
     return this.#state.resources.some(({ key, state }) => state.is === 'probing' && this.#slots.owns(key, things));
   }
 
-  /** Of everything that it has here or may start by what it was declared to be. */
+  /** The exclusive keys of every resource that the group has here or is declared to start. */
   get things(): Things {
     return this.#slots.things;
   }
 
-  /** For the configuration on disk. */
+  /** The group's part of the saved configuration. */
   get inUse(): GroupInUse {
     const declarations = this.#state.resources.flatMap(({ key }) => this.#slots.get(key)?.declaration ?? []);
     return { name: this.name, declarations, live: this.#slots.owned.map(({ declaration }) => declaration) };
@@ -368,17 +368,17 @@ export class Group {
     return (await Promise.all(this.#slots.owned.map(({ resource }) => resource.holdings()))).flat();
   }
 
-  /** Of replicated data, as they were last seen. */
+  /** The last known state of each replica. */
   get copies(): Copy[] {
     return this.#slots.copies;
   }
 
-  /** Of these, whose writes wait until the coordinator knows of a lost peer. */
+  /** Replicas whose writes are frozen until the coordinator knows of a lost peer. */
   get frozen(): Frozen[] {
     return this.#slots.frozen;
   }
 
-  /** Why a start of it would fail here now, by the first resource that knows. It starts without what it can do without. */
+  /** Why a start would fail here now: the first blocker of a resource that the group needs. */
   async obstacle(): Promise<{ readonly resource: string; readonly reason: string } | undefined> {
     for (const { key, id, policy } of this.#state.resources) {
       const found = isNeeded(policy) ? await this.#slots.get(key)?.resource.obstacle?.() : undefined;
@@ -387,7 +387,7 @@ export class Group {
     return undefined;
   }
 
-  /** What it would start without here now. */
+  /** The optional resources that could not start here now. */
   async lacks(): Promise<Part[]> {
     const spare = this.#state.resources.filter(({ policy }) => !isNeeded(policy));
     const found = await Promise.all(
@@ -396,7 +396,7 @@ export class Group {
     return found.flatMap((one) => (one.found === undefined ? [] : [{ resource: one.id, reason: one.found.reason }]));
   }
 
-  /** Looks at every copy now. @returns whether each could be seen. */
+  /** Probes every replica now. @returns whether all probes succeeded. */
   lookAtCopies(): Promise<boolean> {
     return this.#slots.lookAtCopies();
   }
@@ -408,8 +408,8 @@ export class Group {
   }
 
   /**
-   * Carrying out an effect may bring the next event about (what is reported may cost the lease). It waits its turn: an effect that was
-   * decided earlier must never be carried out after one that was decided later.
+   * An effect may cause the next event (a report may cost the lease). That event is queued, because effects must be
+   * carried out in the order in which they were decided.
    */
   #apply(event: RunEvent): void {
     if (this.#disposed) return;
@@ -469,7 +469,7 @@ export class Group {
     }
   }
 
-  /** Not before every action that was called off has really ended: none of them may bring anything back once the guard has forgotten the group. */
+  /** Waits for all aborted actions to end: none may bring a resource back after the guard has forgotten the group. */
   #tellOnlyStops(): void {
     if (this.#state.want !== 'down-now' || allStopped(this.#state)) return;
     const done = this.#state.resources.every(

@@ -1,6 +1,6 @@
 /**
- * The groups of this node: made and changed by the configuration that the coordinator sends, bounded by the policy of the node. Also
- * what this node will not do, and why.
+ * The groups of this node, created and updated from the coordinator's configuration within the limits of the node's
+ * policy. Also the groups that this node refuses, and why.
  */
 
 import { MAX_GROUPS } from '../../schemas/limits.ts';
@@ -28,16 +28,16 @@ import { SavedConfig } from './saved-config.ts';
 import type { Planned } from './slot.ts';
 import type { Surroundings } from './surroundings.ts';
 
-/** Of what is left of groups, characters: it must fit into one report beside the leases. */
+/** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
 const MAX_LEFTOVER_REASONS = 6_000;
 
 export class Groups {
   readonly #around: Surroundings;
   readonly #groups = new Map<string, Group>();
   readonly refusals: Refusals;
-  /** Those without a lease, which are not among the others. */
+  /** The groups that need no lease. They are not in `#groups`. */
   readonly everywhere: Everywhere;
-  /** By group, whether it may be claimed as far as it is concerned itself, and what of it runs without a lease. */
+  /** By group without a lease: whether it is down, and its orphans. Kept to detect changes. */
   readonly #idle = new Map<string, string>();
   /** Groups that no configuration names here any more and that are still being stopped. */
   readonly #leaving = new Set<string>();
@@ -48,17 +48,17 @@ export class Groups {
   readonly #obstacles: Obstacles;
   #config: NodeConfig | undefined;
   readonly #saved: SavedConfig;
-  /** From `begin` on a new group is looked at as soon as it is known. */
+  /** After `begin`, a new group is probed as soon as it is added. */
   #begun = false;
-  /** The newest that came, and the one that is in force. */
+  /** The newest configuration received, and the configuration in force. */
   #newest: NodeConfig | undefined;
   #inForce: NodeConfig | undefined;
-  /** Groups that act again by the newest configuration, with the epoch that they have. */
+  /** Groups that resume once the newest configuration is in force, with their epochs. */
   readonly #resuming = new Map<string, number | undefined>();
   readonly #beginning = Promise.withResolvers<void>();
-  /** One configuration at a time, and none before `begin`: it would stop a group whose lease this agent has yet to adopt. */
+  /** Serializes configurations. Before `begin`, one would stop a group whose lease this agent has yet to adopt. */
   #busy: Promise<void> = this.#beginning.promise;
-  /** Of a configuration that could not be put in force. */
+  /** Retries a configuration that could not be applied. */
   #again: Timer | undefined;
   readonly #review: Review;
   readonly #regroup: Regroup;
@@ -157,10 +157,10 @@ export class Groups {
       isInForce: (config) => config === this.#config,
       onChange: () => around.onReconsider(),
     });
-    // an administrator who changes the policy is obeyed at once, also where he narrows it
+    // a policy change takes effect at once, even if it forbids a running group
     this.#endWatch = machine.watchPolicy(() => {
       if (this.#config === undefined) return;
-      around.log.info('policy.yaml has changed: read again');
+      around.log.info('policy.yaml has changed: reloading');
       this.#enqueue(this.#config);
     });
   }
@@ -173,29 +173,29 @@ export class Groups {
     return [...this.#groups.values()];
   }
 
-  /** Of replicated data, of every group that may run here. */
+  /** The replicas of every group that may run here. */
   copies(): Copy[] {
     return this.all().flatMap((group) => group.copies);
   }
 
-  /** Of these, whose writes wait until the coordinator knows of a lost peer. */
+  /** Replicas whose writes are frozen until the coordinator knows of a lost peer. */
   frozen(): Frozen[] {
     return this.all().flatMap((group) => group.frozen);
   }
 
-  /** Of every mount of a group that may run here. */
+  /** The disks behind the mounts of every group that may run here. */
   get disks(): readonly Disk[] {
     return this.#disks.told;
   }
 
-  /** The group whose data this DRBD resource is, by the configuration. */
+  /** The configured group that contains this DRBD resource. */
   groupOfDrbd(resource: string): string | undefined {
     return this.#config?.groups.find(({ resources }) =>
       resources.some((one) => one.type === 'drbd' && one.resource === resource),
     )?.name;
   }
 
-  /** What people call a group: the name that the node knows is that of its lease. */
+  /** A group's display name. Internally the node uses the name of the group's lease. */
   calledByPeople(name: string): string {
     return this.#config?.groups.find((group) => group.name === name)?.label ?? name;
   }
@@ -206,29 +206,27 @@ export class Groups {
     return new Set(resources.flatMap((one) => (one.type === 'vip' ? [one.address.split('/')[0] ?? one.address] : [])));
   }
 
-  /** The configuration of an earlier life, before anything is begun. @param kept what ran without a lease. */
+  /** Restores the previous agent's configuration, before `begin`. @param kept its everywhere groups. */
   async restore(config: NodeConfig, kept: readonly KeptGroup[] = []): Promise<void> {
     this.#saved.restore(config);
-    // what has a lease by now is no longer run without one
+    // a group that has a lease by now no longer runs without one
     const goesOn = kept.filter(({ group }) => this.#around.epochOf(group.name) === undefined);
     this.#newest = this.#config = config;
-    // side by side: leases wait for it
+    // concurrently, because the leases wait for this
     const planned = this.#planner.plan(config.groups);
     await Promise.all([planned, this.everywhere.restore(goesOn)]);
     await this.#configure(config, planned);
     this.#inForce = config;
   }
 
-  /** A configuration that just came. */
+  /** Applies a configuration that has just arrived. */
   configure(config: NodeConfig): void {
     this.#newest = config;
     for (const group of [...this.all(), ...this.everywhere.all()]) group.forgetRevision(config.revision);
     this.#enqueue(config);
   }
 
-  /**
-   * @param how in order: not before the newest configuration is in force, by which another group may take over what runs. By force: at once.
-   */
+  /** A graceful stop waits for the newest configuration, which may move a running resource to another group. */
   stop(name: string, how: 'graceful' | 'forced'): void {
     const epoch = this.#around.epochOf(name);
     const stop = () => this.#groups.get(name)?.down(how);
@@ -240,8 +238,8 @@ export class Groups {
   }
 
   /**
-   * A group that was only looked at acts again when the newest configuration is in force: an agent that has just started has an older one, by which it
-   * would start what another node has by now.
+   * A group resumes only when the newest configuration is in force. An agent that has just started has an older one,
+   * under which it could start a resource that another node has by now.
    */
   pause(name: string, paused: boolean): void {
     this.#resuming.delete(name);
@@ -256,7 +254,7 @@ export class Groups {
     this.#resuming.clear();
   }
 
-  /** Begins to look at every group: without a lease, what runs is stopped. */
+  /** Starts probing every group. Resources that run without a lease are stopped. */
   begin(): void {
     this.#begun = true;
     for (const group of this.#groups.values()) group.begin();
@@ -265,17 +263,17 @@ export class Groups {
     void this.#obstacles.look();
   }
 
-  /** The coordinator has answered: what runs here without a lease may be right now, or wrong. */
+  /** Reconsiders after each reply from the coordinator whether orphans are tolerated. */
   heard(): void {
     const { epochOf: heldEpoch, observes } = this.#around;
     for (const group of this.#groups.values())
       if (heldEpoch(group.name) === undefined && observes(group.name)) group.tolerate(this.#tolerance(group.name));
   }
 
-  /** What runs here of the groups that never had an owner, as far as they were looked at. */
+  /** The running resources of each probed group that never had an owner. */
   found(): Found[] {
     return (this.#config?.groups ?? []).flatMap(({ name }) => {
-      // nothing is known of it before it was planned
+      // nothing is known about a group until it is planned
       if (!this.refusals.isPlanned(name) || this.#around.epochOf(name) !== undefined) return [];
       if (this.everywhere.has(name) || this.#tolerance(name) !== 'unowned') return [];
       const group = this.#groups.get(name);
@@ -296,14 +294,14 @@ export class Groups {
 
   /** The guard has forgotten the group: nothing of it is held here any more. */
   settled(name: string): void {
-    if (this.refusals.settled(name)) this.#around.log.info(`${name}: nothing of it is left here`, { group: name });
+    if (this.refusals.settled(name)) this.#around.log.info(`${name}: fully stopped on this node`, { group: name });
     void this.#obstacles.look();
     if (!this.#leaving.delete(name)) return;
     this.#groups.get(name)?.dispose();
     this.#groups.delete(name);
     this.#idle.delete(name);
     this.#saved.save();
-    // it may run everywhere now
+    // the group may have become an everywhere group
     if (this.#config?.groups.some((group) => group.name === name) === true) this.#enqueueAgain();
   }
 
@@ -312,7 +310,7 @@ export class Groups {
       this.#around.log.warn(`${this.calledByPeople(name)}: not stopped yet: ${reason}`, { group: name });
   }
 
-  /** What has to end the group where this node cannot stop it in order; undefined when the configuration does not name it any more. */
+  /** How the group is ended if this node cannot stop it gracefully; undefined if it is no longer configured. */
   leaseEnd(name: string): LeaseEnd | undefined {
     const group = this.#config?.groups.find((one) => one.name === name);
     return group === undefined ? undefined : leaseEndOf(group, this.#groups.get(name)?.outside ?? []);
@@ -328,13 +326,13 @@ export class Groups {
         fencing.isEnoughFor(fences.get(group.name) ?? 'guard') &&
         !this.#leaving.has(group.name) &&
         this.refusals.of(group.name).length === 0 &&
-        // what runs here already needs no start
+        // a group that already runs here needs no start
         (group.strays.length > 0 || this.#obstacles.allows(group.name)),
     );
     return new Set(ready.map((group) => group.name));
   }
 
-  /** What it has of these groups, or may start by a configuration that is on its way into force. */
+  /** The exclusive keys that these groups have here, or may take under a configuration that is being applied. */
   things(groups: readonly string[]): HeldThings[] {
     const coming = new Map(this.#newest?.groups.map((group) => [group.name, group.resources]));
     return groups.map((group) => ({
@@ -343,18 +341,18 @@ export class Groups {
     }));
   }
 
-  /** What it would start without, of groups that it may have to start. */
+  /** The optional resources that could not start here, for each group that this node may have to start. */
   get lacks(): readonly Lacking[] {
     return this.#obstacles.lacks;
   }
 
-  /** Of groups that this node has no lease of. */
+  /** The orphans of groups for which this node has no lease. */
   leftovers(hasLease: (group: string) => boolean): Leftover[] {
     const found = this.all().flatMap((group) => (hasLease(group.name) ? [] : (group.leftover() ?? [])));
     return truncateReasons(found, MAX_LEFTOVER_REASONS).slice(0, MAX_GROUPS);
   }
 
-  /** Could this node run these groups of a document that is not in force? What runs is not touched. */
+  /** Checks whether this node could run the groups of a document that is not in force. Changes nothing. */
   examine(question: Question, signal: AbortSignal): Promise<Examined> {
     return this.#planner.examine(question, signal);
   }
@@ -367,11 +365,11 @@ export class Groups {
         this.#resume();
         this.#saved.save();
         this.#around.onReconsider();
-        // what is down here may lack other things now
+        // idle groups may have other blockers now
         if (this.#begun) void this.#obstacles.look();
       })
       .catch((error: unknown) => {
-        this.#around.log.warn(`the configuration could not be put in force, and is tried again: ${textOf(error)}`);
+        this.#around.log.warn(`the configuration could not be applied, and will be retried: ${textOf(error)}`);
         this.#clock.clear(this.#again);
         this.#again = this.#clock
           .setTimeout(() => {
@@ -384,7 +382,7 @@ export class Groups {
   async #configure(config: NodeConfig, planned?: Promise<Map<string, GroupPlan>>): Promise<void> {
     this.#config = config;
     this.#saved.follow(config);
-    // before anything of it can be claimed
+    // disks must be known before a group can be claimed
     await this.#disks.follow(config);
     const all = await (planned ?? this.#planner.plan(config.groups));
     this.refusals.plan(all);
@@ -401,7 +399,7 @@ export class Groups {
     await this.#review.begin(config);
   }
 
-  /** Under which number the coordinator knows it; 0 when a later one has come, which restored data may call by the same. */
+  /** The revision to report. 0 once a newer configuration has arrived: after a restore it may reuse the number. */
   #numberOf(config: NodeConfig): number {
     return config === this.#newest ? config.revision : 0;
   }
@@ -409,7 +407,7 @@ export class Groups {
   #take(name: string, { planned, refusals }: GroupPlan, revision: number, moves?: Moves): void {
     const group = this.#groups.get(name);
     if (refusals.length > 0) {
-      // the coordinator keeps it away by the refusal; what runs is stopped in order and given back
+      // the refusal keeps the group off this node; if it runs here, it is stopped gracefully and released
       group?.down('graceful');
       if (group === undefined && planned.length > 0) this.#add(name, planned, revision);
     } else if (group === undefined) this.#add(name, planned, revision);
@@ -425,12 +423,12 @@ export class Groups {
     return this.#config?.groups.find((group) => group.name === name)?.startsDeferred === true;
   }
 
-  /** Groups that left the configuration: one that is held waits for the coordinator's order, any other is stopped and then forgotten. */
+  /** Handles removed groups: a leased group waits for the coordinator's order, any other is stopped and forgotten. */
   #letGo(named: ReadonlySet<string>): void {
     for (const [name, group] of this.#groups) {
       if (named.has(name)) continue;
       this.#leaving.add(name);
-      // what somebody else runs here stays his
+      // tolerated orphans keep running
       if (this.#around.epochOf(name) === undefined) group.down(group.spares ? 'graceful' : 'forced');
     }
   }
@@ -472,19 +470,19 @@ export class Groups {
     if (this.#begun) group.begin();
   }
 
-  /** Down here, and fit to be started as far as the node's policy is concerned. */
+  /** True if the group is down here and the node does not refuse it. */
   #mayHaveToStart({ name, isDown, strays }: Group): boolean {
     return isDown && strays.length === 0 && !this.#leaving.has(name) && this.refusals.of(name).length === 0;
   }
 
-  /** What is given back over an obstacle again and again has failed. */
+  /** Too many releases because of a blocker count as a failure. */
   #judged(group: string, failure: GiveUp | undefined): GiveUp | undefined {
     if (failure?.obstacle !== true) return failure;
     const { resource, reason, obstacle: _none, ...rest } = failure;
     return this.#obstacles.met({ group, resource, reason }) ? failure : { ...rest, resource, reason };
   }
 
-  /** What a group without a lease is found to be bears upon whether it may be claimed. */
+  /** The probed state of a group without a lease affects whether it may be claimed. */
   #onIdle(name: string): void {
     const group = this.#groups.get(name);
     if (group === undefined || this.#around.epochOf(name) !== undefined) return;
@@ -505,7 +503,7 @@ export class Groups {
     return group.isDown && group.strays.length === 0 && this.#around.epochOf(name) === undefined ? 'down' : 'something';
   }
 
-  /** What a group had to wait for is over. */
+  /** Applies the configuration again, for a group that was waiting to switch between leased and everywhere. */
   #enqueueAgain(): void {
     if (this.#newest !== undefined) this.#enqueue(this.#newest);
   }

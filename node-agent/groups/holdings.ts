@@ -1,4 +1,4 @@
-/** What a group asks the guard to hold for its resources, and to forget: the guard takes away what it holds when the lease ends. */
+/** Registers and releases a group's holdings with the guard, which removes them when the lease ends. */
 import { type GuardClient, GuardError } from '../guard/index.ts';
 import type { Outcome, Resource } from '../resources/index.ts';
 import { textOf } from '../system/index.ts';
@@ -6,7 +6,7 @@ import { textOf } from '../system/index.ts';
 export class GroupHoldings {
   readonly #guard: Pick<GuardClient, 'hold' | 'unhold'>;
   readonly #group: string;
-  /** The guard has forgotten what it held for them: force has done its part, and their stop commands go on. */
+  /** Resources whose holdings a forced stop has released. Their stop commands may still be running. */
   readonly #letGo = new WeakSet<Resource>();
 
   constructor(guard: Pick<GuardClient, 'hold' | 'unhold'>, group: string) {
@@ -14,7 +14,7 @@ export class GroupHoldings {
     this.#group = group;
   }
 
-  /** What a start makes exclusive is known to the guard before it begins (O4). */
+  /** Registers the resource's holdings with the guard before the start begins (O4). */
   async protect(resource: Resource, start: () => Promise<Outcome>): Promise<Outcome> {
     const held = await this.hold(resource); // mutant: hold-first/order
     return held.ok ? start() : held; // mutant: hold-first, hold-first/order#2
@@ -31,15 +31,15 @@ export class GroupHoldings {
   }
 
   /**
-   * What the guard holds for it is gone. The guard is to forget it before stop commands run there, for it would kill them when the lease ends.
-   * @returns false when the guard still finds some of it, and goes on ending that.
+   * Releases holdings that are gone. This precedes the stop commands, which the guard would otherwise kill at expiry.
+   * @returns false if the guard still finds a holding, and keeps removing it.
    */
   async letGo(resource: Resource): Promise<boolean> {
     try {
       await this.#unhold(resource);
     } catch (error) {
       if (!(error instanceof GuardError)) throw error;
-      // without a guard nobody would end it
+      // any other error means that no guard would remove the holding
       if (error.code === 'held') return false; // mutant: gone/held
     }
     this.#letGo.add(resource);
@@ -50,7 +50,7 @@ export class GroupHoldings {
     return resource !== undefined && this.#letGo.has(resource);
   }
 
-  /** A stop is believed when the guard too finds nothing left. */
+  /** A stop counts as successful only if the guard also finds no holding left. */
   async released(resource: Resource, outcome: Outcome): Promise<Outcome> {
     if (!outcome.ok) return outcome;
     try {
@@ -60,7 +60,7 @@ export class GroupHoldings {
       // mutant: read-back
       if (error instanceof GuardError && error.code === 'held')
         return { ok: false, severity: 'soft', reason: 'the guard finds it still held after the stop' };
-      // no guard, no lease: then there is nothing to be let go of
+      // without a guard or a lease there is nothing to release
       return outcome;
     }
   }

@@ -1,4 +1,4 @@
-/** Looks at what is to be down: asked for by news, by a look that failed, and by time; and what a group makes of them. */
+/** Probes of idle resources, triggered by events, failed probes and timers, and how a group handles the results. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { Group } from './group.ts';
 import { IdleLook } from './idle-look.ts';
 import { declared } from './testing/track.ts';
 
-/** Something that anybody may start. */
+/** A service that may be started externally. */
 class Service implements Resource {
   readonly id = 'web';
   readonly type = 'service';
@@ -24,15 +24,15 @@ class Service implements Resource {
   runs = false;
   watched: string | undefined;
   changed: (what: string) => void = () => undefined;
-  /** A look ends when this does. */
+  /** A probe ends when this promise settles. */
   seen: Promise<void> = Promise.resolve();
 
   holdings = async () => [];
-  /** So many looks cannot be made. */
+  /** The number of probes that will fail. */
   unseen = 0;
 
   probe = async ({ signal }: { readonly signal: AbortSignal }): Promise<Probe> => {
-    this.log.push('look');
+    this.log.push('probe');
     if (this.unseen-- > 0) return { state: 'failed', severity: 'soft', reason: 'not answered in time' };
     await Promise.race([this.seen, new Promise((resolve) => signal.addEventListener('abort', resolve))]);
     return { state: this.runs ? 'running' : 'stopped' };
@@ -56,7 +56,7 @@ class Service implements Resource {
   }
 }
 
-test('news make it look at once, but not twice in a moment; while something is done about it they wait', (t) => {
+test('an event triggers a probe at once, but rate-limited, and deferred during a stop', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const service = new Service();
   let looks = 0;
@@ -79,7 +79,7 @@ test('news make it look at once, but not twice in a moment; while something is d
   t.mock.timers.tick(5_000);
   equal(looks, 3);
   t.mock.timers.tick(450_000);
-  equal(looks > 3, true, 'now and then without any news');
+  equal(looks > 3, true, 'periodic probes need no event');
   idle.end();
   const before = looks;
   t.mock.timers.tick(900_000);
@@ -118,38 +118,38 @@ async function grouped(
     rmSync(dir, { recursive: true });
   });
   group.begin();
-  await until('it was looked at', () => group.isDown);
+  await until('the group is probed', () => group.isDown);
   return { service, group };
 }
 
-test('what somebody starts while the group is down is found and stopped, and the group may be claimed again', async (t) => {
+test('an orphan of an idle group is found and stopped, and the group may be claimed again', async (t) => {
   const { service, group } = await grouped(t);
   equal(service.watched, 'be down');
   service.runs = true;
   service.changed('started');
   await until('it is stopped', () => service.log.includes('stop'));
   await until('it is down', () => group.isDown);
-  deepEqual(service.log, ['look', 'look', 'stop', 'look']);
+  deepEqual(service.log, ['probe', 'probe', 'stop', 'probe']);
 });
 
-test('what a person has started while hands were off is found when they are not, though nothing tells of it', async (t) => {
+test('an orphan started while unmanaged is found without an event once the group is managed again', async (t) => {
   const { service, group } = await grouped(t, { tolerance: 'unmanaged' });
   service.runs = true;
   group.tolerate(undefined);
   await until('it is stopped', () => service.log.includes('stop'));
 });
 
-test('what could not be looked at, in a group that never had an owner, is not said to run for longer than until the next look', async (t) => {
+test('in a group that never had an owner, a failed probe counts as running only until the next probe', async (t) => {
   const { service, group } = await grouped(t, { unseen: 1, tolerance: 'unowned' });
   await until('it is seen to be down', () => group.strays.length === 0);
-  deepEqual(service.log, ['look', 'look']);
+  deepEqual(service.log, ['probe', 'probe']);
 });
 
-test('a start waits for no look: the one that is under way is ended', async (t) => {
+test('a start aborts an idle probe instead of waiting for it', async (t) => {
   const { service, group } = await grouped(t);
   service.seen = new Promise(() => undefined);
   service.changed('something');
-  await until('it looks', () => service.log.length === 2);
+  await until('the probe begins', () => service.log.length === 2);
   group.up(1, false);
   await until('it is started', () => service.log.includes('start'));
   equal(service.watched, 'run');

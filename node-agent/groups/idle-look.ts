@@ -1,26 +1,26 @@
 /**
- * Has a resource of a group that is not to run here looked at, for somebody else may start it: at once when something tells of a change, and
- * now and then for what nothing tells (an OCF agent) and for news that were missed.
+ * Schedules probes of a resource whose group is down here, because it may be started outside Holdfast: at once after an
+ * event, and periodically for resources without events (OCF agents) and for missed events.
  */
 import type { Resource } from '../resources/index.ts';
 import { type Clock, systemClock, type Timer } from '../system/index.ts';
 
-/** On average, between two looks at a resource that nothing has asked for. */
+/** The mean interval between periodic probes of one resource. */
 const NOW_AND_THEN_MS = 300_000;
-/** And between two such looks of the whole node: a monitor of an OCF agent takes a tenth of a second of processor time and more. */
+/** The least mean interval between such probes on the whole node: an OCF monitor takes 0.1 s of CPU or more. */
 const EACH_MS = 10_000;
-/** What all of them take when they are to be looked at soon, for each. */
+/** Probes requested by `soon` are spread over this time per resource. */
 const SPREAD_MS = 200;
 const RECENTLY_MS = 120_000;
-/** After a look that failed, before it is believed. */
+/** The delay before a failed probe is repeated for confirmation. */
 const SECOND_LOOK_MS = 5_000;
-/** Between two looks that news have asked for: something may start it again and again. */
+/** The minimum interval between event-driven probes: another program may keep starting the resource. */
 const GAP_MS = 1_000;
 
-/** What all idle looks of a node share. */
+/** The state that all idle probes of a node share. */
 export class IdleLooks {
   readonly clock: Clock;
-  /** Resources of this node that are looked at so. */
+  /** The number of idle resources on this node. */
   count = 0;
 
   constructor(clock: Clock = systemClock) {
@@ -37,12 +37,12 @@ export class IdleLook {
   #timer: Timer | undefined;
   #lookedMs = Number.NEGATIVE_INFINITY;
   #open = false;
-  /** Something has changed while it was not the time to look. */
+  /** A probe was requested while probes were suspended. */
   #missed = false;
-  /** How often it has been looked at again. */
+  /** The number of retries so far. */
   #repeated = 0;
 
-  /** @param should what is no news: see `Resource.watch`. */
+  /** @param should the expected state, which causes no event; see `Resource.watch`. */
   constructor(resource: Resource, should: 'run' | 'be down', look: () => void, all = new IdleLooks()) {
     this.#all = all;
     this.#clock = all.clock;
@@ -52,24 +52,24 @@ export class IdleLook {
     this.#unwatch = resource.watch(() => this.#onNews(), should);
   }
 
-  /** While it is being stopped, or looked at for the first time, news wait. */
+  /** False during the resource's stop or first probe. Events are deferred meanwhile. */
   set open(open: boolean) {
     if (open === this.#open) return;
     this.#open = open;
     if (!open) this.#clock.clear(this.#timer);
     else if (this.#missed) this.#onNews();
-    // what was stopped a moment ago may be started again, or it is over
+    // check soon whether a resource that was just stopped has stayed down
     else if (this.#clock.now() - this.#lookedMs < RECENTLY_MS) this.#lookIn(SECOND_LOOK_MS);
     else this.#lookLater();
   }
 
-  /** Nothing has told of a change, and there may well be one. */
+  /** Probes soon, because the resource may have changed without an event. */
   soon(): void {
     this.#missed = !this.#open;
     if (this.#open) this.#lookIn(this.#clock.random() * this.#all.count * SPREAD_MS);
   }
 
-  /** It could not be seen, or looks broken: once more, soon, and then less and less often. */
+  /** Retries a failed probe with exponential backoff. */
   again(): void {
     this.#missed = !this.#open;
     if (this.#open) this.#lookIn(Math.min(SECOND_LOOK_MS * 2 ** this.#repeated++, NOW_AND_THEN_MS));
@@ -87,7 +87,7 @@ export class IdleLook {
     if (this.#open) this.#lookIn(this.#lookedMs + GAP_MS - this.#clock.now());
   }
 
-  /** Not all groups at one moment. */
+  /** Jitter keeps the groups from probing all at once. */
   #lookLater(): void {
     this.#lookIn(Math.max(NOW_AND_THEN_MS, this.#all.count * EACH_MS) * (0.5 + this.#clock.random()));
   }

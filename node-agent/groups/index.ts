@@ -1,4 +1,4 @@
-/** The groups of this node: what starts and stops next, what a failure leads to, and what this node could not start. */
+/** The groups of this node: start and stop order, failure handling, and refusals. */
 export { markAddresses } from './address-marks.ts';
 export { type CopyByHand, type CopyHere, copyByHand } from './drbd-by-hand.ts';
 export { Fences, type FenceVerdict } from './drbd-fences.ts';

@@ -1,4 +1,4 @@
-/** A value that is kept on disk: one write at a time, of what the value is when the write begins. */
+/** Keeps a value on disk. Writes are serialized, and each stores the value that is current when it begins. */
 import { textOf } from '../system/index.ts';
 
 export interface LatestOnDiskOptions<T> {
@@ -10,10 +10,10 @@ export interface LatestOnDiskOptions<T> {
 export class LatestOnDisk<T> {
   readonly #options: LatestOnDiskOptions<T>;
   #stored: T;
-  /** What the write under way will store. */
+  /** The value of the write in progress. */
   #writing: { readonly value: T } | undefined;
   #last: Promise<unknown> = Promise.resolve();
-  /** The write that has not begun yet; it serves all who ask meanwhile. */
+  /** The queued write, shared by all callers until it begins. */
   #next: Promise<string | undefined> | undefined;
 
   constructor(stored: T, options: LatestOnDiskOptions<T>) {
@@ -25,12 +25,12 @@ export class LatestOnDisk<T> {
     return this.#stored;
   }
 
-  /** This was read from the disk. */
+  /** Records a value that was read from disk. */
   found(value: T): void {
     this.#stored = value;
   }
 
-  /** Never rejects. @returns why the latest value is not on disk; undefined: it is. */
+  /** Never rejects. @returns the reason if the latest value could not be written. */
   save(): Promise<string | undefined> {
     if (this.#next !== undefined) return this.#next;
     this.#next = this.#last.then(() => this.#write());
@@ -38,7 +38,7 @@ export class LatestOnDisk<T> {
     return this.#next;
   }
 
-  /** As `save`, but writes only if the condition does not hold for what is on disk, or on its way there. */
+  /** As `save`, but skips the write if the condition holds for the stored value and for any being written. */
   async ensure(holds: (value: T) => boolean): Promise<string | undefined> {
     if (holds(this.#stored) && (this.#writing === undefined || holds(this.#writing.value))) return undefined;
     return (await this.save()) ?? (holds(this.#stored) ? undefined : 'it was changed meanwhile');

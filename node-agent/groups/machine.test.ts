@@ -4,7 +4,7 @@ import { Addresses, run, silent, systemClock } from '../system/index.ts';
 import { noCgroups, testCgroups, until } from '../system/testing/system.ts';
 import { groupMachine } from './machine.ts';
 
-test('an agent that starts ends the looks of one that was killed', { skip: noCgroups() }, async () => {
+test('a starting agent kills the probe scripts of a killed agent', { skip: noCgroups() }, async () => {
   const cgroups = testCgroups();
   const looks = cgroups.group('.looks');
   const hangs = looks.operation();

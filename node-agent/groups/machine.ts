@@ -1,4 +1,4 @@
-/** What the groups need of the machine that they run on. In the simulator each host has another one (test/sim). */
+/** The machine interface that groups depend on. The simulator implements it for each host (test/sim). */
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { LookSurroundings } from '../conditions/index.ts';
 import type { GuardClient } from '../guard/index.ts';
@@ -24,34 +24,34 @@ import {
 } from '../system/index.ts';
 import { run } from './runner/runner.ts';
 
-/** Where scripts of conditions run: no group can have this name. */
+/** The cgroup for condition scripts. No group can have this name. */
 const LOOKS = '.looks';
 
-/** What the resources of a group are told of it. */
+/** The facts about a group that its resources need. */
 export type GroupContext = Pick<
   PromotionContext,
   'promotion' | 'group' | 'everywhere' | 'isSource' | 'comesLate' | 'lifetimeSeconds' | 'looksOnly' | 'scripts'
 >;
 
 export interface GroupMachine {
-  /** The runner. The simulator watches what it decides. */
+  /** The runner. The simulator wraps it to observe its decisions. */
   readonly run: typeof run;
   readonly clock: Clock;
   readonly files: Pick<StateFile, 'saveConfig' | 'saveEverywhere'>;
-  /** Undefined where the kernel gives this process none. */
+  /** Undefined if cgroups are unavailable to this process. */
   readonly cgroups: Cgroups | undefined;
   policy(onStateNotWritable: (error: unknown) => void): Pick<PolicyKeeper, 'load' | 'notice' | 'script'>;
-  /** @returns what ends the watch; so do the others. */
+  /** @returns a function that ends the watch, as `watchHost` does. */
   watchPolicy(changed: () => void): () => void;
-  /** By what conditions are looked at: the `needs` of groups, and the checks of resources. */
+  /** The dependencies for probing the `needs` of groups and the checks of resources. */
   readonly looks: Pick<LookSurroundings, 'addresses' | 'units' | 'cgroup' | 'looker'>;
-  /** Tells when links or addresses have changed, or may have. */
+  /** Calls back when links or addresses may have changed. */
   watchHost(changed: () => void): () => void;
-  /** Why it could start no group at all now. */
+  /** Why the node could not start any group now. */
   noRoom(): Promise<string | undefined>;
-  /** Gives units back that no group names any more. @returns whether all are. */
+  /** Returns units that no group names any more to systemd. @returns whether all were released. */
   releaseUnits(named: ReadonlySet<string>): Promise<boolean>;
-  /** As `createResource`; also to examine a document that is not in force. */
+  /** As `createResource`; also used for a preflight. */
   create(declared: ResourceDeclaration, group: GroupContext): Promise<Created>;
   /** As `alternativesTo`. */
   alternatives(declared: ResourceDeclaration): Promise<Alternatives | undefined>;
@@ -64,7 +64,7 @@ export interface GroupMachineOptions {
   readonly guard: Pick<GuardClient, 'announce' | 'probe'>;
   readonly addresses: Addresses;
   readonly cgroups: Cgroups | undefined;
-  /** The guard's program. */
+  /** The path of the guard's executable. */
   readonly keeper: string;
   readonly log: Log;
 }
@@ -73,7 +73,7 @@ export interface GroupMachineOptions {
 export function groupMachine(options: GroupMachineOptions): GroupMachine {
   const { stateDir, clock, files, guard, addresses, cgroups, keeper, log } = options;
   const looks = cgroups?.group(LOOKS);
-  // scripts of an agent that was killed, which nobody waits for
+  // kill the scripts that a killed agent left behind
   looks?.killNow();
   const contextOf = (group: GroupContext) => ({
     ...group,

@@ -33,7 +33,7 @@ for (const [what, change] of [
   ['added', (site) => writeFileSync(`${site}-2`, '')],
   ['removed', (site) => rmSync(site)],
 ] satisfies [string, (site: string) => void][])
-  test(`a failure is void when a file was ${what}, until it fails again`, async () => {
+  test(`a failure is cleared when a file was ${what}, until the group fails again`, async () => {
     const { mended, site } = await failing();
     change(site);
     await mended.look();
@@ -42,7 +42,7 @@ for (const [what, change] of [
     deepEqual(mended.told, [], 'it has failed with the files as they are now');
   });
 
-test('what the failure names counts wherever it is', async () => {
+test('a file that the failure names counts in any directory', async () => {
   const elsewhere = join(scratch(), 'site.conf');
   const { mended } = await failing(`cannot read ${elsewhere}: no such file`);
   writeFileSync(elsewhere, '');
@@ -50,7 +50,7 @@ test('what the failure names counts wherever it is', async () => {
   deepEqual(mended.told, told);
 });
 
-test('what an editor leaves, or the machine writes by itself, is no repair; nor is what changes all the time', async () => {
+test('editor files, system-written files and constant changes do not count as a fix', async () => {
   const { mended, etc, site } = await failing();
   for (const name of ['.site.swp', 'site~', 'resolv.conf']) writeFileSync(join(etc, name), '');
   await mended.look();
@@ -65,7 +65,7 @@ test('what an editor leaves, or the machine writes by itself, is no repair; nor 
   deepEqual(counted, [1, 1, 1, 1, 1, 0, 0, 0]);
 });
 
-test('what a group goes on without is tried again when a file was changed, once for each failure', async () => {
+test('a file change retries a non-critical resource, once for each failure', async () => {
   const { mended, site } = await failing();
   mended.forget('web');
   const tried: string[] = [];
@@ -82,7 +82,7 @@ test('what a group goes on without is tried again when a file was changed, once 
   await mended.look();
   await mended.look();
   deepEqual(tried, ['log']);
-  deepEqual(mended.told, [], 'the coordinator has nothing to forgive');
+  deepEqual(mended.told, [], 'the coordinator has no failure to clear');
   await waiting();
   await waiting(2_000);
   writeFileSync(`${site}-2`, '');
@@ -95,7 +95,7 @@ test('what a group goes on without is tried again when a file was changed, once 
   deepEqual(tried, ['log', 'log'], 'it runs');
 });
 
-test('what runs again is forgotten', async () => {
+test('a group that runs again is forgotten', async () => {
   const { mended, site } = await failing();
   mended.forget('web');
   writeFileSync(site, 'server {}');

@@ -1,7 +1,7 @@
 /**
- * Notices when somebody has changed files since something failed on this node: the failure is void then, and it is tried again at once. That is a group
- * that was given up here, or what its group goes on without. Which file was at fault is seldom known, so everything below /etc counts, and what the
- * failure names.
+ * Detects file changes after a failure on this node, which clear the failure and cause an immediate retry. This covers
+ * groups that were given up here, and failed non-critical resources. The faulty file is seldom known, so every file
+ * below /etc counts, as does any path that the failure names.
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,18 +10,18 @@ import type { Mended, Release } from '../../schemas/wire/report.ts';
 import { type Clock, type Log, systemClock, type Timer } from '../system/index.ts';
 
 const LOOK_MS = 3_000;
-/** A machine with more has something there that is no configuration. */
+/** A larger tree holds more than configuration. */
 const MAX_FILES = 20_000;
-/** So often within the window: what changes all the time is no repair. */
+/** The limit of retries within the failure window: a file that changes all the time is not a fix. */
 const MAX_TIMES = 5;
-/** What machines write by themselves, and editors beside the file. */
+/** Files that the system writes by itself, and editors' temporary files. */
 const NO_REPAIR = /^(?:resolv\.conf|adjtime|mtab|\.pwd\.lock|4913)$|^\.#|~$|\.sw[a-z]$/;
 /** Where services write while they run. */
 const WRITTEN = /^\/(?:dev|proc|run|sys|var\/log)(?:\/|$)/;
 
 type GivenUp = NonNullable<Release['failure']>;
 
-/** The group goes on without it until then. */
+/** A failed non-critical resource that waits for its retry at `untilMs`. */
 export interface Waiting extends Pick<GivenUp, 'resource' | 'reason'> {
   readonly key: string;
   readonly untilMs: number;
@@ -32,16 +32,16 @@ interface Failed {
   readonly resource: string;
   readonly named: readonly string[];
   readonly atMs: number;
-  /** Of the files as they were; undefined until they were looked at. */
+  /** The fingerprint of the files; undefined until the first poll. */
   before: string | undefined;
   isMended: boolean;
-  /** Of what its group goes on without. */
+  /** Set for a non-critical resource. */
   readonly waits?: { readonly untilMs: number; readonly again: () => void };
 }
 
-/** Each differs when something was changed since. */
+/** Fingerprints that change whenever a file does. */
 export interface FileChanges {
-  /** Of the machine's configuration. */
+  /** Covers the machine's configuration. */
   all(): Promise<string>;
   of(path: string): Promise<string>;
 }
@@ -50,15 +50,15 @@ export interface MendedOptions {
   readonly log: Log;
   readonly onChange: () => void;
   readonly clock?: Clock;
-  /** Left out: of /etc. */
+  /** Default: the files below /etc. */
   readonly files?: FileChanges;
 }
 
 export class MendedFiles {
   readonly #options: MendedOptions;
-  /** By group, and for what a group goes on without by `group/key`. */
+  /** Keyed by group, or by `group/key` for a non-critical resource. */
   readonly #failed = new Map<string, Failed>();
-  /** As `#failed`. */
+  /** The times of retries, keyed as `#failed`. */
   readonly #timesMs = new Map<string, readonly number[]>();
   readonly #clock: Clock;
   #timer: Timer | undefined;
@@ -68,29 +68,29 @@ export class MendedFiles {
     this.#clock = options.clock ?? systemClock;
   }
 
-  /** Groups whose failure here is void, for as long as nothing else becomes of them. */
+  /** Groups whose failure a file change has cleared, until they run or fail again. */
   get told(): Mended[] {
     return [...this.#failed.values()].flatMap(({ group, resource, isMended, waits }) =>
       isMended && waits === undefined ? [{ group, resource }] : [],
     );
   }
 
-  /** It is down here, and was given up. Settles when the files have been looked at. */
+  /** Records that the group was given up and is down. Settles when the files have been read. */
   async failed(group: string, failure: GivenUp): Promise<void> {
     this.#enter(group, group, failure);
     await this.look();
   }
 
   /**
-   * What the group goes on without now, all of it. Settles as `failed`.
-   * @param again tries one of them at once.
+   * Replaces the group's list of resources that wait for a retry. Settles as `failed`.
+   * @param again retries a resource at once.
    */
   async waiting(group: string, all: readonly Waiting[], again: (key: string) => void): Promise<void> {
     const nameOf = ({ key }: Waiting) => `${group}/${key}`;
     const names = new Set(all.map(nameOf));
     for (const name of this.#failed.keys())
       if (name.startsWith(`${group}/`) && !names.has(name)) this.#failed.delete(name);
-    // each pause is that of another failure
+    // a new backoff deadline means a new failure
     const anew = all.filter((one) => this.#failed.get(nameOf(one))?.waits?.untilMs !== one.untilMs);
     for (const one of anew) this.#enter(nameOf(one), group, one, { untilMs: one.untilMs, again: () => again(one.key) });
     if (anew.length > 0) await this.look();
@@ -108,7 +108,7 @@ export class MendedFiles {
     this.#failed.set(name, waits === undefined ? failed : { ...failed, waits });
   }
 
-  /** It runs here again. */
+  /** The group runs here again. */
   forget(group: string): void {
     this.#failed.delete(group);
   }
@@ -121,7 +121,7 @@ export class MendedFiles {
   async look(): Promise<void> {
     this.#clock.clear(this.#timer);
     const { files = changesBelow('/etc') } = this.#options;
-    // after the longest wait it is tried again in any case
+    // after the longest backoff the retry happens anyway
     const oldestMs = this.#clock.now() - RETRY_LAST_MS;
     const waiting = [...this.#failed].filter(([, { isMended, atMs }]) => !isMended && atMs > oldestMs);
     if (waiting.length === 0) return;
@@ -135,7 +135,7 @@ export class MendedFiles {
         changed ||= failed.waits === undefined;
         failed.waits?.again();
         const { group, resource } = failed;
-        this.#options.log.info(`${group}: files were changed since ${resource} failed here: tried again`, {
+        this.#options.log.info(`${group}: files were changed since ${resource} failed here: retrying`, {
           group,
           resource,
         });
@@ -156,18 +156,18 @@ export class MendedFiles {
   }
 }
 
-/** Says when this was last written, replaced, or given other rights. */
+/** A fingerprint that changes when the file is written, replaced or given other permissions. */
 async function changeOf(path: string): Promise<string> {
   const found = await lstat(path).catch(() => undefined);
   return found === undefined ? 'none' : `${found.ino}:${found.ctimeMs}`;
 }
 
-/** Of all files below a directory, and of any that are named. */
+/** Fingerprints all files below a directory, and single files anywhere. */
 export function changesBelow(root: string): FileChanges {
   return { all: () => newestBelow(root), of: changeOf };
 }
 
-/** The newest change, and how many files there are: what was removed has no time any more. */
+/** The newest ctime and the number of files, which reveals a removal. */
 async function newestBelow(root: string): Promise<string> {
   let newest = 0;
   let count = 0;

@@ -23,7 +23,7 @@ const group = (name: string, ...needs: NonNullable<NodeGroup['needs']>): NodeGro
   needs,
 });
 
-/** A node with these units active, and what it has told. */
+/** A node with these units active, which counts probes and status changes. */
 function node(active: Set<string>) {
   const clock = new FakeClock();
   const watching = new Map<string, () => void>();
@@ -55,7 +55,7 @@ function node(active: Set<string>) {
   };
 }
 
-test('a group is told of when all its needs were looked at, and each change at once', async () => {
+test('a group is reported once all its needs are probed, and at once on each change', async () => {
   const active = new Set(['haproxy.service', 'nginx.service']);
   const here = node(active);
   here.needs.follow({ revision: 3, groups: [group('web', haproxy, nginx), group('plain')] }, policy);
@@ -74,7 +74,7 @@ test('a group is told of when all its needs were looked at, and each change at o
   equal(here.watching.size, 0);
 });
 
-test('a failure that does not count yet is told as a doubt', async () => {
+test('a failure below `fall` is reported as wavering', async () => {
   const active = new Set(['nginx.service']);
   const here = node(active);
   here.needs.follow({ revision: 1, groups: [group('web', nginx)] }, policy);
@@ -115,7 +115,7 @@ test('a script that the policy does not name is an unmet need with that reason, 
   here.needs.end();
 });
 
-test('an address that the policy does not allow may not be asked, though the group declares it and the host has it', () => {
+test('an address that the policy forbids is not probed, even if the group declares it and the host has it', () => {
   const here = node(new Set());
   const ssh = needDeclaration.parse({ kind: 'tcp', address: '10.0.0.1', port: 22, ...pace });
   const resources = [declare({ type: 'vip', address: '10.0.0.1/24' })];
@@ -124,7 +124,7 @@ test('an address that the policy does not allow may not be asked, though the gro
   here.needs.end();
 });
 
-test('what many groups need is looked at once, and goes on over a new document', async () => {
+test('a need that many groups share is probed once, and keeps its verdict across documents', async () => {
   const here = node(new Set(['haproxy.service']));
   const groups = Array.from({ length: 50 }, (_, index) => group(`g${index}`, haproxy));
   here.needs.follow({ revision: 1, groups }, policy);

@@ -1,6 +1,6 @@
 /**
- * Looks at the `needs` of every group that may run here, whoever has it, and says which of them this node does not meet. What it finds stops and starts
- * nothing here: the coordinator chooses by it where a group starts. What the policy does not allow to be looked at is not met.
+ * Probes the `needs` of every group that may run here, whichever node owns it, and reports the unmet ones. This starts
+ * and stops nothing here: the coordinator uses it for placement. A need that the policy forbids probing is unmet.
  */
 import { conditionText, type Need } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
@@ -10,19 +10,19 @@ import type { Policy } from '../policy/index.ts';
 
 export interface NeedsOptions {
   readonly around: Omit<LookSurroundings, 'script'>;
-  /** What is told has changed. */
+  /** The status to report has changed. */
   readonly onChange: () => void;
 }
 
 /** One condition, however many groups have it. */
 interface Followed {
   verdict: Told | undefined;
-  /** The last look failed, which may not count yet. */
+  /** The last probe failed, which may not have changed the verdict yet. */
   fails: boolean;
   end(): void;
 }
 
-/** Why a condition is not looked at; since when. */
+/** Why a condition is not probed, and since when. */
 type Forbidden = Extract<Told, { is: 'bad' }>;
 
 export class Needs {
@@ -40,9 +40,9 @@ export class Needs {
     this.#options = options;
   }
 
-  /** The configuration that counts now. @param policy or why there is none. */
+  /** Applies the current configuration. @param policy the policy, or the reason why it is unavailable. */
   follow({ groups, revision }: Pick<NodeConfig, 'groups' | 'revision'>, policy: Policy | string): void {
-    // a configuration may have been on its way
+    // a configuration may still arrive after `end`
     if (this.#ended) return;
     this.#revision = revision;
     this.#groups = groups.filter(({ needs = [] }) => needs.length > 0);
@@ -70,7 +70,7 @@ export class Needs {
     this.#changed();
   }
 
-  /** Of the groups whose needs were all looked at, or of which one is not met. */
+  /** The status of each group that has an unmet need, or a verdict on all its needs. */
   get told(): Standing[] {
     return this.#groups.flatMap((group) => this.#standing(group) ?? []);
   }
@@ -95,7 +95,7 @@ export class Needs {
       },
       ({ ok }) => {
         followed.fails = !ok;
-        // a verdict that changes with this look is told first
+        // deferred, so that a verdict that changes with this probe is stored first
         queueMicrotask(() => this.#changed());
       },
     );
@@ -137,9 +137,9 @@ export class Needs {
 
 const keyOf = ({ name }: NodeGroup, need: Need) => `${name} ${JSON.stringify(need)}`;
 
-/** Why the policy of this node does not let it look at the condition; undefined: it does. */
+/** Why this node's policy forbids probing the need; undefined if it is allowed. */
 export function objectionToNeed(policy: Policy, need: Need, { resources }: NodeGroup): string | undefined {
-  // an address that may not be had here is none of the group's, though the host may have it: needs are looked at all the same
+  // needs of a refused group are probed too, so a forbidden address, which the host may have, must not be a target
   const allowed = resources.filter((one) => policy.check(one).allowed);
   const verdict = policy.checkCondition(need, allowed);
   if (verdict.allowed) return undefined;

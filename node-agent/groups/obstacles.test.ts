@@ -1,4 +1,4 @@
-/** What keeps an idle node from starting a group: known before it is needed, and over when its cause is. */
+/** Blockers of idle groups are detected before a failover, and clear with their cause. */
 import assert from 'node:assert/strict';
 import { mock, type TestContext, test } from 'node:test';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
@@ -60,7 +60,7 @@ const transient = ({ conditions }: Obstacles) => toList(conditions, 'hindered');
 
 const CABLE = { group: 'web', resource: 'vip', reason: 'the link of eth0 is down' };
 
-test('a group is not claimed before it was looked at, nor while something is in its way', async (t) => {
+test('a group is not claimed before its first probe, nor while it is blocked', async (t) => {
   const { obstacles, seen, pass, hostChanges } = around(t);
   assert.deepEqual([obstacles.allows('web'), obstacles.isComplete], [false, false]);
   await obstacles.look();
@@ -71,7 +71,7 @@ test('a group is not claimed before it was looked at, nor while something is in 
   assert.equal(obstacles.allows('web'), false);
 });
 
-test('a short loss is told to the coordinator alone, a lasting one to everybody, and its end at once', async (t) => {
+test('a blocker is transient at first, becomes a refusal if it lasts, and clears at once', async (t) => {
   const { obstacles, seen, pass, hostChanges } = around(t);
   seen.obstacle = CABLE.reason;
   await obstacles.look();
@@ -86,7 +86,7 @@ test('a short loss is told to the coordinator alone, a lasting one to everybody,
   assert.equal(seen.changes, changes + 1);
 });
 
-test('the end of what nothing tells of is found as well', async (t) => {
+test('polling finds that a blocker has cleared without an event', async (t) => {
   const { obstacles, seen, pass } = around(t);
   seen.obstacle = 'the device /dev/sdb1 is not there';
   await obstacles.look();
@@ -96,7 +96,7 @@ test('the end of what nothing tells of is found as well', async (t) => {
   assert.equal(obstacles.allows('web'), true);
 });
 
-test('a part that a group can do without keeps it from nowhere, and is told once it has been missing for a while', async (t) => {
+test('a missing optional resource does not block its group, and is reported after a delay', async (t) => {
   const { obstacles, seen, pass } = around(t);
   const missing = [{ group: 'web', parts: [{ resource: 'metrics', reason: 'there is no such unit' }] }];
   seen.lacks = 'there is no such unit';
@@ -109,10 +109,10 @@ test('a part that a group can do without keeps it from nowhere, and is told once
   assert.deepEqual(obstacles.lacks, [{ group: 'web', parts: [] }]);
   seen.idle = [];
   await obstacles.look();
-  assert.deepEqual(obstacles.lacks, [], 'of what runs here nothing is said');
+  assert.deepEqual(obstacles.lacks, [], 'running groups are not listed');
 });
 
-test('what is told of such parts fits into a report, however much there is to say', async (t) => {
+test('missing optional resources fit into a report, however long their reasons are', async (t) => {
   const { obstacles, seen, pass } = around(t);
   seen.lacks = 'x'.repeat(10_000);
   for (const idle of [['web'], Array.from({ length: MAX_GROUPS }, (_, index) => `g${index}`)]) {
@@ -127,7 +127,7 @@ test('what is told of such parts fits into a report, however much there is to sa
 
 const FULL = 'nothing can be written in /var/lib/holdfast: no space left on the device';
 
-test('a node that can write nothing starts no group, and any as soon as there is room again', async (t) => {
+test('a node with a full disk starts no group until there is space again', async (t) => {
   const { obstacles, seen, pass } = around(t);
   seen.idle = ['web', 'db'];
   seen.ofNode = FULL;
@@ -141,7 +141,7 @@ test('a node that can write nothing starts no group, and any as soon as there is
   assert.deepEqual([obstacles.ofNode, lasting(obstacles), obstacles.allows('web')], [undefined, [], true]);
 });
 
-test('that is known also of a node that runs all that it may run', async (t) => {
+test('a full disk is also detected on a node without idle groups', async (t) => {
   const { obstacles, seen, pass } = around(t);
   seen.idle = [];
   await obstacles.look();
@@ -150,13 +150,13 @@ test('that is known also of a node that runs all that it may run', async (t) => 
   await pass(20_000);
   assert.deepEqual([obstacles.ofNode, lasting(obstacles)], [FULL, []]);
   assert.equal(seen.changes, changes + 1);
-  // it has to give up what it ran: that it could start nothing is known for long
+  // the node gives up its group; the node's blocker is no longer transient by now
   seen.idle = ['web'];
   await obstacles.look();
   assert.deepEqual([transient(obstacles).length, lasting(obstacles).length], [0, 1]);
 });
 
-test('what a group is given back over is told at once; given back again and again it counts as a failure', async (t) => {
+test('a blocker that causes a release is a refusal at once, and repeated releases count as a failure', async (t) => {
   const { obstacles, seen } = around(t);
   seen.obstacle = CABLE.reason;
   assert.equal(obstacles.met(CABLE), true);
@@ -167,7 +167,7 @@ test('what a group is given back over is told at once; given back again and agai
   assert.equal(obstacles.met(CABLE), true);
 });
 
-test('what a running group goes on without is tried again when nothing is in its way any more, once for each pause', async (t) => {
+test('a missing resource of a running group is retried when its blocker clears, once per backoff', async (t) => {
   const { obstacles, seen, pass } = around(t);
   const again: string[] = [];
   let pause = 'web/log 1';
@@ -175,7 +175,7 @@ test('what a running group goes on without is tried again when nothing is in its
   seen.missing = () => [{ name: pause, obstacle: async () => seen.obstacle, again: () => void again.push(pause) }];
   obstacles.onRunning();
   await pass(5_000);
-  assert.deepEqual(again, [], 'nothing was in its way: it waits for the end of its pause');
+  assert.deepEqual(again, [], 'without a blocker the backoff applies');
   seen.obstacle = CABLE.reason;
   pause = 'web/log 2';
   obstacles.onRunning();

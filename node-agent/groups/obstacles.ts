@@ -1,39 +1,39 @@
 /**
- * Looks all the time whether this node could start what it may have to take over: at once when something tells of a change, and now and then for what
- * nothing tells. So a missing cable or disk is known before it is needed, and over as soon as it is.
+ * Checks whether this node could start the groups that it may have to take over: at once after an event, and
+ * periodically. So a missing cable or disk is known before a failover, and cleared as soon as it is back.
  */
 import { FAILURE_WINDOW_MS, MAX_DETAIL_LENGTH } from '../../schemas/limits.ts';
 import { blocking, type NodeCondition, toCondition } from '../../schemas/wire/conditions.ts';
 import type { Lacking, Refusal } from '../../schemas/wire/report.ts';
 import { type Clock, systemClock, type Timer } from '../system/index.ts';
 
-/** Between two looks that nothing has asked for. They cost some system calls, and one `ip` for all addresses. */
+/** The polling interval. A poll costs a few system calls, and one `ip` for all addresses. */
 const LOOK_EVERY_MS = 15_000;
-/** While there is an obstacle: most of what ends one tells nobody, and the group may be waiting for just that. */
+/** The interval while a blocker exists: most clear without an event, and a group may be waiting. */
 const LOOK_AGAIN_MS = 2_000;
-/** An event seldom comes alone. */
+/** Debounces bursts of events. */
 const SETTLE_MS = 20;
-/** An obstacle that does not last that long is nobody's business; the group is not claimed meanwhile. */
+/** A blocker is transient until it has lasted this long. The group is not claimed meanwhile either. */
 const TOLD_AFTER_MS = 3_000;
-/** A look that takes longer has found nothing: what does not answer is no proof. */
+/** A slower probe counts as finding no blocker, because a timeout proves nothing. */
 const LOOK_MS = 5_000;
-/** So often within the window a group may be given back over an obstacle; from then on that is a failure, and waits as one. */
+/** Releases because of a blocker that are free within the window. Further ones are failures, with backoff. */
 const FREE_RETURNS = 10;
 
 /** A group that is down here. */
 interface Idle {
   readonly name: string;
   obstacle(): Promise<{ readonly resource: string; readonly reason: string } | undefined>;
-  /** What it would start without. */
+  /** The optional resources that could not start. */
   lacks(): Promise<readonly Part[]>;
 }
 
-/** What a running group goes on without, until its pause ends. */
+/** A failed non-critical resource of a running group, during its backoff. */
 export interface Missing {
-  /** Another one with each pause. */
+  /** Unique for each backoff. */
   readonly name: string;
   obstacle(): Promise<unknown>;
-  /** Starts it now. */
+  /** Starts the resource now. */
   again(): void;
 }
 
@@ -45,7 +45,7 @@ interface Since {
 interface Obstacle {
   readonly condition: NodeCondition;
   readonly sinceMs: number;
-  /** It is told at once: the group was given back because of it. */
+  /** The group was released because of this blocker, so it is not transient. */
   readonly met: boolean;
 }
 
@@ -53,11 +53,11 @@ export interface ObstaclesOptions {
   /** Groups that this node may have to take over, and that are down here. */
   readonly idle: () => readonly Idle[];
   readonly missing?: () => readonly Missing[];
-  /** Of the node as a whole: why it could start no group. */
+  /** Why the node could not start any group. */
   readonly ofNode: () => Promise<string | undefined>;
-  /** Of links and addresses. @returns a function that ends it. */
+  /** Watches links and addresses. @returns a function that ends the watch. */
   readonly watchHost: (changed: () => void) => () => void;
-  /** Another one than before, or none; one that has begun to be told; or a group is looked at for the first time. */
+  /** A blocker has changed, cleared or ceased to be transient, or a group was probed for the first time. */
   readonly onChange: () => void;
   readonly clock?: Clock;
 }
@@ -68,14 +68,14 @@ export class Obstacles {
   readonly #endWatch: () => void;
   #found = new Map<string, Obstacle>();
   readonly #lacks = new Lacks(TOLD_AFTER_MS);
-  /** It could start no group at all. Known also where it runs all that it may run: that is when nothing else would tell. */
+  /** A blocker of the whole node. Tracked even without idle groups, when nothing else would reveal it. */
   #ofNode: Since | undefined;
   #lookedAt: ReadonlySet<string> = new Set();
-  /** What is missing in running groups, and whether something was in its way when it was last looked at. */
+  /** The missing resources of running groups, and whether each was blocked at the last poll. */
   #missing: ReadonlyMap<string, boolean> = new Map();
-  /** What was said when `onChange` was last called. */
+  /** The serialized state at the last `onChange`. */
   #said = '';
-  /** By group, when it was given back over an obstacle. */
+  /** By group: the times of its releases because of a blocker. */
   readonly #returnsMs = new Map<string, readonly number[]>();
   #timer: Timer | undefined;
   #looking: Promise<void> | undefined;
@@ -88,12 +88,12 @@ export class Obstacles {
     this.#endWatch = options.watchHost(() => this.lookIn(SETTLE_MS));
   }
 
-  /** It was looked at since it has been down here, and nothing is known against its start. */
+  /** True if the group was probed since it went down here, and has no blocker. */
   allows(group: string): boolean {
     return this.#lookedAt.has(group) && !this.#found.has(group);
   }
 
-  /** Why it could start no group, once that has lasted long enough to be told. */
+  /** Why the node could not start any group, unless the blocker is still transient. */
   get ofNode(): string | undefined {
     return this.#ofNode !== undefined && this.#hasLasted(this.#ofNode) ? this.#ofNode.reason : undefined;
   }
@@ -107,7 +107,7 @@ export class Obstacles {
     return this.#lacks.told;
   }
 
-  /** Everything that is down here has been looked at, and nothing found waits to be told. */
+  /** True if every idle group has been probed and no blocker is transient. */
   get isComplete(): boolean {
     const isBrief = this.#ofNode !== undefined && !this.#hasLasted(this.#ofNode);
     return (
@@ -118,8 +118,8 @@ export class Obstacles {
   }
 
   /**
-   * A group is given back because of one.
-   * @returns false where that has happened too often to be believed: it counts as a failure.
+   * Records that a group is released because of a blocker.
+   * @returns false if that has happened so often that it counts as a failure.
    */
   met(refusal: Refusal): boolean {
     const nowMs = this.#clock.now();
@@ -131,12 +131,12 @@ export class Obstacles {
     return true;
   }
 
-  /** Something may be missing in a running group that was there before. */
+  /** Polls soon if a running group has lost a resource. */
   onRunning(): void {
     if (this.#options.missing?.().some(({ name }) => !this.#missing.has(name)) === true) this.lookIn(SETTLE_MS);
   }
 
-  /** Looks now. Settles when all are judged by what is so from now on. */
+  /** Polls now. Settles after a complete poll that began no earlier than this call. */
   async look(): Promise<void> {
     if (this.#looking !== undefined) {
       this.#again = true;
@@ -193,7 +193,7 @@ export class Obstacles {
     this.lookIn(Math.max(1, Math.min(LOOK_EVERY_MS, ...dueMs)));
   }
 
-  /** What was in the way of it is over: nothing is gained by waiting for the end of its pause. */
+  /** Retries a missing resource as soon as its blocker clears, without waiting for the backoff. */
   async #lookAtMissing(): Promise<void> {
     const before = this.#missing;
     const looked = await Promise.all(
@@ -235,7 +235,7 @@ export class Obstacles {
     return found && blocking('resource-unavailable', group.name, found.resource, found.reason);
   }
 
-  /** In doubt there is none. */
+  /** Undefined if the probe fails or times out. */
   async #limited<T>(look: Promise<T>): Promise<T | undefined> {
     const { promise: late, resolve } = Promise.withResolvers<undefined>();
     const timer = this.#clock.setTimeout(() => resolve(undefined), LOOK_MS).unref();
@@ -245,19 +245,18 @@ export class Obstacles {
   }
 }
 
-// Parts of idle groups that would not start on this node, where the groups can do without them. Told before the node
-// has to take a group over.
+// Optional resources of idle groups that could not start on this node. They are reported before a failover.
 
 export type Part = Lacking['parts'][number];
 
-/** Of all reasons together, characters: they must fit into one report beside the leases. */
+/** Total characters of the reasons, which must fit into one report beside the leases. */
 const MAX_REASONS = 6_000;
 
 class Lacks {
   readonly #toldAfterMs: number;
-  /** By group. One that was never judged while it was idle is missing. */
+  /** By group. A group is absent until it has a result while idle. */
   #told: ReadonlyMap<string, readonly Part[]> = new Map();
-  /** By group and resource, since when it would not start. */
+  /** By group and resource: since when the resource has been blocked. */
   #sinceMs: ReadonlyMap<string, number> = new Map();
 
   /** @param toldAfterMs what is over sooner is nobody's business. */
@@ -265,7 +264,7 @@ class Lacks {
     this.#toldAfterMs = toldAfterMs;
   }
 
-  /** Of groups that are idle and were judged. */
+  /** An entry for each idle group that has a result. */
   get told(): Lacking[] {
     const count = [...this.#told.values()].flat().length;
     const length = Math.min(MAX_DETAIL_LENGTH, Math.floor(MAX_REASONS / Math.max(1, count)));
@@ -276,8 +275,8 @@ class Lacks {
   }
 
   /**
-   * @param looked by group that is idle; undefined: it could not be seen, and is as it was.
-   * @returns how long something has still to last before it is told; undefined: nothing has.
+   * @param results by idle group; undefined if the probe failed, which keeps the previous result.
+   * @returns the time until the next blocker has lasted long enough to be reported; undefined if none is waiting.
    */
   take(looked: ReadonlyMap<string, readonly Part[] | undefined>, nowMs: number): number | undefined {
     const before = this.#told;

@@ -1,4 +1,4 @@
-/** A resource that documents move between the groups of a node has one owner at every moment, and ends up where the last document has it. */
+/** A resource that moves between the groups of a node always has one owner, and ends up in its last declared group. */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -84,7 +84,7 @@ test('one group owns a resource, whatever documents, leases, pauses and crashes 
     { seed: 1, numRuns: 400 },
   ));
 
-test('a move that is taken back before it has happened touches nothing', async () => {
+test('a move that is reverted before it happens touches nothing', async () => {
   for (const id of ['x', 'x2']) {
     const node = await running({ db: ['x'], web: ['y'] });
     node.pause('db', true);
@@ -96,7 +96,7 @@ test('a move that is taken back before it has happened touches nothing', async (
   }
 });
 
-test('a stray is stopped at once if a document moves it while a group that tolerates it probes it', async () => {
+test('an orphan is stopped at once if a document moves it while a tolerant group is probing it', async () => {
   const node = new TestNode();
   node.tolerance = (group) => (group === 'db' ? 'unowned' : undefined);
   node.up.add('x');

@@ -1,4 +1,4 @@
-/** What may be missing now because something else brings it first is no obstacle. */
+/** Planning: devices that an earlier resource provides, missing agents, and exclusive resources without a lease. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DEFAULT_POLICY } from '../../schemas/resources/common.ts';
@@ -34,7 +34,7 @@ const cases = [
 ];
 
 for (const { what, own, other = [], id, late } of cases)
-  test(`${what}: ${late ? 'may come late' : 'has to be there'}`, () => {
+  test(`${what}: ${late ? 'the device may be provided later' : 'the device must exist'}`, () => {
     assert.equal(comesLate([group('db', own), group('other', other)], 'db', id), late);
   });
 
@@ -73,7 +73,7 @@ for (const { what, policy, refuses } of [
     );
   });
 
-test('a group that runs everywhere has no lease, so the node refuses it what belongs to one node at a time', async () => {
+test('a node refuses exclusive resources in an everywhere group, which has no lease', async () => {
   const allowed = new Policy(parsePolicy('allow:\n  drbd: [r0]\n  mount: [/srv]\n', 'policy.yaml'), {
     vip: ['192.0.2.0/24'],
   });

@@ -1,4 +1,4 @@
-/** From the configuration that the coordinator sent to resources this node can run: the policy is asked first, then the machine. */
+/** Turns the coordinator's configuration into runnable resources, consulting first the policy, then the machine. */
 import { createHash } from 'node:crypto';
 import {
   belongsToOne,
@@ -18,15 +18,15 @@ import type { Planned } from './slot.ts';
 
 export interface GroupPlan {
   readonly planned: readonly Planned[];
-  /** Non-empty: this node will not run the group, and says why. */
+  /** If not empty, the reasons why this node will not run the group. */
   readonly refusals: readonly Refusal[];
-  /** By the policy of this node or for want of a lease, and not for a mistake in it or what else keeps the group from starting. */
+  /** True if the policy or the lack of a lease forbids the group; false for an invalid policy and other refusals. */
   readonly isForbidden: boolean;
 }
 
 const KEYS = new WeakMap<ResourceDeclaration, string>();
 
-/** The same key is the same resource: all that is declared but its times, its failure policy, its patience and its check. */
+/** A resource's identity: its whole declaration except for times, failure policy, grace period and check. */
 export function keyOf(declared: ResourceDeclaration): string {
   const known = KEYS.get(declared);
   if (known !== undefined) return known;
@@ -36,7 +36,7 @@ export function keyOf(declared: ResourceDeclaration): string {
   return key;
 }
 
-/** Units of systemd that these groups name. */
+/** The systemd units that these groups name. */
 export function unitsOf(groups: readonly NodeGroup[]): Set<string> {
   const resources = groups.flatMap((group) => group.resources);
   return new Set(resources.flatMap((resource) => (resource.type === 'service' ? [resource.unit] : [])));
@@ -44,7 +44,7 @@ export function unitsOf(groups: readonly NodeGroup[]): Set<string> {
 
 const OCF_SOURCE = /:IPsrcaddr$/;
 
-/** Does an agent of the group make this address the source of what the host sends? */
+/** True if an OCF agent of the group makes this address the host's source address. */
 export function isSourceIn(group: NodeGroup | undefined, address: string): boolean {
   return (group?.resources ?? []).some(
     (one) => one.type === 'ocf' && OCF_SOURCE.test(one.agent) && one.params.ipaddress === address,
@@ -52,8 +52,8 @@ export function isSourceIn(group: NodeGroup | undefined, address: string): boole
 }
 
 /**
- * May a device or an interface that is missing now be brought by something that starts before this resource: DRBD, a volume manager, iSCSI, a VPN? A disk
- * also by another group, which this one may go with.
+ * True if an earlier resource (DRBD, a volume manager, iSCSI, a VPN) may provide a device or interface that is missing
+ * now. A disk may also be provided by another group, with which this one may be colocated.
  */
 export function comesLate(groups: readonly NodeGroup[], name: string, id: string): boolean {
   const own = groups.find((group) => group.name === name)?.resources ?? [];

@@ -1,4 +1,4 @@
-/** Plans the groups of a configuration, and examines those of one that is not in force, by the policy of the node and what it has. */
+/** Plans a configuration's groups and runs preflights, against the node's policy and capabilities. */
 import { promotedBy } from '../../schemas/document/promotion.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
@@ -12,13 +12,13 @@ import type { GroupContext, GroupMachine } from './machine.ts';
 import type { Needs } from './needs.ts';
 import { comesLate, type GroupPlan, isSourceIn, planGroup } from './plan.ts';
 
-/** Where meta-data of agents is asked for that no group here has yet: no group can have this name. */
+/** The group name under which a preflight reads OCF metadata. No real group can have this name. */
 const EXAMINED = '.examined';
 
 export interface PlannerOptions {
   readonly machine: GroupMachine;
   readonly policy: ReturnType<GroupMachine['policy']>;
-  /** That of now. */
+  /** The current configuration. */
   readonly config: () => NodeConfig | undefined;
   /** Told of the configuration, and of the policy whenever it is read; `policy`: or why there is none. */
   readonly needs: Pick<Needs, 'follow'>;
@@ -36,7 +36,7 @@ export class Planner {
     this.#options = options;
   }
 
-  /** The policy is read anew. */
+  /** Reloads the policy first. */
   async plan(groups: readonly NodeGroup[]): Promise<Map<string, GroupPlan>> {
     const plans = new Map<string, GroupPlan>();
     const { machine } = this.#options;
@@ -56,7 +56,7 @@ export class Planner {
     return plans;
   }
 
-  /** Could this node run these groups of a document that is not in force? What runs is not touched. */
+  /** Checks whether this node could run the groups of a document that is not in force. Changes nothing. */
   examine(question: Question, signal: AbortSignal): Promise<Examined> {
     const { machine } = this.#options;
     const inForce = this.#groups();

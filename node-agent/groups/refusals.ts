@@ -1,4 +1,4 @@
-/** What this node will not run: by its policy, by what is installed, for an obstacle, or because something of it is not stopped here yet. */
+/** The groups that this node refuses, because of its policy, missing software, a blocker or an orphan. */
 
 import { ANY_START } from '../../messages/refusals.ts';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
@@ -12,7 +12,7 @@ import type { GroupMachine } from './machine.ts';
 import type { Obstacles } from './obstacles.ts';
 import { type GroupPlan, unitsOf } from './plan.ts';
 
-/** Of all refusals together, characters: they must fit into one report beside the leases. */
+/** Total characters of the refusals, which must fit into one report beside the leases. */
 const MAX_REASONS = 40_000;
 const MAX_REASON = 1_000;
 
@@ -23,25 +23,25 @@ export interface RefusalsOptions {
   /** Epoch under which the group is to run here, if there is one. */
   readonly epochOf: (group: string) => number | undefined;
   readonly tolerance: (group: string) => StrayTolerance | undefined;
-  /** What is wrong with the policy itself. @param groups names that mean a group. */
+  /** Problems with the policy itself. @param groups the names that groups have taken. */
   readonly notice: (groups: readonly string[]) => readonly Refusal[];
   readonly obstacles: Pick<Obstacles, 'ofNode' | 'conditions' | 'isComplete'>;
 }
 
 export class Refusals {
   readonly #options: RefusalsOptions;
-  /** By group, as it was planned. */
+  /** By group: the refusals from its plan. */
   #planned: ReadonlyMap<string, readonly Refusal[]> = new Map();
-  /** By group, what could not be stopped. */
+  /** By group: why it could not be stopped. */
   readonly #stuck = new Map<string, string>();
-  /** Whether this agent has examined, since it began, every group that it may have to start. */
+  /** True once this agent has probed every group that it may have to start. */
   #hasLooked = false;
 
   constructor(options: RefusalsOptions) {
     this.#options = options;
   }
 
-  /** What the plans of these groups say; of all others nothing is known any more. */
+  /** Replaces all planned refusals with those of these plans. */
   plan(planned: Iterable<readonly [string, { readonly refusals: readonly Refusal[] }]>): void {
     this.#planned = new Map([...planned].map(([name, { refusals }]) => [name, refusals]));
   }
@@ -54,33 +54,33 @@ export class Refusals {
     return this.#planned.has(name);
   }
 
-  /** By policy, and by what is installed. */
+  /** The refusals that follow from the policy and the installed software. */
   of(name: string): readonly Refusal[] {
     return this.#planned.get(name) ?? [];
   }
 
-  /** @returns false where that is known. */
+  /** @returns false if this reason is already recorded. */
   stuck(name: string, reason: string): boolean {
     if (this.#stuck.get(name) === reason) return false;
     this.#stuck.set(name, reason);
     return true;
   }
 
-  /** Nothing of the group is here any more. @returns whether something was. */
+  /** The group is completely down. @returns whether it had been stuck. */
   settled(name: string): boolean {
     return this.#stuck.delete(name);
   }
 
   get all(): Refusal[] {
     const { groups, epochOf, tolerance, notice, obstacles } = this.#options;
-    // whatever of a lease there still was is lost with it
+    // a stuck group loses any lease that it still had
     const stuck = [...this.#stuck].map(([group, reason]) =>
       blocking('orphan', group, group, `runs here without a lease and is not stopped yet: ${reason}`),
     );
-    // one reason for each group is enough to keep it away
+    // one reason is enough to keep a group off this node
     const first = [...this.#planned.values()].flatMap((refusals) => refusals.slice(0, 1));
     const unleased = groups()
-      // what may be right is no reason to keep away
+      // an orphan that may turn out to be legitimate is no reason to refuse the group
       .filter(({ name }) => !this.#stuck.has(name) && epochOf(name) === undefined && !isMaybeRight(tolerance(name)))
       .flatMap((group) =>
         group.unleased.slice(0, 1).map((one) => blocking('orphan', group.name, one.resource, one.reason)),
@@ -92,8 +92,8 @@ export class Refusals {
   }
 
   /**
-   * Those to report. Undefined: not known yet. An agent that has just started must not report an empty list before it has examined every
-   * group, or the coordinator would take back what it knows.
+   * The refusals to report; undefined if not known yet. A starting agent must not report an empty list before it has
+   * probed every group, or the coordinator would clear the refusals that it has stored.
    */
   get toTell(): readonly Refusal[] | undefined {
     const refusals = this.all;
@@ -105,7 +105,7 @@ export class Refusals {
     return cutToFit(toList(this.#options.obstacles.conditions, 'hindered'));
   }
 
-  /** What runs here is known, and of each other group whether it could be started. */
+  /** True if every group is known to run here, or has been probed for blockers. */
   #isLookedAt(): boolean {
     const { groups, isInForce, epochOf, obstacles } = this.#options;
     if (!isInForce()) return false;
@@ -113,7 +113,7 @@ export class Refusals {
     return groups().every(isKnown) && obstacles.isComplete;
   }
 
-  /** Of a group that there is not: what runs here goes on, and is refused by nobody. Before all that is refused for the same reason. */
+  /** Uses a name that no group has, so that running groups stay. Listed before the refusals with the same cause. */
   #couldStartNothing(groups: readonly string[]): NodeCondition[] {
     const reason = this.#options.obstacles.ofNode;
     if (reason === undefined) return [];
@@ -122,7 +122,7 @@ export class Refusals {
   }
 }
 
-/** So that they fit into one report beside the leases. */
+/** Truncates refusals to fit into one report beside the leases. */
 function cutToFit(refusals: readonly Refusal[]): Refusal[] {
   return truncateReasons(refusals.slice(0, MAX_GROUPS), MAX_REASONS, MAX_REASON);
 }
@@ -131,9 +131,8 @@ function isMaybeRight(tolerance: StrayTolerance | undefined): boolean {
   return tolerance === 'unowned' || tolerance === 'unheard';
 }
 
-// What is looked at again until it is settled: an administrator may have mended what keeps a group from running here,
-// such as a missing agent or an enabled unit; and systemd gets units back that no group names any more, once they are
-// down.
+// The periodic review plans refused groups again, because an administrator may have fixed the cause, such as a missing
+// agent or an enabled unit. It also returns units that no group names any more to systemd, once they are down.
 
 export const LOOK_AGAIN_MS = 10_000;
 
@@ -141,13 +140,13 @@ interface ReviewOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly releaseUnits: GroupMachine['releaseUnits'];
-  /** What runs here without a lease, which may be by an earlier configuration. */
+  /** The everywhere groups in force, which may be from an earlier configuration. */
   readonly everywhere: () => readonly NodeGroup[];
   readonly refusals: Pick<Refusals, 'of' | 'planAnew'>;
   readonly plan: (groups: readonly NodeGroup[]) => Promise<ReadonlyMap<string, GroupPlan>>;
-  /** A group may have another plan than before. */
+  /** Applies a group's changed plan. */
   readonly take: (group: NodeGroup, plan: GroupPlan, config: NodeConfig) => Promise<void>;
-  /** Does the work when no configuration is being put in force. */
+  /** Runs the work when no configuration is being applied. */
   readonly inTurn: (work: () => Promise<void>) => void;
   readonly isInForce: (config: NodeConfig) => boolean;
   readonly onChange: () => void;
@@ -165,12 +164,12 @@ export class Review {
     this.#options.clock.clear(this.#timer);
   }
 
-  /** Settles when units were given back, as far as they could be. */
+  /** Settles after an attempt to release the units. */
   async begin(config: NodeConfig): Promise<void> {
     const { clock, log, releaseUnits, everywhere, refusals, inTurn } = this.#options;
     this.end();
     const givenBack = await releaseUnits(unitsOf([...config.groups, ...everywhere()])).catch((error: unknown) => {
-      log.warn(`units that are not named any more could not be given back: ${textOf(error)}`);
+      log.warn(`units that are no longer configured could not be released: ${textOf(error)}`);
       return false;
     });
     if (givenBack && config.groups.every(({ name }) => refusals.of(name).length === 0)) return;

@@ -1,4 +1,4 @@
-/** How a resource passes from one group of a node to another while it runs, and what the guard hears meanwhile. */
+/** The handover of a running resource between two groups of a node, and the requests to the guard during it. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ interface Machine {
   readonly log: string[];
 }
 
-/** One address of the machine, whichever group looks at it. */
+/** One address of the machine, whichever group probes it. */
 class Address implements Resource {
   readonly id = 'ip';
   readonly type = 'vip';
@@ -45,14 +45,14 @@ class Address implements Resource {
 
   async #does(what: string, up: boolean): Promise<Outcome> {
     this.#machine.log.push(`${this.#group} ${what}`);
-    // as long as it takes the other group to look
+    // long enough for the other group to probe
     if (!up) await setTimeout(50);
     this.#machine.up = up;
     return { ok: true };
   }
 }
 
-/** `db` runs with the address, and the configuration has given that to `web`. */
+/** `db` runs the address, and the configuration has moved it to `web`. */
 async function moved(t: TestContext, passes: boolean, elsewhere: readonly string[] = [], type = 'vip') {
   const dir = mkdtempSync(join(tmpdir(), 'hf-regroup-'));
   const fake = await FakeGuard.listen(dir);
@@ -141,7 +141,7 @@ it('a resource stays with its old group if the new one no longer declares it whi
   deepEqual([db.has(THINGS), web.has(THINGS)], [true, false]);
 });
 
-it('a resource that was passed on is stopped by its new group if that no longer declares it a moment later', async (t) => {
+it('the new group stops a resource that is removed just after the handover', async (t) => {
   const { db, web, machine, planned } = await moved(t, true);
   web.declare([], 2);
   web.up(1, false);
@@ -169,9 +169,9 @@ it('a resource that its old group has begun to stop is started by the new one, a
   );
 });
 
-it('a resource whose new group another node has is stopped at once', async (t) => {
+it('a resource is stopped at once if another node owns its new group', async (t) => {
   const { db, machine } = await moved(t, true, ['web']);
-  await until('db has let go of it', () => db.report().resources.length === 0);
+  await until('db has released the address', () => db.report().resources.length === 0);
   equal(machine.log[0], 'db stop');
 });
 

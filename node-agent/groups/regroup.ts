@@ -1,8 +1,8 @@
 /**
- * What only changed its group goes on running where it is. A resource that the configuration has moved to another group of this node stays with the
- * old one until the new one has its lease and looks at it for the first time. Then the guard, and what the resource itself knows, pass to that group.
- * Whatever is not passed on within the time, or is not healthy, is stopped by the old group and started by the new one. At every moment at most one group
- * owns it (`Slot.isOwned`), and only that one probes, starts or stops it.
+ * Keeps a resource running when the configuration moves it to another group of this node. It stays with the old group
+ * until the new group has its lease and first probes it; then its holdings and state are handed over. A resource that
+ * is unhealthy, or not handed over in time, is stopped by the old group and started by the new one. At most one group
+ * owns it at any moment (`Slot.isOwned`), and only the owner probes, starts or stops it.
  */
 import { canBePassed, thingsIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
@@ -12,21 +12,21 @@ import type { Group, GroupOptions } from './group.ts';
 import type { GroupPlan } from './plan.ts';
 import type { Arrival } from './slot.ts';
 
-/** How long a resource that has changed its group may wait for that group's lease before it is stopped: so many leases, within these limits. */
+/** How long a moved resource waits for its new group's lease before it is stopped: lease periods, and bounds. */
 const MOVE = { leases: 4, minMs: 15_000, maxMs: 60_000 } as const;
 const LOOK_AGAIN_MS = 20;
-/** After so many looks, ten seconds, it is said what a group waits for. */
+/** After this many polls (ten seconds) the wait is logged. */
 const LOOKS_UNSAID = 500;
 
 export interface RegroupOptions {
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
-  /** Whether the guard that runs here can pass things on. */
+  /** True if the running guard can transfer holdings between groups. */
   readonly passes: boolean;
-  /** Another node has the group: what comes into it starts there, once it has stopped here. */
+  /** True if another node owns the group. A resource that joins it stops here, then starts there. */
   readonly othersHave: (group: string) => boolean;
   readonly log: Log;
   readonly clock: Pick<Clock, 'sleep' | 'setTimeout' | 'clear'>;
-  /** What people call a group. */
+  /** A group's display name. */
   readonly called: (group: string) => string;
   readonly groups: () => readonly Group[];
   readonly config: () => NodeConfig | undefined;
@@ -34,16 +34,13 @@ export interface RegroupOptions {
 
 export type Ownership = Required<Pick<GroupOptions, 'isElsewhere' | 'inherit'>>;
 
-/** Keys of resources, by the group that they leave or come into. */
+/** Keys of resources, by the group that they leave or join. */
 export interface Moves {
   readonly leaving: ReadonlyMap<string, ReadonlySet<string>>;
   readonly inherited: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
-/**
- * What changes its group on this node.
- * @param planned keys of what each group is to have.
- */
+/** Finds the resources that change their group on this node. @param planned the new resource keys of each group. */
 export function movesOf(
   planned: ReadonlyMap<string, readonly string[]>,
   groups: Iterable<Pick<Group, 'name' | 'keys'>>,
@@ -71,7 +68,7 @@ export class Regroup {
     this.#options = options;
   }
 
-  /** What changes its group on this node by these plans, and can be passed on. */
+  /** The resources that these plans move between groups and that can be handed over while running. */
   moves(plans: ReadonlyMap<string, GroupPlan>): Moves {
     const { passes, groups, othersHave } = this.#options;
     const able = [...plans].filter(([name, { refusals }]) => passes && refusals.length === 0 && !othersHave(name));
@@ -86,7 +83,7 @@ export class Regroup {
     );
   }
 
-  /** What no other group has taken over by then is stopped. */
+  /** Sets the deadline at which resources that no group has taken over are stopped. */
   endLater({ leaving }: Moves): void {
     const { clock, groups, config } = this.#options;
     clock.clear(this.#end);
@@ -114,9 +111,9 @@ export class Regroup {
   }
 
   /**
-   * The other group that owns one of these. Two groups may declare one agent with the same parameters: then only one without a lease yields, to one
-   * that has a lease.
-   * @param isLeased of the group that asks.
+   * The other group that owns one of these exclusive keys. If two groups declare one agent with the same parameters,
+   * only a group without a lease yields, and only to a group with a lease.
+   * @param isLeased the asking group has a lease.
    */
   #ownerOf(name: string, things: readonly string[], isLeased: boolean): Group | undefined {
     const isShared = (other: Group) => this.#declares(name, things) && this.#declares(other.name, things);
@@ -125,7 +122,7 @@ export class Regroup {
       .find((other) => other.name !== name && other.has(things) && (!isShared(other) || (other.hasLease && !isLeased)));
   }
 
-  /** Settles when the group owns the resource, which was passed on as it runs or is down; or when the group no longer wants it. */
+  /** Settles when the group owns the resource, handed over or stopped, or no longer wants it. */
   async #inherit(name: string, arrival: Arrival): Promise<void> {
     const { resource, things, signal, isWanted, own } = arrival;
     const { called, log, clock } = this.#options;
@@ -133,12 +130,12 @@ export class Regroup {
     for (let looks = 1; !signal.aborted; looks++) {
       const other = this.#ownerOf(name, things, true);
       if (other === undefined) return own(); // mutant: passes-on/waits
-      // an owner without a lease may leave alone what its probe finds
+      // an owner without a lease may tolerate the orphan that its probe finds
       if (!isWanted() && (other.hasLease || !other.isProbing(things))) return;
       try {
         if (mayPass && (await this.#pass(other, name, arrival))) return;
       } catch (error) {
-        log.warn(`${called(name)}: ${resource.id} is not taken over as it runs: ${textOf(error)}`, {
+        log.warn(`${called(name)}: ${resource.id} could not be taken over while running: ${textOf(error)}`, {
           group: name,
           resource: resource.id,
         });
@@ -174,7 +171,7 @@ export class Regroup {
     resource.inherit?.(before);
     own();
     other.passed(key);
-    // where it was before it moved to the cgroup of this group
+    // release the holdings that the resource had before it moved to this group's cgroup
     const kept = new Set((await resource.holdings()).map((holding) => JSON.stringify(holding)));
     for (const holding of holdings) if (!kept.has(JSON.stringify(holding))) await guard.unhold(name, holding);
     return true;

@@ -1,4 +1,4 @@
-/** The configuration on disk names whatever may run, at every moment of a change. */
+/** The configuration on disk names every resource that may run, at every moment of a change. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
@@ -14,7 +14,7 @@ const configOf = (revision, groups) => ({
   groups: Object.entries(groups).map(([name, ids]) => ({ name, on: ['alice'], resources: vips(ids) })),
 });
 
-/** `db` and `web` run by revision 1, and revision 2 has come. */
+/** `db` and `web` run under revision 1, and revision 2 has arrived. */
 function changing(next, saveConfig = async () => {}) {
   const written = [];
   let running = { db: 'ab', web: 'c' };
@@ -43,7 +43,7 @@ function changing(next, saveConfig = async () => {}) {
   return { starts, written };
 }
 
-test('a new resource is on disk before it starts, beside what another group has yet to stop', async () => {
+test('a new resource is saved before it starts, beside those that another group has yet to stop', async () => {
   const { starts } = changing({ db: 'a', web: 'cd' });
   deepEqual(await starts({ db: 'ab', web: 'cd' }, 'web', 'd'), [1, 'db ab', 'web cd']);
 });
@@ -59,12 +59,12 @@ test('a removed group stays until it is down, and a resource that moves is named
   deepEqual(await starts({ web: 'bcd' }, 'web', 'b'), [2, 'web bcd']);
 });
 
-test('what two groups declare is named by both, whichever runs it', async () => {
+test('a resource that two groups declare is saved in both, whichever runs it', async () => {
   const { starts } = changing({ db: 'ab', web: 'bcd' });
   deepEqual(await starts({ db: 'ab', web: 'cd' }, 'web', 'd'), [2, 'db ab', 'web bcd']);
 });
 
-test('what is on disk already starts without a write; anything else does not start on a full disk', async () => {
+test('a saved resource starts without a write; any other does not start on a full disk', async () => {
   const { starts, written } = changing({ db: 'ab', web: 'cd' }, () => Promise.reject(new Error('no space left')));
   deepEqual(await starts({ db: 'ab', web: 'c' }, 'db', 'a'), [1, 'db ab', 'web c']);
   match(await starts({ db: 'ab', web: 'cd' }, 'web', 'd'), /no space left/);

@@ -1,7 +1,7 @@
 /**
- * The configuration on disk, for an agent that starts without a coordinator. It names every resource that may run here: a resource starts only when it is
- * there, and stays there until it is verified to be down or another group has it. So during a change the file is between two revisions, and has the
- * number of the earlier one.
+ * The configuration on disk, for an agent that starts without a coordinator. It names every resource that may run here:
+ * a resource is saved before it starts, and stays until it is verified to be down or another group has it. So during a
+ * change the file mixes two revisions, and has the number of the earlier one.
  */
 import { type ResourceDeclaration, thingNames } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
@@ -9,17 +9,17 @@ import type { StateFile } from '../state/index.ts';
 import { LatestOnDisk } from './latest-on-disk.ts';
 import { keyOf } from './plan.ts';
 
-/** A group as its runner has it. */
+/** A group's resources, according to its runner. */
 export interface GroupInUse {
   readonly name: string;
   readonly declarations: readonly ResourceDeclaration[];
-  /** Those that it owns: they may be up. */
+  /** The resources that the group owns, which may be up. */
   readonly live: readonly ResourceDeclaration[];
 }
 
 export interface SavedConfigOptions {
   readonly files: Pick<StateFile, 'saveConfig'>;
-  /** Those with a lease, and those that run everywhere. */
+  /** The leased groups, and the everywhere groups. */
   readonly groups: () => readonly GroupInUse[];
   readonly everywhere: () => readonly GroupInUse[];
   readonly onNotWritable: (error: unknown) => void;
@@ -29,7 +29,7 @@ export class SavedConfig {
   readonly #options: SavedConfigOptions;
   readonly #file: LatestOnDisk<NodeConfig | undefined>;
   #config: NodeConfig | undefined;
-  /** The last declaration of each group that has left the configuration and may still have something here. */
+  /** The last declaration of each removed group that may still have a resource here. */
   #departed: readonly NodeGroup[] = [];
 
   constructor(options: SavedConfigOptions) {
@@ -41,12 +41,12 @@ export class SavedConfig {
     });
   }
 
-  /** This is what was read there. */
+  /** Records the configuration that was read from disk. */
   restore(config: NodeConfig): void {
     this.#file.found(config);
   }
 
-  /** This one is being put in force. */
+  /** Records the configuration that is being applied. */
   follow(config: NodeConfig): void {
     const leased = (groups: readonly NodeGroup[]) => groups.filter(({ everywhere }) => everywhere !== true);
     const named = new Set(leased(config.groups).map(({ name }) => name));
@@ -61,7 +61,7 @@ export class SavedConfig {
     if (this.#file.stored !== this.#config) void this.#file.save();
   }
 
-  /** Settles when the file names this resource. @returns why it does not; undefined: it does. */
+  /** Settles when the file names this resource. @returns the reason if saving failed. */
   record(group: string, key: string): Promise<string | undefined> {
     return this.#file.ensure((config) => {
       const saved = config?.groups.find(({ name, everywhere }) => name === group && everywhere !== true);
@@ -87,7 +87,7 @@ export class SavedConfig {
 
 type Places = ReadonlyMap<string, readonly string[]>;
 
-/** By address, unit or disk: the groups that own it, or else the one that declares it. An agent that several groups declare has no place. */
+/** By exclusive key: the owning groups, or else the declaring group. Omits agents that several groups declare. */
 function placesOf(declared: readonly NodeGroup[], used: readonly GroupInUse[]): Places {
   const byThing = (groups: readonly { name: string; resources: readonly ResourceDeclaration[] }[]) => {
     const places = new Map<string, string[]>();
@@ -103,7 +103,7 @@ function placesOf(declared: readonly NodeGroup[], used: readonly GroupInUse[]): 
 /** A resource that moves between two groups is named by one of them. */
 function asInUse(group: NodeGroup, used: GroupInUse | undefined, places: Places): NodeGroup {
   const declared = new Set(group.resources.map(keyOf));
-  // what a group that runs everywhere has yet to stop is in a file of its own (everywhere.ts)
+  // the outgoing resources of an everywhere group are saved in a separate file (everywhere.ts)
   const hasOutgoing = group.everywhere !== true && used?.live.some((one) => !declared.has(keyOf(one))) === true;
   const all = hasOutgoing ? used.declarations : group.resources;
   const resources = all.filter((one) =>

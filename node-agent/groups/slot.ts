@@ -10,30 +10,30 @@ export interface Planned {
   readonly declared: Declared;
   readonly declaration: ResourceDeclaration;
   readonly resource: Resource;
-  /** What identifies it, in whatever group it stands. */
+  /** The exclusive keys, which identify the resource in any group. */
   readonly things?: readonly string[];
   readonly check?: PlannedCheck;
 }
 
 export interface Slot {
   readonly id: string;
-  /** The newest under its key: times, policy and check may have changed. */
+  /** The newest declaration with this key: times, policy and check may have changed. */
   declaration: ResourceDeclaration;
   readonly resource: Resource;
   readonly things: readonly string[];
-  /** This group has the resource on this node: from its first action until it is stopped. No other group acts on it meanwhile (regroup.ts). */
+  /** The group owns the resource from its first action until it is stopped; no other group acts on it (regroup.ts). */
   isOwned: boolean;
-  /** Its group has forgotten it. A later declaration may have another slot under the same key. */
+  /** The group has dropped this slot. A later declaration may create another under the same key. */
   isEnded: boolean;
-  /** Ends when the last action queued for this resource has ended. */
+  /** Settles when the last action queued for this resource has ended. */
   queue: Promise<void>;
   calledOff: AbortController;
   unwatch: (() => void) | undefined;
-  /** While the group is not to run here. */
+  /** Set while the group is not to run here. */
   idle: IdleLook | undefined;
-  /** Ends a look that nothing waits for. */
+  /** Aborts the idle probe in flight. */
   idleLook: AbortController | undefined;
-  /** Its standing work, from when it is known to when it is forgotten. */
+  /** Monitors the replica for the lifetime of the slot. */
   attendance: Attendance | undefined;
   copy: Copy | undefined;
   readonly checkUp: CheckUp;
@@ -43,9 +43,9 @@ export interface Slot {
 export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
   readonly key: string;
   readonly signal: AbortSignal;
-  /** False once its group is to stop, or no longer declares it. */
+  /** False once the group is to stop, or no longer declares the resource. */
   readonly isWanted: () => boolean;
-  /** Makes its group the owner. Called in the very step in which no other group owns it. */
+  /** Makes the group the owner. Must be called in the same tick as the check for another owner. */
   readonly own: () => void;
 }
 
@@ -78,7 +78,7 @@ export function attend(slot: Slot, group: string, changed: () => void): void {
   });
 }
 
-/** Calls off what is under way, and watches it no longer. */
+/** Aborts the actions in flight and ends all watches. */
 export function endSlot(slot: Slot): void {
   slot.isEnded = true;
   slot.calledOff.abort();

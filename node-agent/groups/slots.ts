@@ -1,4 +1,4 @@
-/** What a group keeps of all its resources, by their keys, and who looks at each while it is to run, and while it is to be down. */
+/** A group's per-resource state outside the runner: actions in flight, ownership, watches and checks. */
 import type { Things } from '../../schemas/resources/index.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
 import { CheckUp, isCheckable } from './check-up.ts';
@@ -10,12 +10,12 @@ import { isStopped } from './runner/state.ts';
 import { attend, endSlot, newSlot, type Planned, type Slot } from './slot.ts';
 
 export interface SlotsOptions {
-  /** Of the group. */
+  /** The group's name. */
   readonly name: string;
   readonly idleLooks?: IdleLooks;
   readonly apply: (event: RunEvent) => void;
   readonly lookIdly: (key: string, slot: Slot) => void;
-  /** What is told of a check has changed. */
+  /** The status of a check has changed. */
   readonly onChange: () => void;
   readonly onCopies?: () => void;
 }
@@ -29,7 +29,7 @@ export class Slots extends Map<string, Slot> {
     this.#options = options;
   }
 
-  /** Makes room for what is new in the plan. */
+  /** Creates slots for the plan's new resources, and updates the others. */
   adopt(plan: readonly Planned[]): Declared[] {
     const { name, apply, onChange, onCopies } = this.#options;
     for (const planned of plan) {
@@ -49,7 +49,7 @@ export class Slots extends Map<string, Slot> {
     return plan.map(({ declared }) => declared);
   }
 
-  /** Begins and ends the watches, and ends ownership, by what has become of each resource. */
+  /** Starts and ends watches, and ends ownership, according to each resource's state. */
   watch(state: RunState): void {
     const isUp = state.want === 'up';
     for (const resource of state.resources) {
@@ -88,7 +88,7 @@ export class Slots extends Map<string, Slot> {
     slot.idle.open = downSent && (is.is === 'stopped' || is.is === 'stray');
   }
 
-  /** Resources that no declaration names any more. */
+  /** Drops the slots of resources that no declaration names any more. */
   forget({ resources, next = [] }: RunState): void {
     const named = new Set([...resources, ...next].map(({ key }) => key));
     for (const [key, slot] of this) {
@@ -102,7 +102,7 @@ export class Slots extends Map<string, Slot> {
     return [...this.values()].filter(({ isOwned }) => isOwned);
   }
 
-  /** True if the resource of this key is owned, and has one of these. */
+  /** True if the resource is owned and has one of these exclusive keys. */
   owns(key: string, things: readonly string[]): boolean {
     const slot = this.get(key);
     return slot?.isOwned === true && slot.things.some((thing) => things.includes(thing));
@@ -124,7 +124,7 @@ export class Slots extends Map<string, Slot> {
     );
   }
 
-  /** @returns whether each could be seen. */
+  /** @returns whether all probes succeeded. */
   async lookAtCopies(): Promise<boolean> {
     const seen = await Promise.all([...this.values()].map(({ attendance }) => attendance?.look() ?? true));
     return seen.every((one) => one);

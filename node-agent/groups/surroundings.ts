@@ -6,25 +6,25 @@ import type { GroupMachine } from './machine.ts';
 import type { Needs } from './needs.ts';
 import type { GiveUp, ResourceEvent } from './runner/runner.ts';
 
-/** What the groups need of the agent around them. */
+/** The groups' dependencies on the agent. */
 export interface Surroundings {
   readonly machine: GroupMachine;
   /** Name of this node. */
   readonly node: string;
-  /** Of promotable agents. Left out: the node runs none. */
+  /** The instances of promotable agents. Absent if the node runs none. */
   readonly instances?: Instances;
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
-  /** Whether the guard that runs here can pass things from one group to another. */
+  /** True if the running guard can transfer holdings between groups. */
   readonly passesThings: boolean;
   readonly log: Log;
   readonly needs: Pick<Needs, 'follow'>;
   /** Epoch under which the group is to run here, if there is one. */
   epochOf(group: string): number | undefined;
-  /** Why something of the group that runs here without a lease is left alone; undefined: it is stopped. */
+  /** Why the group's orphans are left alone; undefined: they are stopped. */
   tolerance(group: string): StrayTolerance | undefined;
-  /** The coordinator's last answer speaks of it: it is in force here, and somebody else's or nobody's. */
+  /** True if the coordinator's last reply lists the group as configured here, with another owner or none. */
   observes(group: string): boolean;
-  /** By the coordinator's last answer another node has a lease of it. */
+  /** True if another node has the group's lease, according to the coordinator's last reply. */
   othersHave(group: string): boolean;
   lifetimeSeconds(group: string): number;
   onNews(group: string, news: ResourceEvent): void;
@@ -34,7 +34,7 @@ export interface Surroundings {
   onChange(group: string): void;
   /** Refusals, or which groups may be claimed, may have changed. */
   onReconsider(): void;
-  /** A copy of replicated data, or a disk, is not any more as it was told. */
+  /** The state of a replica or a disk has changed. */
   onCopies(): void;
   onStateNotWritable(error: unknown): void;
   /** A runner has refused an event. */

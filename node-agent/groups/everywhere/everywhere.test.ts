@@ -22,17 +22,17 @@ function policyOf(allowed: readonly string[]): Policy {
   return new Policy({ isSaid: true, lists: { service }, agents: new Map(), scripts }, {});
 }
 
-/** What runs on a machine, whoever looks after it. */
+/** A machine whose services outlive its agents. */
 class Node {
   readonly clock = new FakeClock();
   readonly running = new Set<string>();
   readonly broken = new Set<string>();
-  /** What was done, in order. */
+  /** The actions, in order. */
   done: string[] = [];
   news: ResourceEvent[] = [];
   kept: readonly KeptGroup[] = [];
   lease: 'nothing' | 'down' | 'something' = 'nothing';
-  /** By its policy. */
+  /** Services that the policy forbids. */
   readonly forbidden = new Set<string>();
   readonly unfit = new Set<string>();
   gone = 0;
@@ -61,7 +61,7 @@ class Node {
     });
   }
 
-  /** The agent ends and another one starts, with what is on disk. */
+  /** Restarts the agent from the state on disk. */
   async restart(config?: readonly NodeGroup[], revision = 1): Promise<void> {
     this.everywhere.dispose();
     this.done = [];
@@ -150,8 +150,8 @@ async function running(...resources: ResourceDeclaration[]): Promise<Node> {
   return node;
 }
 
-describe('an agent that starts', () => {
-  it('leaves what runs as it is, and starts the rest', async () => {
+describe('a starting agent', () => {
+  it('adopts running resources and starts the others', async () => {
     const node = new Node();
     node.running.add('haproxy');
     await node.apply([web(service('haproxy'), service('exporter'))], 1);
@@ -161,7 +161,7 @@ describe('an agent that starts', () => {
     equal(node.report(), 'running by 1');
   });
 
-  it('after another one touches nothing, and after a reboot without a coordinator starts everything', async () => {
+  it('touches nothing after a restart, and starts everything after a reboot without a coordinator', async () => {
     const node = await running(service('haproxy'));
     await node.restart();
     deepEqual([node.done, node.report()], [[], 'running by 1']);
@@ -170,7 +170,7 @@ describe('an agent that starts', () => {
     deepEqual([node.done, node.report()], [['start haproxy'], 'running by 1']);
   });
 
-  it('leaves stopped what was stopped, also where systemd has started it at boot', async () => {
+  it('keeps a stopped group stopped, even if systemd started it at boot', async () => {
     const node = await running(service('haproxy'));
     await node.order({ order: 'stop' });
     deepEqual([node.done, node.report()], [['stop haproxy'], 'stopped by 1']);
@@ -181,16 +181,17 @@ describe('an agent that starts', () => {
     deepEqual([node.done.at(-1), node.report()], ['start haproxy', 'running by 1']);
   });
 
-  it('and whatever starts what is to be down stops it again, and says so', async () => {
+  it('stops and reports a resource that is started externally while its group is to be down', async () => {
     const node = await running(service('haproxy'));
     await node.order({ order: 'stop' });
     node.running.add('haproxy');
     await node.clock.pass(600_000);
     deepEqual([node.done, node.report()], [['stop haproxy', 'stop haproxy'], 'stopped by 1']);
-    match(node.news.at(-1)?.detail ?? '', /^runs here, where the group is to be down, started by something other/);
+    equal(node.news.at(-1)?.kind, 'resource.stopped-without-lease');
+    match(node.news.at(-1)?.detail ?? '', /^runs here although the group should be down, started by something other/);
   });
 
-  it('knows that what runs is by an earlier document', async () => {
+  it('remembers that the group runs under an earlier document', async () => {
     const node = await running(service('haproxy'));
     await node.apply([web(service('nginx'))], 2);
     await node.restart([web(service('nginx'))], 2);
@@ -201,7 +202,7 @@ describe('an agent that starts', () => {
 });
 
 describe('a new document', () => {
-  it('waits for the turn of the node where it would stop something', async () => {
+  it('waits for the rollout slot if it would stop a resource', async () => {
     const node = await running(service('haproxy'));
     await node.apply([web(service('nginx'))], 2);
     deepEqual([node.done, node.report()], [[], 'running by 1, waits']);
@@ -209,7 +210,7 @@ describe('a new document', () => {
     deepEqual([node.done, node.report()], [['stop haproxy', 'start nginx'], 'running by 2']);
   });
 
-  it('is in force at once where it adds something, or changes a policy', async () => {
+  it('applies at once if it adds a resource or changes a policy', async () => {
     const node = await running(service('haproxy'));
     await node.apply([web(service('haproxy', { failureCount: 9 }))], 2);
     deepEqual([node.done, node.report()], [[], 'running by 2']);
@@ -217,7 +218,7 @@ describe('a new document', () => {
     deepEqual([node.done, node.report()], [['start exporter'], 'running by 3']);
   });
 
-  it('is in force at once where the group is down, and may mend it', async () => {
+  it('applies at once if the group is down, and may fix it', async () => {
     const node = await running(service('haproxy', { onFail: 'move' }));
     node.broken.add('haproxy');
     node.running.clear();
@@ -239,10 +240,10 @@ describe('a new document', () => {
   });
 });
 
-describe('what this machine cannot start any more, as a unit that was masked or removed', () => {
+describe('a resource that can no longer start, such as a masked or removed unit', () => {
   const both = [service('haproxy'), service('exporter')];
 
-  it('takes nothing down that runs, by whatever document comes', async () => {
+  it('stops no running resource, whichever document follows', async () => {
     const node = await running(...both);
     node.unfit.add('exporter');
     await node.apply([web(...both)], 2);
@@ -251,10 +252,14 @@ describe('what this machine cannot start any more, as a unit that was masked or 
     deepEqual([node.done, node.report()], [[], 'running by 1']);
     node.running.delete('haproxy');
     await node.clock.pass(30_000);
-    deepEqual(node.done, ['stop exporter', 'stop haproxy', 'start haproxy', 'start exporter'], 'it is looked after');
+    deepEqual(
+      node.done,
+      ['stop exporter', 'stop haproxy', 'start haproxy', 'start exporter'],
+      'the group is still managed',
+    );
   });
 
-  it('is left as it is by an agent that starts, until it is mended', async () => {
+  it('makes a starting agent leave the group alone until it is fixed', async () => {
     const node = await running(...both);
     node.unfit.add('exporter');
     await node.restart([web(...both)]);
@@ -270,8 +275,8 @@ describe('what this machine cannot start any more, as a unit that was masked or 
   });
 });
 
-describe('a restart by order', () => {
-  it('waits for the turn, and is told once it is done', async () => {
+describe('an ordered restart', () => {
+  it('waits for the rollout slot, and is reported when done', async () => {
     const node = await running(service('haproxy'));
     await node.order({ restart: { count: 1 } });
     deepEqual([node.done, node.report()], [[], 'running by 1, waits']);
@@ -282,7 +287,7 @@ describe('a restart by order', () => {
     deepEqual([node.done, node.report()], [[], 'running by 1, restarted 1']);
   });
 
-  it('from before the group came to this node does not concern it', async () => {
+  it('is ignored if it predates the group’s arrival on this node', async () => {
     const node = new Node();
     await node.apply([web(service('haproxy'))], 1);
     await node.begin();
@@ -292,7 +297,7 @@ describe('a restart by order', () => {
 });
 
 describe('a group that has failed here', () => {
-  it('is tried again with a growing pause, since no other node takes it over', async () => {
+  it('is retried with backoff, since no other node takes it over', async () => {
     const node = await running(service('haproxy', { onFail: 'move' }));
     node.broken.add('haproxy');
     node.running.clear();
@@ -307,7 +312,7 @@ describe('a group that has failed here', () => {
     equal(node.report(), 'running by 1');
   });
 
-  it('with `onFail: stop` waits for a person', async () => {
+  it('with `onFail: stop` waits for a cleanup', async () => {
     const node = await running(service('haproxy', { onFail: 'stop' }));
     node.running.clear();
     await node.clock.pass(24 * 3_600_000);
@@ -327,7 +332,7 @@ describe('a group that has failed here', () => {
     equal(node.report(), 'running by 1');
   });
 
-  it('and is started by somebody else is taken up', async () => {
+  it('is adopted if it is started externally', async () => {
     const node = await running(service('haproxy', { onFail: 'stop' }));
     node.running.clear();
     await node.clock.pass(20_000);
@@ -338,12 +343,12 @@ describe('a group that has failed here', () => {
     node.news = [];
     node.running.clear();
     await node.clock.pass(20_000);
-    deepEqual([node.report(), node.news.at(-1)?.kind], ['failed by 1', 'resource.held'], 'that is told again');
+    deepEqual([node.report(), node.news.at(-1)?.kind], ['failed by 1', 'resource.held'], 'the new failure is reported');
   });
 });
 
 describe('a pause', () => {
-  it('leaves everything as it is, a later document too', async () => {
+  it('touches no resource and defers a new document', async () => {
     const node = await running(service('haproxy'));
     await node.order({ order: 'pause' });
     node.running.clear();
@@ -365,7 +370,7 @@ describe('the host goes down, or Holdfast is removed', () => {
     policy: DEFAULT_POLICY,
   };
 
-  it('leaves units to systemd, and starts none of them anew', async () => {
+  it('leaves units to systemd, and restarts none', async () => {
     const node = await running(service('haproxy'));
     node.everywhere.end();
     node.everywhere.stopOwn();
@@ -373,7 +378,7 @@ describe('the host goes down, or Holdfast is removed', () => {
     deepEqual([node.done, node.everywhere.isOwnDown], [[], true]);
   });
 
-  it('stops a group with scripts in order, whatever comes meanwhile, and the next agent starts it again', async () => {
+  it('stops a group with scripts in order, despite new documents, and the next agent starts it again', async () => {
     const node = await running(service('haproxy'), scripts);
     node.everywhere.end();
     deepEqual([node.done, node.everywhere.isOwnDown], [[], false]);
@@ -387,7 +392,7 @@ describe('the host goes down, or Holdfast is removed', () => {
     deepEqual([node.done, node.report()], [['start haproxy', 'start exporter', 'start scripts'], 'running by 2']);
   });
 
-  it('also stops a group that is paused, and one that had just been found', async () => {
+  it('also stops a paused group that has just been adopted', async () => {
     const node = await running(service('haproxy'), scripts);
     await node.order({ order: 'pause' });
     await node.restart();
@@ -401,7 +406,7 @@ describe('the host goes down, or Holdfast is removed', () => {
 describe('a group that no longer runs everywhere', () => {
   const leased = (...resources: ResourceDeclaration[]): NodeGroup => ({ ...web(...resources), everywhere: false });
 
-  it('is stopped in order before the node may claim it, and the coordinator is told until it knows', async () => {
+  it('is stopped before the node may claim it, and reported as stopped until the coordinator knows', async () => {
     const node = await running(service('haproxy'));
     deepEqual(await node.apply([leased(service('haproxy'))], 2), [], 'it cannot be claimed yet');
     deepEqual([node.done, node.gone, node.report()], [['stop haproxy'], 1, 'stopped by 2']);
@@ -423,7 +428,7 @@ describe('a group that no longer runs everywhere', () => {
     equal(node.report(), 'stopped by 2');
   });
 
-  it('is not run here without a lease while one is being given back', async () => {
+  it('is not run without a lease while its lease is being released', async () => {
     const node = new Node();
     node.lease = 'something';
     await node.apply([web(service('haproxy'))], 1);

@@ -1,6 +1,6 @@
 /**
- * The groups of this node that run everywhere, beside those with a lease. Also how a group comes from one to the other: what runs here without a lease is
- * stopped before the node may claim one, and a lease is given back before the node runs the group without it.
+ * This node's everywhere groups, and the switch between everywhere and leased: a group is stopped before the node may
+ * claim its lease, and the lease is released before the node runs the group without one.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
@@ -15,27 +15,27 @@ import { type Declaration, Member, type MemberOptions, type Orders } from './mem
 
 export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' | 'log' | 'idleLooks' | 'onBroken'> {
   readonly plan: (groups: readonly NodeGroup[]) => Promise<ReadonlyMap<string, GroupPlan>>;
-  /** What of the group is here with a lease, or was and is being stopped. */
+  /** The state of the leased group with this name, including a group that is still stopping. */
   readonly underLease: (group: string) => 'nothing' | 'down' | 'something';
   readonly ownership: (group: string) => Ownership;
   readonly onNews: (group: string, news: ResourceEvent) => void;
   readonly onChange: (group: string) => void;
-  /** Nothing of the group runs here any more, which the configuration gives a lease or does not name. */
+  /** A group that is now leased, or no longer configured, has finished stopping here. */
   readonly onGone: () => void;
   readonly save: (groups: readonly KeptGroup[]) => Promise<void>;
   readonly onStateNotWritable: (error: unknown) => void;
 }
 
-/** A request to the coordinator; the numbers rise. */
+/** A request to the coordinator; the numbers increase. */
 export interface Asked {
   readonly number: number;
   readonly sentMs: number;
 }
 
-/** What is stopped by commands that only the agent knows. */
+/** Resource types whose stop commands only the agent knows. */
 const OWN: readonly ResourceDeclaration['type'][] = ['ocf', 'script'];
 
-/** Before any is heard: the agent has just started, or the group has just come. */
+/** Applies until the first order arrives: the agent has just started, or the group is new. */
 const UNHEARD: Orders = { order: 'run', turn: false, cleanups: undefined };
 
 export class Everywhere {
@@ -43,9 +43,9 @@ export class Everywhere {
   readonly #members = new Map<string, Member>();
   #orders: ReadonlyMap<string, Orders> = new Map();
   #orderedBy = 0;
-  /** Groups of which nothing is left, until the coordinator knows: with the request that has first said it. */
+  /** Groups that are gone here, until the coordinator knows; each with the request that first reported this. */
   readonly #gone = new Map<string, number | undefined>();
-  /** Of the configuration in force. */
+  /** The revision of the configuration in force. */
   #revision = 0;
   #begun = false;
   #isEnding = false;
@@ -60,7 +60,7 @@ export class Everywhere {
     });
   }
 
-  /** What ran here when the last agent ended, as it was declared then. */
+  /** Restores the groups that the previous agent ran, with their declarations of that time. */
   async restore(kept: readonly KeptGroup[]): Promise<void> {
     if (kept.length === 0) return;
     this.#file.found(kept);
@@ -74,9 +74,9 @@ export class Everywhere {
   }
 
   /**
-   * Puts a configuration in force.
-   * @param revision under which the coordinator knows it.
-   * @returns the plans of groups with a lease, without those of which something runs here without one.
+   * Applies a configuration.
+   * @param revision the number under which the coordinator knows the configuration.
+   * @returns the plans of leased groups, except those that still run here as everywhere groups.
    */
   async follow(
     { groups }: Pick<NodeConfig, 'groups'>,
@@ -102,7 +102,7 @@ export class Everywhere {
     return leased;
   }
 
-  /** One group, by a configuration or after its refusals were reviewed. */
+  /** Applies one group's declaration, from a configuration or after a review of its refusals. */
   async take(declaration: Declaration): Promise<void> {
     const { declared, plan } = declaration;
     const member = this.#members.get(declared.name);
@@ -117,12 +117,12 @@ export class Everywhere {
     if (before.get(declared.name)?.isForbidden !== false) member.forbid();
   }
 
-  /** No agent follows this one on this host, or none before the next boot: what it is told to stop for that is not for it to stop. */
+  /** Ignores further orders, such as the stop caused by this shutdown. No agent follows before the next boot. */
   end(): void {
     this.#isEnding = true;
   }
 
-  /** After `end`: stops in order the groups of which nobody but this agent can stop everything. The others are systemd's. */
+  /** After `end`: gracefully stops the groups that only this agent can stop completely. systemd stops the others. */
   stopOwn(): void {
     for (const member of this.#own) member.end();
   }
@@ -135,13 +135,13 @@ export class Everywhere {
     return this.all().filter(({ inForce }) => inForce.resources.some(({ type }) => OWN.includes(type)));
   }
 
-  /** From now on groups are started, stopped and mended. */
+  /** From now on groups are started, stopped and repaired. */
   begin(): void {
     this.#begun = true;
     for (const member of this.#members.values()) member.begin();
   }
 
-  /** The coordinator's answer to this request; one that was overtaken says nothing. */
+  /** Applies the orders in the coordinator's reply to a request. A stale reply is ignored. */
   heard(orders: readonly EverywhereOrder[], { number, sentMs }: Asked): void {
     if (number < this.#orderedBy || this.#isEnding) return;
     this.#orderedBy = number;
@@ -152,7 +152,7 @@ export class Everywhere {
     void this.#file.save();
   }
 
-  /** The coordinator waits for the word that nothing of the group runs here: nothing may. */
+  /** True if the coordinator awaits confirmation that the group is down here, so that no orphan is tolerated. */
   mustBeDown(group: string): boolean {
     return this.#orders.get(group)?.order === 'stop';
   }
@@ -165,7 +165,7 @@ export class Everywhere {
     return this.#members.get(group);
   }
 
-  /** As they run here, which may be by an earlier configuration than the newest. */
+  /** The declarations in force here, which may be older than the newest configuration. */
   get inForce(): NodeGroup[] {
     return this.all().map((member) => member.inForce);
   }
@@ -174,17 +174,17 @@ export class Everywhere {
     return [...this.#members.values()];
   }
 
-  /** Nothing of it is left here, and no report has said so. */
+  /** True if the group is gone here and this has not been reported yet. */
   mustTellGone(group: string): boolean {
     return this.#gone.has(group) && this.#gone.get(group) === undefined;
   }
 
-  /** @param request the number of the one that will bear them. */
+  /** @param request the number of the request that will carry the reports. */
   reports(request: number): GroupReport[] {
     for (const [name, { order }] of this.#orders)
       if (order === 'stop' && !this.#members.has(name) && !this.#gone.has(name) && this.#revision > 0)
         if (this.#options.underLease(name) !== 'something') this.#gone.set(name, undefined);
-    // with a lease of it here the coordinator has known
+    // a lease here shows that the coordinator already knows
     for (const name of this.#gone.keys()) if (this.#options.underLease(name) === 'something') this.#gone.delete(name);
     const gone = [...this.#gone].map(([group, toldBy = request]): GroupReport => {
       this.#gone.set(group, toldBy);
@@ -193,7 +193,7 @@ export class Everywhere {
     return [...this.all().flatMap((member) => member.report() ?? []), ...gone];
   }
 
-  /** Everything goes on. */
+  /** Leaves all resources running. */
   dispose(): void {
     for (const member of this.#members.values()) member.dispose();
   }

@@ -1,6 +1,6 @@
 /**
- * One group of this node that runs everywhere. Its resources are run as those of any other group, without a lease and without a guard: nothing takes it
- * away but an order, and an agent that starts finds it running and leaves it so.
+ * One everywhere group on this node. Its resources run like those of any other group, but without a lease or a guard:
+ * only an order takes the group away, and a starting agent adopts it as it runs.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { formatDuration } from '../../../schemas/duration.ts';
@@ -15,12 +15,12 @@ import type { GroupPlan } from '../plan.ts';
 import type { GiveUp, ResourceEvent } from '../runner/runner.ts';
 import { next, type Step } from './next.ts';
 
-/** An obstacle may pass at any time. */
+/** The retry delay after a blocker, which may clear at any time. */
 const OBSTACLE_MS = 10_000;
-/** Of what is tried again as a whole, among the keys of its resources. */
+/** Stands for the whole group among the keys of resources to retry. */
 const WHOLE = '';
 
-/** What the guard takes away is what only one node may have. */
+/** The guard protects only exclusive resources, and an everywhere group has none. */
 const NO_GUARD: GroupOptions['guard'] = { hold: async () => undefined, unhold: async () => undefined };
 
 export interface Declaration {
@@ -30,7 +30,7 @@ export interface Declaration {
 }
 
 export type Orders = Pick<EverywhereOrder, 'order' | 'turn' | 'restart'> & {
-  /** Undefined: not heard since the agent started. */
+  /** Undefined: not received since the agent started. */
   readonly cleanups: number | undefined;
 };
 
@@ -40,14 +40,14 @@ export interface MemberOptions
     'clock' | 'run' | 'log' | 'idleLooks' | 'inherit' | 'isElsewhere' | 'record' | 'onBroken'
   > {
   readonly onNews: (news: ResourceEvent) => void;
-  /** What `report` or `kept` say may have changed. */
+  /** `report` or `kept` may have changed. */
   readonly onChange: () => void;
-  /** Nothing is left of what this node is not to run any more. */
+  /** The group was removed from this node and has finished stopping. */
   readonly onGone: () => void;
 }
 
 interface Failure extends Pick<GiveUp, 'resource' | 'reason'> {
-  /** In a row. */
+  /** Consecutive failures. */
   readonly count: number;
   readonly untilMs: number;
 }
@@ -59,17 +59,17 @@ export class Member {
   #inForce: NodeGroup;
   #later: Declaration | undefined;
   #orders: Orders;
-  /** The node is not to run it any more, must not by its policy, or could not start all of it: for that nothing is stopped, as no other node takes it over. */
+  /** refused: forbidden by policy. unfit: cannot start fully; not stopped, as no node takes over. leaves: removed. */
   #away: 'no' | 'refused' | 'unfit' | 'leaves' = 'no';
-  /** It was unfit when this agent began: by an incomplete plan it is only looked at. */
+  /** The group was unfit when this agent started. With an incomplete plan it is only probed. */
   #isIncomplete: boolean;
   #begun = false;
-  /** It is stopped for good by this agent, which is what the next one does not take for an order. */
+  /** The group is stopping for shutdown. The next agent must not mistake this for a stop order. */
   #ends = false;
   #seen = false;
   #isKnown = false;
   #startedMs = 0;
-  /** The last restart that is done; undefined: what was ordered before the group came here is not known yet. */
+  /** The count of the last completed restart. Undefined until the count from before the group's arrival is known. */
   #restarts: number | undefined;
   #failure: Failure | undefined;
   #waits = false;
@@ -77,14 +77,14 @@ export class Member {
   #isDue = false;
   #ended = false;
 
-  /** @param first what it runs by; of an earlier life of the agent, where `kept` is from that. */
+  /** @param first the declaration in force; with `kept`, that of the previous agent. */
   constructor(options: MemberOptions, first: Declaration, orders: Orders, kept?: KeptGroup) {
     const { declared, plan, revision } = first;
     this.#options = options;
     this.#clock = options.clock;
     this.#inForce = declared;
     this.#orders = orders;
-    // what was ordered before it came here does not concern it
+    // restarts ordered before the group came to this node do not apply
     this.#restarts = kept === undefined ? orders.restart?.count : (kept.restarts ?? 0);
     if (kept?.failed !== undefined) this.#failure = { ...kept.failed, count: 1, untilMs: Number.POSITIVE_INFINITY };
     this.#away = awayBy(plan);
@@ -95,7 +95,7 @@ export class Member {
         name: declared.name,
         guard: NO_GUARD,
         everywhere: true,
-        // what something else starts while it is down here is taken up
+        // a resource that is started outside Holdfast while the group is down is adopted
         tolerance: 'unowned',
         onDown: (failure) => this.#onDown(failure),
         onStuck: () => this.#group.down('forced'),
@@ -109,46 +109,46 @@ export class Member {
     );
   }
 
-  /** From now on it acts. */
+  /** No resource is touched before this call. */
   begin(): void {
     this.#begun = true;
     this.#soon();
   }
 
-  /** By a later configuration, or another policy. */
+  /** Accepts the declaration that results from a new configuration or policy. */
   declare(later: Declaration): void {
     this.#away = 'no';
     const isSame = isDeepStrictEqual(later.declared.resources, this.#inForce.resources);
     if (later.plan.refusals.length === 0) this.#later = later;
     else {
-      // what it runs by is no worse for a later declaration that this node cannot run
+      // a new declaration that this node cannot run leaves the current one in force
       this.#later = undefined;
       if (isSame) this.#away = awayBy(later.plan);
     }
     this.#soon();
   }
 
-  /** What it runs by is forbidden here by now. */
+  /** The policy now forbids the declaration in force. */
   forbid(): void {
     this.#away = 'refused';
     this.#soon();
   }
 
-  /** This node is not to run it any more. */
+  /** The group is no longer configured to run everywhere on this node. */
   leave(): void {
     this.#away = 'leaves';
     this.#later = undefined;
     this.#soon();
   }
 
-  /** Stops it for the end of the host, or of Holdfast on it: the next agent starts it again. */
+  /** Stops the group because the host or Holdfast shuts down. The next agent starts it again. */
   end(): void {
     if (this.#ends) return;
     this.#ends = true;
     this.#soon();
   }
 
-  /** @param askedMs when the request left whose answer says so. */
+  /** @param askedMs the send time of the request whose reply carries the orders. */
   obey(orders: Orders, askedMs: number): void {
     const before = this.#orders;
     this.#orders = orders;
@@ -172,7 +172,7 @@ export class Member {
     return this.#group;
   }
 
-  /** For an agent that follows this one. */
+  /** The state to save for the next agent. */
   get kept(): KeptGroup {
     const { order } = this.#orders;
     const restarts = this.#restarts === undefined ? {} : { restarts: this.#restarts };
@@ -187,7 +187,7 @@ export class Member {
     return { group, revision: this.#group.report().revision ?? 0, order, ...restarts, ...failed };
   }
 
-  /** Undefined: this agent has not looked at all of it yet, and what the last one has told still counts. */
+  /** Undefined until this agent has probed every resource; the previous agent's report stands meanwhile. */
   report(): GroupReport | undefined {
     const { restarts: _of, ...report } = this.#group.report();
     if (this.#isIncomplete && report.resources.length < this.#inForce.resources.length) return undefined;
@@ -202,7 +202,7 @@ export class Member {
     };
   }
 
-  /** What is tried again later, by itself or when its files are mended. */
+  /** The pending retries, each due after its backoff or when files change. */
   get waiting(): readonly Waiting[] {
     const { waiting } = this.#group;
     return this.#failure === undefined || !this.#rests || this.#staysDown
@@ -216,14 +216,14 @@ export class Member {
     this.#soon();
   }
 
-  /** Leaves everything as it is. */
+  /** Leaves the resources as they are. */
   dispose(): void {
     this.#ended = true;
     this.#clock.clear(this.#timer);
     this.#group.dispose();
   }
 
-  /** Until a person has cleaned up. */
+  /** True if the group stays down until a cleanup. */
   get #staysDown(): boolean {
     return this.#failure?.untilMs === Number.POSITIVE_INFINITY;
   }
@@ -232,7 +232,7 @@ export class Member {
     return this.#failure !== undefined && this.#clock.bootMs() < this.#failure.untilMs;
   }
 
-  /** After what is under way now: a group must not be told anything in the middle of telling. */
+  /** Defers the next step: the group must not be re-entered from its own callback. */
   #soon(): void {
     if (this.#isDue || !this.#begun) return;
     this.#isDue = true;
@@ -251,7 +251,7 @@ export class Member {
     const mayRun = order !== 'stop' || (this.#away === 'unfit' && this.#orders.order !== 'stop' && !this.#ends);
     group.tolerate(mayRun ? 'unowned' : undefined);
     if (!this.#seen && this.#failure !== undefined && this.#staysDown && order === 'run') {
-      // that an earlier agent has said; if it runs by now, it is taken up below
+      // restore the previous agent's failure; if the group runs by now, it is adopted below
       this.#seen = true;
       const { resource, reason } = this.#failure;
       group.giveUp({ resource, reason, severity: 'soft' });
@@ -264,7 +264,7 @@ export class Member {
       isLeftAlone: group.isLeftAlone,
       later: this.#later === undefined ? 'nothing' : group.changeBy(this.#later.plan.planned),
       mustRestart: restart !== undefined && restart.count > (this.#restarts ?? 0),
-      // what something else has started is taken up at once
+      // a resource started outside Holdfast is adopted at once
       rests: this.#rests && group.strays.length === 0,
     });
     for (const step of steps) this.#carryOut(step);
@@ -275,7 +275,7 @@ export class Member {
     }
   }
 
-  /** What it is to do now: by the last order, as far as this node may and can. */
+  /** The last order, limited to what this node may and can do. */
   get #order(): Orders['order'] {
     const order = this.#ends ? 'stop' : this.#orders.order;
     if (this.#away === 'no' || order === 'stop') return order;
@@ -290,7 +290,7 @@ export class Member {
       case 'take-up': {
         if (this.#later === undefined) return;
         const { declared, plan, revision } = this.#later;
-        // it may be mended by that
+        // the new resources may fix the failure
         if (!isDeepStrictEqual(declared.resources, this.#inForce.resources)) this.#failure = undefined;
         this.#inForce = declared;
         this.#later = undefined;
@@ -300,13 +300,13 @@ export class Member {
       }
       case 'start':
         this.#seen = true;
-        // somebody has started it
+        // the group was started outside Holdfast
         if (this.#staysDown) this.#failure = undefined;
         this.#startedMs = this.#clock.bootMs();
         this.#group.up(0, this.#order === 'pause');
         return;
       case 'stop':
-        // in order, as what runs by right
+        // adopt the group first, so that it stops gracefully and not as an orphan
         if (!this.#seen) this.#group.up(0, true);
         this.#seen = true;
         this.#group.down('graceful');
@@ -322,7 +322,7 @@ export class Member {
     }
   }
 
-  /** @returns whether one that was ordered is done since it was last asked. */
+  /** @returns whether an ordered restart has completed since the last call. */
   #noteRestart(): boolean {
     const { restarts = 0 } = this.#group.report();
     if (restarts <= (this.#restarts ?? 0)) return false;
@@ -330,7 +330,7 @@ export class Member {
     return true;
   }
 
-  /** Nobody else takes it over, so it is tried here again, with a growing pause. */
+  /** No other node takes over a failed group, so it is retried here with backoff. */
   #onDown(failure: GiveUp | undefined): void {
     if (failure === undefined || this.#staysDown) return;
     const { resource, reason, verdict, obstacle } = failure;
@@ -341,7 +341,7 @@ export class Member {
     this.#failure = { resource, reason, count, untilMs: nowMs + waitMs };
     this.#clock.clear(this.#timer);
     if (verdict === 'stop') {
-      const detail = `the group stays down on this node (onFail: stop); when it is mended: holdfast group cleanup ${this.#inForce.label ?? this.#inForce.name}`;
+      const detail = `the group stays down on this node (onFail: stop); after fixing the cause, run: holdfast group cleanup ${this.#inForce.label ?? this.#inForce.name}`;
       this.#options.onNews({ kind: 'resource.held', severity: 'error', resource, detail });
       return;
     }

@@ -1,22 +1,22 @@
 /**
- * What a node does next with a group that runs everywhere. It has no lease: what may happen follows from the last order, and from whether it is this node's
- * turn to take down what runs. Pure.
+ * Decides a node's next steps for an everywhere group. There is no lease: the steps follow from the last order, and
+ * from whether this node has the rollout slot that lets it stop running resources. Pure.
  */
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 
 export interface Standing {
-  /** By the last order; `stop` also where the node is not to run it any more, or its policy forbids it. */
+  /** The last order; also `stop` if the group was removed from the node or its policy forbids the group. */
   readonly order: EverywhereOrder['order'];
   readonly turn: boolean;
-  /** unseen: nobody has looked yet. up: it runs, starts or is mended. ending: it is being stopped. */
+  /** unseen: not probed yet. up: running, starting or being repaired. ending: stopping. */
   readonly is: 'unseen' | 'up' | 'ending' | 'down';
-  /** The runner only looks at it. */
+  /** The runner only probes the group. */
   readonly isLeftAlone: boolean;
-  /** It was declared anew. same: with the same resources. stops: to take that up would stop something that works. */
+  /** The pending declaration. same: it has the same resources. stops: applying it would stop a running resource. */
   readonly later: 'nothing' | 'same' | 'goes-on' | 'stops';
   /** A restart was ordered, and has not begun. */
   readonly mustRestart: boolean;
-  /** It has failed, and the pause before the next try is not over. */
+  /** The group has failed, and its backoff has not expired. */
   readonly rests: boolean;
 }
 
@@ -24,7 +24,7 @@ export type Step = 'take-up' | 'start' | 'stop' | 'restart' | 'is-fresh';
 
 export interface Next {
   readonly steps: readonly Step[];
-  /** It needs the turn for what is to be done. */
+  /** The remaining steps need the rollout slot. */
   readonly waits: boolean;
 }
 
@@ -34,12 +34,12 @@ export function next(standing: Standing): Next {
     case 'ending':
       return now();
     case 'unseen':
-      // what runs goes on by the declaration that it was started by
+      // running resources continue under the declaration that started them
       return now(order === 'stop' ? 'stop' : 'start');
     case 'down': {
       const taken: readonly Step[] = later === 'nothing' ? [] : ['take-up'];
       if (order === 'stop') return now(...taken);
-      // whatever starts now is new in every way
+      // a fresh start counts as the ordered restart
       const fresh: readonly Step[] = mustRestart ? ['is-fresh'] : [];
       return rests && taken.length === 0 ? now(...fresh) : now(...taken, ...fresh, 'start');
     }

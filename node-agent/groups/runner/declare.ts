@@ -4,8 +4,8 @@ import { isStopped, newResource, type RunOutcome, type RunResource, type RunStat
 import { stopFrom } from './stop.ts';
 
 /**
- * Puts a new declaration in force. Resources that it does not change go on. What it leaves out, and what needs other resources than before, is stopped under the old
- * declaration first; an unmanaged group waits with that.
+ * Applies a new declaration. Unchanged resources keep running. Removed resources, and those whose dependencies change,
+ * are first stopped under the old declaration; an unmanaged group defers this.
  */
 export function adoptDeclaration(state: RunState, nowMs: number): RunOutcome & { readonly done: boolean } {
   const { next, leaving } = state;
@@ -20,7 +20,7 @@ export function adoptDeclaration(state: RunState, nowMs: number): RunOutcome & {
     if (state.want !== 'up') return { state, effects: [], done: true };
     return { ...stopFrom(state, 0, nowMs, ({ key }) => down.has(key)), done: false };
   }
-  // a stop for an older declaration that this one revokes: wait for it, so that nothing after it is stopped as well
+  // wait for a stop that a superseded declaration began, so that later resources are not stopped as well
   if (state.want === 'up' && !off && staying.some(({ state: is }) => is.is === 'stopping' && !is.failed))
     return { state, effects: [], done: false };
   const old = new Map(staying.filter(({ key }) => !down.has(key)).map((resource) => [resource.key, resource]));
@@ -35,7 +35,7 @@ export function adoptDeclaration(state: RunState, nowMs: number): RunOutcome & {
   };
 }
 
-/** Resources that are leaving keep their places in the order of stopping. */
+/** Leaving resources keep their places in the stop order. */
 function withLeaving(declared: readonly RunResource[], { resources, leaving }: RunState): RunResource[] {
   const all = [...declared];
   resources.forEach((resource, index) => {

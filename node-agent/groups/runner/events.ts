@@ -12,7 +12,7 @@ export interface Failure {
 
 /** Characters of a reason, in an event and in a release. */
 export const MAX_REASON = 1_900;
-/** Characters of what was printed, in an event. */
+/** Characters of a program's output, in an event. */
 const MAX_OUTPUT = 1_000;
 
 export const resourceEvent = (
@@ -24,9 +24,9 @@ export const resourceEvent = (
 
 /** The beginning of an event about an orphan. */
 export const orphanText = (everywhere: boolean) =>
-  everywhere ? 'runs here, where the group is to be down' : 'runs here without a lease';
+  everywhere ? 'runs here although the group should be down' : 'runs here without a lease';
 
-export const recovered = (id: string) => resourceEvent('resource.recovered', 'info', id, 'is well again');
+export const recovered = (id: string) => resourceEvent('resource.recovered', 'info', id, 'is healthy again');
 
 export function tellFailure(resource: RunResource, failure: Failure): RunEffect[] {
   return resource.isReported ? [] : [resourceEvent('resource.failed', 'error', resource.id, fullReason(failure))];

@@ -17,7 +17,7 @@ describe('fall and rise', () => {
     deepEqual(monitored(track, bad), ['resource.failed web', 'resource.restarting web', 'stop log']);
   });
 
-  test('a good monitor in between begins the count anew', () => {
+  test('a successful monitor resets the count', () => {
     const track = up({ fall: 2 });
     for (let round = 0; round < 5; round++) {
       deepEqual(monitored(track, bad), []);
@@ -27,7 +27,7 @@ describe('fall and rise', () => {
     }
   });
 
-  test('with `rise`, only so many good ones in a row do', () => {
+  test('with `rise`, only that many consecutive successes reset the count', () => {
     const track = up({ fall: 3, rise: 2 });
     monitored(track, bad);
     monitored(track, well);
@@ -48,7 +48,7 @@ describe('fall and rise', () => {
     ['has stopped', gone],
     ['has ended', ended],
   ] as const)
-    test(`what ${what} does not wait for \`fall\`: nothing is left to look at`, () => {
+    test(`a resource that ${what} does not wait for \`fall\`: nothing is left to probe`, () => {
       const track = up({ fall: 20 });
       track.apply({ type: 'changed', key: 'web', what: 'gone' });
       deepEqual(track.probed('web', probe).slice(0, 2), ['resource.failed web', 'resource.restarting web']);
@@ -61,7 +61,7 @@ describe('fall and rise', () => {
     deepEqual(track.started('web', soft), ['resource.failed web', 'resource.restarting web', 'stop web']);
   });
 
-  test('what is below `fall` still tells of its own end', () => {
+  test('a resource below `fall` fails at once when it exits', () => {
     const track = up({ fall: 3 });
     monitored(track, bad);
     deepEqual(track.apply({ type: 'changed', key: 'web', what: 'gone' }), ['probe web']);
@@ -69,7 +69,7 @@ describe('fall and rise', () => {
   });
 });
 
-describe('what follows a failure', () => {
+describe('failure handling', () => {
   const table: [OnFail, string[], string][] = [
     ['restart', ['resource.failed web', 'resource.restarting web', 'stop log'], 'starting'],
     ['move', ['resource.failed web', 'stop log'], 'stopping'],
@@ -85,7 +85,7 @@ describe('what follows a failure', () => {
     });
 
   for (const onFail of ['move', 'stop'] as const)
-    test(`${onFail}: the release says so`, () => {
+    test(`${onFail}: the release carries the failure`, () => {
       const track = up({ onFail });
       monitored(track, { ...bad, output: 'log' });
       track.stopAll();
@@ -98,7 +98,7 @@ describe('what follows a failure', () => {
       });
     });
 
-  test('restart: the count and the window are its own', () => {
+  test('restart: each resource has its own failure count and window', () => {
     const track = new Track({ id: 'web', failureCount: 2, failureWindowMs: 60_000 });
     track.discover();
     track.want('up');
@@ -115,7 +115,7 @@ describe('what follows a failure', () => {
     deepEqual(track.stopped('web'), ['down: web soft start: no (failed 2 times within 1m)']);
   });
 
-  test('a new policy is no restart, and counts from the next failure on', () => {
+  test('a new policy causes no restart, and applies from the next failure', () => {
     const track = up({});
     deepEqual(track.declare('ip', { id: 'web', onFail: 'hold' }, 'log'), []);
     equal(track.is('web'), 'running');
@@ -125,7 +125,7 @@ describe('what follows a failure', () => {
 });
 
 describe('a cleanup', () => {
-  test('forgives failures: the count begins anew', () => {
+  test('resets the failure count', () => {
     const track = new Track('a');
     track.discover();
     track.want('up');
@@ -137,7 +137,7 @@ describe('a cleanup', () => {
     }
   });
 
-  test('while a look is under way begins another one, as if for the first time', () => {
+  test('during a monitor repeats the first probe', () => {
     const track = up({ onFail: 'ignore' });
     monitored(track, ended);
     track.now += 10_000;
@@ -147,11 +147,11 @@ describe('a cleanup', () => {
     deepEqual(track.probed('web', gone), ['start web']);
   });
 
-  test('touches nothing that is well', () => {
+  test('touches no healthy resource', () => {
     deepEqual(up({}).cleanup(), []);
   });
 
-  test('of a group that is going down is nothing', () => {
+  test('of a stopping group has no effect', () => {
     const track = up({});
     track.want('down');
     deepEqual(track.cleanup(), []);
@@ -178,21 +178,21 @@ describe('a stop that fails while the group is up', () => {
     equal(track.state.resources[1]?.failuresMs.length, 1);
   });
 
-  test('gives the group up where its policy says so', () => {
+  test('gives up the group with `onFail: move`', () => {
     const track = making({ onFail: 'move' });
     track.stopped('web', soft);
     track.stopped('web', { ok: true }, 'force');
     deepEqual(track.stopped('ip'), ['down: web soft stop: no']);
   });
 
-  test('is left for a person where its policy says hold', () => {
+  test('is left to an operator with `onFail: hold`', () => {
     const track = making({ onFail: 'hold' });
     deepEqual(track.stopped('web', soft), ['resource.failed web', 'resource.held web']);
     equal(track.shown, 'held');
     equal(shownOf(track, 'ip')?.state, 'failed', 'and is not stopped any more');
   });
 
-  test('of what failed itself is not counted twice', () => {
+  test('is not counted again if the resource had already failed', () => {
     const track = up({});
     monitored(track, bad);
     track.stopped('log');
@@ -201,21 +201,21 @@ describe('a stop that fails while the group is up', () => {
   });
 });
 
-describe('an address that is taken away', () => {
+describe('an address that is removed externally', () => {
   const taken = (track: Track) => track.apply({ type: 'changed', key: 'web', what: 'deleted' });
   const back = (track: Track) => track.apply({ type: 'repaired', key: 'web', outcome: { ok: true } });
 
-  test('again and again is a failure in the end', () => {
+  test('too often counts as failed', () => {
     const track = up({ repairable: true });
     for (let n = 0; n < FREE_REPAIRS; n++) {
       deepEqual(taken(track), ['repair web']);
       back(track);
     }
     deepEqual(taken(track), ['resource.failed web', 'resource.restarting web', 'stop log']);
-    match(shownOf(track)?.reason ?? '', /deleted, 11 times within 10m: something else/);
+    match(shownOf(track)?.reason ?? '', /deleted, 11 times within 10m: another program/);
   });
 
-  test('now and then is put back for ever', () => {
+  test('occasionally is always restored', () => {
     const track = up({ repairable: true });
     for (let n = 0; n < 5 * FREE_REPAIRS; n++) {
       equal(taken(track)[0], 'repair web');
@@ -224,13 +224,13 @@ describe('an address that is taken away', () => {
     }
   });
 
-  test('unheard is put back when the monitor finds it, without touching what comes after it', () => {
+  test('without an event is restored by the next monitor, without touching later resources', () => {
     const track = up({ repairable: true });
     deepEqual(monitored(track, gone), ['repair web']);
     deepEqual(back(track), ['resource.repaired web']);
   });
 
-  test('and cannot be put back is left by the policy ignore', () => {
+  test('and cannot be restored is left alone with `onFail: ignore`', () => {
     const track = up({ repairable: true, onFail: 'ignore' });
     taken(track);
     deepEqual(track.apply({ type: 'repaired', key: 'web', outcome: soft }), [

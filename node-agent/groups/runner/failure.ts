@@ -1,4 +1,4 @@
-/** What follows a failure, by the policy of the resource. Pure, as runner.ts. */
+/** Handles a failure according to the resource's policy. Pure, as runner.ts. */
 import { formatDuration } from '../../../schemas/duration.ts';
 import {
   RESTART_BACKOFF_FIRST_MS,
@@ -19,7 +19,7 @@ import {
 } from './state.ts';
 import { asUnmanaged, leaveAlone } from './unmanaged.ts';
 
-/** How many repairs within the window are free. One more is a failure: something else keeps taking the resource away. */
+/** Free repairs within the window. One more is a failure: another program keeps removing the resource. */
 export const FREE_REPAIRS = 10;
 
 export function failed(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
@@ -42,8 +42,8 @@ export function failed(state: RunState, resource: RunResource, failure: Failure,
 }
 
 /**
- * A failure because of an obstacle. A resource that was up waits for the obstacle to pass, for as long as `patienceMs`. After that a restart here is useless, so
- * the group is given up at once, and no failure is counted.
+ * Handles a failure caused by a blocker. A resource that was up waits up to `patienceMs` for the blocker to clear.
+ * After that a local restart is useless, so the group is given up at once, and no failure is counted.
  */
 export function failedByObstacle(
   state: RunState,
@@ -60,7 +60,7 @@ export function failedByObstacle(
   if (resource.state.is !== 'starting' && nowMs < untilMs) {
     const unhealthy: ResourceState = { is: 'unhealthy', why: 'below-fall', checkAtMs: untilMs };
     const waiting = { state: unhealthy, reason: obstacle, blocked: { by: obstacle, sinceMs } };
-    // a repair that an obstacle prevented does not count against the free ones
+    // a repair that a blocker prevented does not count against the free ones
     const repairs = resource.state.is === 'repairing' ? repairsMs.slice(0, -1) : repairsMs;
     return { state: set(state, resource.key, { ...waiting, repairsMs: repairs }), effects: [] };
   }
@@ -102,12 +102,12 @@ function count(state: RunState, resource: RunResource, failure: Failure, nowMs: 
   return { state: { ...next, want: 'down', givenUp, downSent: false }, effects };
 }
 
-/** The group goes on without the resource, which is restarted alone, with a growing pause. */
+/** The group keeps running without the resource, which is restarted alone, with backoff. */
 function tryForEver(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
   const { upSinceMs, policy } = resource;
   const ranWell = upSinceMs !== undefined && nowMs - upSinceMs >= policy.failureWindowMs;
   const known = resource.isReported && resource.reason === failure.reason;
-  const restart = 'the group goes on without it; it is tried again with a growing pause';
+  const restart = 'the group keeps running without it; retrying with backoff';
   return {
     state: set(state, resource.key, {
       state: { is: 'broken' },
@@ -117,7 +117,7 @@ function tryForEver(state: RunState, resource: RunResource, failure: Failure, no
       repairsMs: [],
       isReported: true,
     }),
-    // one event for the same failure again and again
+    // a repeated failure is reported only once
     effects: known
       ? []
       : [
@@ -131,7 +131,7 @@ function hold(before: RunState, resource: RunResource, failure: Failure, nowMs: 
   const { id: name } = resource;
   const held = { resource: name, reason: failure.reason.slice(0, MAX_REASON), sinceMs: nowMs };
   const { state } = leaveAlone({ ...before, held }, resource, 'held', failure, nowMs);
-  const detail = `nothing of ${before.group} is touched any more; when it is mended: holdfast group cleanup ${before.group}`;
+  const detail = `${before.group} is on hold and only monitored; after fixing the cause, run: holdfast group cleanup ${before.group}`;
   return {
     state: asUnmanaged(state, 'held', nowMs),
     effects: [...tellFailure(resource, failure), resourceEvent('resource.held', 'error', name, detail)],
@@ -139,8 +139,8 @@ function hold(before: RunState, resource: RunResource, failure: Failure, nowMs: 
 }
 
 /**
- * A graceful stop under a lease has failed. If the resource was stopped for its own failure, that was counted already; if it was stopped for another resource, its
- * own policy applies now.
+ * A graceful stop under a lease has failed. If the resource was stopped for its own failure, that was counted already;
+ * if it was stopped for another resource, its own policy applies now.
  */
 export function stopFailed(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
   const { onFail, critical } = resource.policy;
@@ -153,7 +153,7 @@ export function within(timesMs: readonly number[], windowMs: number, nowMs: numb
   return timesMs.filter((at) => nowMs - at < windowMs);
 }
 
-/** Pause before a failed resource starts again, ms; 0: none. */
+/** The delay before a failed resource starts again; 0 for none. */
 export function backoffMs({ policy, failuresMs, tries }: RunResource): number {
   return policy.critical
     ? doubled(RESTART_BACKOFF_FIRST_MS, RESTART_BACKOFF_LAST_MS, failuresMs.length)
@@ -164,7 +164,7 @@ function doubled(firstMs: number, lastMs: number, count: number): number {
   return count === 0 ? 0 : Math.min(lastMs, firstMs * 2 ** (count - 1));
 }
 
-/** Whether resources after it may start. An ignored failure holds up no other resource. */
+/** True if later resources may start. An ignored failure blocks no other resource. */
 export function isUp(state: ResourceState): boolean {
   const bearable = (why: LeftAlone | undefined) => why === undefined || why === 'below-fall' || why === 'ignored';
   switch (state.is) {

@@ -32,7 +32,7 @@ test('after a refused result the next tick probes again', () => {
   deepEqual(kinds(run(state, { type: 'tick' }, 1_000)), ['probe']);
 });
 
-test('a stop goes on without the start that it would have brought', () => {
+test('a stop proceeds without the illegal start in the same step', () => {
   const stop = { kind: 'stop', key: 'other', method: 'force', timeoutMs: 1_000 };
   const order = { type: 'want', want: 'down-now', epoch: 1 };
   const outcome = checked(paused, order, { state: starting({ ...paused, want: 'down-now' }), effects: [stop, start] });

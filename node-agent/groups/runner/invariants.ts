@@ -23,7 +23,7 @@ function brokenInvariant(before: RunState, { state, effects }: RunOutcome): Brok
   return effects.some(({ kind }) => kind === 'down') && !allStopped(state) ? 'down-is-verified' : undefined;
 }
 
-/** @returns the outcome, or what is left of it if it breaks an invariant. */
+/** @returns the outcome, or its safe part if it breaks an invariant. */
 export function checked(before: RunState, event: RunEvent, outcome: RunOutcome): RunOutcome {
   const invariant = brokenInvariant(before, outcome);
   if (invariant === undefined) return outcome;
@@ -34,7 +34,7 @@ export function checked(before: RunState, event: RunEvent, outcome: RunOutcome):
   };
 }
 
-/** The action whose result is refused has ended. Its resource is probed again, or a later stop would wait for that result. */
+/** After a refused result the resource is probed again, or a later stop would wait for an action that has ended. */
 function refused(before: RunState, event: RunEvent): RunOutcome {
   const isResult =
     event.type === 'probed' || event.type === 'started' || event.type === 'repaired' || event.type === 'stopped';

@@ -4,21 +4,21 @@ import { RESTART_BACKOFF_FIRST_MS } from '../../../schemas/limits.ts';
 import { bad, ended, gone, monitored, shownOf, soft, up, well } from '../testing/failing.ts';
 import { type Described, Track } from '../testing/track.ts';
 
-describe('what is ignored', () => {
+describe('a resource whose failure is ignored', () => {
   const ignored = (policy: Partial<Described> = {}) => {
     const track = up({ onFail: 'ignore', ...policy });
     monitored(track, ended);
     return track;
   };
 
-  test('is left as it is, looked at again, and told once', () => {
+  test('is left alone, still probed, and reported once', () => {
     const track = ignored();
     equal(shownOf(track)?.state, 'failed');
     for (const probe of [ended, bad, gone]) deepEqual(monitored(track, probe), []);
     equal(track.report().reason, 'web: it does not run any more');
   });
 
-  test('is well again after `rise` good monitors', () => {
+  test('recovers after `rise` successful monitors', () => {
     const track = ignored({ rise: 2 });
     deepEqual(monitored(track, well), []);
     equal(track.shown, 'degraded');
@@ -26,7 +26,7 @@ describe('what is ignored', () => {
     equal(track.shown, 'running');
   });
 
-  test('keeps nothing after it from starting', () => {
+  test('does not block later resources', () => {
     const track = new Track({ id: 'web', onFail: 'ignore' }, 'log');
     track.discover();
     track.want('up');
@@ -36,7 +36,7 @@ describe('what is ignored', () => {
     equal(track.shown, 'degraded');
   });
 
-  test('is stopped with the group, and with what comes before it', () => {
+  test('is stopped and started again when an earlier resource restarts', () => {
     const track = ignored();
     track.apply({ type: 'changed', key: 'ip', what: 'gone' });
     deepEqual(track.probed('ip', gone).slice(-1), ['stop log']);
@@ -64,7 +64,7 @@ describe('a hold', () => {
     return track;
   };
 
-  test('touches nothing of the group: the others are looked at, what fails is told and left', () => {
+  test('touches no resource: all are probed, and further failures are only reported', () => {
     const track = held();
     track.now += 10_000;
     deepEqual(track.tick(), ['probe ip', 'probe web', 'probe log']);
@@ -76,7 +76,7 @@ describe('a hold', () => {
     equal(track.report().reason, 'web: killed');
   });
 
-  test('lasts when its resource is well again, and when the coordinator says `run`', () => {
+  test('outlasts the recovery of its resource, and a `run` order', () => {
     const track = held();
     deepEqual(monitored(track, well), ['resource.recovered web']);
     track.pause();
@@ -84,7 +84,7 @@ describe('a hold', () => {
     equal(track.shown, 'held');
   });
 
-  test('takes up no new declaration, but a new policy', () => {
+  test('defers a change of resources, but applies a new policy', () => {
     const track = held();
     deepEqual(track.declare('ip', { id: 'web', onFail: 'restart' }, 'log'), []);
     equal(track.pending, false);
@@ -93,7 +93,7 @@ describe('a hold', () => {
     deepEqual(track.cleanup(track.now + 1), ['stop log']);
   });
 
-  test('ends by a cleanup: what does not run is started', () => {
+  test('ends with a cleanup, which starts the stopped resources', () => {
     const track = held();
     track.now += 50;
     deepEqual(track.cleanup(), ['probe ip', 'probe web', 'probe log']);
@@ -104,7 +104,7 @@ describe('a hold', () => {
     equal(track.shown, 'running');
   });
 
-  test('that is paused as well, as the coordinator orders once it knows of it, ends with both', () => {
+  test('that the coordinator has also paused ends after both a cleanup and a resume', () => {
     for (const order of ['cleanup first', 'pause first'] as const) {
       const track = held();
       deepEqual(track.pause(), []);
@@ -118,7 +118,7 @@ describe('a hold', () => {
     }
   });
 
-  test('does not end by a cleanup of before it began', () => {
+  test('is not ended by an earlier cleanup', () => {
     const track = held();
     track.cleanup(track.now);
     equal(track.shown, 'held');
@@ -136,14 +136,14 @@ describe('a hold', () => {
     equal(track.shown, 'starting');
   });
 
-  test('that was ended by a stop is in no one’s way: what does not stop is forced', () => {
+  test('that a stop has ended does not prevent a forced stop', () => {
     const track = held();
     deepEqual(track.want('down'), ['stop log']);
     const failed = { ok: false, severity: 'soft', reason: 'refused' } as const;
     deepEqual(track.stopped('log', failed), ['resource.stop-failed log', 'force log']);
   });
 
-  test('lets a start under way end, and no other begin', () => {
+  test('lets a start in flight finish, and begins no other', () => {
     const track = new Track({ id: 'web', onFail: 'hold' }, 'log', 'mail');
     track.discover();
     track.want('up');

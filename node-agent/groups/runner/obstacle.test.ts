@@ -1,4 +1,4 @@
-/** A link that is away: waited for, then given back without a count; what only listens runs on. */
+/** A link that is down: services run on during the grace period, then the group is released with no failure counted. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Outcome, Probe } from '../../resources/index.ts';
@@ -17,13 +17,13 @@ function running(policy: Partial<Described> = {}): Track {
 
 const changed = (track: Track, what: string) => track.apply({ type: 'changed', key: 'vip', what });
 
-/** The link goes, and putting the address back fails. */
+/** The link goes down, and restoring the address fails. */
 function without(track: Track): string[] {
   deepEqual(changed(track, 'link of eth0 is down'), ['repair vip']);
   return track.repaired('vip', noLink, AWAY);
 }
 
-test('a link that is back in time stops nothing, however often it goes', () => {
+test('a link that returns within the grace period stops nothing, however often it flaps', () => {
   const track = running();
   for (let times = 0; times < 8; times++) {
     deepEqual(without(track), []);
@@ -38,7 +38,7 @@ test('a link that is back in time stops nothing, however often it goes', () => {
   equal(track.shown, 'running');
 });
 
-test('one that stays away costs the group, told as an obstacle and not as a count of failures', () => {
+test('a link that stays down releases the group, reported as a blocker and not as a failure', () => {
   const track = running();
   without(track);
   equal(track.due(), track.now + 2_000);
@@ -49,7 +49,7 @@ test('one that stays away costs the group, told as an obstacle and not as a coun
   deepEqual(track.failure, { resource: 'vip', severity: 'soft', reason: AWAY, obstacle: true });
 });
 
-test('without patience it is given back at once, and so is what cannot start', () => {
+test('the group is released at once without a grace period, or if its start is blocked', () => {
   deepEqual(without(running({ patienceMs: 0 })), ['resource.failed vip', 'stop web']);
   const track = new Track({ id: 'vip', patienceMs: 2_000 }, 'web');
   track.discover();
@@ -59,13 +59,13 @@ test('without patience it is given back at once, and so is what cannot start', (
   equal(track.failure?.obstacle, true);
 });
 
-test('what fails with nothing in its way is restarted in place', () => {
+test('a resource that fails without a blocker is restarted in place', () => {
   const track = running();
   changed(track, 'address deleted');
   deepEqual(track.repaired('vip', noLink), ['resource.failed vip', 'resource.restarting vip', 'stop web']);
 });
 
-test('news that come while it is put back are looked at', () => {
+test('an event during a repair causes a probe', () => {
   const track = running();
   changed(track, 'address deleted');
   deepEqual(changed(track, 'link of eth0 is down'), []);

@@ -25,7 +25,7 @@ const paused = () => {
 const shownOf = (track: Track, id: string) => track.report().resources.find((resource) => resource.id === id)?.state;
 
 describe('a pause', () => {
-  test('goes on looking, and leaves what is well as it is', () => {
+  test('keeps probing, and leaves healthy resources alone', () => {
     const track = paused();
     equal(track.shown, 'running');
     track.now += 10_000;
@@ -33,7 +33,7 @@ describe('a pause', () => {
     for (const id of ['a', 'b', 'c']) deepEqual(track.probed(id, well), []);
   });
 
-  test('what dies is told once and reported as failed, the group as degraded; nothing is started, stopped or mended', () => {
+  test('reports a dead resource once, as failed, and the group as degraded, and takes no action', () => {
     const track = paused();
     deepEqual(track.apply({ type: 'changed', key: 'b', what: 'gone' }), ['probe b']);
     deepEqual(track.probed('b', gone), ['resource.failed b']);
@@ -45,13 +45,13 @@ describe('a pause', () => {
     equal(track.report().reason, 'b: it does not run any more');
   });
 
-  test('an address that is deleted is looked at, and not put back', () => {
+  test('a deleted address is probed, but not restored', () => {
     const track = paused();
     deepEqual(track.apply({ type: 'changed', key: 'a', what: 'deleted' }), ['probe a']);
     deepEqual(track.probed('a', gone), ['resource.failed a']);
   });
 
-  test('what a person starts again is well again', () => {
+  test('a resource that an operator starts again recovers', () => {
     const track = paused();
     track.apply({ type: 'changed', key: 'b', what: 'gone' });
     track.probed('b', gone);
@@ -61,7 +61,7 @@ describe('a pause', () => {
     equal(track.shown, 'running');
   });
 
-  test('takes up no new declaration before it has ended', () => {
+  test('defers a new declaration', () => {
     const track = paused();
     deepEqual(track.declare('a', 'x', 'c'), []);
     equal(track.shown, 'running');
@@ -73,7 +73,7 @@ describe('a pause', () => {
     ['a start that fails', () => undefined, (track) => track.started('b', soft), 'failed'],
   ];
   for (const [what, before, outcome, state] of inFlight)
-    test(`${what} when it comes is reported as ${state}, and nothing follows`, () => {
+    test(`${what} during the pause is reported as ${state}, and no action follows`, () => {
       const track = new Track('a', 'b', 'c');
       track.discover();
       track.want('up');
@@ -90,7 +90,7 @@ describe('a pause', () => {
       equal(track.shown, 'degraded');
     });
 
-  test('in the middle of a restart: the stop under way ends, what is broken is looked at, nothing more is stopped', () => {
+  test('during a restart lets the stop in flight finish, and then only probes', () => {
     const track = up();
     track.apply({ type: 'changed', key: 'b', what: 'gone' });
     track.probed('b', gone);
@@ -115,7 +115,7 @@ describe('a pause', () => {
     equal(shownOf(track, 'c'), 'failed');
   });
 
-  test('looks at what is down without flicker', () => {
+  test('probes a stopped resource without changing its reported state', () => {
     const track = new Track('a');
     track.discover();
     track.want('up');
@@ -131,7 +131,7 @@ describe('a pause', () => {
     equal(track.due(), track.now + 5_000, 'sooner than a monitor: somebody is working on it');
   });
 
-  test('below `fall` nothing is told; beyond it the failure is', () => {
+  test('reports a failure only once `fall` is reached', () => {
     const track = new Track({ id: 'a', fall: 2 });
     track.discover();
     track.want('up');
@@ -161,7 +161,7 @@ describe('a pause', () => {
       deepEqual(track.want('up', 2), ['start a'], 'and the next lease begins without it');
     });
 
-  test('asked of a group that is going down is nothing', () => {
+  test('of a stopping group has no effect', () => {
     const track = up();
     track.want('down');
     deepEqual(track.pause(), []);
@@ -170,7 +170,7 @@ describe('a pause', () => {
 });
 
 describe('the end of a pause', () => {
-  test('looks at everything at once, and treats what has failed by its policy', () => {
+  test('probes all resources at once, and handles failures by their policies', () => {
     const track = paused();
     track.apply({ type: 'changed', key: 'b', what: 'gone' });
     track.probed('b', gone);
@@ -186,7 +186,7 @@ describe('the end of a pause', () => {
     deepEqual(track.started('b'), ['resource.recovered b', 'start c']);
   });
 
-  test('puts a deleted address back, and touches nothing else', () => {
+  test('restores a deleted address, and touches nothing else', () => {
     const track = paused();
     track.apply({ type: 'changed', key: 'a', what: 'deleted' });
     track.probed('a', gone);
@@ -199,7 +199,7 @@ describe('the end of a pause', () => {
     equal(track.shown, 'running');
   });
 
-  test('starts what was never started', () => {
+  test('starts the resources that were never started', () => {
     const track = new Track('a', 'b');
     track.discover();
     track.want('up');
@@ -211,14 +211,14 @@ describe('the end of a pause', () => {
   });
 });
 
-describe('a lease that is taken up again', () => {
+describe('a group under an adopted lease', () => {
   const taken = () => {
     const track = new Track('a', 'b');
     track.apply({ type: 'want', want: 'up', epoch: 7, paused: true });
     return track;
   };
 
-  test('is only looked at until the coordinator has said `run`', () => {
+  test('is only probed until the coordinator orders `run`', () => {
     const track = taken();
     deepEqual(track.effects, ['probe a', 'probe b']);
     deepEqual(track.probed('a', well), ['resource.adopted a', 'probe a']);
@@ -230,7 +230,7 @@ describe('a lease that is taken up again', () => {
     deepEqual(track.probed('b', gone), ['start b']);
   });
 
-  test('with everything well is running, and stays so', () => {
+  test('keeps running if all resources are healthy', () => {
     const track = taken();
     for (const id of ['a', 'b']) track.probed(id, well);
     equal(track.shown, 'running');
@@ -239,7 +239,7 @@ describe('a lease that is taken up again', () => {
     equal(track.shown, 'running');
   });
 
-  test('what is found broken is left for the first answer', () => {
+  test('leaves a failed resource alone until the first reply', () => {
     const track = taken();
     deepEqual(track.probed('b', bad), ['resource.failed b']);
     equal(track.is('b'), 'unhealthy');

@@ -1,4 +1,4 @@
-/** What follows from a probe: the first one, each monitor, and one after a change. Pure, as runner.ts. */
+/** Handles probe results: the first probe, monitors, and probes after a change. Pure, as runner.ts. */
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
 import { orphanText, recovered, resourceEvent } from './events.ts';
@@ -17,7 +17,7 @@ import {
 import { forceStray, tolerate, unsureOf } from './stray.ts';
 import { leaveAlone, nextProbeMs } from './unmanaged.ts';
 
-/** Far more than a repair takes, even of dozens at once: a network daemon that restarts may clear a whole interface. */
+/** Ample even for dozens of repairs at once: a restarting network daemon may flush a whole interface. */
 const REPAIR_MS = 5_000;
 
 type Checking = Extract<RunResource['state'], { is: 'checking' }>;
@@ -60,7 +60,9 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
     return start(state, resource, nowMs);
   if (state.want === 'up') {
     const adopted =
-      state.tolerance === 'unowned' ? 'ran here before: taken over as it is' : 'already runs under this lease';
+      state.tolerance === 'unowned'
+        ? 'was already running here: adopted without a restart'
+        : 'already runs under this lease';
     return {
       // a monitor follows at once: from then on an address is announced
       state: set(state, key, {
@@ -72,7 +74,7 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
       effects: [resource.isReported ? recovered(id) : resourceEvent('resource.adopted', 'info', id, adopted)],
     };
   }
-  // the group was given up before this probe: it is stopped gracefully, as everything under a lease
+  // the group was given up before this probe; under a lease the stop is graceful
   if (state.leased) return { state: set(state, key, { state: nextCheck(resource, nowMs) }), effects: [] };
   const detail = `${orphanText(state.everywhere)}: it is being stopped`;
   return {
@@ -140,13 +142,13 @@ export function onChanged(state: RunState, resource: RunResource, what: string, 
   return probe(state, resource, is.is === 'unhealthy' ? { is: 'checking', was: is.why } : { is: 'checking' });
 }
 
-/** Repairs the resource; too many repairs are a failure, because something else keeps taking it away. */
+/** Repairs the resource. Too many repairs are a failure, because another program keeps removing it. */
 function repair(state: RunState, resource: RunResource, what: string, nowMs: number): RunOutcome {
   const { failureWindowMs } = resource.policy;
   const repairsMs = [...within(resource.repairsMs, failureWindowMs, nowMs), nowMs];
   if (repairsMs.length > FREE_REPAIRS) {
     const often = `${repairsMs.length} times within ${formatDuration(failureWindowMs)}`;
-    const reason = `${what}, ${often}: something else on this node takes it away`;
+    const reason = `${what}, ${often}: another program on this node keeps removing it`;
     return failed(state, resource, { severity: 'soft', reason }, nowMs);
   }
   return {

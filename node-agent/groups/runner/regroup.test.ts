@@ -1,4 +1,4 @@
-/** What changes its group on a node while it runs: its old group neither stops it nor starts it again, and its new group stops nothing for it. */
+/** A running resource changes its group: the old group neither stops nor restarts it, and the new one stops nothing. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Probe } from '../../resources/index.ts';
@@ -20,7 +20,7 @@ const leaving = (track: Track, ...ids: string[]) =>
 const idsOf = (track: Track) => track.report().resources.map(({ id }) => id);
 
 describe('a resource that leaves for another group of the node', () => {
-  test('runs on, and so does what comes after it', () => {
+  test('keeps running, as do later resources', () => {
     const track = up('ip', 'web', 'log');
     deepEqual(leaving(track, 'ip', 'log'), []);
     deepEqual(idsOf(track), ['ip', 'web', 'log']);
@@ -40,7 +40,7 @@ describe('a resource that leaves for another group of the node', () => {
     deepEqual(idsOf(track), ['ip']);
   });
 
-  test('is stopped when nobody takes it over', () => {
+  test('is stopped if no group takes it over', () => {
     const track = up('ip', 'web');
     leaving(track, 'ip');
     deepEqual(track.apply({ type: 'leave', keys: new Set() }), ['stop web']);
@@ -48,7 +48,7 @@ describe('a resource that leaves for another group of the node', () => {
     deepEqual(idsOf(track), ['ip']);
   });
 
-  test('is stopped when nobody takes it over while its group is being stopped, which comes to its end', () => {
+  test('is stopped if no group takes it over while its group stops, and that stop completes', () => {
     const track = up('ip', 'web');
     leaving(track, 'ip');
     deepEqual(track.want('down'), ['stop ip']);
@@ -57,7 +57,7 @@ describe('a resource that leaves for another group of the node', () => {
     deepEqual(track.stopped('web'), ['down']);
   });
 
-  test('is not started again once it has failed: that is for its new group', () => {
+  test('is left for its new group to start if it fails', () => {
     const track = up('ip', 'web');
     leaving(track, 'ip');
     track.apply({ type: 'changed', key: 'web', what: 'gone' });
@@ -66,7 +66,7 @@ describe('a resource that leaves for another group of the node', () => {
     deepEqual(idsOf(track), ['ip']);
   });
 
-  test('outlasts an orderly stop of its old group, and no forced one', () => {
+  test('survives a graceful stop of its old group, but not a forced stop', () => {
     const track = up('ip', 'web');
     track.apply({ type: 'leave', keys: WEB });
     deepEqual(track.want('down'), ['stop ip']);
@@ -75,7 +75,7 @@ describe('a resource that leaves for another group of the node', () => {
     deepEqual(track.want('down-now'), ['force web']);
   });
 
-  test('ends the stop of its old group when it was taken over', () => {
+  test('completes the stop of its old group by being taken over', () => {
     const track = up('web');
     track.apply({ type: 'leave', keys: WEB });
     deepEqual(track.want('down'), []);
@@ -98,7 +98,7 @@ test('a resource that another group has taken since its probe is probed again', 
   deepEqual(track.apply({ type: 'elsewhere', key: 'web' }), ['probe web']);
 });
 
-test('a resource that comes from another group is looked at, and nothing stops for it', () => {
+test('a resource that arrives from another group is probed, and causes no stop', () => {
   const track = up('ip', 'log');
   const resources = [declared('ip'), { ...declared('web'), inherited: true as const }, declared('log')];
   deepEqual(track.apply({ type: 'declare', resources }), ['probe web']);
@@ -119,27 +119,27 @@ describe('a group whose starts are deferred', () => {
     deepEqual(track.apply({ type: 'declare', resources }), ['start db']);
   }
 
-  test('goes on while its disk is passed on', () => {
+  test('keeps running while its disk is handed over', () => {
     const track = up('disk', 'db');
     deepEqual(defer(track, DISK), []);
     deepEqual(track.apply({ type: 'passed', key: 'disk' }), []);
     equal(track.shown, 'running');
   });
 
-  test('does not restart what it has stopped for a disk that cannot be passed on', () => {
+  test('does not restart a resource that it stopped for a disk that cannot be handed over', () => {
     const track = up('disk', 'db');
     defer(track);
     assertWaits(track);
   });
 
-  test('nor for one that was not taken over in time', () => {
+  test('does not restart a resource whose disk was not taken over in time', () => {
     const track = up('disk', 'db');
     defer(track, DISK);
     track.apply({ type: 'leave', keys: new Set() });
     assertWaits(track);
   });
 
-  test('nor for one that has failed meanwhile', () => {
+  test('does not restart a resource whose disk has failed meanwhile', () => {
     const track = up('disk', 'db');
     defer(track, DISK);
     track.apply({ type: 'changed', key: 'disk', what: 'gone' });

@@ -13,8 +13,8 @@ import {
 export const MAX_REPORTED_REASON = 500;
 
 /**
- * @param progressOf what a resource says about itself while it starts or stops; empty or undefined: nothing.
- * @param checkOf what is told of its check; a reason of the runner's own goes before that of the check.
+ * @param progressOf a resource's progress text while it starts or stops, if any.
+ * @param checkOf the status of a resource's check. The runner's reason takes precedence over the check's.
  */
 export function groupReport(
   before: RunState,
@@ -40,10 +40,10 @@ export function groupReport(
   };
 }
 
-/** How long a stray may take to stop before it is reported. `unseen`: this agent has not run it, so most likely the guard is already removing it. */
+/** Stop time after which an orphan is reported. `unseen`: not run by this agent; the guard is likely removing it. */
 const LEFTOVER_MS = { seen: 300, unseen: 1_000 } as const;
 
-/** The first stray of a group without a lease; undefined: there is none to report. */
+/** The first orphan to report for a group without a lease, if any. */
 export function leftoverOf(
   { group, want, resources, tolerance, sinceMs }: RunState,
   nowMs: number,
@@ -51,7 +51,7 @@ export function leftoverOf(
   if (want === 'up') return undefined;
   const left = resources.find(({ state: { is }, upSinceMs }) => {
     if (is === 'unknown' || is === 'probing' || is === 'stopped' || is === 'waiting') return false;
-    // this node may become the first owner because of it
+    // this orphan may make the node the group's first owner
     if (is === 'stray' && tolerance !== 'unmanaged') return false;
     return is === 'stuck' || nowMs - sinceMs >= LEFTOVER_MS[upSinceMs === undefined ? 'unseen' : 'seen'];
   });
@@ -67,7 +67,7 @@ function reasonOf({ givenUp, held, resources }: RunState): string | undefined {
   return failed === undefined ? undefined : `${failed.id}: ${failed.reason}`;
 }
 
-/** Reasons may be output of programs. The coordinator refuses a report with a longer one, and the renewals in it. */
+/** A reason may quote program output. A longer one makes the coordinator reject the report and its renewals. */
 function cut(reason: string): string {
   return reason.length <= MAX_REPORTED_REASON ? reason : `${reason.slice(0, MAX_REPORTED_REASON - 1)}…`;
 }
@@ -143,7 +143,7 @@ function upStateOf(state: RunState): GroupReport['state'] {
   return bearable ? 'degraded' : 'starting';
 }
 
-/** Whether its failure is known and nothing is done about it, or nothing yet because a pause has just ended. */
+/** True if the resource has failed and is left alone, or is not handled yet because a pause has just ended. */
 export function isLeftFailed(state: ResourceState): boolean {
   const why = state.is === 'unhealthy' ? state.why : state.is === 'checking' ? state.was : undefined;
   return why === 'ignored' || why === 'paused' || why === 'held';

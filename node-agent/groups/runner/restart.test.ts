@@ -17,7 +17,7 @@ function up(...resources: Resources): Track {
 
 const doneOf = (track: Track) => track.report().restarts;
 
-describe('a restart by order', () => {
+describe('an ordered restart', () => {
   test('stops everything in reverse, starts it again in order, and is done when the group is up', () => {
     const track = up('a', 'b');
     deepEqual(track.restart(), ['stop b']);
@@ -30,7 +30,7 @@ describe('a restart by order', () => {
     equal(doneOf(track), 1);
   });
 
-  test('told again it restarts nothing; a further one does', () => {
+  test('ignores a repeated order, and obeys a new one', () => {
     const track = up('a');
     track.restart();
     deepEqual(track.restart(), []);
@@ -41,7 +41,7 @@ describe('a restart by order', () => {
     equal(doneOf(track), undefined);
   });
 
-  test('of one resource concerns what may need it, and nothing else', () => {
+  test('of one resource also restarts its possible dependents, and no others', () => {
     const track = up('disk', 'db', { id: 'ip', dependence: 'independent' }, 'web');
     deepEqual(track.restart(1, 'db'), ['stop web']);
     deepEqual(track.stopped('web'), ['stop db']);
@@ -52,14 +52,14 @@ describe('a restart by order', () => {
     equal(doneOf(track), 1);
   });
 
-  test('of a resource that nothing needs concerns it alone', () => {
+  test('of a resource without dependents restarts only that resource', () => {
     const track = up({ id: 'ip', dependence: 'independent' }, 'web');
     deepEqual(track.restart(1, 'ip'), ['stop ip']);
     deepEqual(track.stopped('ip'), ['start ip']);
     equal(track.is('web'), 'running');
   });
 
-  test('of a resource that a newer document has taken away is done at once', () => {
+  test('of a resource that a newer document has removed is done at once', () => {
     const track = up('a');
     deepEqual(track.restart(1, 'gone'), []);
     equal(doneOf(track), 1);
@@ -74,7 +74,7 @@ describe('a restart by order', () => {
     deepEqual(track.probed('a', { state: 'running' }), ['stop a']);
   });
 
-  test('counts no failure, and one that fails follows the policy as any start', () => {
+  test('counts no failure, but a failed start follows the usual policy', () => {
     const track = up({ id: 'a', failureCount: 2 });
     track.restart();
     track.stopped('a');
@@ -87,7 +87,7 @@ describe('a restart by order', () => {
     deepEqual(track.stopped('a'), ['down: a soft start: no (failed 2 times within 10m)']);
   });
 
-  test('starts at once what waits for its next try', () => {
+  test('skips the backoff of a failed resource', () => {
     const track = up('a', { id: 'log', critical: false });
     track.apply({ type: 'changed', key: 'log', what: 'gone' });
     track.probed('log', { state: 'stopped' });
@@ -96,7 +96,7 @@ describe('a restart by order', () => {
     deepEqual(track.restart(1, 'log'), ['start log']);
   });
 
-  test('goes on without what cannot be stopped and is not critical', () => {
+  test('skips a non-critical resource that cannot be stopped', () => {
     const track = up('a', { id: 'log', critical: false });
     track.apply({ type: 'changed', key: 'log', what: 'gone' });
     track.probed('log', { state: 'stopped' });
@@ -107,14 +107,14 @@ describe('a restart by order', () => {
     deepEqual(track.stopped('a'), ['start a']);
   });
 
-  test('whose stop fails goes on by force', () => {
+  test('forces a stop that fails', () => {
     const track = up('a');
     track.restart();
     deepEqual(track.stopped('a', soft).at(-1), 'force a');
     deepEqual(track.stopped('a', { ok: true }, 'force'), ['start a']);
   });
 
-  test('gives way to a stop of the group', () => {
+  test('yields to a stop of the group', () => {
     const track = up('a', 'b');
     track.restart();
     track.stopped('b');
@@ -122,7 +122,7 @@ describe('a restart by order', () => {
     deepEqual(track.stopped('a'), ['down']);
   });
 
-  test('waits for the end of a pause, and goes on then', () => {
+  test('continues after a pause', () => {
     const track = up('a', 'b');
     track.restart();
     track.pause();
@@ -135,7 +135,7 @@ describe('a restart by order', () => {
     equal(doneOf(track), 1);
   });
 
-  test('belongs to its lease', () => {
+  test('ends with its lease', () => {
     const track = up('a');
     track.restart();
     track.want('down');

@@ -1,19 +1,19 @@
 /**
- * A restart that a person has ordered: what is meant stops in reverse order, and then everything starts as usual. It is over when the group is up again;
- * what fails on the way follows the policy of its resource. Pure, as runner.ts.
+ * A restart ordered by an operator: the affected resources stop in reverse order, then start as usual. The restart is
+ * done when the group is up again; failures on the way follow each resource's policy. Pure, as runner.ts.
  */
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import { takenDown } from '../../../schemas/wire/restarts.ts';
 import { isStopped, type RunOutcome, type RunResource, type RunState, whyUnmanaged } from './state.ts';
 import { stopFrom } from './stop.ts';
 
-/** The same order, told again, restarts nothing. */
+/** A repeated order restarts nothing. */
 export function onRestart(state: RunState, { count, resource }: Restart, nowMs: number): RunOutcome {
   const isKnown = state.restart !== undefined && state.restart.count >= count;
   if (isKnown || state.want !== 'up') return { state, effects: [] };
   const meant = meantBy(state.resources, resource);
   const restart = { count, down: new Set([...meant, ...(state.restart?.down ?? [])]), isDone: false };
-  // whoever orders a restart does not wait for the pause after a failure
+  // an ordered restart skips the backoff
   const resources = state.resources.map((one) =>
     one.state.is === 'waiting' && meant.has(one.key)
       ? { ...one, state: { is: 'waiting', untilMs: nowMs } as const }
@@ -22,18 +22,18 @@ export function onRestart(state: RunState, { count, resource }: Restart, nowMs: 
   return { state: { ...state, restart, resources }, effects: [] };
 }
 
-/** Keys of the resource with this id and of what may need it; of all without an id. */
+/** Keys of the resource with this id and of its possible dependents; without an id, all keys. */
 function meantBy(resources: readonly RunResource[], id: string | undefined): ReadonlySet<string> {
   if (id === undefined) return new Set(resources.map(({ key }) => key));
   const others = resources.filter((one) => one.id !== id);
   return takenDown(resources, others);
 }
 
-/** Stops what the restart means, a step further. @returns `done`: the rest may go on, and start it again. */
+/** Takes the next step in stopping the affected resources. @returns `done`: starts may proceed. */
 export function takeDown(state: RunState, nowMs: number): RunOutcome & { readonly done: boolean } {
   const { restart, resources } = state;
   if (restart === undefined || restart.down.size === 0) return { state, effects: [], done: true };
-  // nothing is stopped in a pause or a hold; the restart goes on when it is over
+  // a pause or a hold defers the restart
   if (whyUnmanaged(state) !== undefined) return { state, effects: [], done: true };
   const isMeant = (one: RunResource) => restart.down.has(one.key) && !isTriedAlone(one);
   if (resources.every((one) => !isMeant(one) || isStopped(one.state)))
@@ -41,7 +41,7 @@ export function takeDown(state: RunState, nowMs: number): RunOutcome & { readonl
   return { ...stopFrom(state, 0, nowMs, isMeant), done: false };
 }
 
-/** It cannot be stopped, and the group goes on without it. */
+/** True if the resource cannot be stopped, and the group runs without it. */
 const isTriedAlone = ({ state }: RunResource) => state.is === 'stuck' && state.quiet;
 
 /** The restart is done once the group is up. */

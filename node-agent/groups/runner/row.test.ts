@@ -1,4 +1,4 @@
-/** Addresses and whatever else needs nothing of its neighbours: they start and stop together. */
+/** Adjacent independent resources, such as addresses, start and stop together. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { soft } from '../testing/failing.ts';
@@ -11,7 +11,7 @@ const behind = () => {
   return track;
 };
 
-test('neighbours that need nothing of each other start together, after what stands before them', () => {
+test('adjacent independent resources start together, after earlier resources', () => {
   const track = behind();
   deepEqual(track.want('up'), ['start disk']);
   deepEqual(track.started('disk'), ['start v1', 'start v2', 'start v3']);
@@ -20,7 +20,7 @@ test('neighbours that need nothing of each other start together, after what stan
   deepEqual(track.started('v2'), ['start web'], 'it waits for all of them');
 });
 
-test('they stop together, after what stands behind them', () => {
+test('adjacent independent resources stop together, after later resources', () => {
   const track = behind();
   track.want('up');
   track.start('disk', 'v1', 'v2', 'v3', 'web');
@@ -31,7 +31,7 @@ test('they stop together, after what stands behind them', () => {
   deepEqual(track.stopped('v3'), ['stop disk']);
 });
 
-test('one that cannot start leaves its neighbours alone, and is named', () => {
+test('an address that fails to start is restarted without its neighbours', () => {
   const track = behind();
   track.want('up');
   track.started('disk');
@@ -46,7 +46,7 @@ test('one that cannot start leaves its neighbours alone, and is named', () => {
   deepEqual(track.started('v2').at(-1), 'start web');
 });
 
-test('an address behind a service is no neighbour of one before it', () => {
+test('addresses with a service between them do not start together', () => {
   const track = new Track(address('v1'), 'web', address('v2'));
   track.discover();
   deepEqual(track.want('up'), ['start v1']);
@@ -54,7 +54,7 @@ test('an address behind a service is no neighbour of one before it', () => {
   deepEqual(track.started('web'), ['start v2']);
 });
 
-test('addresses behind a promoted instance stop after its demote, and what else stands behind it before', () => {
+test('addresses after a promoted instance stop after the demote, and other later resources before it', () => {
   const track = new Track('disk', { id: 'promote', keepsAddresses: true }, address('v1'), 'web');
   track.discover();
   track.want('up');

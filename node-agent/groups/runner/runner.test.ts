@@ -27,14 +27,14 @@ describe('a start', () => {
     equal(track.shown, 'running');
   });
 
-  test('waits for the resource before it also while that is only being looked at', () => {
+  test('waits for the first probe of the previous resource', () => {
     const track = new Track('a', 'b');
     track.want('up');
     deepEqual(track.probed('b', { state: 'stopped' }), []);
     deepEqual(track.probed('a', { state: 'stopped' }), ['start a']);
   });
 
-  test('is told with how long it took', () => {
+  test('is reported with its duration', () => {
     const track = new Track('a');
     track.discover();
     track.want('up');
@@ -43,7 +43,7 @@ describe('a start', () => {
     equal(track.report().resources[0]?.startMs, 700);
   });
 
-  test('says of itself how it gets on', () => {
+  test('reports its progress', () => {
     const track = new Track('a', 'b');
     track.discover();
     track.want('up');
@@ -55,7 +55,7 @@ describe('a start', () => {
     );
   });
 
-  test('is called off when something that it needs has failed: it may take for ever', () => {
+  test('is aborted when a dependency fails, because it may never finish', () => {
     const track = new Track('a', 'b');
     track.discover();
     track.want('up');
@@ -100,8 +100,8 @@ describe('a start', () => {
     });
 });
 
-describe('a failure while it runs', () => {
-  test('stops what comes after it first, then restarts in order; what comes before it goes on', () => {
+describe('a failure of a running resource', () => {
+  test('stops later resources first, then restarts in order; earlier resources keep running', () => {
     const track = up();
     track.now += 10_000;
     track.tick();
@@ -133,7 +133,7 @@ describe('a failure while it runs', () => {
     deepEqual(track.stopped('a'), ['down: a soft start: no (failed 3 times within 10m)']);
   });
 
-  test('of long ago does not count', () => {
+  test('outside the window does not count', () => {
     const track = new Track('a');
     track.discover();
     track.want('up');
@@ -176,7 +176,7 @@ describe('a failure while it runs', () => {
 });
 
 describe('the monitor', () => {
-  test('looks again after its interval, and only under a lease', () => {
+  test('repeats after its interval, and only under a lease', () => {
     const track = up();
     equal(track.due(), track.now + 10_000);
     track.now += 9_999;
@@ -187,7 +187,7 @@ describe('the monitor', () => {
     equal(track.report().resources[0]?.reason, 'slow');
   });
 
-  test('wants no tick for what is overdue behind something else: only an event can change it', () => {
+  test('needs no tick while it is overdue and waits for another action', () => {
     const track = up();
     track.now += 5_000;
     track.apply({ type: 'changed', key: 'c', what: 'gone' });
@@ -198,7 +198,7 @@ describe('the monitor', () => {
     equal(runDue(track.state, track.now), undefined, 'a and b are overdue, and wait for the stop of c');
   });
 
-  test('wants no tick for a restart that waits for the resource before it', () => {
+  test('needs no tick for a restart that waits for the previous resource', () => {
     const track = up();
     for (const id of ['c', 'a']) {
       track.apply({ type: 'changed', key: id, what: 'gone' });
@@ -212,7 +212,7 @@ describe('the monitor', () => {
   });
 });
 
-describe('what may have been taken away', () => {
+describe('a resource that may have been removed externally', () => {
   const repairable = () => {
     const track = new Track({ id: 'ip', repairable: true }, 'web');
     track.discover();
@@ -221,7 +221,7 @@ describe('what may have been taken away', () => {
     return track;
   };
 
-  test('is put back at once where that is possible, without touching what comes after it', () => {
+  test('is repaired at once if possible, without touching later resources', () => {
     const track = repairable();
     deepEqual(track.apply({ type: 'changed', key: 'ip', what: 'deleted' }), ['repair ip']);
     equal(track.shown, 'running');
@@ -229,7 +229,7 @@ describe('what may have been taken away', () => {
     equal(track.is('web'), 'running');
   });
 
-  test('counts as failed when it cannot be put back', () => {
+  test('counts as failed if the repair fails', () => {
     const track = repairable();
     track.apply({ type: 'changed', key: 'ip', what: 'deleted' });
     deepEqual(track.apply({ type: 'repaired', key: 'ip', outcome: soft }), [
@@ -239,11 +239,11 @@ describe('what may have been taken away', () => {
     ]);
   });
 
-  test('is looked at where it cannot be repaired', () => {
+  test('is probed if it has no repair', () => {
     deepEqual(repairable().apply({ type: 'changed', key: 'web', what: 'gone' }), ['probe web']);
   });
 
-  test('is left alone without a lease, and while something is done about it already', () => {
+  test('is left alone while its group stops, or a repair is in flight', () => {
     const track = repairable();
     track.apply({ type: 'changed', key: 'ip', what: 'deleted' });
     deepEqual(track.apply({ type: 'changed', key: 'ip', what: 'deleted' }), []);
@@ -252,8 +252,8 @@ describe('what may have been taken away', () => {
   });
 });
 
-describe('what runs already', () => {
-  test('is adopted under the lease, and looked at again at once as the owner', () => {
+describe('a resource that is already running', () => {
+  test('is adopted under the lease, and monitored at once', () => {
     const track = new Track('a', 'b');
     deepEqual(track.want('up'), ['probe a', 'probe b']);
     deepEqual(track.probed('a', { state: 'running' }), ['resource.adopted a', 'probe a']);
@@ -285,7 +285,7 @@ describe('what runs already', () => {
     deepEqual(track.stopped('a'), ['start a']);
   });
 
-  test('nothing is said to be down before everything was looked at', () => {
+  test('the group is not reported as down until every resource is probed', () => {
     const track = new Track('a', 'b');
     track.tick();
     deepEqual(track.probed('a', { state: 'stopped' }), []);
@@ -293,14 +293,14 @@ describe('what runs already', () => {
   });
 });
 
-test('an outcome of something that is not declared here any more is ignored', () => {
+test('an outcome for a resource that is no longer declared is ignored', () => {
   const track = up();
   const { state } = track;
   track.apply({ type: 'started', key: 'gone', outcome: { ok: true } });
   equal(track.state, state);
 });
 
-test('an outcome that was overtaken by a call-off is ignored', () => {
+test('the outcome of an aborted action is ignored', () => {
   const track = new Track('a');
   track.discover();
   track.want('up');

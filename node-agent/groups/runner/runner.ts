@@ -1,10 +1,10 @@
 /**
- * The runner of one group on this node decides what to do with each resource next. It is pure: `run` takes a state and an event and returns the next state and
- * effects, which group.ts carries out.
+ * The runner of one group on this node decides the next action for each resource. It is pure: `run` takes a state and
+ * an event, and returns the next state and the effects that group.ts carries out.
  *
- * Resources start in the order of the document (start.ts) and stop in reverse (stop.ts). Each is in exactly one state, and has at most one action running. What
- * follows a failure depends on the resource's policy (failure.ts): usually a restart in place, after everything behind it is stopped; after too many
- * failures the whole group is stopped and given up.
+ * Resources start in document order (start.ts) and stop in reverse (stop.ts). Each is in exactly one state and has at
+ * most one action running. Failures follow the resource's policy (failure.ts): usually a restart in place, after all
+ * later resources have stopped. After too many failures the whole group is stopped and given up.
  */
 
 import type { Outcome } from '../../resources/index.ts';
@@ -40,7 +40,7 @@ export { groupReport, leftoverOf, stopsOf } from './report.ts';
 export type * from './state.ts';
 export { allStopped, newRun } from './state.ts';
 
-/** Pause before a failed forced stop is tried again. Without a lease it grows with the time that the stop takes, up to the second value. */
+/** The retry delay of a failed forced stop. Without a lease it grows with the stop's age, up to the second value. */
 const FORCE_AGAIN_MS = 200;
 const FORCE_AGAIN_LAST_MS = 10_000;
 
@@ -68,7 +68,7 @@ function advance(before: RunState, nowMs: number): RunOutcome {
 }
 
 /**
- * @param nowMs when `run` was last called: what was due by then waits for an event, not for time.
+ * @param nowMs when `run` was last called. Work that was due by then is waiting for an event.
  * @returns when `run` needs a tick, ms; undefined if only an event can change anything.
  */
 export function runDue(state: RunState, nowMs: number): number | undefined {
@@ -159,7 +159,7 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
   }
 }
 
-/** A lease begins: every counter starts anew. */
+/** A lease begins: all counters are reset. */
 function onUp(state: RunState, { epoch, paused = false, inherits }: Extract<RunEvent, { type: 'want' }>): RunOutcome {
   const resources = state.resources.map((resource) => ({
     ...resource,
@@ -186,7 +186,7 @@ function onUp(state: RunState, { epoch, paused = false, inherits }: Extract<RunE
 }
 
 function onDown(state: RunState, want: 'down' | 'down-now'): RunOutcome {
-  // the caller waits for `down`, also where everything is stopped already
+  // the caller waits for `down` even if everything is already stopped
   const isStricter = want === 'down-now' || state.want !== 'down-now';
   return { state: { ...state, want: isStricter ? want : state.want, downSent: false }, effects: [] };
 }
@@ -201,7 +201,7 @@ function onStarted(state: RunState, resource: RunResource, { outcome, obstacle }
 function onRepaired(state: RunState, resource: RunResource, { outcome, obstacle }: Acted, nowMs: number): RunOutcome {
   if (resource.state.is !== 'repairing') return { state, effects: [] };
   if (!outcome.ok && resource.state.surplus !== undefined)
-    // the next monitor says whether the resource itself is healthy
+    // the next monitor shows whether the resource itself is healthy
     return { state: set(state, resource.key, { state: healthyNow(resource, nowMs).state }), effects: [] };
   if (!outcome.ok) return failedByObstacle(state, resource, during('repair', outcome), obstacle, nowMs);
   const how = repairOf(resource, resource.state, nowMs);
@@ -217,9 +217,9 @@ function onRepaired(state: RunState, resource: RunResource, { outcome, obstacle 
 }
 
 function repairOf({ blocked: was }: RunResource, { surplus }: { readonly surplus?: string }, nowMs: number): string {
-  if (surplus !== undefined) return `${surplus}: taken away`;
-  if (was === undefined) return 'was taken away and put back in place';
-  return `${was.by}: over after ${((nowMs - was.sinceMs) / 1_000).toFixed(1)} s, and nothing was restarted for it`;
+  if (surplus !== undefined) return `${surplus}: removed`;
+  if (was === undefined) return 'was removed outside Holdfast and has been restored';
+  return `${was.by}: cleared after ${((nowMs - was.sinceMs) / 1_000).toFixed(1)} s, without a restart`;
 }
 
 function onStopped(
@@ -231,7 +231,7 @@ function onStopped(
 ): RunOutcome {
   const { state: is, key } = resource;
   if (is.is !== 'stopping' || is.method !== method) return { state, effects: [] };
-  // the stop may not have ended what something else started
+  // the stop may have missed an instance that was started outside Holdfast
   if (outcome.ok && state.strayed && method === 'stop')
     return probe(state, resource, { is: 'probing', wasStray: true });
   if (outcome.ok) {
@@ -246,7 +246,7 @@ function onStopped(
       effects:
         warning === undefined
           ? []
-          : [resourceEvent('resource.stop-failed', 'warning', resource.id, `${warning}; it stops all the same`)],
+          : [resourceEvent('resource.stop-failed', 'warning', resource.id, `${warning}; the stop continues anyway`)],
     };
   }
   const failure = during(method === 'stop' ? 'stop' : 'forced stop', outcome);
@@ -279,7 +279,7 @@ function onStopFailed(
   };
 }
 
-/** If the resource is not critical and had failed by itself, nothing waits for it: the stop is tried again quietly, and the lease goes on. */
+/** Nothing waits for a failed non-critical resource: its stop is retried quietly, and the lease is kept. */
 function onForceFailed(
   state: RunState,
   resource: RunResource,
@@ -289,7 +289,7 @@ function onForceFailed(
 ): RunOutcome {
   const { key, id, policy, state: is } = resource;
   const quiet = state.want === 'up' && !policy.critical && is.is === 'stopping' && is.failed;
-  // the lease's time for a forced stop is over: later tries take the time that they need
+  // the lease's budget for a forced stop is spent, so retries get the resource's own timeout
   const leased = state.leased && state.want !== 'down-now';
   const grownMs = leased ? 0 : Math.min(FORCE_AGAIN_LAST_MS, (nowMs - state.sinceMs) / 4);
   const sinceMs = is.is === 'stopping' ? is.sinceMs : nowMs;
@@ -300,7 +300,7 @@ function onForceFailed(
   };
 }
 
-/** What no other group takes over any more is stopped, as if a new declaration left it out. */
+/** Stops resources that no other group will take over any more, as if a new declaration had removed them. */
 function onLeave(state: RunState, keys: ReadonlySet<string>): RunState {
   const isOver = ({ key }: Declared) => state.leaving.has(key) && !keys.has(key);
   if (state.next !== undefined || !state.resources.some(isOver)) return { ...state, leaving: keys };
@@ -323,7 +323,7 @@ function without(state: RunState, isGone: (resource: RunResource) => boolean): R
   };
 }
 
-/** Drops what was to leave and is stopped by now: the other group starts it. */
+/** Drops leaving resources that have stopped: their new group starts them. */
 function withoutLeft(state: RunState): RunState {
   if (state.leaving.size === 0) return state;
   return without(state, ({ key, state: is }) => state.leaving.has(key) && isStopped(is));

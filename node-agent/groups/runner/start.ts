@@ -1,4 +1,4 @@
-/** What to probe, start or stop next while the group is to run. Pure, as runner.ts. */
+/** Decides the next probes, starts and stops while the group is to run. Pure, as runner.ts. */
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { isUp } from './failure.ts';
 import {
@@ -14,7 +14,7 @@ import {
 import { stop, stopFrom } from './stop.ts';
 import { asUnmanaged } from './unmanaged.ts';
 
-/** If something critical has to stop, stops it and everything after its row; otherwise brings each resource a step further. */
+/** If a critical resource has to stop, stops it and everything after its row; otherwise advances each resource. */
 export function bringUp(before: RunState, nowMs: number): RunOutcome {
   const off = whyUnmanaged(before);
   if (off !== undefined) return probeDue(asUnmanaged(before, off, nowMs), nowMs);
@@ -30,7 +30,7 @@ export function bringUp(before: RunState, nowMs: number): RunOutcome {
     const number = rows.get(resource.key) ?? -1;
     if (number !== row.number) row = { number, ready };
     const step = advanceResource(state, resource, row.ready, nowMs);
-    // resources that are not critical hold up no other
+    // a non-critical resource blocks no other
     ready &&= !resource.policy.critical || isUp(resource.state);
     return step;
   });
@@ -52,7 +52,7 @@ function advanceResource(state: RunState, resource: RunResource, ready: boolean,
     case 'waiting':
       if (!ready || (is.is === 'waiting' && nowMs < is.untilMs)) return { state, effects: [] };
       return start(state, resource, nowMs);
-    // only resources that are not critical get here
+    // only non-critical resources get here
     case 'broken':
       return stop(state, resource, 'stop', nowMs);
     case 'stuck':
@@ -70,12 +70,12 @@ function advanceResource(state: RunState, resource: RunResource, ready: boolean,
   }
 }
 
-/** All that an unmanaged group gets. */
+/** An unmanaged group is only probed. */
 function probeDue(state: RunState, nowMs: number): RunOutcome {
   return inTurn(state, state.resources, (next, resource) => probeIfDue(next, resource, nowMs));
 }
 
-/** Probes go to all resources at the same time; only starts are in order. */
+/** Probes run concurrently; only starts are ordered. */
 function probeIfDue(state: RunState, resource: RunResource, nowMs: number): RunOutcome {
   const { state: is } = resource;
   const nothing = { state, effects: [] };

@@ -13,36 +13,36 @@ export type LeftAlone =
   | 'below-fall'
   /** Its policy ignores failures. */
   | 'ignored'
-  /** The group is on hold until a person has cleaned up. */
+  /** The group is on hold until a cleanup. */
   | 'held'
   /** The group is paused. */
   | 'paused'
-  /** It was not running when the group was paused or put on hold; a person may start it meanwhile. */
+  /** The resource was down when the group was paused or put on hold; an operator may start it meanwhile. */
   | 'unstarted';
 
 export type ResourceState =
   /** Not probed since the agent started, since it was declared, or since a cleanup. */
   | { readonly is: 'unknown' }
-  /** `wasStray`: it was a stray, and its stop has succeeded. */
+  /** `wasOrphan`: the probe verifies the successful stop of an orphan. */
   | { readonly is: 'probing'; readonly unstarted?: boolean; readonly wasStray?: boolean }
   | { readonly is: 'stopped' }
-  /** A stray that is left alone (`tolerance`). `unsure`: why the probe could not tell for certain; the next one comes soon. */
+  /** A tolerated orphan (`tolerance`). `unsure`: why the probe was inconclusive; it is repeated soon. */
   | { readonly is: 'stray'; readonly unsure?: string | undefined }
   /** Failed and stopped; starts again at `untilMs`. */
   | { readonly is: 'waiting'; readonly untilMs: number }
   | { readonly is: 'starting'; readonly sinceMs: number }
   | { readonly is: 'running'; readonly checkAtMs: number }
-  /** `was`: it was unhealthy before this probe. `anew`: a cleanup came meanwhile, so it is probed again as if for the first time. */
+  /** `was`: unhealthy before this probe. `reprobe`: a cleanup came meanwhile, so the first probe is repeated. */
   | { readonly is: 'checking'; readonly was?: LeftAlone; readonly anew?: boolean }
-  /** `surplus`: it runs, and something beside it is being removed. `changed`: another change was seen meanwhile. */
+  /** `surplus`: the resource runs, and this extra is being removed. `changed`: another change came meanwhile. */
   | { readonly is: 'repairing'; readonly surplus?: string; readonly changed?: true }
   /** Only probed, again at `checkAtMs`. */
   | { readonly is: 'unhealthy'; readonly why: LeftAlone; readonly checkAtMs: number }
   /** Has failed: it has to be stopped before anything else. */
   | { readonly is: 'broken' }
   /**
-   * `failed`: it is stopped for its own failure, not for another resource or a new declaration. `well`: nothing was wrong with it, and its stop began
-   * gracefully.
+   * `failed`: the resource stops for its own failure, not for another resource or a new declaration. `wasHealthy`: it
+   * was healthy, and its stop began gracefully.
    */
   | {
       readonly is: 'stopping';
@@ -51,7 +51,7 @@ export type ResourceState =
       readonly sinceMs: number;
       readonly well?: boolean;
     }
-  /** The forced stop failed, and is tried again until the guard fires. `quiet`: nothing waits for it, so the lease goes on. */
+  /** The forced stop failed, and is retried until the guard fires. `quiet`: nothing waits, so the lease is kept. */
   | { readonly is: 'stuck'; readonly untilMs: number; readonly quiet: boolean; readonly sinceMs: number };
 
 /** A resource as declared. The same `key` is the same resource, though its times and its policy may differ. */
@@ -60,16 +60,16 @@ export interface Declared {
   readonly id: string;
   readonly times: OperationTimes;
   readonly policy: FailurePolicy;
-  /** It has a `repair`, which puts back what was taken away. */
+  /** The resource has a `repair`, which restores it after an external removal. */
   readonly repairable: boolean;
-  /** How long an obstacle may last, while the resource was up, before it counts as failed. Absent: not at all. */
+  /** The grace period for a blocker of a running resource, before the resource counts as failed. Default: none. */
   readonly patienceMs?: number;
-  /** What a second copy on another node damages at once. Absent: nothing, so a stray is stopped gracefully. */
+  /** What a second instance on another node damages at once. Absent: nothing, so an orphan is stopped gracefully. */
   readonly secondHarms?: 'data' | 'traffic';
   readonly dependence?: Dependence;
-  /** Addresses that start after it also stop after it: a primary sends its last writes to standbys that reach it by them. */
+  /** Addresses that start after this resource also stop after it: standbys receive the last writes through them. */
   readonly keepsAddresses?: true;
-  /** It still runs in another group of this node, and this group takes it over as it runs: nothing is restarted for it. */
+  /** This group takes the running resource over from another group of this node, without any restart. */
   readonly inherited?: true;
 }
 
@@ -91,24 +91,24 @@ export function declarationOf(declared: Declared): Declared {
 
 export interface RunResource extends Declared {
   readonly state: ResourceState;
-  /** When it failed, within the window. */
+  /** The times of failures within the window. */
   readonly failuresMs: readonly number[];
-  /** When it was repaired, within the window. */
+  /** The times of repairs within the window. */
   readonly repairsMs: readonly number[];
   /** Monitors that failed since it was last healthy, and the successful ones in a row since then. */
   readonly failedProbes: number;
   readonly goodProbes: number;
-  /** For what is not critical: failures since it last ran for a whole failure window. */
+  /** For a non-critical resource: its failures since it last ran for a whole failure window. */
   readonly tries: number;
   readonly upSinceMs: number | undefined;
-  /** An obstacle that is waited for, for as long as `patienceMs`. */
+  /** The blocker that the resource waits on, for up to `patienceMs`. */
   readonly blocked: { readonly by: string; readonly sinceMs: number } | undefined;
-  /** An event has told of its present failure, so one will tell of its recovery. */
+  /** An event has reported the current failure, so another will report the recovery. */
   readonly isReported: boolean;
   readonly reason: string | undefined;
   /** How long its last start took. */
   readonly startMs: number | undefined;
-  /** How long its last stop took while it was well: so long does a planned one take. */
+  /** How long its last stop from a healthy state took: the estimate for a planned stop. */
   readonly stopMs: number | undefined;
   /** Its last stop, whatever the cause, and the epoch in which that was. */
   readonly stopped: { readonly epoch: number; readonly atMs: number; readonly ms: number } | undefined;
@@ -123,9 +123,9 @@ export interface RunState {
   /** up: run, under the lease of `epoch`. down: stop gracefully. down-now: stop by force, because the lease ends. */
   readonly want: 'up' | 'down' | 'down-now';
   readonly epoch: number;
-  /** This node has the lease, or has not finished stopping for its end. Otherwise another node may run the group, and a stray is stopped by force. */
+  /** This node has the lease, or is still stopping at its end. Otherwise any running resource is an orphan. */
   readonly leased: boolean;
-  /** Without a lease: why strays are left alone; undefined: they are stopped. */
+  /** Without a lease: why orphans are left alone; undefined: they are stopped. */
   readonly tolerance: StrayTolerance | undefined;
   /** A resource that was stopped here runs again without a lease: something other than Holdfast started it. */
   readonly strayed: boolean;
@@ -133,16 +133,16 @@ export interface RunState {
   readonly paused: boolean;
   /** A resource with `onFail: hold` has failed: as `paused`, until a cleanup. */
   readonly held: { readonly resource: string; readonly reason: string; readonly sinceMs: number } | undefined;
-  /** The newest restart by order in this lease. `down`: keys of what has to stop before anything starts again. */
+  /** The newest ordered restart under this lease. `down`: keys of the resources that must stop before any start. */
   readonly restart:
     | { readonly count: number; readonly down: ReadonlySet<string>; readonly isDone: boolean }
     | undefined;
   readonly resources: readonly RunResource[];
-  /** Keys of resources that another group of this node is about to take over as they run. Only a forced stop stops them. */
+  /** Keys of running resources that another local group is about to take over. Only a forced stop stops them. */
   readonly leaving: ReadonlySet<string>;
   /** A new declaration. It takes effect when the resources that it changes are stopped. */
   readonly next: readonly Declared[] | undefined;
-  /** By the newest declaration no resource starts: a prerequisite has moved to a group that does not run it yet. */
+  /** The newest declaration defers all starts: a prerequisite has moved to a group that does not run it yet. */
   readonly startsDeferred: boolean;
   /** Why the group was given up; reported with the release. */
   readonly givenUp: GiveUp | undefined;
@@ -153,7 +153,7 @@ export interface RunState {
 }
 
 export type RunEvent =
-  /** `inherits`: keys that this group takes over from others of this node. */
+  /** `inherits`: keys of resources that this group takes over from other groups of this node. */
   | {
       readonly type: 'want';
       readonly want: RunState['want'];
@@ -162,13 +162,13 @@ export type RunEvent =
       readonly inherits?: ReadonlySet<string>;
     }
   | { readonly type: 'pause'; readonly paused: boolean }
-  /** A person has run `cleanup`. `askedMs`: when the request left whose answer said so; later failures are not meant. */
+  /** An operator's `cleanup`. `askedMs`: the send time of the request that fetched it; a later hold stays. */
   | { readonly type: 'cleanup'; readonly askedMs: number }
-  /** A person has ordered a restart. Told again, the same `count` means nothing. */
+  /** An operator has ordered a restart. A repeated `count` is ignored. */
   | ({ readonly type: 'restart' } & Restart)
-  /** Its files were changed since it failed: it is tried again at once. */
+  /** The cause of the resource's failure may be fixed, so it is retried at once. */
   | { readonly type: 'mended'; readonly key: string }
-  /** `elsewhere`: keys that it leaves out before they have arrived from another group. Nothing is stopped for them. */
+  /** `elsewhere`: keys of removed resources that had yet to arrive from another group. They cause no stop. */
   | {
       readonly type: 'declare';
       readonly resources: readonly Declared[];
@@ -176,27 +176,27 @@ export type RunEvent =
       readonly elsewhere?: ReadonlySet<string>;
       readonly startsDeferred?: boolean;
     }
-  /** Replaces `leaving`. What no other group takes over any more is stopped. */
+  /** Replaces `leaving`. Resources that no other group will take over any more are stopped. */
   | { readonly type: 'leave'; readonly keys: ReadonlySet<string> }
   /** The configuration no longer names the group: a pending declaration adds no resource. */
   | { readonly type: 'undeclare' }
-  /** Another group has taken it over. */
+  /** Another group has taken over the resource. */
   | { readonly type: 'passed'; readonly key: string }
-  /** Its start was not begun, because another group of this node has taken it since its last probe. */
+  /** The start was skipped, because another group of this node has taken the resource since its last probe. */
   | { readonly type: 'elsewhere'; readonly key: string }
   | { readonly type: 'give-up'; readonly failure: GiveUp }
   | { readonly type: 'probed'; readonly key: string; readonly probe: Probe; readonly obstacle?: string }
-  /** `obstacle`: what kept it from starting, and may pass at any time. */
+  /** `obstacle`: the blocker that prevented the start, which may clear at any time. */
   | { readonly type: 'started'; readonly key: string; readonly outcome: Outcome; readonly obstacle?: string }
   | { readonly type: 'repaired'; readonly key: string; readonly outcome: Outcome; readonly obstacle?: string }
   | { readonly type: 'stopped'; readonly key: string; readonly method: 'stop' | 'force'; readonly outcome: Outcome }
   /** The result of a probe while the group is stopped here. */
   | { readonly type: 'idle-probed'; readonly key: string; readonly probe: Probe }
-  /** Why strays are left alone from now on; undefined: they are stopped. */
+  /** Why orphans are left alone from now on; undefined: they are stopped. */
   | { readonly type: 'tolerate'; readonly why: StrayTolerance | undefined }
   /** The resource's watch reports a change: it may have stopped by itself. */
   | { readonly type: 'changed'; readonly key: string; readonly what: string }
-  /** What its next monitor will find has changed: it is due now. */
+  /** The verdict of the resource's check has changed, so its monitor is due now. */
   | { readonly type: 'look'; readonly key: string }
   | { readonly type: 'tick' };
 
@@ -273,7 +273,7 @@ export function healthyNow(
   return { state, failedProbes: 0, goodProbes: 0, isReported: false, reason: undefined, blocked: undefined };
 }
 
-/** The counters of a resource at its beginning and after a cleanup. */
+/** The counters of a resource, initially and after a cleanup. */
 export const NOTHING_COUNTED = {
   failuresMs: [],
   repairsMs: [],
@@ -295,7 +295,7 @@ export const newResource = (declared: Declared): RunResource => ({
   stopped: undefined,
 });
 
-/** By key. Neighbours that need nothing of each other, such as addresses, stand in one row: they start and stop together. */
+/** Row numbers by key. Adjacent independent resources, such as addresses, share a row and start and stop together. */
 export function rowsOf(resources: readonly RunResource[]): ReadonlyMap<string | undefined, number> {
   let row = 0;
   return new Map(
@@ -306,12 +306,12 @@ export function rowsOf(resources: readonly RunResource[]): ReadonlyMap<string | 
   );
 }
 
-/** Nothing runs here but tolerated strays. */
+/** True if nothing runs here but tolerated orphans. */
 export function allStopped(state: RunState): boolean {
   return state.resources.every(({ state: is }) => is.is === 'stopped' || is.is === 'stray');
 }
 
-/** Nothing of it runs that has to be stopped. */
+/** True if the resource needs no stop. */
 export function isStopped({ is }: ResourceState): boolean {
   return is === 'stopped' || is === 'waiting' || is === 'stray';
 }
@@ -321,7 +321,7 @@ export function isToRun({ want, leaving, next }: RunState, key: string): boolean
   return want === 'up' && !leaving.has(key) && next?.some((one) => one.key === key) !== false;
 }
 
-/** Whether it runs and another group is about to take it over. */
+/** True if the resource runs and another group is about to take it over. */
 export function isLeaving(state: RunState, { key, state: is }: RunResource): boolean {
   return state.leaving.has(key) && (is.is === 'running' || is.is === 'unhealthy' || is.is === 'checking');
 }

@@ -1,4 +1,4 @@
-/** How long resources take to stop: what a planned stop costs (`stopMs`), and what the last one under a lease did (`stopsOf`). */
+/** Stop durations: of a planned stop (`stopMs`), and of the last stop under a lease (`stopsOf`). */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Outcome } from '../../resources/index.ts';
@@ -48,7 +48,7 @@ test('a stop that has to end by force is measured from its beginning', () => {
   deepEqual([stopMs(track), stops(track)], [[15_500], ['a 15500']]);
 });
 
-test('what had failed tells how long its stop took, but not what a planned one takes', () => {
+test('the stop of a failed resource is measured, but not as a planned stop', () => {
   const track = up('a');
   track.want('down');
   track.now += 4_000;
@@ -62,7 +62,7 @@ test('what had failed tells how long its stop took, but not what a planned one t
   deepEqual([stopMs(track), stops(track, 2)], [[4_000], ['a 10']]);
 });
 
-test('what is stopped by force, because the lease ends, is no planned stop', () => {
+test('a forced stop at the end of a lease does not count as a planned stop', () => {
   const track = up('a');
   track.want('down-now');
   track.now += 5;
@@ -70,7 +70,7 @@ test('what is stopped by force, because the lease ends, is no planned stop', () 
   deepEqual([stopMs(track), stops(track)], [[undefined], ['a 5']]);
 });
 
-test('a look that is under way when the stop begins does not hide how long that took', () => {
+test('a stop that aborts a probe still counts as a planned stop', () => {
   const track = up('a');
   track.apply({ type: 'changed', key: 'a', what: 'moved' });
   deepEqual(track.want('down'), ['abort a', 'stop a']);

@@ -14,7 +14,7 @@ const up = (...ids: string[]) => {
 };
 
 describe('a graceful stop', () => {
-  test('takes the resources down in reverse, one at a time, and says so when all are down', () => {
+  test('stops the resources in reverse, one at a time, and reports when all are down', () => {
     const track = up('a', 'b', 'c');
     deepEqual(track.want('down'), ['stop c']);
     equal(track.shown, 'stopping');
@@ -24,7 +24,7 @@ describe('a graceful stop', () => {
     equal(track.shown, 'stopped');
   });
 
-  test('calls off a start under way, and stops it when that has ended', () => {
+  test('aborts a start in flight, and then stops the resource', () => {
     const track = new Track('a', 'b');
     track.discover();
     track.want('up');
@@ -32,7 +32,7 @@ describe('a graceful stop', () => {
     deepEqual(track.want('down'), ['abort b', 'stop b']);
   });
 
-  test('calls off a look and a repair', () => {
+  test('aborts a probe and a repair', () => {
     const track = new Track({ id: 'a', repairable: true }, 'b');
     track.discover();
     track.want('up');
@@ -42,7 +42,7 @@ describe('a graceful stop', () => {
     deepEqual(track.want('down'), ['abort a', 'abort b', 'stop b']);
   });
 
-  test('of what waits for its restart has nothing to do', () => {
+  test('of a resource that waits for its restart needs no action', () => {
     const track = up('a');
     track.apply({ type: 'changed', key: 'a', what: 'x' });
     track.probed('a', { state: 'stopped' });
@@ -52,13 +52,13 @@ describe('a graceful stop', () => {
     equal(track.is('a'), 'stopped');
   });
 
-  test('asked for again while it is under way begins nothing twice', () => {
+  test('that is requested twice begins no action twice', () => {
     const track = up('a', 'b');
     track.want('down');
     deepEqual(track.want('down'), []);
   });
 
-  test('of what is down already is answered: who asks waits for the answer', () => {
+  test('of a stopped group still emits `down`, which the caller waits for', () => {
     const track = new Track('a');
     track.discover();
     deepEqual(track.want('down'), ['down']);
@@ -66,7 +66,7 @@ describe('a graceful stop', () => {
     deepEqual(track.want('down'), ['down']);
   });
 
-  test('may be taken back: what was stopped starts again, in order', () => {
+  test('may be cancelled: stopped resources start again, in order', () => {
     const track = up('a', 'b');
     track.want('down');
     track.want('up', 2);
@@ -138,7 +138,7 @@ describe('a forced stop', () => {
     ],
   ];
   for (const [is, before, expected] of states)
-    test(`of what is ${is}: ${expected.join(', ')}`, () => {
+    test(`of a resource that is ${is}: ${expected.join(', ')}`, () => {
       const track = new Track('a');
       track.discover();
       before(track);
@@ -177,8 +177,8 @@ describe('a forced stop', () => {
   });
 });
 
-describe('the stop ladder', () => {
-  test('goes from a stop that failed to force, to being stuck, and tries force again until it helps', () => {
+describe('stop escalation', () => {
+  test('goes from a failed stop to force to stuck, and retries force until it succeeds', () => {
     const track = up('a');
     track.want('down');
     deepEqual(track.stopped('a', failed), ['resource.stop-failed a', 'force a']);
@@ -194,7 +194,7 @@ describe('the stop ladder', () => {
     deepEqual(track.stopped('a', { ok: true }, 'force'), ['down']);
   });
 
-  test('keeps what comes before a stuck resource up until that is down', () => {
+  test('keeps earlier resources up until a stuck resource is down', () => {
     const track = up('a', 'b');
     track.want('down');
     track.stopped('b', failed);
@@ -205,7 +205,7 @@ describe('the stop ladder', () => {
     deepEqual(track.stopped('b', { ok: true }, 'force'), ['stop a']);
   });
 
-  test('has the lease’s time first, then the resource’s own, and less and less often', () => {
+  test('uses the lease’s timeout first, then the resource’s own, with backoff', () => {
     const track = up('a');
     const force = () => {
       const { state, effects } = run(track.state, { type: 'tick' }, track.now);
@@ -230,7 +230,7 @@ describe('the stop ladder', () => {
     equal(track.due(), track.now + 10_000);
   });
 
-  test('takes down the others at once when the lease ends over it', () => {
+  test('forces the other resources at once when the lease ends', () => {
     const track = up('a', 'b');
     track.want('down');
     track.stopped('b', failed);
@@ -239,10 +239,10 @@ describe('the stop ladder', () => {
   });
 });
 
-describe('what is still here without a lease', () => {
+describe('an orphan', () => {
   const left = (track: Track) => leftoverOf(track.state, track.now)?.reason;
 
-  test('is told when force has not helped, or takes long', () => {
+  test('is reported if its forced stop fails or is slow', () => {
     const track = up('a', 'b');
     equal(left(track), undefined);
     track.want('down-now');
@@ -258,7 +258,7 @@ describe('what is still here without a lease', () => {
     equal(left(track), undefined);
   });
 
-  test('is not told as soon of what this agent has not seen running, and not of what it has yet to look at', () => {
+  test('is reported later if this agent has not seen it running, and not during its first probe', () => {
     const track = new Track('a');
     track.tick();
     track.now += 10_000;
@@ -277,13 +277,13 @@ describe('what is still here without a lease', () => {
 describe('a group that is given up from outside', () => {
   const failure = { resource: 'guard', severity: 'hard', reason: 'not armed' } as const;
 
-  test('is stopped gracefully and says why it is down', () => {
+  test('is stopped gracefully and reports the reason', () => {
     const track = up('a');
     deepEqual(track.apply({ type: 'give-up', failure }), ['stop a']);
     deepEqual(track.stopped('a'), ['down: guard hard not armed']);
   });
 
-  test('before anyone had looked at it is stopped in order, and not said to run without the lease that it has', () => {
+  test('before its first probe is stopped in order, and not reported as an orphan', () => {
     const track = new Track('a', 'b');
     track.want('up');
     track.apply({ type: 'give-up', failure });
@@ -302,7 +302,7 @@ describe('a group that is given up from outside', () => {
     deepEqual(track.stopped('a', { ok: true }, 'force'), ['down: guard hard not armed']);
   });
 
-  test('that never started says so at once, and the next lease begins without the old reason', () => {
+  test('before its start is down at once, and the next lease begins without the old reason', () => {
     const track = new Track('a');
     track.discover();
     deepEqual(track.apply({ type: 'give-up', failure }), ['down: guard hard not armed']);
@@ -332,7 +332,7 @@ describe('a new declaration', () => {
     equal(track.is('a'), 'running');
   });
 
-  test('that only removes stops just that', () => {
+  test('that only removes a resource stops only that resource', () => {
     const track = up('a', 'b');
     deepEqual(track.declare('a'), ['stop b']);
     deepEqual(track.stopped('b'), []);
@@ -343,7 +343,7 @@ describe('a new declaration', () => {
     equal(track.shown, 'running');
   });
 
-  test('that takes an address out stops that alone, and one that brings it back starts it alone', () => {
+  test('that removes or adds an address stops or starts only that address', () => {
     const old = { id: 'old', dependence: 'independent' } as const;
     const track = new Track('ip', old, 'web');
     track.discover();
@@ -357,7 +357,7 @@ describe('a new declaration', () => {
     equal(track.is('web'), 'running');
   });
 
-  test('that takes an address out and is taken back stops nothing else', () => {
+  test('that removes an address and is reverted stops nothing else', () => {
     const old = { id: 'old', dependence: 'independent' } as const;
     const track = new Track(old, 'web');
     track.discover();
@@ -369,7 +369,7 @@ describe('a new declaration', () => {
     equal(track.is('web'), 'running');
   });
 
-  test('with other times only restarts nothing and takes them at once', () => {
+  test('that changes only timeouts applies at once, without a restart', () => {
     const track = up('a');
     const times = { ...declared('a').times, stopMs: 77 };
     deepEqual(track.apply({ type: 'declare', resources: [{ ...declared('a'), times }] }), []);
@@ -377,7 +377,7 @@ describe('a new declaration', () => {
     equal(track.is('a'), 'running');
   });
 
-  test('while down takes effect at once: what it adds is looked at before the group counts as down', () => {
+  test('while down applies at once, and new resources are probed before the group counts as down', () => {
     const track = new Track('a');
     track.discover();
     deepEqual(track.declare('b'), ['probe b']);
@@ -386,7 +386,7 @@ describe('a new declaration', () => {
     deepEqual(track.stopped('b', { ok: true }, 'force'), ['down']);
   });
 
-  test('during a stop waits for its end, and what it adds is looked at before the group counts as down', () => {
+  test('during a stop is deferred, and new resources are probed before the group counts as down', () => {
     const track = up('a');
     track.want('down');
     deepEqual(track.declare('b'), []);
@@ -394,14 +394,14 @@ describe('a new declaration', () => {
     deepEqual(track.probed('b', { state: 'stopped' }), ['down']);
   });
 
-  test('during a forced stop does the same', () => {
+  test('during a forced stop is deferred as well', () => {
     const track = up('a');
     track.want('down-now');
     track.declare('b');
     deepEqual(track.stopped('a', { ok: true }, 'force'), ['force b']);
   });
 
-  test('taken back before it took effect changes nothing', () => {
+  test('that is reverted before it takes effect changes nothing', () => {
     const track = up('a', 'b');
     track.declare('a', 'x');
     track.declare('a', 'b');
@@ -410,7 +410,7 @@ describe('a new declaration', () => {
   });
 });
 
-test('what did not work in a stop that has ended all the same is told, and keeps nothing', () => {
+test('a warning from a successful stop is reported, and blocks nothing', () => {
   const track = new Track('a', 'scripts');
   track.discover();
   track.want('up');

@@ -13,15 +13,15 @@ import {
   set,
 } from './state.ts';
 
-/** Time-out of a forced stop under a lease, which leaves little more. */
+/** The timeout of a forced stop under a lease, which leaves little more time. */
 const FORCE_STOP_MS = 1_000;
-/** Time-out of a forced stop without a lease, for a resource whose graceful stop has no limit. It is reported then, and tried again. */
+/** The timeout of a forced stop without a lease, if the graceful stop has none. It is then reported and retried. */
 const FORCE_STOP_LAST_MS = 120_000;
 
-/** States with an action that runs. */
+/** States with an action in flight. */
 const UNDER_WAY: readonly ResourceState['is'][] = ['starting', 'checking', 'repairing', 'probing', 'stopping'];
 
-/** Stops everything from `position` on that `isMeant`, last first, one row at a time. */
+/** Stops the resources from `position` on that match `isTarget`, last first, one row at a time. */
 export function stopFrom(
   before: RunState,
   position: number,
@@ -30,7 +30,7 @@ export function stopFrom(
 ): RunOutcome {
   const rows = rowsOf(before.resources);
   let { state, effects }: RunOutcome = { state: before, effects: [] };
-  /** Where something is not down yet. */
+  /** The last row that is not down yet. */
   let row: number | undefined;
   for (const resource of inStopOrder(before.resources.slice(position))) {
     if (isLeaving(before, resource) || !isMeant(resource) || isStopped(resource.state)) continue;
@@ -55,7 +55,7 @@ function stopInTurn(state: RunState, resource: RunResource, nowMs: number): RunO
   const is = resource.state;
   switch (is.is) {
     case 'starting': {
-      // a start may take for ever, and serves nobody yet
+      // a start may never finish, and the resource serves no client yet
       const step = stop(state, resource, 'stop', nowMs, false);
       return { ...step, effects: [{ kind: 'abort', key: resource.key }, ...step.effects] };
     }
@@ -92,7 +92,7 @@ export function stop(
 ): RunOutcome {
   const { key, state: is, reason } = resource;
   const sinceMs = is.is === 'stopping' || is.is === 'stuck' ? is.sinceMs : nowMs;
-  // what is wrong with a resource is its `reason`; a look that was called off leaves none
+  // an unhealthy resource has a `reason`; an aborted probe leaves none
   const well = method === 'stop' && reason === undefined ? { well: true } : {};
   return {
     state: set(state, key, { state: { is: 'stopping', method, failed, sinceMs, ...well } }),
@@ -113,7 +113,7 @@ export function bringDown(before: RunState, nowMs: number): RunOutcome {
   const calm = { ...before, resources: before.resources.map(withoutRestart) };
   const step = calm.want === 'down-now' ? stopAllNow(calm, nowMs) : stopInOrder(calm, nowMs);
   if (!allStopped(step.state) || step.state.downSent) return step; // mutant: restart-stops/looked
-  // a new declaration takes effect first: what it adds has to be probed before the group counts as down
+  // a new declaration takes effect first: its new resources must be probed before the group counts as down
   if (step.state.next !== undefined) return step;
   return {
     state: { ...step.state, downSent: true, leased: false, strayed: false },
@@ -121,17 +121,17 @@ export function bringDown(before: RunState, nowMs: number): RunOutcome {
   };
 }
 
-/** What waited for a restart is stopped; but a resource that is not critical waits so long that a person may have started it meanwhile. */
+/** Cancels a pending restart. A non-critical resource needs a stop: it may have been started in its long backoff. */
 function withoutRestart(resource: RunResource): RunResource {
   if (resource.state.is !== 'waiting') return resource;
   return { ...resource, state: resource.policy.critical ? { is: 'stopped' } : { is: 'broken' } };
 }
 
-/** A graceful stop does not wait for probes, repairs and starts, but ends them first. */
+/** A graceful stop aborts monitors, repairs and starts instead of waiting for them. */
 function stopInOrder(before: RunState, nowMs: number): RunOutcome {
   const ended = inTurn(before, before.resources, (state, resource): RunOutcome => {
     const { key, state: is } = resource;
-    // probes go to all resources at the same time; stops are in order
+    // probes run concurrently; stops are ordered
     if (is.is === 'unknown') return probe(state, resource, { is: 'probing' });
     const ends = is.is === 'starting' || is.is === 'checking' || is.is === 'repairing';
     if (!ends || isLeaving(before, resource)) return { state, effects: [] };
@@ -142,8 +142,8 @@ function stopInOrder(before: RunState, nowMs: number): RunOutcome {
 }
 
 /**
- * Stops strays. What may be left of an earlier lease is stopped by force, all at once. What something else has started is stopped gracefully, unless two
- * copies of the group damage data; but an address is removed at once.
+ * Stops orphans. Those that may remain from an earlier lease are stopped by force, all at once. Those started outside
+ * Holdfast stop gracefully, unless two instances of the group damage data; an address is always removed at once.
  */
 function stopStrays(before: RunState, nowMs: number): RunOutcome {
   // mutant: unleased/harm

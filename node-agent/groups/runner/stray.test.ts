@@ -1,4 +1,4 @@
-/** What runs without a lease: found while the group is down, left alone, taken over as it is, or stopped. */
+/** Orphans: found while the group is down, and then tolerated, adopted or stopped. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { bad, gone, soft, well } from '../testing/failing.ts';
@@ -7,7 +7,7 @@ import { leftoverOf } from './runner.ts';
 
 const STOPPED = 'resource.stopped-without-lease';
 
-/** Everything was looked at, and is down. */
+/** A group whose resources are all probed and down. */
 function idle(...resources: (string | Described)[]): Track {
   const track = new Track(...resources);
   track.discover();
@@ -15,7 +15,7 @@ function idle(...resources: (string | Described)[]): Track {
   return track;
 }
 
-describe('what somebody starts where the group does not run', () => {
+describe('a resource that is started externally while its group is down', () => {
   test('is stopped in order, one after the other, and then the group is down again', () => {
     const track = idle('db', 'web');
     deepEqual(track.looked('web', well), [`${STOPPED} web`, 'stop web']);
@@ -26,7 +26,7 @@ describe('what somebody starts where the group does not run', () => {
     deepEqual(track.probed('db', gone), ['down']);
   });
 
-  test('is stopped by force where that does not help', () => {
+  test('is stopped by force if the graceful stop fails', () => {
     const track = idle('db');
     track.looked('db', well);
     deepEqual(track.stopped('db', soft), ['resource.stop-failed db', 'force db']);
@@ -34,7 +34,7 @@ describe('what somebody starts where the group does not run', () => {
     equal(track.shown, 'stopping');
   });
 
-  test('is stopped by force where its stop says that it has ended, and it has not', () => {
+  test('is stopped by force if it still runs after a successful stop', () => {
     const track = idle('db');
     track.looked('db', well);
     track.stopped('db');
@@ -42,19 +42,19 @@ describe('what somebody starts where the group does not run', () => {
     deepEqual(track.stopped('db', { ok: true }, 'force'), ['down']);
   });
 
-  test('is stopped by force at once, all of it, where two copies damage data', () => {
+  test('is stopped by force at once if two instances of the group damage data', () => {
     const track = idle({ id: 'disk', secondHarms: 'data' }, 'db');
     deepEqual(track.looked('db', well), [`${STOPPED} db`, 'force db']);
     deepEqual(track.looked('disk', well), [`${STOPPED} disk`, 'force disk']);
   });
 
-  test('an address is taken away at once, the service behind it has its time', () => {
+  test('an address is removed at once, and the service after it stops gracefully', () => {
     const track = idle({ id: 'ip', secondHarms: 'traffic' }, 'web');
     deepEqual(track.looked('web', well), [`${STOPPED} web`, 'stop web']);
     deepEqual(track.looked('ip', well), [`${STOPPED} ip`, 'force ip']);
   });
 
-  test('is told once, however often it comes back, until a look finds it down', () => {
+  test('is reported once, however often it returns, until a probe finds it down', () => {
     const track = idle('db');
     track.looked('db', well);
     const ends = () => [...track.stopped('db'), ...track.probed('db', gone)];
@@ -65,7 +65,7 @@ describe('what somebody starts where the group does not run', () => {
     deepEqual(track.looked('db', well), [`${STOPPED} db`, 'stop db']);
   });
 
-  test('a look that could not be made is repeated before it is believed', () => {
+  test('an inconclusive probe counts only when it is repeated', () => {
     const track = idle('db');
     deepEqual(track.looked('db', bad), []);
     deepEqual(track.looked('db', gone), []);
@@ -73,7 +73,7 @@ describe('what somebody starts where the group does not run', () => {
     deepEqual(track.looked('db', bad), [`${STOPPED} db`, 'stop db']);
   });
 
-  test('a look that ends when the group is wanted here says nothing', () => {
+  test('an idle probe is ignored once the group is to run here', () => {
     const track = idle('db');
     deepEqual(track.want('up'), ['start db']);
     deepEqual(track.looked('db', well), []);
@@ -81,7 +81,7 @@ describe('what somebody starts where the group does not run', () => {
   });
 });
 
-describe('what is left alone', () => {
+describe('a tolerated orphan', () => {
   const found = (why: 'unheard' | 'unowned' | 'unmanaged') => {
     const track = new Track('db', 'web');
     track.tolerate(why);
@@ -89,13 +89,13 @@ describe('what is left alone', () => {
     return { track, effects };
   };
 
-  test('counts as down, and is told where another node may have the group', () => {
+  test('counts as down, and is reported if another node may have the group', () => {
     deepEqual(found('unheard').effects, ['down']);
     deepEqual(found('unowned').effects, ['down']);
     deepEqual(found('unmanaged').effects, ['resource.ignored db', 'down']);
   });
 
-  test('keeps the group from others only where this node will not take it over', () => {
+  test('blocks the group on other nodes only if this node will not adopt it', () => {
     const left = (why: 'unowned' | 'unmanaged') => {
       const { track } = found(why);
       return leftoverOf(track.state, track.now + 60_000)?.resource;
@@ -103,14 +103,14 @@ describe('what is left alone', () => {
     deepEqual([left('unowned'), left('unmanaged')], [undefined, 'db']);
   });
 
-  test('is stopped, with its time, when it turns out to be wrong', () => {
+  test('is stopped gracefully when the tolerance ends', () => {
     const { track } = found('unheard');
     deepEqual(track.tolerate(), [`${STOPPED} db`, 'stop db']);
     track.stopped('db');
     deepEqual(track.probed('db', gone), ['down']);
   });
 
-  test('is no finding while it could not be looked at: the next look says whether it runs', () => {
+  test('is not reported until a probe is conclusive', () => {
     const track = new Track('db', 'web');
     track.tolerate('unmanaged');
     track.probed('db', bad);
@@ -122,14 +122,14 @@ describe('what is left alone', () => {
     equal(track.is('db'), 'stopped');
   });
 
-  test('is told when it turns out that hands are off', () => {
+  test('is reported when the group turns out to be unmanaged', () => {
     const { track } = found('unheard');
     deepEqual(track.tolerate('unmanaged'), ['resource.ignored db']);
     deepEqual(track.tolerate('unmanaged'), []);
     deepEqual(track.looked('db', gone), ['resource.recovered db']);
   });
 
-  test('is not touched when the group is given back, leaves the configuration or is declared anew', () => {
+  test('is not touched when the group is released, removed or redeclared', () => {
     const { track } = found('unowned');
     deepEqual(track.want('down'), ['down']);
     deepEqual(track.want('down-now'), ['down']);
@@ -140,7 +140,7 @@ describe('what is left alone', () => {
     deepEqual(track.declare('ip', 'db'), ['probe ip', 'probe db']);
   });
 
-  test('is taken over as it is by the lease; only what is missing is started', () => {
+  test('is adopted under a lease, and only the other resources are started', () => {
     const { track } = found('unowned');
     deepEqual(track.want('up'), ['probe db']);
     deepEqual(track.probed('db', well), ['resource.adopted db', 'probe db', 'start web']);
@@ -150,7 +150,7 @@ describe('what is left alone', () => {
   });
 });
 
-test('what is surplus beside a resource is taken away, which is no failure however often it comes', () => {
+test('a surplus beside a resource is removed, and never counts as a failure', () => {
   const track = new Track({ id: 'ip', repairable: true });
   track.discover();
   track.want('up');

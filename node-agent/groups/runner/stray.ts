@@ -1,4 +1,4 @@
-/** Strays: left alone while there is a reason to (`StrayTolerance`), and otherwise stopped, because another node may run the group. Pure, as runner.ts. */
+/** Orphans are stopped unless tolerated, because another node may run the group. Pure, as runner.ts. */
 import { inTurn } from '../../../schemas/in-turn.ts';
 import type { StrayTolerance } from '../../leases/index.ts';
 import type { Probe } from '../../resources/index.ts';
@@ -6,7 +6,7 @@ import { orphanText, resourceEvent } from './events.ts';
 import { type RunOutcome, type RunResource, type RunState, set } from './state.ts';
 import { stop } from './stop.ts';
 
-/** For people: why a stray is left alone, and until when. */
+/** Messages: why an orphan is left alone, and until when. */
 const TOLERATED: Readonly<Record<StrayTolerance, string>> = {
   unheard: 'runs here without a lease; left alone until the coordinator says whether another node has the group',
   unowned: 'runs here already, and the group never had an owner; left alone until it has one',
@@ -14,23 +14,24 @@ const TOLERATED: Readonly<Record<StrayTolerance, string>> = {
     'runs here without a lease; left alone while the group is paused or on hold, or this node is in maintenance or standby',
 };
 
-/** Why a probe does not tell for certain whether the resource runs; undefined: it does. */
+/** Why the probe is inconclusive; undefined if it shows whether the resource runs. */
 export function unsureOf(probe: Probe): string | undefined {
   return probe.state === 'failed' && probe.severity === 'soft' ? probe.reason : undefined;
 }
 
-/** Leaves a stray alone. An event tells of it if another node may have the group, and only once it certainly runs. */
+/** Leaves an orphan alone. Emits an event if another node may have the group and the orphan certainly runs. */
 export function tolerate(state: RunState, resource: RunResource, why: StrayTolerance, unsure?: string): RunOutcome {
   const known = resource.state.is === 'stray' && resource.isReported;
   const tell = why === 'unmanaged' && !known && unsure === undefined;
-  const reason = unsure === undefined ? TOLERATED[why] : `may run here, and is looked at again soon: ${unsure}`;
+  const reason =
+    unsure === undefined ? TOLERATED[why] : `may be running here, and will be probed again soon: ${unsure}`;
   return {
     state: set(state, resource.key, { state: { is: 'stray', unsure }, reason, isReported: known || tell }),
     effects: tell ? [resourceEvent('resource.ignored', 'warning', resource.id, TOLERATED[why])] : [],
   };
 }
 
-/** The event is an error where two copies can damage data. It is sent once, until a probe finds the resource stopped, however often it is started again. */
+/** Emits one event until a probe finds the resource stopped; an error if two instances can damage data. */
 function stopStray(
   before: RunState,
   resource: RunResource,
@@ -54,12 +55,12 @@ function stopStray(
 
 export function forceStray(state: RunState, resource: RunResource, nowMs: number): RunOutcome {
   const forced = stop(state, resource, 'force', nowMs);
-  const detail = 'its stop has ended, and it still runs; it is being stopped by force';
+  const detail = 'still runs after its stop; it is being stopped by force';
   const event = resourceEvent('resource.stop-failed', 'error', resource.id, detail);
   return { ...forced, effects: [event, ...forced.effects] };
 }
 
-/** A probe while the group is stopped here. One that cannot tell only counts if the next one cannot either. */
+/** Handles a probe while the group is stopped here. An inconclusive probe counts only the second time in a row. */
 export function onIdleProbed(state: RunState, resource: RunResource, probe: Probe): RunOutcome {
   const { is } = resource.state;
   // mutant: unleased/wanted
@@ -88,7 +89,7 @@ export function onTolerance(before: RunState, why: StrayTolerance | undefined): 
     if (resource.state.is !== 'stray') return { state, effects: [] };
     const { unsure } = resource.state;
     if (why !== undefined) return tolerate(state, resource, why, unsure);
-    // an event told that it is left alone; another one has to tell that it is stopped
+    // an event reported the orphan as left alone, so another must report its stop
     return stopStray(state, { ...resource, isReported: false }, unsure);
   });
 }

@@ -8,14 +8,14 @@ import {
 import { ended, gone, monitored, soft, up, well } from '../testing/failing.ts';
 import { Track } from '../testing/track.ts';
 
-describe('what is not critical', () => {
+describe('a non-critical resource', () => {
   const failing = () => {
     const track = up({ critical: false });
     monitored(track, ended);
     return track;
   };
 
-  test('is stopped and started alone; the group goes on degraded', () => {
+  test('is restarted alone, while the group keeps running degraded', () => {
     const track = up({ critical: false });
     deepEqual(monitored(track, ended), ['resource.failed web', 'resource.restarting web', 'stop web']);
     equal(track.shown, 'degraded');
@@ -30,7 +30,7 @@ describe('what is not critical', () => {
     equal(track.is('log'), 'running');
   });
 
-  test('is tried for ever, with a pause that doubles to five minutes; the same reason is told once', () => {
+  test('is retried for ever, with a backoff that doubles up to five minutes; the same reason is reported once', () => {
     const track = failing();
     const pauses: number[] = [];
     for (let n = 0; n < 12; n++) {
@@ -48,14 +48,14 @@ describe('what is not critical', () => {
     equal(track.shown, 'degraded');
   });
 
-  test('a hard failure gives nothing up either', () => {
+  test('does not give up the group even after a hard failure', () => {
     const track = up({ critical: false });
     monitored(track, { state: 'failed', severity: 'hard', reason: 'never' });
     equal(track.state.want, 'up');
     equal(track.is('web'), 'stopping');
   });
 
-  test('counts anew when it ran well for as long as its window', () => {
+  test('resets its backoff after running for a whole failure window', () => {
     const track = failing();
     track.stopped('web');
     track.now += UNCRITICAL_BACKOFF_FIRST_MS;
@@ -77,7 +77,7 @@ describe('what is not critical', () => {
     equal(track.shown, 'degraded');
   });
 
-  test('goes down with what comes before it', () => {
+  test('is restarted with an earlier resource', () => {
     const track = up({ critical: false });
     track.apply({ type: 'changed', key: 'ip', what: 'gone' });
     track.probed('ip', gone);
@@ -89,7 +89,7 @@ describe('what is not critical', () => {
     deepEqual(track.started('ip'), ['start web', 'start log'], 'without a pause: it had not failed');
   });
 
-  test('that would not stop costs no lease, until something waits for it', () => {
+  test('that is stuck does not cost the lease until another resource waits for it', () => {
     const track = failing();
     deepEqual(track.stopped('web', soft), ['resource.stop-failed web', 'force web']);
     deepEqual(track.stopped('web', soft, 'force'), []);
@@ -102,14 +102,14 @@ describe('what is not critical', () => {
     deepEqual(track.stopped('web', soft, 'force'), ['stuck web no']);
   });
 
-  test('that would not stop is stopped by force at once when the lease ends', () => {
+  test('that is stuck is stopped by force at once when the lease ends', () => {
     const track = failing();
     track.stopped('web', soft);
     track.stopped('web', soft, 'force');
     deepEqual(track.want('down-now'), ['force ip', 'force web', 'force log']);
   });
 
-  test('that waits to be tried again is stopped with the group: a person may have started it', () => {
+  test('that waits for a retry is stopped with the group, because an operator may have started it', () => {
     const track = failing();
     track.stopped('web');
     equal(track.is('web'), 'waiting');
@@ -122,7 +122,7 @@ describe('what is not critical', () => {
     equal(track.shown, 'degraded');
   });
 
-  test('is tried at once, and with the first pause again, when files were changed', () => {
+  test('is retried at once, with its backoff reset, when files have changed', () => {
     const track = failing();
     track.stopped('web');
     track.now += UNCRITICAL_BACKOFF_FIRST_MS;
@@ -136,7 +136,7 @@ describe('what is not critical', () => {
     deepEqual(track.apply({ type: 'mended', key: 'web' }), [], 'it is being stopped');
   });
 
-  test('is tried at once after a cleanup', () => {
+  test('is retried at once after a cleanup', () => {
     const track = failing();
     track.stopped('web');
     deepEqual(track.cleanup(), ['start web']);

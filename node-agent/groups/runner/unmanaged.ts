@@ -1,4 +1,4 @@
-/** Groups that are paused or on hold, and resources whose failures are ignored, are only probed. Pure, as runner.ts. */
+/** Paused groups, groups on hold and resources with ignored failures are only probed. Pure, as runner.ts. */
 import { type Failure, fullReason, resourceEvent, tellFailure } from './events.ts';
 import {
   type LeftAlone,
@@ -12,12 +12,12 @@ import {
 } from './state.ts';
 
 const LEFT: Readonly<Record<'ignored' | 'held' | 'paused', string>> = {
-  ignored: 'nothing is done about it',
-  held: 'the group is on hold, nothing is done about this',
-  paused: 'the group is paused, nothing is done about this',
+  ignored: 'the failure is ignored',
+  held: 'the group is on hold, so no action is taken',
+  paused: 'the group is paused, so no action is taken',
 };
 
-/** How often to probe what a person may be working on: not every recovery sends an event. */
+/** The probe interval for a resource that an operator may be working on: not every recovery sends an event. */
 const UNMANAGED_PROBE_MS = 5_000;
 
 /** When to probe an unhealthy resource again. */
@@ -44,12 +44,12 @@ export function leaveAlone(
   return { state: next, effects };
 }
 
-/** Failed resources are not stopped any more and stopped ones not started: all are only probed, as a person may start them. */
+/** Failed resources are not stopped, nor stopped ones started. All are probed, as an operator may start them. */
 export function asUnmanaged(state: RunState, why: 'held' | 'paused', nowMs: number): RunState {
   const off = (resource: RunResource): RunResource => {
     const { is } = resource.state;
     const checkAtMs = nextProbeMs(resource, why, nowMs);
-    // its failure was told when it happened
+    // the failure was reported when it happened
     if (is === 'broken') return { ...resource, state: { is: 'unhealthy', why, checkAtMs }, isReported: true };
     const down = is === 'stopped' || is === 'waiting';
     return down ? { ...resource, state: { is: 'unhealthy', why: 'unstarted', checkAtMs } } : resource;
@@ -75,8 +75,8 @@ function asManaged(state: RunState, nowMs: number): RunState {
 }
 
 /**
- * A person has run `cleanup`: every counter starts anew, a hold ends, and unhealthy resources are probed as if for the first time, so that those that do not
- * run are started. A hold that began after the coordinator was asked is not the one that was meant.
+ * An operator's `cleanup` resets all counters, ends a hold, and repeats the first probe of unhealthy resources, so that
+ * stopped ones are started. It does not apply to a hold that began after the request to the coordinator.
  */
 export function onCleanup(before: RunState, askedMs: number, nowMs: number): RunOutcome {
   if (before.want !== 'up') return { state: before, effects: [] };

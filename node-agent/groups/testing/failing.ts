@@ -1,4 +1,4 @@
-/** For the tests of what a run makes of a failure: three resources, of which the one in the middle fails. */
+/** Fixtures for failure handling: three resources, of which the middle one fails. */
 import { equal } from 'node:assert/strict';
 import type { Outcome, Probe } from '../../resources/index.ts';
 import { type Described, Track } from './track.ts';
@@ -9,7 +9,7 @@ export const well: Probe = { state: 'running' };
 export const gone: Probe = { state: 'stopped' };
 export const ended: Probe = { state: 'failed', severity: 'soft', reason: 'killed', ended: true };
 
-/** `web` under test, between what comes before it and after it; all of them run. */
+/** A running group with `web`, the resource under test, between two others. */
 export function up(policy: Partial<Described>): Track {
   const track = new Track('ip', { id: 'web', ...policy }, 'log');
   track.discover();
@@ -19,7 +19,7 @@ export function up(policy: Partial<Described>): Track {
   return track;
 }
 
-/** Its next monitor says this; those of the others are well. */
+/** Runs the next monitors: `web` returns this result, and the others are healthy. */
 export function monitored(track: Track, probe: Probe): string[] {
   track.now += 10_000;
   track.tick();

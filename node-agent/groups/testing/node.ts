@@ -1,4 +1,4 @@
-/** The groups of one node on a machine with a few units. It judges every action and every write of the configuration. */
+/** The groups of one node on a fake machine with a few units. Checks every action and configuration write. */
 import { LEASE_PROFILES, OPERATION_TIMES } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { silent } from '../../system/index.ts';
@@ -23,9 +23,9 @@ export class TestNode {
   /** Starts and stops, as `db stop x`. */
   readonly actions = [];
   readonly violations = [];
-  /** How long starts, stops, probes and answers of the guard take. */
+  /** How long starts, stops, probes and replies of the guard take. */
   delayMs = () => 1;
-  /** Why a group leaves strays alone. */
+  /** Why a group leaves orphans alone. */
   tolerance = nothing;
   groups;
   #disk = { config: undefined, everywhere: [] };
@@ -71,7 +71,7 @@ export class TestNode {
     this.groups.everywhere.heard([{ group: EVERYWHERE, order, turn, cleanups: 0 }], request);
   }
 
-  /** The agent is killed. The next one takes up its leases, and is sent the newest configuration. */
+  /** Kills the agent. The next agent adopts its leases, and receives the newest configuration. */
   async crash() {
     this.groups.dispose();
     this.groups = this.#agent();
@@ -100,7 +100,7 @@ export class TestNode {
 
   #agent() {
     const isAlive = () => this.groups === groups;
-    // what a killed agent was waiting for never returns
+    // a killed agent's pending calls never return
     const delay = () => this.clock.sleep(this.delayMs()).then(() => isAlive() || new Promise(nothing));
     const save = (file) => async (content) => {
       await delay();

@@ -1,4 +1,4 @@
-/** For tests: the runner of one group, with what it is told and what it asks for in words. */
+/** A test driver for the runner of one group. */
 
 import { DEFAULT_POLICY, type FailurePolicy } from '../../../schemas/resources/index.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
@@ -16,7 +16,7 @@ import {
   run,
   runDue,
 } from '../runner/runner.ts';
-/** A copy of replicated data that nobody writes to. */
+/** A Secondary replica. */
 export const copyFacts = (disk: string): CopyFacts => ({
   name: 'r0',
   host: 'n1',
@@ -32,7 +32,7 @@ export function declared(id: string, key = id): Declared {
   return { key, id, times, policy: DEFAULT_POLICY, repairable: false };
 }
 
-/** A resource as a test writes it: what differs from the default policy stands beside its name. */
+/** A resource in a test: its id, and its differences from the default policy. */
 export type Described = { id: string; repairable?: boolean } & Pick<
   Declared,
   'secondHarms' | 'dependence' | 'patienceMs' | 'keepsAddresses'
@@ -52,7 +52,7 @@ function described(one: string | Declared | Described): Declared {
   return { ...declared(id), repairable, ...more, policy: { ...DEFAULT_POLICY, ...policy } };
 }
 
-/** The runner of one group. What it does is read as words: `start a`, `force b`, `down`. */
+/** The runner of one group, with effects rendered as text: `start a`, `force b`, `down`. */
 export class Track {
   state: RunState;
   now = START;
@@ -83,12 +83,12 @@ export class Track {
     return this.apply({ type: 'pause', paused });
   }
 
-  /** A person's cleanup, told in the answer to a request that left just now. */
+  /** An operator's cleanup, in the reply to a request that was sent just now. */
   cleanup(askedMs = this.now): string[] {
     return this.apply({ type: 'cleanup', askedMs });
   }
 
-  /** An order of a person, the `count`th. */
+  /** An operator's `count`th restart order. */
   restart(count = 1, resource?: string): string[] {
     return this.apply({ type: 'restart', count, ...(resource === undefined ? {} : { resource }) });
   }
@@ -101,7 +101,7 @@ export class Track {
     return this.apply({ type: 'tick' });
   }
 
-  /** Everything is looked at for the first time, and is stopped. */
+  /** Runs the first probes, which find every resource stopped. */
   discover(): void {
     this.tick();
     for (const { key } of this.#declared) this.probed(key, { state: 'stopped' });
@@ -111,17 +111,17 @@ export class Track {
     return this.apply({ type: 'declare', resources: resources.map(described) });
   }
 
-  /** A look while the group is down here. */
+  /** A probe while the group is down here. */
   looked(key: string, probe: Probe): string[] {
     return this.apply({ type: 'idle-probed', key, probe });
   }
 
-  /** What runs here without a lease is left alone, or not any more. */
+  /** Starts or stops tolerating orphans. */
   tolerate(why?: StrayTolerance): string[] {
     return this.apply({ type: 'tolerate', why });
   }
 
-  /** @param obstacle what keeps it from starting here, if anything does. */
+  /** @param obstacle the resource's blocker, if any. */
   probed(key: string, probe: Probe, obstacle?: string): string[] {
     return this.apply({ type: 'probed', key, probe, ...(obstacle === undefined ? {} : { obstacle }) });
   }
@@ -142,7 +142,7 @@ export class Track {
     return this.apply({ type: 'stopped', key, method, outcome });
   }
 
-  /** Ends every stop that is asked for, until none is. */
+  /** Completes stops until none is in flight. */
   stopAll(): void {
     for (;;) {
       const next = this.state.resources.find(({ state }) => state.is === 'stopping');
@@ -155,7 +155,7 @@ export class Track {
     return this.state.resources.find((resource) => resource.id === id)?.state.is;
   }
 
-  /** A declaration waits. */
+  /** True if a declaration is waiting. */
   get pending(): boolean {
     return this.state.next !== undefined;
   }
