@@ -6,7 +6,9 @@ import { lookerAt } from './looker.ts';
 import { followPing } from './ping.ts';
 
 /** `sinceMs`: the time of the first probe that counted towards the verdict, by `Clock.bootMs`. */
-export type Told = Verdict;
+export type Told =
+  | { readonly is: 'well'; readonly sinceMs: number }
+  | { readonly is: 'bad'; readonly reason: string; readonly sinceMs: number };
 
 /** First probes are spread over this time, and later ones over their whole period. */
 const FIRST_WITHIN_MS = 1_000;
@@ -135,13 +137,9 @@ interface Pace {
   readonly graceUntilMs: number;
 }
 
-type Verdict =
-  | { readonly is: 'well'; readonly sinceMs: number }
-  | { readonly is: 'bad'; readonly reason: string; readonly sinceMs: number };
-
 interface Tally {
   /** Undefined until the first verdict. */
-  readonly verdict: Verdict | undefined;
+  readonly verdict: Told | undefined;
   /** The number of consecutive probes that contradict the verdict, and the time of the first. */
   readonly against: number;
   readonly againstSinceMs: number;

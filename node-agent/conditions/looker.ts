@@ -23,7 +23,7 @@ function makeLooker(condition: Condition, around: LookSurroundings): Looker {
     case 'script':
       return runScript(condition, around);
     case 'ping':
-      return pingOnce(condition, around);
+      return pingOnce(condition);
     case 'service':
       return async () => {
         const { active } = await around.units.activity(condition.unit);

@@ -15,7 +15,7 @@ const programOf = () => PLACES.find((path) => existsSync(path));
 const noAnswer = ({ address, timeoutMs }: Ping, why: string) =>
   bad(`no answer to a ping within ${formatDuration(timeoutMs)} from ${address}${why === '' ? '' : `: ${why}`}`);
 
-export function pingOnce(condition: Ping, _around: LookSurroundings): Looker {
+export function pingOnce(condition: Ping): Looker {
   const { address, timeoutMs } = condition;
   return async (signal) => {
     const program = programOf();

@@ -6,7 +6,7 @@ import { GroupHoldings } from './holdings.ts';
 import { isLeftFailed } from './runner/report.ts';
 import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
 import { isToRun, whyStops } from './runner/state.ts';
-import type { Arrival, Slot } from './slot.ts';
+import type { Arrival, Slot } from './slots.ts';
 
 /** Lets a resource's own timeout fire first, so that the reason names the timeout and the interrupted step. */
 const OUTER_TIMEOUT_MARGIN_MS = 500;
@@ -37,11 +37,11 @@ export interface ActionsOptions {
 
 export class Actions {
   readonly #options: ActionsOptions;
-  readonly #holdings: GroupHoldings;
+  readonly holdings: GroupHoldings;
 
   constructor(options: ActionsOptions) {
     this.#options = options;
-    this.#holdings = new GroupHoldings(options.guard, options.name);
+    this.holdings = new GroupHoldings(options.guard, options.name);
   }
 
   carryOut(effect: Action, slot: Slot): void {
@@ -89,7 +89,7 @@ export class Actions {
           const outcome = await (method === 'stop'
             ? resource.stop(signal, letGo, why)
             : resource.forceStop(signal, letGo));
-          return { type: 'stopped', key, method, outcome: await this.#holdings.released(resource, outcome) };
+          return { type: 'stopped', key, method, outcome: await this.holdings.released(resource, outcome) };
         });
         return;
       }
@@ -98,17 +98,12 @@ export class Actions {
     }
   }
 
-  /** True if the guard has released the resource's holdings. */
-  hasLetGo(resource: Resource | undefined): boolean {
-    return this.#holdings.hasLetGo(resource);
-  }
-
   async #start(key: string, resource: Resource, signal: AbortSignal): Promise<Outcome> {
     // a stop does not wait for a disk that hangs
     const unrecorded = await Promise.race([this.#options.record?.(key), aborted(signal).then(() => 'not in time')]);
     if (unrecorded !== undefined)
       return { ok: false, severity: 'soft', reason: `the configuration that names it is not on disk: ${unrecorded}` };
-    return await this.#holdings.protect(resource, () => resource.start(signal));
+    return await this.holdings.protect(resource, () => resource.start(signal));
   }
 
   /** Makes this group the owner of the resource, unless another group is. @returns whether it may act on it. */
@@ -135,7 +130,7 @@ export class Actions {
     action: (resource: Resource, signal: AbortSignal) => Promise<RunEvent>,
     first?: (signal: AbortSignal) => Promise<void>,
   ): void {
-    const { apply, log, name } = this.#options;
+    const { apply } = this.#options;
     slot.idleLook?.abort();
     const calledOff = new AbortController();
     slot.calledOff = calledOff;
@@ -149,10 +144,7 @@ export class Actions {
       } catch (error) {
         // A resource reports failures as outcomes. An exception is a bug, and must not pass for success.
         const { id } = slot.resource;
-        log.warn(`${name}: ${id}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`, {
-          group: name,
-          resource: id,
-        });
+        this.#warn(id, error instanceof Error ? (error.stack ?? error.message) : String(error));
         const reason = `internal error: ${textOf(error)}`;
         apply({ type: 'give-up', failure: { resource: id, severity: 'hard', reason } });
       }
@@ -166,7 +158,7 @@ export class Actions {
 
   /** Probes a resource while the group is down here. Any other action on the resource aborts the probe. */
   lookIdly(key: string, slot: Slot): void {
-    const { state, apply, log, name } = this.#options;
+    const { state, apply } = this.#options;
     const find = () => state().resources.find((resource) => resource.key === key);
     const calledOff = new AbortController();
     slot.idleLook = calledOff;
@@ -182,11 +174,13 @@ export class Actions {
       if (probe.state === 'failed' && unsure) slot.idle?.again();
     };
     slot.queue = slot.queue.then(look).catch((error: unknown) => {
-      log.warn(`${name}: ${slot.resource.id}: could not be probed: ${textOf(error)}`, {
-        group: name,
-        resource: slot.resource.id,
-      });
+      this.#warn(slot.resource.id, `could not be probed: ${textOf(error)}`);
     });
+  }
+
+  #warn(resource: string, text: string): void {
+    const { log, name } = this.#options;
+    log.warn(`${name}: ${resource}: ${text}`, { group: name, resource });
   }
 
   /** Counts another local group's resource as stopped: two groups may declare one agent with the same parameters. */
@@ -201,7 +195,7 @@ export class Actions {
     // mutant: hold-first/more
     const unheard = !recurring || wasFailed || (probe.state === 'running' && probe.holdsMore === true);
     if (probe.state === 'running' && unheard && this.#options.state().want === 'up') {
-      const held = await this.#holdings.hold(resource);
+      const held = await this.holdings.hold(resource);
       // mutant: hold-first/found
       if (!held.ok) return { state: 'failed', severity: held.severity, reason: held.reason };
     }
@@ -209,7 +203,7 @@ export class Actions {
   }
 
   async #letGo(resource: Resource): Promise<void> {
-    if (await this.#holdings.letGo(resource)) this.#options.onLetGo();
+    if (await this.holdings.letGo(resource)) this.#options.onLetGo();
   }
 }
 

@@ -34,8 +34,7 @@ import {
 } from './runner/runner.ts';
 import { isLeaving, whyUnmanaged } from './runner/state.ts';
 import type { GroupInUse } from './saved-config.ts';
-import type { Planned } from './slot.ts';
-import { Slots } from './slots.ts';
+import { type Planned, Slots } from './slots.ts';
 
 /** A refused event leaves nothing scheduled, so monitoring resumes with a tick after this time. */
 const AFTER_REFUSAL_MS = 1_000;
@@ -109,12 +108,9 @@ export class Group {
       apply: (event) => this.#apply(event),
       lookIdly: (key, slot) => this.#actions.lookIdly(key, slot),
     });
+    const { everywhere = false, startsDeferred = false } = options;
     const first = newRun(options.name, this.#slots.adopt(plan), options.clock.bootMs(), options.tolerance);
-    this.#state = {
-      ...first,
-      everywhere: options.everywhere ?? false,
-      startsDeferred: options.startsDeferred ?? false,
-    };
+    this.#state = { ...first, everywhere, startsDeferred };
   }
 
   /** Runs the first probe of every resource. Without a lease, running resources are stopped. */
@@ -354,7 +350,7 @@ export class Group {
 
   /** The exclusive keys of every resource that the group has here or is declared to start. */
   get things(): Things {
-    return this.#slots.things;
+    return Object.fromEntries(this.#slots.all.flatMap(({ id, things }) => things.map((thing) => [thing, id])));
   }
 
   /** The group's part of the saved configuration. */
@@ -370,12 +366,16 @@ export class Group {
 
   /** The last known state of each replica. */
   get copies(): Copy[] {
-    return this.#slots.copies;
+    return this.#slots.all.flatMap(({ copy }) => copy ?? []);
   }
 
   /** Replicas whose writes are frozen until the coordinator knows of a lost peer. */
   get frozen(): Frozen[] {
-    return this.#slots.frozen;
+    return this.#slots.all.flatMap(({ copy, attendance }) =>
+      copy !== undefined && attendance?.frozen === true
+        ? [{ name: copy.name, thaw: async (isLeaseHeld) => (await attendance.thaw?.(isLeaseHeld)) === true }]
+        : [],
+    );
   }
 
   /** Why a start would fail here now: the first blocker of a resource that the group needs. */
@@ -397,8 +397,9 @@ export class Group {
   }
 
   /** Probes every replica now. @returns whether all probes succeeded. */
-  lookAtCopies(): Promise<boolean> {
-    return this.#slots.lookAtCopies();
+  async lookAtCopies(): Promise<boolean> {
+    const results = await Promise.all(this.#slots.all.map(({ attendance }) => attendance?.look() ?? true));
+    return results.every((succeeded) => succeeded);
   }
 
   dispose(): void {
@@ -473,7 +474,7 @@ export class Group {
   #tellOnlyStops(): void {
     if (this.#state.want !== 'down-now' || allStopped(this.#state)) return;
     const done = this.#state.resources.every(
-      ({ key, state: is }) => is.is === 'stopped' || this.#actions.hasLetGo(this.#slots.get(key)?.resource),
+      ({ key, state: is }) => is.is === 'stopped' || this.#actions.holdings.hasLetGo(this.#slots.get(key)?.resource),
     );
     if (done) this.#options.onOnlyStops?.();
   }

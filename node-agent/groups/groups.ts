@@ -7,7 +7,7 @@ import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { thingsIn } from '../../schemas/resources/index.ts';
 import { truncateReasons } from '../../schemas/wire/conditions.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
-import type { NodeConfig } from '../../schemas/wire/reply.ts';
+import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Disk, Found, HeldThings, Lacking, Leftover } from '../../schemas/wire/report.ts';
 import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import { type LeaseEnd, leaseEndOf, type NodeFencing, type StrayTolerance } from '../leases/index.ts';
@@ -19,17 +19,18 @@ import { Everywhere } from './everywhere/everywhere.ts';
 import { Group } from './group.ts';
 import { IdleLooks } from './idle-look.ts';
 import { Obstacles } from './obstacles.ts';
-import type { GroupPlan } from './plan.ts';
+import { type GroupPlan, unitsOf } from './plan.ts';
 import { Planner } from './planner.ts';
-import { LOOK_AGAIN_MS, Refusals, Review } from './refusals.ts';
+import { Refusals } from './refusals.ts';
 import { type Moves, Regroup } from './regroup.ts';
 import type { GiveUp } from './runner/runner.ts';
 import { SavedConfig } from './saved-config.ts';
-import type { Planned } from './slot.ts';
+import type { Planned } from './slots.ts';
 import type { Surroundings } from './surroundings.ts';
 
 /** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
 const MAX_LEFTOVER_REASONS = 6_000;
+const RETRY_MS = 10_000;
 
 export class Groups {
   readonly #around: Surroundings;
@@ -60,13 +61,13 @@ export class Groups {
   #busy: Promise<void> = this.#beginning.promise;
   /** Retries a configuration that could not be applied. */
   #again: Timer | undefined;
-  readonly #review: Review;
+  #reviewTimer: Timer | undefined;
   readonly #regroup: Regroup;
   readonly #endWatch: () => void;
 
   constructor(around: Surroundings) {
     this.#around = around;
-    const { machine } = around;
+    const { machine, log, onNews, onBroken } = around;
     const { clock } = machine;
     this.#clock = clock;
     this.#idleLooks = new IdleLooks(clock);
@@ -79,16 +80,7 @@ export class Groups {
       everywhere: () => this.everywhere.all().map(({ group }) => group.inUse),
       onNotWritable,
     });
-    this.#planner = new Planner({
-      machine,
-      policy,
-      needs: around.needs,
-      log: around.log,
-      config: () => this.#config,
-      lifetimeSeconds: (group) => around.lifetimeSeconds(group),
-      node: around.node,
-      instances: around.instances,
-    });
+    this.#planner = new Planner({ ...around, policy, config: () => this.#config });
     this.#obstacles = new Obstacles({
       idle: () => this.all().filter((group) => this.#mayHaveToStart(group)),
       missing: () => this.all().flatMap((group) => group.missing),
@@ -98,34 +90,27 @@ export class Groups {
       onChange: () => around.onReconsider(),
     });
     this.refusals = new Refusals({
+      ...around,
       groups: () => this.all(),
       isInForce: () => this.#inForce !== undefined && this.#inForce === this.#newest,
-      epochOf: (group) => around.epochOf(group),
-      tolerance: (group) => around.tolerance(group),
       notice: (groups) => policy.notice(groups),
       obstacles: this.#obstacles,
     });
-    const { guard, passesThings: passes, othersHave, log } = around;
     this.#regroup = new Regroup({
-      guard,
-      passes,
-      othersHave,
-      log,
+      ...around,
       clock,
       called: (group) => this.calledByPeople(group),
       groups: () => [...this.all(), ...this.everywhere.all().map(({ group }) => group)],
       config: () => this.#config,
     });
-    const { onNews, onBroken } = around;
-    const onChange = (name: string) => {
-      this.#saved.save();
-      around.onChange(name);
-    };
     this.everywhere = new Everywhere({
       clock,
       log,
       onNews,
-      onChange,
+      onChange: (name) => {
+        this.#saved.save();
+        around.onChange(name);
+      },
       onBroken,
       run: machine.run,
       idleLooks: this.#idleLooks,
@@ -135,27 +120,6 @@ export class Groups {
       onGone: () => this.#enqueueAgain(),
       save: (groups) => machine.files.saveEverywhere(groups),
       onStateNotWritable: onNotWritable,
-    });
-    this.#review = new Review({
-      clock,
-      log,
-      refusals: this.refusals,
-      releaseUnits: (named) => machine.releaseUnits(named),
-      everywhere: () => this.everywhere.inForce,
-      plan: (groups) => this.#planner.plan(groups),
-      take: async (declared, plan, config) => {
-        const { name } = declared;
-        const revision = this.#numberOf(config);
-        if (declared.everywhere !== true) this.#take(name, plan, revision);
-        else if (this.#underLease(name) === 'nothing') await this.everywhere.take({ declared, plan, revision });
-      },
-      inTurn: (work) => {
-        this.#busy = this.#busy
-          .then(work)
-          .catch((error: unknown) => log.warn(`refusals could not be reviewed: ${textOf(error)}`));
-      },
-      isInForce: (config) => config === this.#config,
-      onChange: () => around.onReconsider(),
     });
     // a policy change takes effect at once, even if it forbids a running group
     this.#endWatch = machine.watchPolicy(() => {
@@ -222,7 +186,8 @@ export class Groups {
   /** Applies a configuration that has just arrived. */
   configure(config: NodeConfig): void {
     this.#newest = config;
-    for (const group of [...this.all(), ...this.everywhere.all()]) group.forgetRevision(config.revision);
+    for (const group of [...this.all(), ...this.everywhere.all().map(({ group }) => group)])
+      group.forgetRevision(config.revision);
     this.#enqueue(config);
   }
 
@@ -284,7 +249,7 @@ export class Groups {
   dispose(): void {
     this.#endWatch();
     this.#clock.clear(this.#again);
-    this.#review.end();
+    this.#clock.clear(this.#reviewTimer);
     this.#regroup.dispose();
     this.#disks.dispose();
     this.#obstacles.end();
@@ -374,7 +339,7 @@ export class Groups {
         this.#again = this.#clock
           .setTimeout(() => {
             if (config === this.#newest) this.#enqueue(config);
-          }, LOOK_AGAIN_MS)
+          }, RETRY_MS)
           .unref();
       });
   }
@@ -396,7 +361,48 @@ export class Groups {
     this.#regroup.endLater(moves);
     this.#letGo(new Set(plans.keys()));
     this.#clock.clear(this.#again);
-    await this.#review.begin(config);
+    await this.#scheduleReview(config);
+  }
+
+  /** Returns stopped units that no group names to systemd. A review follows while such a unit or a refusal remains. */
+  async #scheduleReview(config: NodeConfig): Promise<void> {
+    const { machine, log } = this.#around;
+    this.#clock.clear(this.#reviewTimer);
+    const named = unitsOf([...config.groups, ...this.everywhere.inForce]);
+    const allReleased = await machine.releaseUnits(named).catch((error: unknown) => {
+      log.warn(`units that are no longer configured could not be released: ${textOf(error)}`);
+      return false;
+    });
+    if (allReleased && config.groups.every(({ name }) => this.refusals.of(name).length === 0)) return;
+    const enqueue = () => {
+      this.#busy = this.#busy
+        .then(() => this.#review(config))
+        .catch((error: unknown) => log.warn(`refusals could not be reviewed: ${textOf(error)}`));
+    };
+    this.#reviewTimer = this.#clock.setTimeout(enqueue, RETRY_MS).unref();
+  }
+
+  /** Plans refused groups again: the cause, such as a missing agent or an enabled unit, may have been fixed. */
+  async #review(config: NodeConfig): Promise<void> {
+    if (config !== this.#config) return;
+    const refused = config.groups.filter(({ name }) => this.refusals.of(name).length > 0);
+    const plans = refused.length === 0 ? undefined : await this.#planner.plan(refused);
+    let changed = false;
+    for (const group of refused) {
+      const plan = plans?.get(group.name);
+      if (plan === undefined || JSON.stringify(plan.refusals) === JSON.stringify(this.refusals.of(group.name)))
+        continue;
+      changed = true;
+      await this.#replan(group, plan, this.#numberOf(config));
+    }
+    if (changed) this.#around.onReconsider();
+    await this.#scheduleReview(config);
+  }
+
+  async #replan(declared: NodeGroup, plan: GroupPlan, revision: number): Promise<void> {
+    this.refusals.planAnew(declared.name, plan.refusals);
+    if (declared.everywhere !== true) this.#take(declared.name, plan, revision);
+    else if (this.#underLease(declared.name) === 'nothing') await this.everywhere.take({ declared, plan, revision });
   }
 
   /** The revision to report. 0 once a newer configuration has arrived: after a restore it may reuse the number. */

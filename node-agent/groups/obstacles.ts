@@ -67,7 +67,7 @@ export class Obstacles {
   readonly #clock: Clock;
   readonly #endWatch: () => void;
   #found = new Map<string, Obstacle>();
-  readonly #lacks = new Lacks(TOLD_AFTER_MS);
+  readonly #lacks = new Lacks();
   /** A blocker of the whole node. Tracked even without idle groups, when nothing else would reveal it. */
   #ofNode: Since | undefined;
   #lookedAt: ReadonlySet<string> = new Set();
@@ -253,16 +253,10 @@ export type Part = Lacking['parts'][number];
 const MAX_REASONS = 6_000;
 
 class Lacks {
-  readonly #toldAfterMs: number;
   /** By group. A group is absent until it has a result while idle. */
   #told: ReadonlyMap<string, readonly Part[]> = new Map();
   /** By group and resource: since when the resource has been blocked. */
   #sinceMs: ReadonlyMap<string, number> = new Map();
-
-  /** @param toldAfterMs what is over sooner is nobody's business. */
-  constructor(toldAfterMs: number) {
-    this.#toldAfterMs = toldAfterMs;
-  }
 
   /** An entry for each idle group that has a result. */
   get told(): Lacking[] {
@@ -288,7 +282,7 @@ class Lacks {
           const key = `${group}/${resource}`;
           const since = this.#sinceMs.get(key) ?? nowMs;
           sinceMs.set(key, since);
-          return since + this.#toldAfterMs - nowMs;
+          return since + TOLD_AFTER_MS - nowMs;
         });
         const waitMs = Math.max(0, ...left);
         if (waitMs > 0) waits.push(waitMs);

@@ -14,7 +14,7 @@ import type { Policy } from '../policy/index.ts';
 import { AbsentResource, type Created, type Resource, resourceType } from '../resources/index.ts';
 import type { PlannedCheck } from './check-up.ts';
 import type { GroupMachine } from './machine.ts';
-import type { Planned } from './slot.ts';
+import type { Planned } from './slots.ts';
 
 export interface GroupPlan {
   readonly planned: readonly Planned[];
@@ -22,6 +22,10 @@ export interface GroupPlan {
   readonly refusals: readonly Refusal[];
   /** True if the policy or the lack of a lease forbids the group; false for an invalid policy and other refusals. */
   readonly isForbidden: boolean;
+}
+
+interface PlanDeps extends Pick<GroupMachine, 'cgroups'>, Pick<PlannedCheck, 'follow'> {
+  create(declared: ResourceDeclaration): Promise<Created>;
 }
 
 const KEYS = new WeakMap<ResourceDeclaration, string>();
@@ -68,14 +72,7 @@ export async function planGroup(
   group: NodeGroup,
   policy: Policy | undefined,
   policyProblem: string | undefined,
-  {
-    create,
-    cgroups,
-    follow,
-  }: Pick<GroupMachine, 'cgroups'> & {
-    create: (declared: ResourceDeclaration) => Promise<Created>;
-    follow: PlannedCheck['follow'];
-  },
+  { create, cgroups, follow }: PlanDeps,
 ): Promise<GroupPlan> {
   const planned: Planned[] = [];
   const refusals: Refusal[] = [];

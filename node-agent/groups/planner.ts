@@ -4,29 +4,20 @@ import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Examined, Question } from '../../schemas/wire/tasks.ts';
 import { follow as followCondition, lookOnce } from '../conditions/index.ts';
-import type { Instances } from '../resources/index.ts';
-import type { Log } from '../system/index.ts';
 import type { PlannedCheck } from './check-up.ts';
 import { type Examiner, examine } from './examine.ts';
 import type { GroupContext, GroupMachine } from './machine.ts';
-import type { Needs } from './needs.ts';
 import { comesLate, type GroupPlan, isSourceIn, planGroup } from './plan.ts';
+import type { Surroundings } from './surroundings.ts';
 
 /** The group name under which a preflight reads OCF metadata. No real group can have this name. */
 const EXAMINED = '.examined';
 
-export interface PlannerOptions {
-  readonly machine: GroupMachine;
+export interface PlannerOptions
+  extends Pick<Surroundings, 'machine' | 'needs' | 'log' | 'lifetimeSeconds' | 'node' | 'instances'> {
   readonly policy: ReturnType<GroupMachine['policy']>;
   /** The current configuration. */
   readonly config: () => NodeConfig | undefined;
-  /** Told of the configuration, and of the policy whenever it is read; `policy`: or why there is none. */
-  readonly needs: Pick<Needs, 'follow'>;
-  readonly log: Log;
-  readonly lifetimeSeconds: (group: string) => number;
-  /** Name of this node. */
-  readonly node: string;
-  readonly instances: Instances | undefined;
 }
 
 export class Planner {
@@ -39,15 +30,13 @@ export class Planner {
   /** Reloads the policy first. */
   async plan(groups: readonly NodeGroup[]): Promise<Map<string, GroupPlan>> {
     const plans = new Map<string, GroupPlan>();
-    const { machine } = this.#options;
+    const { machine, policy: keeper, log, needs } = this.#options;
     const { cgroups, looks, clock } = machine;
-    const { policy: keeper, log } = this.#options;
     const around = { ...looks, clock, log, script: async (name: string) => keeper.script(name) };
     const follow: PlannedCheck['follow'] = (check, tell, looked) => followCondition(check, around, tell, looked);
     const { policy, problem } = await keeper.load(this.#groups());
     const config = this.#options.config();
-    if (config !== undefined)
-      this.#options.needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
+    if (config !== undefined) needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
     for (const declared of groups) {
       const context = this.#contextOf(declared.name, declared.everywhere);
       const create = (one: ResourceDeclaration) => machine.create(one, context);

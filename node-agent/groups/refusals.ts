@@ -3,26 +3,20 @@
 import { ANY_START } from '../../messages/refusals.ts';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { blocking, type NodeCondition, toCondition, toList, truncateReasons } from '../../schemas/wire/conditions.ts';
-import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
 import type { StrayTolerance } from '../leases/index.ts';
-import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 import type { Group } from './group.ts';
-import type { GroupMachine } from './machine.ts';
 import type { Obstacles } from './obstacles.ts';
-import { type GroupPlan, unitsOf } from './plan.ts';
+import type { Surroundings } from './surroundings.ts';
 
 /** Total characters of the refusals, which must fit into one report beside the leases. */
 const MAX_REASONS = 40_000;
 const MAX_REASON = 1_000;
 
-export interface RefusalsOptions {
+export interface RefusalsOptions extends Pick<Surroundings, 'epochOf' | 'tolerance'> {
   readonly groups: () => readonly Group[];
   /** The newest configuration is in force. */
   readonly isInForce: () => boolean;
-  /** Epoch under which the group is to run here, if there is one. */
-  readonly epochOf: (group: string) => number | undefined;
-  readonly tolerance: (group: string) => StrayTolerance | undefined;
   /** Problems with the policy itself. @param groups the names that groups have taken. */
   readonly notice: (groups: readonly string[]) => readonly Refusal[];
   readonly obstacles: Pick<Obstacles, 'ofNode' | 'conditions' | 'isComplete'>;
@@ -129,67 +123,4 @@ function cutToFit(refusals: readonly Refusal[]): Refusal[] {
 
 function isMaybeRight(tolerance: StrayTolerance | undefined): boolean {
   return tolerance === 'unowned' || tolerance === 'unheard';
-}
-
-// The periodic review plans refused groups again, because an administrator may have fixed the cause, such as a missing
-// agent or an enabled unit. It also returns units that no group names any more to systemd, once they are down.
-
-export const LOOK_AGAIN_MS = 10_000;
-
-interface ReviewOptions {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly releaseUnits: GroupMachine['releaseUnits'];
-  /** The everywhere groups in force, which may be from an earlier configuration. */
-  readonly everywhere: () => readonly NodeGroup[];
-  readonly refusals: Pick<Refusals, 'of' | 'planAnew'>;
-  readonly plan: (groups: readonly NodeGroup[]) => Promise<ReadonlyMap<string, GroupPlan>>;
-  /** Applies a group's changed plan. */
-  readonly take: (group: NodeGroup, plan: GroupPlan, config: NodeConfig) => Promise<void>;
-  /** Runs the work when no configuration is being applied. */
-  readonly inTurn: (work: () => Promise<void>) => void;
-  readonly isInForce: (config: NodeConfig) => boolean;
-  readonly onChange: () => void;
-}
-
-export class Review {
-  readonly #options: ReviewOptions;
-  #timer: Timer | undefined;
-
-  constructor(options: ReviewOptions) {
-    this.#options = options;
-  }
-
-  end(): void {
-    this.#options.clock.clear(this.#timer);
-  }
-
-  /** Settles after an attempt to release the units. */
-  async begin(config: NodeConfig): Promise<void> {
-    const { clock, log, releaseUnits, everywhere, refusals, inTurn } = this.#options;
-    this.end();
-    const givenBack = await releaseUnits(unitsOf([...config.groups, ...everywhere()])).catch((error: unknown) => {
-      log.warn(`units that are no longer configured could not be released: ${textOf(error)}`);
-      return false;
-    });
-    if (givenBack && config.groups.every(({ name }) => refusals.of(name).length === 0)) return;
-    this.#timer = clock.setTimeout(() => inTurn(() => this.#look(config)), LOOK_AGAIN_MS).unref();
-  }
-
-  async #look(config: NodeConfig): Promise<void> {
-    const { refusals, plan, take, isInForce, onChange } = this.#options;
-    if (!isInForce(config)) return;
-    const refused = config.groups.filter(({ name }) => refusals.of(name).length > 0);
-    const plans = refused.length === 0 ? undefined : await plan(refused);
-    let changed = false;
-    for (const group of refused) {
-      const next = plans?.get(group.name);
-      if (next === undefined || JSON.stringify(next.refusals) === JSON.stringify(refusals.of(group.name))) continue;
-      changed = true;
-      refusals.planAnew(group.name, next.refusals);
-      await take(group, next, config);
-    }
-    if (changed) onChange();
-    await this.begin(config);
-  }
 }

@@ -62,7 +62,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
   const groups: Group[] = [];
   const regroup = new Regroup({
     guard,
-    passes,
+    passesThings: passes,
     log: silent,
     clock: systemClock,
     groups: () => groups,

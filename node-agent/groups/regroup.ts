@@ -6,11 +6,11 @@
  */
 import { canBePassed, thingsIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
-import type { GuardClient } from '../guard/index.ts';
-import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
+import { type Clock, type Timer, textOf } from '../system/index.ts';
 import type { Group, GroupOptions } from './group.ts';
 import type { GroupPlan } from './plan.ts';
-import type { Arrival } from './slot.ts';
+import type { Arrival } from './slots.ts';
+import type { Surroundings } from './surroundings.ts';
 
 /** How long a moved resource waits for its new group's lease before it is stopped: lease periods, and bounds. */
 const MOVE = { leases: 4, minMs: 15_000, maxMs: 60_000 } as const;
@@ -18,13 +18,7 @@ const LOOK_AGAIN_MS = 20;
 /** After this many polls (ten seconds) the wait is logged. */
 const LOOKS_UNSAID = 500;
 
-export interface RegroupOptions {
-  readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
-  /** True if the running guard can transfer holdings between groups. */
-  readonly passes: boolean;
-  /** True if another node owns the group. A resource that joins it stops here, then starts there. */
-  readonly othersHave: (group: string) => boolean;
-  readonly log: Log;
+export interface RegroupOptions extends Pick<Surroundings, 'guard' | 'passesThings' | 'othersHave' | 'log'> {
   readonly clock: Pick<Clock, 'sleep' | 'setTimeout' | 'clear'>;
   /** A group's display name. */
   readonly called: (group: string) => string;
@@ -40,26 +34,6 @@ export interface Moves {
   readonly inherited: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
-/** Finds the resources that change their group on this node. @param planned the new resource keys of each group. */
-export function movesOf(
-  planned: ReadonlyMap<string, readonly string[]>,
-  groups: Iterable<Pick<Group, 'name' | 'keys'>>,
-): Moves {
-  const leaving = new Map<string, Set<string>>();
-  const inherited = new Map<string, Set<string>>();
-  const places = new Map<string, string[]>();
-  for (const [name, keys] of planned) for (const key of keys) places.set(key, [...(places.get(key) ?? []), name]);
-  for (const { name, keys } of groups)
-    for (const key of keys) {
-      const [next, ...more] = places.get(key) ?? [];
-      // two groups may have one agent with the same parameters
-      if (next === undefined || next === name || more.length > 0) continue;
-      leaving.set(name, (leaving.get(name) ?? new Set()).add(key));
-      inherited.set(next, (inherited.get(next) ?? new Set()).add(key));
-    }
-  return { leaving, inherited };
-}
-
 export class Regroup {
   readonly #options: RegroupOptions;
   #end: Timer | undefined;
@@ -70,17 +44,25 @@ export class Regroup {
 
   /** The resources that these plans move between groups and that can be handed over while running. */
   moves(plans: ReadonlyMap<string, GroupPlan>): Moves {
-    const { passes, groups, othersHave } = this.#options;
-    const able = [...plans].filter(([name, { refusals }]) => passes && refusals.length === 0 && !othersHave(name));
-    return movesOf(
-      new Map(
-        able.map(([name, { planned }]) => [
-          name,
-          planned.flatMap(({ declared, declaration }) => (canBePassed(declaration) ? declared.key : [])),
-        ]),
-      ),
-      groups(),
-    );
+    const { passesThings, groups, othersHave } = this.#options;
+    const places = new Map<string, string[]>();
+    for (const [name, { planned, refusals }] of plans) {
+      // a resource that joins another node's group stops here, then starts there
+      if (!passesThings || refusals.length > 0 || othersHave(name)) continue;
+      for (const { declared, declaration } of planned)
+        if (canBePassed(declaration)) places.set(declared.key, [...(places.get(declared.key) ?? []), name]);
+    }
+    const leaving = new Map<string, Set<string>>();
+    const inherited = new Map<string, Set<string>>();
+    for (const { name, keys } of groups())
+      for (const key of keys) {
+        const [next, ...more] = places.get(key) ?? [];
+        // two groups may have one agent with the same parameters
+        if (next === undefined || next === name || more.length > 0) continue;
+        leaving.set(name, (leaving.get(name) ?? new Set()).add(key));
+        inherited.set(next, (inherited.get(next) ?? new Set()).add(key));
+      }
+    return { leaving, inherited };
   }
 
   /** Sets the deadline at which resources that no group has taken over are stopped. */
@@ -126,6 +108,8 @@ export class Regroup {
   async #inherit(name: string, arrival: Arrival): Promise<void> {
     const { resource, things, signal, isWanted, own } = arrival;
     const { called, log, clock } = this.#options;
+    const warn = (text: string) =>
+      log.warn(`${called(name)}: ${resource.id} ${text}`, { group: name, resource: resource.id });
     let mayPass = true;
     for (let looks = 1; !signal.aborted; looks++) {
       const other = this.#ownerOf(name, things, true);
@@ -135,17 +119,10 @@ export class Regroup {
       try {
         if (mayPass && (await this.#pass(other, name, arrival))) return;
       } catch (error) {
-        log.warn(`${called(name)}: ${resource.id} could not be taken over while running: ${textOf(error)}`, {
-          group: name,
-          resource: resource.id,
-        });
+        warn(`could not be taken over while running: ${textOf(error)}`);
         mayPass = false;
       }
-      if (looks === LOOKS_UNSAID)
-        log.warn(`${called(name)}: ${resource.id} waits, because ${called(other.name)} has not stopped it here yet`, {
-          group: name,
-          resource: resource.id,
-        });
+      if (looks === LOOKS_UNSAID) warn(`waits, because ${called(other.name)} has not stopped it here yet`);
       await clock.sleep(LOOK_AGAIN_MS);
     }
   }

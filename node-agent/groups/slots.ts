@@ -1,13 +1,55 @@
 /** A group's per-resource state outside the runner: actions in flight, ownership, watches and checks. */
-import type { Things } from '../../schemas/resources/index.ts';
+import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Copy } from '../../schemas/wire/copies.ts';
-import { CheckUp, isCheckable } from './check-up.ts';
-import type { Frozen } from './drbd-thaw.ts';
+import type { Attendance, Resource } from '../resources/index.ts';
+import { CheckUp, isCheckable, type PlannedCheck } from './check-up.ts';
 import { IdleLook, type IdleLooks } from './idle-look.ts';
 import { resourceStateOf } from './runner/report.ts';
 import type { Declared, RunEvent, RunResource, RunState } from './runner/runner.ts';
 import { isStopped } from './runner/state.ts';
-import { attend, endSlot, newSlot, type Planned, type Slot } from './slot.ts';
+
+export interface Planned {
+  readonly declared: Declared;
+  readonly declaration: ResourceDeclaration;
+  readonly resource: Resource;
+  /** The exclusive keys, which identify the resource in any group. */
+  readonly things?: readonly string[];
+  readonly check?: PlannedCheck;
+}
+
+export interface Slot {
+  readonly id: string;
+  /** The newest declaration with this key: times, policy and check may have changed. */
+  declaration: ResourceDeclaration;
+  readonly resource: Resource;
+  readonly things: readonly string[];
+  /** The group owns the resource from its first action until it is stopped; no other group acts on it (regroup.ts). */
+  isOwned: boolean;
+  /** The group has dropped this slot. A later declaration may create another under the same key. */
+  isEnded: boolean;
+  /** Settles when the last action queued for this resource has ended. */
+  queue: Promise<void>;
+  calledOff: AbortController;
+  unwatch: (() => void) | undefined;
+  /** Set while the group is not to run here. */
+  idle: IdleLook | undefined;
+  /** Aborts the idle probe in flight. */
+  idleLook: AbortController | undefined;
+  /** Monitors the replica for the lifetime of the slot. */
+  attendance: Attendance | undefined;
+  copy: Copy | undefined;
+  readonly checkUp: CheckUp;
+}
+
+/** A resource that its group is about to probe, and does not own yet. */
+export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
+  readonly key: string;
+  readonly signal: AbortSignal;
+  /** False once the group is to stop, or no longer declares the resource. */
+  readonly isWanted: () => boolean;
+  /** Makes the group the owner. Must be called in the same tick as the check for another owner. */
+  readonly own: () => void;
+}
 
 export interface SlotsOptions {
   /** The group's name. */
@@ -40,7 +82,10 @@ export class Slots extends Map<string, Slot> {
         const checkUp = new CheckUp((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
         const slot = newSlot(planned, checkUp);
         this.set(key, slot);
-        attend(slot, name, () => {
+        slot.attendance = slot.resource.attend?.((facts) => {
+          const copy = { group: name, resource: slot.id, ...facts };
+          if (JSON.stringify(copy) === JSON.stringify(slot.copy)) return;
+          slot.copy = copy;
           if (!this.#isOver) onCopies?.();
         });
       }
@@ -98,8 +143,12 @@ export class Slots extends Map<string, Slot> {
     }
   }
 
+  get all(): Slot[] {
+    return [...this.values()];
+  }
+
   get owned(): Slot[] {
-    return [...this.values()].filter(({ isOwned }) => isOwned);
+    return this.all.filter(({ isOwned }) => isOwned);
   }
 
   /** True if the resource is owned and has one of these exclusive keys. */
@@ -108,30 +157,38 @@ export class Slots extends Map<string, Slot> {
     return slot?.isOwned === true && slot.things.some((thing) => things.includes(thing));
   }
 
-  get things(): Things {
-    return Object.fromEntries([...this.values()].flatMap(({ id, things }) => things.map((thing) => [thing, id])));
-  }
-
-  get copies(): Copy[] {
-    return [...this.values()].flatMap(({ copy }) => (copy === undefined ? [] : [copy]));
-  }
-
-  get frozen(): Frozen[] {
-    return [...this.values()].flatMap(({ copy, attendance }) =>
-      copy !== undefined && attendance?.frozen === true
-        ? [{ name: copy.name, thaw: async (isLeaseHeld) => (await attendance.thaw?.(isLeaseHeld)) === true }]
-        : [],
-    );
-  }
-
-  /** @returns whether all probes succeeded. */
-  async lookAtCopies(): Promise<boolean> {
-    const seen = await Promise.all([...this.values()].map(({ attendance }) => attendance?.look() ?? true));
-    return seen.every((one) => one);
-  }
-
   end(): void {
     this.#isOver = true;
     for (const slot of this.values()) endSlot(slot);
   }
+}
+
+function newSlot({ declared, declaration, resource, things = [] }: Planned, checkUp: CheckUp): Slot {
+  return {
+    id: declared.id,
+    declaration,
+    resource,
+    things,
+    isOwned: false,
+    isEnded: false,
+    queue: Promise.resolve(),
+    calledOff: new AbortController(),
+    unwatch: undefined,
+    idle: undefined,
+    idleLook: undefined,
+    attendance: undefined,
+    copy: undefined,
+    checkUp,
+  };
+}
+
+/** Aborts the actions in flight and ends all watches. */
+function endSlot(slot: Slot): void {
+  slot.isEnded = true;
+  slot.calledOff.abort();
+  slot.idleLook?.abort();
+  slot.idle?.end();
+  slot.unwatch?.();
+  slot.attendance?.end();
+  slot.checkUp.end();
 }

@@ -17,6 +17,7 @@ export interface Surroundings {
   /** True if the running guard can transfer holdings between groups. */
   readonly passesThings: boolean;
   readonly log: Log;
+  /** Receives the configuration and the policy whenever the policy is read. */
   readonly needs: Pick<Needs, 'follow'>;
   /** Epoch under which the group is to run here, if there is one. */
   epochOf(group: string): number | undefined;

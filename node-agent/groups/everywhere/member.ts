@@ -55,7 +55,7 @@ interface Failure extends Pick<GiveUp, 'resource' | 'reason'> {
 export class Member {
   readonly #options: MemberOptions;
   readonly #clock: Clock;
-  readonly #group: Group;
+  readonly group: Group;
   #inForce: NodeGroup;
   #later: Declaration | undefined;
   #orders: Orders;
@@ -89,7 +89,7 @@ export class Member {
     if (kept?.failed !== undefined) this.#failure = { ...kept.failed, count: 1, untilMs: Number.POSITIVE_INFINITY };
     this.#away = awayBy(plan);
     this.#isIncomplete = this.#away === 'unfit';
-    this.#group = new Group(
+    this.group = new Group(
       {
         ...options,
         name: declared.name,
@@ -98,7 +98,7 @@ export class Member {
         // a resource that is started outside Holdfast while the group is down is adopted
         tolerance: 'unowned',
         onDown: (failure) => this.#onDown(failure),
-        onStuck: () => this.#group.down('forced'),
+        onStuck: () => this.group.down('forced'),
         onChange: () => {
           options.onChange();
           this.#soon();
@@ -155,21 +155,13 @@ export class Member {
     this.#restarts ??= orders.restart?.count ?? 0;
     if (before.cleanups !== undefined && (orders.cleanups ?? 0) > before.cleanups) {
       this.#failure = undefined;
-      this.#group.cleanup(askedMs);
+      this.group.cleanup(askedMs);
     }
     if (!isDeepStrictEqual(before, orders)) this.#soon();
   }
 
-  forgetRevision(number: number): void {
-    this.#group.forgetRevision(number);
-  }
-
   get inForce(): NodeGroup {
     return this.#inForce;
-  }
-
-  get group(): Group {
-    return this.#group;
   }
 
   /** The state to save for the next agent. */
@@ -182,14 +174,14 @@ export class Member {
     const { resources } = this.#inForce;
     const group = {
       ...this.#inForce,
-      resources: this.#group.pending ? [...this.#group.inUse.declarations] : resources,
+      resources: this.group.pending ? [...this.group.inUse.declarations] : resources,
     };
-    return { group, revision: this.#group.report().revision ?? 0, order, ...restarts, ...failed };
+    return { group, revision: this.group.report().revision ?? 0, order, ...restarts, ...failed };
   }
 
   /** Undefined until this agent has probed every resource; the previous agent's report stands meanwhile. */
   report(): GroupReport | undefined {
-    const { restarts: _of, ...report } = this.#group.report();
+    const { restarts: _of, ...report } = this.group.report();
     if (this.#isIncomplete && report.resources.length < this.#inForce.resources.length) return undefined;
     if (!this.#isKnown && report.resources.some(({ state }) => state === 'unknown')) return undefined;
     this.#isKnown = true;
@@ -204,14 +196,14 @@ export class Member {
 
   /** The pending retries, each due after its backoff or when files change. */
   get waiting(): readonly Waiting[] {
-    const { waiting } = this.#group;
+    const { waiting } = this.group;
     return this.#failure === undefined || !this.#rests || this.#staysDown
       ? waiting
       : [...waiting, { key: WHOLE, ...this.#failure }];
   }
 
   tryAgain(key: string): void {
-    if (key !== WHOLE) this.#group.tryAgain(key);
+    if (key !== WHOLE) this.group.tryAgain(key);
     else if (this.#failure !== undefined) this.#failure = { ...this.#failure, untilMs: 0 };
     this.#soon();
   }
@@ -220,7 +212,7 @@ export class Member {
   dispose(): void {
     this.#ended = true;
     this.#clock.clear(this.#timer);
-    this.#group.dispose();
+    this.group.dispose();
   }
 
   /** True if the group stays down until a cleanup. */
@@ -243,7 +235,7 @@ export class Member {
   }
 
   #go(): void {
-    const group = this.#group;
+    const { group } = this;
     const { turn, restart } = this.#orders;
     const order = this.#order;
     if (group.isUp && order !== 'stop') group.pause(order === 'pause');
@@ -280,7 +272,7 @@ export class Member {
     const order = this.#ends ? 'stop' : this.#orders.order;
     if (this.#away === 'no' || order === 'stop') return order;
     if (this.#away !== 'unfit') return 'stop';
-    if (this.#seen && !this.#group.isUp) return 'stop';
+    if (this.#seen && !this.group.isUp) return 'stop';
     return this.#isIncomplete ? 'pause' : order;
   }
 
@@ -295,7 +287,7 @@ export class Member {
         this.#inForce = declared;
         this.#later = undefined;
         this.#isIncomplete = false;
-        this.#group.declare(plan.planned, revision);
+        this.group.declare(plan.planned, revision);
         return;
       }
       case 'start':
@@ -303,16 +295,16 @@ export class Member {
         // the group was started outside Holdfast
         if (this.#staysDown) this.#failure = undefined;
         this.#startedMs = this.#clock.bootMs();
-        this.#group.up(0, this.#order === 'pause');
+        this.group.up(0, this.#order === 'pause');
         return;
       case 'stop':
         // adopt the group first, so that it stops gracefully and not as an orphan
-        if (!this.#seen) this.#group.up(0, true);
+        if (!this.#seen) this.group.up(0, true);
         this.#seen = true;
-        this.#group.down('graceful');
+        this.group.down('graceful');
         return;
       case 'restart':
-        if (restart !== undefined) this.#group.restart(restart);
+        if (restart !== undefined) this.group.restart(restart);
         return;
       case 'is-fresh':
         this.#restarts = restart?.count;
@@ -324,7 +316,7 @@ export class Member {
 
   /** @returns whether an ordered restart has completed since the last call. */
   #noteRestart(): boolean {
-    const { restarts = 0 } = this.#group.report();
+    const { restarts = 0 } = this.group.report();
     if (restarts <= (this.#restarts ?? 0)) return false;
     this.#restarts = restarts;
     return true;
