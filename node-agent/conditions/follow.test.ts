@@ -12,46 +12,46 @@ const PACE = { everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 2 };
 const SCRIPT = { kind: 'script', name: 'x', ...PACE } as const;
 
 /** Records the verdicts and probes of a condition. By default the policy defines no script, so scripts fail. */
-function followed(condition: Condition, differs: Partial<LookSurroundings> = {}) {
+function followed(condition: Condition, overrides: Partial<LookSurroundings> = {}) {
   const clock = new FakeClock();
-  const told: string[] = [];
-  const looked: boolean[] = [];
+  const verdicts: string[] = [];
+  const results: boolean[] = [];
   const beganMs = clock.bootMs();
   const end = follow(
     condition,
-    surroundings({ clock, ...differs }),
+    surroundings({ clock, ...overrides }),
     (verdict) => {
       const at = `${verdict.is} since ${(verdict.sinceMs - beganMs) / 1_000}`;
-      told.push(verdict.is === 'bad' ? `${at}: ${verdict.reason}` : at);
+      verdicts.push(verdict.is === 'bad' ? `${at}: ${verdict.reason}` : at);
     },
-    ({ ok }) => looked.push(ok),
+    ({ ok }) => results.push(ok),
   );
-  return { clock, told, looked, end };
+  return { clock, verdicts, results, end };
 }
 
 /** Fake units whose state the test sets. */
 function units() {
-  let heard: () => void = () => undefined;
+  let listener: () => void = () => undefined;
   const activity: Activity = { active: 'active', sub: 'running', job: false };
   let load = 'loaded';
-  let looks = 0;
+  let probes = 0;
   return {
-    looks: () => looks,
+    probes: () => probes,
     units: {
       activity: async () => {
-        looks += 1;
+        probes += 1;
         return { ...activity };
       },
       origin: async () => ({ ...activity, load, file: 'disabled', wantedBy: [], triggeredBy: [] }),
       watch: (_name: string, changed: () => void) => {
-        heard = changed;
+        listener = changed;
         return () => undefined;
       },
     },
     is(active: string, loaded = 'loaded') {
       Object.assign(activity, { active });
       load = loaded;
-      heard();
+      listener();
     },
   };
 }
@@ -59,96 +59,96 @@ function units() {
 const SERVICE = { kind: 'service', unit: 'haproxy.service', everyMs: 1_000, timeoutMs: 1_000, rise: 2 } as const;
 
 test('`fall` consecutive failures emit one bad verdict, with the reason and the time of the first', async () => {
-  const { clock, told, looked } = followed(SCRIPT);
+  const { clock, verdicts, results } = followed(SCRIPT);
   // with this clock's random value the second probe comes after half a period
   await clock.pass(2_500);
-  deepEqual([told, looked], [[], [false]]);
+  deepEqual([verdicts, results], [[], [false]]);
   await clock.pass(5_000);
-  deepEqual(told, ['bad since 0: the policy names no script x, 3 times in a row']);
+  deepEqual(verdicts, ['bad since 0: the policy names no script x, 3 times in a row']);
   await clock.pass(60_000);
-  equal(told.length, 1);
+  equal(verdicts.length, 1);
 });
 
 test('the first success counts at once; a recovery takes `rise` successes', async () => {
   const service = units();
-  const { clock, told } = followed({ ...SERVICE, fall: 2 }, service);
+  const { clock, verdicts } = followed({ ...SERVICE, fall: 2 }, service);
   await clock.pass(0);
-  deepEqual(told, ['well since 0']);
+  deepEqual(verdicts, ['well since 0']);
   await clock.pass(10_000);
   service.is('failed');
   await clock.pass(0);
-  equal(told.length, 1);
+  equal(verdicts.length, 1);
   await clock.pass(1_000);
-  equal(told[1], 'bad since 10: haproxy.service is failed, 2 times in a row');
+  equal(verdicts[1], 'bad since 10: haproxy.service is failed, 2 times in a row');
   service.is('active');
   await clock.pass(500);
-  equal(told.length, 2);
+  equal(verdicts.length, 2);
   await clock.pass(1_000);
-  equal(told[2], 'well since 11');
+  equal(verdicts[2], 'well since 11');
 });
 
 test('a unit is probed at each event, and rarely between events', async () => {
   const service = units();
-  const { clock, told } = followed({ ...SERVICE, fall: 1 }, service);
+  const { clock, verdicts } = followed({ ...SERVICE, fall: 1 }, service);
   await clock.pass(20_000);
-  equal(service.looks(), 1);
+  equal(service.probes(), 1);
   service.is('reloading');
   await clock.pass(0);
   service.is('inactive');
   await clock.pass(0);
-  deepEqual(told, ['well since 0', 'bad since 20: haproxy.service is inactive']);
+  deepEqual(verdicts, ['well since 0', 'bad since 20: haproxy.service is inactive']);
 });
 
 test('the events of a restart are one failure, however many there are', async () => {
   const service = units();
-  const { clock, told } = followed({ ...SERVICE, fall: 3 }, service);
+  const { clock, verdicts } = followed({ ...SERVICE, fall: 3 }, service);
   await clock.pass(10_000);
   for (const state of ['deactivating', 'inactive', 'activating', 'inactive', 'activating', 'active']) {
     service.is(state);
     await clock.pass(20);
   }
   await clock.pass(10_000);
-  deepEqual(told, ['well since 0']);
+  deepEqual(verdicts, ['well since 0']);
   service.is('inactive');
   await clock.pass(5_000);
-  match(told[1] ?? '', /^bad since 20.*haproxy.service is inactive, 3 times in a row$/);
+  match(verdicts[1] ?? '', /^bad since 20.*haproxy.service is inactive, 3 times in a row$/);
 });
 
 test('a unit that is not installed is reported as missing, not inactive', async () => {
   const service = units();
-  const { clock, told } = followed({ ...SERVICE, fall: 1 }, service);
+  const { clock, verdicts } = followed({ ...SERVICE, fall: 1 }, service);
   await clock.pass(1_000);
   service.is('inactive', 'not-found');
   await clock.pass(0);
-  equal(told[1], 'bad since 1: haproxy.service does not exist on this node');
+  equal(verdicts[1], 'bad since 1: haproxy.service does not exist on this node');
 });
 
 test('failures count only after the grace period', async () => {
-  const { clock, told, looked } = followed({ ...SCRIPT, graceMs: 60_000 });
+  const { clock, verdicts, results } = followed({ ...SCRIPT, graceMs: 60_000 });
   await clock.pass(60_000);
-  deepEqual([told, looked], [[], [false]]);
+  deepEqual([verdicts, results], [[], [false]]);
   await clock.pass(20_000);
-  deepEqual(told, ['bad since 62.5: the policy names no script x, 3 times in a row']);
+  deepEqual(verdicts, ['bad since 62.5: the policy names no script x, 3 times in a row']);
 });
 
 test('the first success ends the grace period', async () => {
   const service = units();
   const checked = { ...SERVICE, fall: 1, graceMs: 60_000 } as unknown as Condition; // only checks have a grace period, and none probes a unit
-  const { clock, told } = followed(checked, service);
+  const { clock, verdicts } = followed(checked, service);
   await clock.pass(1_000);
   service.is('failed');
   await clock.pass(0);
-  equal(told.length, 2);
+  equal(verdicts.length, 2);
 });
 
 test('nothing is emitted after the end, not even for a probe in flight', async () => {
   const service = units();
-  const { clock, told, end } = followed({ ...SERVICE, fall: 1 }, service);
+  const { clock, verdicts, end } = followed({ ...SERVICE, fall: 1 }, service);
   await clock.pass(1_000);
   service.is('failed');
   end();
   await clock.pass(60_000);
-  equal(told.length, 1);
+  equal(verdicts.length, 1);
 });
 
 test('an interface is found by its alternative name, and has to have a link', async () => {
@@ -156,19 +156,22 @@ test('an interface is found by its alternative name, and has to have a link', as
   let changed: () => void = () => undefined;
   const addresses: LookSurroundings['addresses'] = {
     read: async () => [{ ...link }],
-    watchHost: (heard) => {
-      changed = heard;
+    watchHost: (listener) => {
+      changed = listener;
       return () => undefined;
     },
   };
-  const { clock, told } = followed({ ...SERVICE, kind: 'interface', name: 'uplink', fall: 1, rise: 1 }, { addresses });
+  const { clock, verdicts } = followed(
+    { ...SERVICE, kind: 'interface', name: 'uplink', fall: 1, rise: 1 },
+    { addresses },
+  );
   await clock.pass(1_000);
   link.up = false;
   changed();
   await clock.pass(0);
   link.name = 'eth1';
   link.altnames = [];
-  deepEqual(told, ['well since 0', 'bad since 1: interface uplink has no link']);
+  deepEqual(verdicts, ['well since 0', 'bad since 1: interface uplink has no link']);
 });
 
 test('probes of a hundred conditions that start together are spread out', async () => {

@@ -16,8 +16,8 @@ const FIRST_WITHIN_MS = 1_000;
 const EVENTS_MISSED_MS = 30_000;
 
 /** Probes once, ignoring `fall`, `rise` and the grace period. */
-export function lookOnce(condition: Condition, around: LookSurroundings, signal: AbortSignal): Promise<Look> {
-  return lookerAt(condition, around)(signal);
+export function lookOnce(condition: Condition, deps: LookSurroundings, signal: AbortSignal): Promise<Look> {
+  return lookerAt(condition, deps)(signal);
 }
 
 /**
@@ -27,44 +27,44 @@ export function lookOnce(condition: Condition, around: LookSurroundings, signal:
  */
 export function follow(
   condition: Condition,
-  around: LookSurroundings,
-  tell: (verdict: Told) => void,
-  looked?: (look: Look) => void,
+  deps: LookSurroundings,
+  onVerdict: (verdict: Told) => void,
+  onProbe?: (probe: Look) => void,
 ): () => void {
-  const { clock } = around;
+  const { clock } = deps;
   const graceMs = 'graceMs' in condition ? condition.graceMs : 0;
   const pace: Pace = { fall: condition.fall, rise: condition.rise, graceUntilMs: clock.bootMs() + graceMs };
-  const events = eventsOf(condition, around);
-  let tally = NO_LOOKS;
+  const events = eventsOf(condition, deps);
+  let tally = EMPTY_TALLY;
   let last: boolean | undefined;
   let countedMs = 0;
   const isSettled = () => tally.verdict !== undefined && tally.against === 0;
-  const heard = (look: Look) => {
+  const onResult = (probe: Look) => {
     const before = tally.verdict;
     // the common case: skip reading the clock
-    if (look.ok && last === true && before?.is === 'well' && isSettled()) return;
+    if (probe.ok && last === true && before?.is === 'well' && isSettled()) return;
     const nowMs = clock.bootMs();
     // a restart emits several events, which must not count as consecutive failures
-    if (events !== undefined && tally.against > 0 && look.ok === last && nowMs - countedMs < condition.everyMs / 2)
+    if (events !== undefined && tally.against > 0 && probe.ok === last && nowMs - countedMs < condition.everyMs / 2)
       return;
     countedMs = nowMs;
-    tally = judge(tally, look, pace, nowMs);
-    if (events !== undefined) tally = withReason(tally, look);
-    if (last !== look.ok) {
-      last = look.ok;
-      looked?.(look);
+    tally = judge(tally, probe, pace, nowMs);
+    if (events !== undefined) tally = withReason(tally, probe);
+    if (last !== probe.ok) {
+      last = probe.ok;
+      onProbe?.(probe);
     }
-    if (tally.verdict !== undefined && tally.verdict !== before) tell(tally.verdict);
+    if (tally.verdict !== undefined && tally.verdict !== before) onVerdict(tally.verdict);
   };
-  if (condition.kind === 'ping' && around.looker === undefined) return followPing(condition, around, heard);
-  return repeat(condition, around, heard, events === undefined ? undefined : { ...events, isSettled });
+  if (condition.kind === 'ping' && deps.looker === undefined) return followPing(condition, deps, onResult);
+  return repeat(condition, deps, onResult, events === undefined ? undefined : { ...events, isSettled });
 }
 
 /** Keeps the reason of an event-driven condition current: a unit that was stopping may be down by now. */
-function withReason(tally: Tally, look: Look): Tally {
+function withReason(tally: Tally, probe: Look): Tally {
   const { verdict } = tally;
-  if (look.ok || verdict?.is !== 'bad' || tally.cause === look.reason) return tally;
-  return { ...tally, cause: look.reason, verdict: { ...verdict, reason: look.reason } };
+  if (probe.ok || verdict?.is !== 'bad' || tally.cause === probe.reason) return tally;
+  return { ...tally, cause: probe.reason, verdict: { ...verdict, reason: probe.reason } };
 }
 
 interface Events {
@@ -81,42 +81,42 @@ function eventsOf(condition: Condition, { units, addresses }: LookSurroundings):
 
 function repeat(
   condition: Condition,
-  around: LookSurroundings,
-  heard: (look: Look) => void,
+  deps: LookSurroundings,
+  onResult: (probe: Look) => void,
   events: (Events & { readonly isSettled: () => boolean }) | undefined,
 ): () => void {
-  const { clock } = around;
+  const { clock } = deps;
   const { everyMs } = condition;
-  const look = lookerAt(condition, around);
+  const probe = lookerAt(condition, deps);
   const end = new AbortController();
   let timer: Timer | undefined;
-  let isLooking = false;
+  let isProbing = false;
   /** An event arrived during the current probe. */
-  let again = false;
+  let hasChanged = false;
   let isFirst = true;
   const after = (ms: number) => {
     clock.clear(timer);
     timer = clock.setTimeout(begin, ms).unref();
   };
   const begin = () => {
-    isLooking = true;
-    again = false;
+    isProbing = true;
+    hasChanged = false;
     const beganMs = clock.now();
-    void look(end.signal).then((found) => {
-      isLooking = false;
+    void probe(end.signal).then((found) => {
+      isProbing = false;
       if (end.signal.aborted) return;
-      heard(found);
+      onResult(found);
       if (end.signal.aborted) return;
       const spent = clock.now() - beganMs;
       // jitter separates probes that began together
       const periodMs = isFirst ? everyMs * (0.5 + clock.random()) : everyMs;
       isFirst = false;
-      if (again) after(0);
+      if (hasChanged) after(0);
       else after(events?.isSettled() === true ? EVENTS_MISSED_MS : Math.max(0, periodMs - spent));
     });
   };
   const unwatch = events?.watch(() => {
-    if (isLooking) again = true;
+    if (isProbing) hasChanged = true;
     else after(0);
   });
   after(events === undefined ? clock.random() * Math.min(everyMs, FIRST_WITHIN_MS) : 0);
@@ -147,19 +147,19 @@ interface Tally {
   readonly cause?: string;
 }
 
-const NO_LOOKS: Tally = { verdict: undefined, against: 0, againstSinceMs: 0 };
+const EMPTY_TALLY: Tally = { verdict: undefined, against: 0, againstSinceMs: 0 };
 
 /** The first success counts at once: `rise` applies only to a recovery. */
-function judge(before: Tally, look: Look, { fall, rise, graceUntilMs }: Pace, nowMs: number): Tally {
+function judge(before: Tally, probe: Look, { fall, rise, graceUntilMs }: Pace, nowMs: number): Tally {
   const { verdict } = before;
-  const agrees = verdict !== undefined && look.ok === (verdict.is === 'well');
+  const agrees = verdict !== undefined && probe.ok === (verdict.is === 'well');
   if (agrees) return before.against === 0 ? before : { ...before, against: 0 };
-  if (verdict === undefined && !look.ok && nowMs < graceUntilMs) return before;
+  if (verdict === undefined && !probe.ok && nowMs < graceUntilMs) return before;
   const against = before.against + 1;
   const sinceMs = before.against === 0 ? nowMs : before.againstSinceMs;
-  if (against < (look.ok ? (verdict === undefined ? 1 : rise) : fall))
+  if (against < (probe.ok ? (verdict === undefined ? 1 : rise) : fall))
     return { ...before, against, againstSinceMs: sinceMs };
-  if (look.ok) return { ...NO_LOOKS, verdict: { is: 'well', sinceMs } };
-  const reason = against === 1 ? look.reason : `${look.reason}, ${against} times in a row`;
-  return { ...NO_LOOKS, cause: look.reason, verdict: { is: 'bad', reason, sinceMs } };
+  if (probe.ok) return { ...EMPTY_TALLY, verdict: { is: 'well', sinceMs } };
+  const reason = against === 1 ? probe.reason : `${probe.reason}, ${against} times in a row`;
+  return { ...EMPTY_TALLY, cause: probe.reason, verdict: { is: 'bad', reason, sinceMs } };
 }

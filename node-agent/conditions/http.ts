@@ -16,20 +16,20 @@ type Http = Extract<Condition, { kind: 'http' }>;
 const MAX_HEAD_BYTES = 32 * 1024;
 const MAX_BODY_BYTES = 64 * 1024;
 
-export function askHttp(condition: Http, around: LookSurroundings): Looker {
+export function askHttp(condition: Http, deps: LookSurroundings): Looker {
   const { url: text, host, status, contains, timeoutMs } = condition;
   const url = new URL(text);
   const name = conditionText(condition);
-  const isSafe = url.protocol === 'https:';
-  const asked = host ?? url.host;
+  const isTls = url.protocol === 'https:';
+  const hostHeader = host ?? url.host;
   const target = {
     address: url.hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: Number(url.port || (isSafe ? 443 : 80)),
-    ...(isSafe ? { tls: serverName(asked) } : {}),
+    port: Number(url.port || (isTls ? 443 : 80)),
+    ...(isTls ? { tls: serverName(hostHeader) } : {}),
   };
   const request = [
     `GET ${url.pathname}${url.search} HTTP/1.1`,
-    `Host: ${asked}`,
+    `Host: ${hostHeader}`,
     'User-Agent: holdfast-check',
     'Accept: */*',
     'Accept-Encoding: identity',
@@ -38,35 +38,35 @@ export function askHttp(condition: Http, around: LookSurroundings): Looker {
     '',
   ].join('\r\n');
   return async (signal) => {
-    let answer = new Answer(contains);
+    let response = new ResponseParser(contains);
     const begin = () => {
-      answer = new Answer(contains);
-      return { request, heard: (chunk: Buffer) => answer.add(chunk) };
+      response = new ResponseParser(contains);
+      return { request, heard: (chunk: Buffer) => response.add(chunk) };
     };
-    const end = await talk(target, begin, timeoutMs, around, signal);
-    const isWhole = end === 'enough' || (isOver(end) && answer.endsWithConnection);
-    const { code } = answer;
+    const end = await talk(target, begin, timeoutMs, deps, signal);
+    const isWhole = end === 'enough' || (isClosedByPeer(end) && response.endsWithConnection);
+    const { code } = response;
     if (code === 'tls') return bad(`${name} speaks TLS: use https://`);
     if (code === 'other') return bad(`${name} does not speak HTTP`);
     if (end === 'late' && code !== undefined)
       return bad(`no complete response within ${formatDuration(timeoutMs)} from ${name}`);
     if (!isWhole || code === undefined) {
       // this is how HAProxy and OpenSSL reject a client that does not start with TLS
-      const remedy = !isSafe && isOver(end) && answer.isEmpty ? ' (if the port speaks TLS, use https://)' : '';
+      const remedy = !isTls && isClosedByPeer(end) && response.isEmpty ? ' (if the port speaks TLS, use https://)' : '';
       return bad(`${whyNot(end === 'enough' ? 'closed' : end, name, timeoutMs)}${remedy}`);
     }
     if (!status.some(([first, last]) => code >= first && code <= last))
       return bad(
-        `${name} answers ${code}, expected ${status.map(rangeText).join(', ')}${remedyFor(condition, answer)}`,
+        `${name} answers ${code}, expected ${status.map(rangeText).join(', ')}${remedyFor(condition, response)}`,
       );
-    if (answer.isFound) return WELL;
-    const remedy = code >= 300 ? remedyFor(condition, answer) : '';
+    if (response.isFound) return WELL;
+    const remedy = code >= 300 ? remedyFor(condition, response) : '';
     return bad(`the response from ${name} does not contain “${contains}”${remedy}`);
   };
 }
 
 /** A hint for a working server and a misconfigured probe. In parentheses, because a failure count may follow. */
-function remedyFor({ host }: Http, { code, leadsToTls, wantsTls }: Answer): string {
+function remedyFor({ host }: Http, { code, leadsToTls, wantsTls }: ResponseParser): string {
   if (wantsTls) return ' (the port speaks TLS: use https://)';
   if (code === 401) return ' (authentication required: use a path that needs none, or set `status: 401`)';
   if (code === 403) return ' (access denied: allow this machine to request the path, or use another path)';
@@ -78,7 +78,7 @@ function remedyFor({ host }: Http, { code, leadsToTls, wantsTls }: Answer): stri
 }
 
 /** Scripts behind inetd respond without reading the request, so the kernel sends a reset after their output. */
-function isOver(end: End): boolean {
+function isClosedByPeer(end: End): boolean {
   return end === 'closed' || (typeof end === 'object' && (end.code === 'ECONNRESET' || end.code === 'EPIPE'));
 }
 
@@ -91,9 +91,9 @@ function serverName(host: string): string {
 }
 
 /** The body of the 400 with which nginx, Apache and Go servers reject plain HTTP on a TLS port. */
-const ASKED_PLAINLY = /HTTP request (?:was )?(?:sent )?to (?:an )?HTTPS|plain HTTP to an SSL-enabled/;
+const PLAIN_HTTP_ON_TLS = /HTTP request (?:was )?(?:sent )?to (?:an )?HTTPS|plain HTTP to an SSL-enabled/;
 
-class Answer {
+class ResponseParser {
   /** `other`: the response is not HTTP. `tls`: it is an alert from a server that expects TLS. */
   code: number | 'tls' | 'other' | undefined;
   /** True for a redirect to https://. */
@@ -120,7 +120,7 @@ class Answer {
   }
 
   get wantsTls(): boolean {
-    return this.code === 400 && ASKED_PLAINLY.test(this.#received.toString('latin1', this.#body));
+    return this.code === 400 && PLAIN_HTTP_ON_TLS.test(this.#received.toString('latin1', this.#body));
   }
 
   /** @returns whether nothing more has to be read. */

@@ -22,14 +22,14 @@ async function listening(server: Server, address = '127.0.0.1'): Promise<number>
 }
 
 /** A server that sends these pieces to every client. `open`: it then keeps the connection open. */
-async function saying(pieces: readonly string[], open = false): Promise<{ port: number; asked: string[] }> {
-  const asked: string[] = [];
+async function serving(pieces: readonly string[], open = false): Promise<{ port: number; requests: string[] }> {
+  const requests: string[] = [];
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.on('error', () => undefined);
     socket.once('data', async (request) => {
-      asked.push(request.toString());
+      requests.push(request.toString());
       for (const piece of pieces) {
         socket.write(piece);
         await new Promise((resolve) => setImmediate(resolve));
@@ -40,31 +40,31 @@ async function saying(pieces: readonly string[], open = false): Promise<{ port: 
   after(() => {
     for (const socket of sockets) socket.destroy();
   });
-  return { port: await listening(server), asked };
+  return { port: await listening(server), requests };
 }
 
-function http(port: number, differs: Partial<Extract<Check, { kind: 'http' }>> = {}): Check {
+function http(port: number, overrides: Partial<Extract<Check, { kind: 'http' }>> = {}): Check {
   return {
     kind: 'http',
     url: `http://127.0.0.1:${port}/healthz?key=secret`,
     status: [[200, 399]],
     ...PACE,
-    ...differs,
+    ...overrides,
   };
 }
 
-const reasonOf = (look: Look) => (look.ok ? 'well' : look.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
-const ask = async (check: Check) => reasonOf(await lookOnce(check, surroundings(), never));
+const reasonOf = (result: Look) => (result.ok ? 'well' : result.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
+const probe = async (check: Check) => reasonOf(await lookOnce(check, surroundings(), never));
 
 test('an HTTP probe sends a standard request and checks the status', async () => {
-  const { port, asked } = await saying(['HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready'], true);
-  equal(await ask(http(port, { host: 'www.example.org' })), 'well');
+  const { port, requests } = await serving(['HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready'], true);
+  equal(await probe(http(port, { host: 'www.example.org' })), 'well');
   match(
-    asked[0] ?? '',
+    requests[0] ?? '',
     /^GET \/healthz\?key=secret HTTP\/1\.1\r\nHost: www\.example\.org\r\n(.+\r\n)*Connection: close\r\n\r\n$/,
   );
   equal(
-    await ask(
+    await probe(
       http(port, {
         status: [
           [204, 204],
@@ -77,46 +77,46 @@ test('an HTTP probe sends a standard request and checks the status', async () =>
 });
 
 test('a redirect counts as a response, and is not followed', async () => {
-  const other = await saying(['HTTP/1.1 200 OK\r\n\r\n']);
-  const { port } = await saying([
+  const other = await serving(['HTTP/1.1 200 OK\r\n\r\n']);
+  const { port } = await serving([
     `HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${other.port}/\r\nContent-Length: 0\r\n\r\n`,
   ]);
-  equal(await ask(http(port)), 'well');
+  equal(await probe(http(port)), 'well');
   equal(
-    await ask(http(port, { status: [[200, 299]] })),
+    await probe(http(port, { status: [[200, 299]] })),
     'http://127.0.0.1:PORT/healthz?… answers 302, expected 200-299 (redirects are not followed: use the target path)',
   );
-  deepEqual(other.asked, []);
+  deepEqual(other.requests, []);
 });
 
 test('a misconfigured probe of a working server fails with a hint', async () => {
-  const said = async (head: string, differs: Parameters<typeof http>[1] = {}, body = '') => {
-    const { port } = await saying([`HTTP/1.1 ${head}\r\nContent-Length: ${body.length}\r\n\r\n${body}`]);
-    return (await ask(http(port, differs))).replace('http://127.0.0.1:PORT/healthz?…', 'it');
+  const reasonFor = async (head: string, overrides: Parameters<typeof http>[1] = {}, body = '') => {
+    const { port } = await serving([`HTTP/1.1 ${head}\r\nContent-Length: ${body.length}\r\n\r\n${body}`]);
+    return (await probe(http(port, overrides))).replace('http://127.0.0.1:PORT/healthz?…', 'it');
   };
   equal(
-    await said('401 Unauthorized\r\nWWW-Authenticate: Basic realm="secret"'),
+    await reasonFor('401 Unauthorized\r\nWWW-Authenticate: Basic realm="secret"'),
     'it answers 401, expected 200-399 (authentication required: use a path that needs none, or set `status: 401`)',
   );
-  match(await said('403 Forbidden'), /\(access denied: /);
+  match(await reasonFor('403 Forbidden'), /\(access denied: /);
   const safe = '301 Moved Permanently\r\nLocation: https://www.example.org/?key=secret';
   const redirect = '(redirects are not followed: use https://)';
-  equal(await said(safe, { status: [[200, 299]] }), `it answers 301, expected 200-299 ${redirect}`);
-  equal(await said(safe, { contains: 'ready' }), `the response from it does not contain “ready” ${redirect}`);
+  equal(await reasonFor(safe, { status: [[200, 299]] }), `it answers 301, expected 200-299 ${redirect}`);
+  equal(await reasonFor(safe, { contains: 'ready' }), `the response from it does not contain “ready” ${redirect}`);
   for (const body of [
     '<center>The plain HTTP request was sent to HTTPS port</center>',
     "Reason: You're speaking plain HTTP to an SSL-enabled server port.<br />",
     'Client sent an HTTP request to an HTTPS server.',
   ])
     equal(
-      await said('400 Bad Request', {}, body),
+      await reasonFor('400 Bad Request', {}, body),
       'it answers 400, expected 200-399 (the port speaks TLS: use https://)',
     );
   const byName = ' (for a name-based virtual host, set `host`)';
-  equal(await said('400 Bad Request'), `it answers 400, expected 200-399${byName}`);
-  equal(await said('404 Not Found', { host: 'www.example.org' }), 'it answers 404, expected 200-399');
-  const { port } = await saying([Buffer.from('15030100020232', 'hex').toString('latin1')]);
-  equal(await ask(http(port)), 'http://127.0.0.1:PORT/healthz?… speaks TLS: use https://');
+  equal(await reasonFor('400 Bad Request'), `it answers 400, expected 200-399${byName}`);
+  equal(await reasonFor('404 Not Found', { host: 'www.example.org' }), 'it answers 404, expected 200-399');
+  const { port } = await serving([Buffer.from('15030100020232', 'hex').toString('latin1')]);
+  equal(await probe(http(port)), 'http://127.0.0.1:PORT/healthz?… speaks TLS: use https://');
 });
 
 test('a tcp:// probe passes for a database that is out of connections', async () => {
@@ -124,12 +124,12 @@ test('a tcp:// probe passes for a database that is out of connections', async ()
     socket.on('error', () => undefined);
     socket.end('\x17\0\0\0\xff\x10\x04Too many connections', 'latin1');
   });
-  equal(await ask({ kind: 'tcp', address: '127.0.0.1', port: await listening(server), ...PACE }), 'well');
+  equal(await probe({ kind: 'tcp', address: '127.0.0.1', port: await listening(server), ...PACE }), 'well');
 });
 
 test('the text is found across packets and chunks, but not beyond the body', async () => {
   const contains = 'grün';
-  const found = async (...pieces: string[]) => ask(http((await saying(pieces)).port, { contains }));
+  const found = async (...pieces: string[]) => probe(http((await serving(pieces)).port, { contains }));
   equal(
     await found('HTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\nHTT', 'P/1.1 200 OK\r\n\r', '\nalles gr', 'ün'),
     'well',
@@ -150,39 +150,39 @@ test('the text is found across packets and chunks, but not beyond the body', asy
 
 test('a script’s response is accepted with bare line feeds, or with a reset for the unread request', async () => {
   const lines = ['HTTP/1.0 200 OK', 'Content-Length: 6', '', 'ready', ''];
-  equal(await ask(http((await saying([lines.join('\n')], true)).port, { contains: 'ready' })), 'well');
+  equal(await probe(http((await serving([lines.join('\n')], true)).port, { contains: 'ready' })), 'well');
   // echo -e "…\r\n"
-  equal(await ask(http((await saying([lines.join('\r\n\n')])).port, { contains: 'ready' })), 'well');
+  equal(await probe(http((await serving([lines.join('\r\n\n')])).port, { contains: 'ready' })), 'well');
 
   const resets = createServer({ pauseOnConnect: true }, (socket) => {
     socket.on('error', () => undefined);
     // wait until the request has arrived, unread
     setTimeout(() => socket.write('HTTP/1.1 200 OK\r\n\r\nready', () => socket.destroy()), 20);
   });
-  equal(await ask(http(await listening(resets), { contains: 'ready' })), 'well');
+  equal(await probe(http(await listening(resets), { contains: 'ready' })), 'well');
 });
 
 test('an incomplete response fails, with a reason that quotes neither query nor response', async () => {
-  const said = async (pieces: string[], differs = {}) =>
-    ask(http((await saying(pieces, 'timeoutMs' in differs)).port, differs));
+  const reasonFor = async (pieces: string[], overrides = {}) =>
+    probe(http((await serving(pieces, 'timeoutMs' in overrides)).port, overrides));
   equal(
-    await said([]),
+    await reasonFor([]),
     'http://127.0.0.1:PORT/healthz?… closes the connection without a complete response (if the port speaks TLS, use https://)',
   );
   equal(
-    await said(['HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nready']),
+    await reasonFor(['HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nready']),
     'http://127.0.0.1:PORT/healthz?… closes the connection without a complete response',
   );
-  equal(await said(['SSH-2.0-OpenSSH\r\n']), 'http://127.0.0.1:PORT/healthz?… does not speak HTTP');
-  const { port } = await saying(['HTTP/1.1 400 Bad Request\r\n\r\n']);
+  equal(await reasonFor(['SSH-2.0-OpenSSH\r\n']), 'http://127.0.0.1:PORT/healthz?… does not speak HTTP');
+  const { port } = await serving(['HTTP/1.1 400 Bad Request\r\n\r\n']);
   equal(
-    await ask(http(port, { url: `https://127.0.0.1:${port}/` })),
+    await probe(http(port, { url: `https://127.0.0.1:${port}/` })),
     'https://127.0.0.1:PORT/ does not speak TLS: use http://',
   );
-  equal(await said([], { timeoutMs: 50 }), 'no answer within 50ms from http://127.0.0.1:PORT/healthz?…');
+  equal(await reasonFor([], { timeoutMs: 50 }), 'no answer within 50ms from http://127.0.0.1:PORT/healthz?…');
   // a busy machine may not even receive the headers in this time
   match(
-    await said(['HTTP/1.1 200 OK\r\n\r\n'], { timeoutMs: 200 }),
+    await reasonFor(['HTTP/1.1 200 OK\r\n\r\n'], { timeoutMs: 200 }),
     /^no (?:answer|complete response) within 0\.2s from http/,
   );
 });
@@ -191,10 +191,10 @@ test('localhost means either loopback address, and a closed port is reported as 
   const server = createHttp((_request, response) => response.end('ready'));
   const port = await listening(server, '::1').catch(() => undefined);
   if (port === undefined) return t.skip('no IPv6');
-  equal(await ask(http(port, { url: `http://localhost:${port}/`, contains: 'ready' })), 'well');
-  equal(await ask({ kind: 'tcp', address: 'localhost', port, ...PACE }), 'well');
+  equal(await probe(http(port, { url: `http://localhost:${port}/`, contains: 'ready' })), 'well');
+  equal(await probe({ kind: 'tcp', address: 'localhost', port, ...PACE }), 'well');
   equal(
-    await ask({ kind: 'tcp', address: '127.0.0.1', port, ...PACE }),
+    await probe({ kind: 'tcp', address: '127.0.0.1', port, ...PACE }),
     'tcp://127.0.0.1:PORT refuses the connection: nothing listens there',
   );
   return undefined;
@@ -211,9 +211,9 @@ test('a closed port fails even after a TCP self-connect', {
     import { lookOnce } from ${at('./index.ts')};
     import { surroundings } from ${at('./testing/surroundings.ts')};
     const check = ${JSON.stringify({ kind: 'tcp', address: '127.0.0.1', port: 40_000, ...PACE })};
-    const looks = [];
-    for (let n = 0; n < 20; n++) looks.push(await lookOnce(check, surroundings(), AbortSignal.timeout(60_000)));
-    console.log(looks.filter(({ ok }) => ok).length, 'of', looks.length);`;
+    const results = [];
+    for (let n = 0; n < 20; n++) results.push(await lookOnce(check, surroundings(), AbortSignal.timeout(60_000)));
+    console.log(results.filter(({ ok }) => ok).length, 'of', results.length);`;
   const command = [process.execPath, '--input-type=module', '--eval', program];
   equal(execFileSync('unshare', ['--net', 'sh', '-c', FEW_PORTS, 'sh', ...command], { encoding: 'utf8' }), '0 of 20\n');
 });
@@ -228,16 +228,16 @@ test('a port on a local address is probed from loopback, which no database block
   const from: (string | undefined)[] = [];
   const server = createServer((socket) => from.push(socket.remoteAddress));
   const port = await listening(server, own);
-  equal(await ask({ kind: 'tcp', address: own ?? '', port, ...PACE }), 'well');
+  equal(await probe({ kind: 'tcp', address: own ?? '', port, ...PACE }), 'well');
   await until('the connection arrives', () => from.length > 0);
   deepEqual(from, ['127.0.0.1']);
 });
 
 test('an address that this machine does not have is not probed', async () => {
   const check = { kind: 'tcp', address: '192.0.2.250', port: 3306, ...PACE } as const;
-  equal(await ask(check), 'tcp://192.0.2.250:PORT was not probed: no interface of this node has the address');
+  equal(await probe(check), 'tcp://192.0.2.250:PORT was not probed: no interface of this node has the address');
   equal(
-    await ask(http(1, { url: 'https://192.0.2.250/' })),
+    await probe(http(1, { url: 'https://192.0.2.250/' })),
     'https://192.0.2.250/ was not probed: no interface of this node has the address',
   );
 });
@@ -275,15 +275,15 @@ test('a script that hangs in the kernel is not run again until it has exited', a
     kill: async () => !hangs,
     processNames: () => ['df (4711)'],
   };
-  const around = surroundings({
+  const deps = surroundings({
     cgroup: { operate: (work: (one: typeof cgroup) => unknown) => work(cgroup) } as never,
     script: async () => ({ command: `echo run >> ${path}/runs` }),
   });
-  const looked = async () => reasonOf(await lookOnce({ kind: 'script', name: 'disk', ...PACE }, around, never));
+  const probeScript = async () => reasonOf(await lookOnce({ kind: 'script', name: 'disk', ...PACE }, deps, never));
   const runs = () => readFileSync(`${path}/runs`, 'utf8').split('\n').length - 1;
-  await looked();
+  await probeScript();
   const reason = 'script disk still hangs in the kernel, and cannot be killed: df (4711)';
-  deepEqual([await looked(), await looked(), runs()], [reason, reason, 1]);
+  deepEqual([await probeScript(), await probeScript(), runs()], [reason, reason, 1]);
   hangs = false;
-  deepEqual([await looked(), runs()], ['well', 2]);
+  deepEqual([await probeScript(), runs()], ['well', 2]);
 });

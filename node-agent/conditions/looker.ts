@@ -9,34 +9,34 @@ import { pingOnce } from './ping.ts';
 import { connect } from './tcp.ts';
 
 /** Does the setup that all probes of the condition share. */
-export function lookerAt(condition: Condition, around: LookSurroundings): Looker {
-  const look = around.looker?.(condition) ?? makeLooker(condition, around);
-  return (signal) => look(signal).catch((error: unknown) => bad(`${conditionText(condition)}: ${textOf(error)}`));
+export function lookerAt(condition: Condition, deps: LookSurroundings): Looker {
+  const probe = deps.looker?.(condition) ?? proberByKind(condition, deps);
+  return (signal) => probe(signal).catch((error: unknown) => bad(`${conditionText(condition)}: ${textOf(error)}`));
 }
 
-function makeLooker(condition: Condition, around: LookSurroundings): Looker {
+function proberByKind(condition: Condition, deps: LookSurroundings): Looker {
   switch (condition.kind) {
     case 'http':
-      return askHttp(condition, around);
+      return askHttp(condition, deps);
     case 'tcp':
-      return connect(condition, around);
+      return connect(condition, deps);
     case 'script':
-      return runScript(condition, around);
+      return runScript(condition, deps);
     case 'ping':
       return pingOnce(condition);
     case 'service':
       return async () => {
-        const { active } = await around.units.activity(condition.unit);
+        const { active } = await deps.units.activity(condition.unit);
         // a reloading unit keeps serving
         if (/^(?:active|reloading|refreshing)$/.test(active)) return WELL;
         // systemd also reports a misspelt unit as inactive
-        const exists = active !== 'inactive' || (await around.units.origin(condition.unit)).load !== 'not-found';
+        const exists = active !== 'inactive' || (await deps.units.origin(condition.unit)).load !== 'not-found';
         return bad(exists ? `${condition.unit} is ${active}` : `${condition.unit} does not exist on this node`);
       };
     case 'interface':
       return async (signal) => {
         const { name } = condition;
-        const links = await around.addresses.read({ signal });
+        const links = await deps.addresses.read({ signal });
         const link = linkNamed(links, name);
         if (link === undefined) return bad(`there is no interface ${name}`);
         return link.up ? WELL : bad(`interface ${name} has no link`);
@@ -49,7 +49,7 @@ function makeLooker(condition: Condition, around: LookSurroundings): Looker {
 // Scripts from the node's policy. Each runs in its own cgroup, so that no child process outlives it.
 
 /** How many characters of a script's output a reason quotes. */
-const MAX_SAID = 200;
+const MAX_OUTPUT = 200;
 
 /** The errors with which a healthy MariaDB or PostgreSQL rejects a login. */
 const NO_CONNECTION_LEFT = /too many (?:connections|clients)|remaining connection slots are reserved/i;
@@ -60,13 +60,13 @@ const NO_CONNECTION_LEFT = /too many (?:connections|clients)|remaining connectio
  */
 const hanging = new Map<string, Cgroup>();
 
-function runScript(condition: Extract<Condition, { kind: 'script' }>, around: LookSurroundings): Looker {
+function runScript(condition: Extract<Condition, { kind: 'script' }>, deps: LookSurroundings): Looker {
   const { name, timeoutMs } = condition;
   return async (signal) => {
     // resolved for each run, because the policy may have changed
-    const found = await around.script(name);
+    const found = await deps.script(name);
     if ('problem' in found) return bad(found.problem);
-    const { cgroup: parent } = around;
+    const { cgroup: parent } = deps;
     if (parent === undefined) return bad(`script ${name} was not run: cgroups are unavailable to this agent`);
     const before = hanging.get(found.command);
     if (before?.populated() === true)
@@ -78,17 +78,17 @@ function runScript(condition: Extract<Condition, { kind: 'script' }>, around: Lo
       if (cgroup.populated() && !(await cgroup.kill())) hanging.set(found.command, cgroup);
       if (ended.notStarted !== undefined) return bad(`script ${name} was not run: ${ended.notStarted}`);
       if (ended.code === 0) return WELL;
-      const said = lastLine(ended.output);
-      if (ended.timedOut) return bad(`script ${name} did not end within ${formatDuration(timeoutMs)}${said}`);
+      const output = lastLine(ended.output);
+      if (ended.timedOut) return bad(`script ${name} did not end within ${formatDuration(timeoutMs)}${output}`);
       const remedy = NO_CONNECTION_LEFT.test(ended.output)
         ? ' (raise the limit, or reserve a connection for the check)'
         : '';
-      return bad(`script ${name} ended with ${ended.signal ?? ended.code ?? 'nothing'}${said}${remedy}`);
+      return bad(`script ${name} ended with ${ended.signal ?? ended.code ?? 'nothing'}${output}${remedy}`);
     });
   };
 }
 
 function lastLine(output: string): string {
   const line = output.trimEnd().split('\n').at(-1)?.trim() ?? '';
-  return line === '' ? '' : `: ${line.length > MAX_SAID ? `${line.slice(0, MAX_SAID - 1)}…` : line}`;
+  return line === '' ? '' : `: ${line.length > MAX_OUTPUT ? `${line.slice(0, MAX_OUTPUT - 1)}…` : line}`;
 }

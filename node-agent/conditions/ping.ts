@@ -7,11 +7,11 @@ import { bad, type Look, type Looker, type LookSurroundings, WELL } from './look
 
 type Ping = Extract<Condition, { kind: 'ping' }>;
 
-const PLACES = ['/usr/bin/ping', '/bin/ping'];
+const PING_PATHS = ['/usr/bin/ping', '/bin/ping'];
 const MISSING = bad('ping is not installed on this node: apt install iputils-ping');
 const ENVIRONMENT = { LC_ALL: 'C' };
 
-const programOf = () => PLACES.find((path) => existsSync(path));
+const programOf = () => PING_PATHS.find((path) => existsSync(path));
 const noAnswer = ({ address, timeoutMs }: Ping, why: string) =>
   bad(`no answer to a ping within ${formatDuration(timeoutMs)} from ${address}${why === '' ? '' : `: ${why}`}`);
 
@@ -41,48 +41,52 @@ export function readLine(line: string): { readonly ms: number } | 'none' | { rea
 }
 
 /** @param onResult called for each reply, received or missed. */
-export function followPing(condition: Ping, { clock, log }: LookSurroundings, heard: (look: Look) => void): () => void {
+export function followPing(
+  condition: Ping,
+  { clock, log }: LookSurroundings,
+  onResult: (result: Look) => void,
+): () => void {
   const { address, everyMs, timeoutMs } = condition;
   // ping reports a missed reply only when it sends the next request
   const periodMs = Math.max(everyMs, timeoutMs);
   let program: Followed | undefined;
   let why = '';
   let silence: Timer | undefined;
-  let over = false;
-  const told = (look: Look, silentMs = 1.5 * periodMs) => {
+  let isEnded = false;
+  const emit = (result: Look, silentMs = 1.5 * periodMs) => {
     clock.clear(silence);
     // the timer also catches a ping that has exited or hangs
     silence = clock.setTimeout(beginOrMiss, silentMs).unref();
-    heard(look);
+    onResult(result);
   };
   const begin = (path: string) =>
     followLines([path, '-n', '-O', '-i', `${periodMs / 1_000}`, address], {
       env: ENVIRONMENT,
       onStart: () => undefined,
-      onEnd: (said) => {
-        why = reasonIn(said) || said;
+      onEnd: (output) => {
+        why = reasonIn(output) || output;
         log.info(`ping ${address} ended (${why}); it is started again`);
       },
       onLine: (line) => {
-        const said = readLine(line);
-        if (over || said === undefined) return;
-        if (said === 'none') told(noAnswer(condition, why));
-        else if ('why' in said) why = said.why;
+        const output = readLine(line);
+        if (isEnded || output === undefined) return;
+        if (output === 'none') emit(noAnswer(condition, why));
+        else if ('why' in output) why = output.why;
         else {
           why = '';
-          told(said.ms <= timeoutMs ? WELL : noAnswer(condition, ''));
+          emit(output.ms <= timeoutMs ? WELL : noAnswer(condition, ''));
         }
       },
     });
   const beginOrMiss = () => {
-    if (over) return;
+    if (isEnded) return;
     if (program !== undefined) {
-      told(noAnswer(condition, why), periodMs);
+      emit(noAnswer(condition, why), periodMs);
       return;
     }
     const path = programOf();
     if (path === undefined) {
-      told(MISSING, periodMs);
+      emit(MISSING, periodMs);
       return;
     }
     silence = clock.setTimeout(beginOrMiss, 2 * periodMs).unref();
@@ -90,7 +94,7 @@ export function followPing(condition: Ping, { clock, log }: LookSurroundings, he
   };
   silence = clock.setTimeout(beginOrMiss, clock.random() * Math.min(periodMs, 1_000)).unref();
   return () => {
-    over = true;
+    isEnded = true;
     clock.clear(silence);
     program?.end();
   };

@@ -24,10 +24,10 @@ export interface Talk {
 /** `closed`: the peer closed the connection before enough was read. */
 export type End = 'enough' | 'closed' | 'late' | 'aborted' | { readonly code: string };
 
-export function connect(condition: Extract<Condition, { kind: 'tcp' }>, around: LookSurroundings): Looker {
+export function connect(condition: Extract<Condition, { kind: 'tcp' }>, deps: LookSurroundings): Looker {
   const name = conditionText(condition);
   return async (signal) => {
-    const end = await talk(condition, () => ({}), condition.timeoutMs, around, signal);
+    const end = await talk(condition, () => ({}), condition.timeoutMs, deps, signal);
     return end === 'enough' ? WELL : bad(whyNot(end, name, condition.timeoutMs));
   };
 }
@@ -37,18 +37,18 @@ export async function talk(
   target: Target,
   begin: () => Talk,
   timeoutMs: number,
-  around: LookSurroundings,
+  deps: LookSurroundings,
   signal: AbortSignal,
 ): Promise<End> {
   if (target.address !== 'localhost') {
-    if (!isLoopback(target.address) && !(await isOwn(target.address, around))) return { code: 'FOREIGN' };
-    return talkTo(target, begin(), timeoutMs, around, signal);
+    if (!isLoopback(target.address) && !(await isOwn(target.address, deps))) return { code: 'FOREIGN' };
+    return exchangeWith(target, begin(), timeoutMs, deps, signal);
   }
-  const end = await talkTo({ ...target, address: '127.0.0.1' }, begin(), timeoutMs, around, signal);
+  const end = await exchangeWith({ ...target, address: '127.0.0.1' }, begin(), timeoutMs, deps, signal);
   if (typeof end !== 'object') return end;
-  const six = await talkTo({ ...target, address: '::1' }, begin(), timeoutMs, around, signal);
+  const ipv6 = await exchangeWith({ ...target, address: '::1' }, begin(), timeoutMs, deps, signal);
   // on a machine without IPv6 the IPv4 error is more useful
-  return typeof six === 'object' && six.code !== 'ECONNREFUSED' ? end : six;
+  return typeof ipv6 === 'object' && ipv6.code !== 'ECONNREFUSED' ? end : ipv6;
 }
 
 const isLoopback = (address: string) => address.startsWith('127.') || address === '::1';
@@ -64,11 +64,11 @@ async function isOwn(address: string, { addresses }: LookSurroundings): Promise<
 let secure: SecureContext | undefined;
 
 /** @param sendsData false if the probe only connects. */
-function open({ address: host, port, tls }: Target, says: boolean): Socket {
+function open({ address: host, port, tls }: Target, sendsData: boolean): Socket {
   // A local source keeps packets on the machine even if the address is removed meanwhile. Connect-only probes come from
   // loopback: after a hundred aborted connections a database blocks any other source (`max_connect_errors`), which
   // would lock out every local client of the address.
-  const own = says ? host : host.includes(':') ? '::1' : '127.0.0.1';
+  const own = sendsData ? host : host.includes(':') ? '::1' : '127.0.0.1';
   const to = { host, port, ...(isLoopback(host) ? {} : { localAddress: own }) };
   if (tls === undefined) return connectTcp(to);
   secure ??= createSecureContext();
@@ -77,9 +77,9 @@ function open({ address: host, port, tls }: Target, says: boolean): Socket {
   return connectTls({ ...to, ...trust, ...(tls === '' ? {} : { servername: tls }) });
 }
 
-function talkTo(
+function exchangeWith(
   target: Target,
-  { request, heard }: Talk,
+  { request, heard: onData }: Talk,
   timeoutMs: number,
   { clock }: LookSurroundings,
   signal: AbortSignal,
@@ -97,16 +97,16 @@ function talkTo(
     signal.addEventListener('abort', abort);
     const timer = clock.setTimeout(() => finish('late'), timeoutMs);
     socket.once(target.tls === undefined ? 'connect' : 'secureConnect', () => {
-      if (isWithItself(socket)) {
+      if (isSelfConnect(socket)) {
         // otherwise the port would stay in use for a minute, and the service could not start
         socket.resetAndDestroy();
         finish({ code: 'ECONNREFUSED' });
-      } else if (heard === undefined) finish('enough');
+      } else if (onData === undefined) finish('enough');
       else if (request !== undefined) socket.write(request, 'latin1');
     });
-    if (heard !== undefined)
+    if (onData !== undefined)
       socket.on('data', (chunk: Buffer) => {
-        if (heard(chunk)) finish('enough');
+        if (onData(chunk)) finish('enough');
       });
     socket.once('end', () => finish('closed'));
     socket.on('error', (error) => finish({ code: errnoOf(error) ?? error.message }));
@@ -114,7 +114,7 @@ function talkTo(
 }
 
 /** Detects a TCP self-connect: nothing listens, and the kernel chose the target port as the source port. */
-function isWithItself({ localPort, remotePort, localAddress, remoteAddress }: Socket): boolean {
+function isSelfConnect({ localPort, remotePort, localAddress, remoteAddress }: Socket): boolean {
   return localPort === remotePort && localAddress === remoteAddress;
 }
 

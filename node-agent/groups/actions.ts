@@ -24,7 +24,7 @@ export interface ActionsOptions {
    */
   readonly inherit?: (arrival: Arrival) => Promise<void>;
   /** True if another group of this node owns one of the exclusive keys. @param isLeased this group has a lease. */
-  readonly isElsewhere?: (things: readonly string[], isLeased: boolean) => boolean;
+  readonly isElsewhere?: (keys: readonly string[], isLeased: boolean) => boolean;
   /** Settles when the saved configuration names the resource. @returns the reason if saving failed. */
   readonly record?: ((key: string) => Promise<string | undefined>) | undefined;
   /** The runner's current state. */
@@ -55,10 +55,13 @@ export class Actions {
           timeoutMs + OUTER_TIMEOUT_MARGIN_MS,
           async (resource, signal) => {
             if (!this.#own(slot)) return { type: 'probed', key, probe: { state: 'stopped' } };
-            const found = this.#notOurs(slot, await this.#probe(resource, effect.recurring, wasFailed, signal));
-            const isWell = !effect.recurring || found.state === 'running';
+            const found = this.#ignoreIfOwnedElsewhere(
+              slot,
+              await this.#probe(resource, effect.recurring, wasFailed, signal),
+            );
+            const isHealthy = !effect.recurring || found.state === 'running';
             const probe = effect.recurring ? slot.checkUp.judge(found) : found;
-            return { type: 'probed', key, probe, ...(isWell ? {} : await obstacleOf(resource)) };
+            return { type: 'probed', key, probe, ...(isHealthy ? {} : await blockerOf(resource)) };
           },
           (signal) => this.#inherit(key, slot, signal),
         );
@@ -67,14 +70,14 @@ export class Actions {
       case 'start':
         this.#act(slot, timeoutMs + OUTER_TIMEOUT_MARGIN_MS, async (resource, signal) => {
           if (!this.#own(slot)) return { type: 'elsewhere', key };
-          return { type: 'started', key, ...(await withObstacle(resource, this.#start(key, resource, signal))) };
+          return { type: 'started', key, ...(await withBlocker(resource, this.#start(key, resource, signal))) };
         });
         return;
       case 'repair':
         this.#act(slot, timeoutMs, async (resource, signal) => ({
           type: 'repaired',
           key,
-          ...(await withObstacle(resource, resource.repair?.(signal) ?? resource.start(signal))),
+          ...(await withBlocker(resource, resource.repair?.(signal) ?? resource.start(signal))),
         }));
         return;
       case 'stop': {
@@ -85,10 +88,10 @@ export class Actions {
         this.#act(slot, limitMs, async (resource, signal) => {
           // mutant: passes-on/owner
           if (!this.#own(slot)) return { type: 'stopped', key, method, outcome: { ok: true } };
-          const letGo = () => this.#letGo(resource);
+          const release = () => this.#releaseHoldings(resource);
           const outcome = await (method === 'stop'
-            ? resource.stop(signal, letGo, why)
-            : resource.forceStop(signal, letGo));
+            ? resource.stop(signal, release, why)
+            : resource.forceStop(signal, release));
           return { type: 'stopped', key, method, outcome: await this.holdings.released(resource, outcome) };
         });
         return;
@@ -132,14 +135,14 @@ export class Actions {
   ): void {
     const { apply } = this.#options;
     slot.idleLook?.abort();
-    const calledOff = new AbortController();
-    slot.calledOff = calledOff;
+    const controller = new AbortController();
+    slot.calledOff = controller;
     // mutant: one-action
     slot.queue = slot.queue.then(async () => {
       try {
-        await first?.(calledOff.signal);
+        await first?.(controller.signal);
         if (slot.isEnded) return;
-        const outcome = await action(slot.resource, this.#limited(calledOff.signal, timeoutMs));
+        const outcome = await action(slot.resource, this.#limited(controller.signal, timeoutMs));
         if (!slot.isEnded) apply(outcome);
       } catch (error) {
         // A resource reports failures as outcomes. An exception is a bug, and must not pass for success.
@@ -160,20 +163,20 @@ export class Actions {
   lookIdly(key: string, slot: Slot): void {
     const { state, apply } = this.#options;
     const find = () => state().resources.find((resource) => resource.key === key);
-    const calledOff = new AbortController();
-    slot.idleLook = calledOff;
-    const look = async () => {
+    const controller = new AbortController();
+    slot.idleLook = controller;
+    const runProbe = async () => {
       const times = find()?.times;
-      if (calledOff.signal.aborted || times === undefined) return;
-      const signal = this.#limited(calledOff.signal, times.monitorMs + OUTER_TIMEOUT_MARGIN_MS);
-      const probe = this.#notOurs(slot, await slot.resource.probe({ recurring: false, signal }));
-      if (calledOff.signal.aborted) return;
+      if (controller.signal.aborted || times === undefined) return;
+      const signal = this.#limited(controller.signal, times.monitorMs + OUTER_TIMEOUT_MARGIN_MS);
+      const probe = this.#ignoreIfOwnedElsewhere(slot, await slot.resource.probe({ recurring: false, signal }));
+      if (controller.signal.aborted) return;
       apply({ type: 'idle-probed', key, probe });
       const now = find()?.state;
       const unsure = now?.is === 'stopped' || (now?.is === 'stray' && now.unsure !== undefined);
       if (probe.state === 'failed' && unsure) slot.idle?.again();
     };
-    slot.queue = slot.queue.then(look).catch((error: unknown) => {
+    slot.queue = slot.queue.then(runProbe).catch((error: unknown) => {
       this.#warn(slot.resource.id, `could not be probed: ${textOf(error)}`);
     });
   }
@@ -184,7 +187,7 @@ export class Actions {
   }
 
   /** Counts another local group's resource as stopped: two groups may declare one agent with the same parameters. */
-  #notOurs(slot: Slot, probe: Probe): Probe {
+  #ignoreIfOwnedElsewhere(slot: Slot, probe: Probe): Probe {
     if (this.#options.state().leased || probe.state === 'stopped') return probe;
     return this.#options.isElsewhere?.(slot.things, false) === true ? { state: 'stopped' } : probe;
   }
@@ -193,8 +196,8 @@ export class Actions {
     const probe = await resource.probe({ recurring, signal });
     // The guard must know the holdings of an adopted resource. Those of a failed resource may have changed.
     // mutant: hold-first/more
-    const unheard = !recurring || wasFailed || (probe.state === 'running' && probe.holdsMore === true);
-    if (probe.state === 'running' && unheard && this.#options.state().want === 'up') {
+    const needsHold = !recurring || wasFailed || (probe.state === 'running' && probe.holdsMore === true);
+    if (probe.state === 'running' && needsHold && this.#options.state().want === 'up') {
       const held = await this.holdings.hold(resource);
       // mutant: hold-first/found
       if (!held.ok) return { state: 'failed', severity: held.severity, reason: held.reason };
@@ -202,21 +205,21 @@ export class Actions {
     return probe;
   }
 
-  async #letGo(resource: Resource): Promise<void> {
+  async #releaseHoldings(resource: Resource): Promise<void> {
     if (await this.holdings.letGo(resource)) this.#options.onLetGo();
   }
 }
 
 /** Adds the blocker, if a cause outside the resource is known to have made the action fail. */
-async function withObstacle(
+async function withBlocker(
   resource: Resource,
   action: Promise<Outcome>,
 ): Promise<{ readonly outcome: Outcome; readonly obstacle?: string }> {
   const outcome = await action;
-  return { outcome, ...(outcome.ok ? {} : await obstacleOf(resource)) };
+  return { outcome, ...(outcome.ok ? {} : await blockerOf(resource)) };
 }
 
-async function obstacleOf(resource: Resource): Promise<{ readonly obstacle?: string }> {
+async function blockerOf(resource: Resource): Promise<{ readonly obstacle?: string }> {
   const obstacle = await resource.obstacle?.().catch(() => undefined);
   return obstacle === undefined ? {} : { obstacle: obstacle.reason };
 }

@@ -24,7 +24,7 @@ const CHECK: Check = {
 /** Events whose detail carries no data, so that the kind is enough. */
 const FIXED_TEXT = ['resource.recovered', 'resource.ignored'];
 const BAD = { is: 'bad', reason: 'no answer, 3 times', sinceMs: 0 } as const;
-const WELL = { is: 'well', sinceMs: 0 } as const;
+const HEALTHY = { is: 'well', sinceMs: 0 } as const;
 
 /** Keeps running regardless of its check. */
 class Service implements Resource {
@@ -36,15 +36,15 @@ class Service implements Resource {
   life = 0;
   holdings = async () => [];
   probe = async (): Promise<Probe> => (this.runs ? { state: 'running', life: `${this.life}` } : { state: 'stopped' });
-  start = async (): Promise<Outcome> => this.#turn(true);
-  stop: Resource['stop'] = async () => this.#turn(false);
-  forceStop = async (): Promise<Outcome> => this.#turn(false);
+  start = async (): Promise<Outcome> => this.#setRunning(true);
+  stop: Resource['stop'] = async () => this.#setRunning(false);
+  forceStop = async (): Promise<Outcome> => this.#setRunning(false);
   changed: (what: string) => void = () => undefined;
   watch = (changed: (what: string) => void) => {
     this.changed = changed;
     return () => undefined;
   };
-  #turn(runs: boolean): Outcome {
+  #setRunning(runs: boolean): Outcome {
     if (runs) this.life += 1;
     this.runs = runs;
     return { ok: true };
@@ -55,11 +55,16 @@ class Service implements Resource {
 async function started(policy: Partial<FailurePolicy> = {}, repairable = false) {
   const clock = new FakeClock();
   const resource = new Service();
-  const news: string[] = [];
-  const followed: { check: Check; tell: (verdict: Told) => void; looked: (look: Look) => void; ended: boolean }[] = [];
+  const events: string[] = [];
+  const followed: {
+    check: Check;
+    onVerdict: (verdict: Told) => void;
+    onProbe: (result: Look) => void;
+    ended: boolean;
+  }[] = [];
   const plan = (check: Check | undefined = CHECK) => {
-    const follow: PlannedCheck['follow'] = (of, tell, looked) => {
-      const one = { check: of, tell, looked, ended: false };
+    const follow: PlannedCheck['follow'] = (of, onVerdict, onProbe) => {
+      const one = { check: of, onVerdict, onProbe, ended: false };
       followed.push(one);
       return () => {
         one.ended = true;
@@ -74,8 +79,8 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
       clock,
       log: silent,
       guard: { hold: async () => undefined, unhold: async () => undefined },
-      onNews: ({ kind, detail }) => news.push(FIXED_TEXT.includes(kind) ? kind : `${kind}: ${detail}`),
-      onDown: (failure) => news.push(`down: ${failure?.reason}`),
+      onNews: ({ kind, detail }) => events.push(FIXED_TEXT.includes(kind) ? kind : `${kind}: ${detail}`),
+      onDown: (failure) => events.push(`down: ${failure?.reason}`),
       onStuck: () => undefined,
       onChange: () => undefined,
     },
@@ -86,7 +91,7 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
   equal(followed.length, 0);
   group.up(1, false);
   await clock.pass(0);
-  news.length = 0;
+  events.length = 0;
   const last = () => {
     const one = followed.at(-1);
     if (one === undefined) throw new Error('nothing is followed');
@@ -96,23 +101,23 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
     const [{ state = '', check = '', reason = '' } = {}] = group.report().resources;
     return [state, check, reason].join(' ').trim();
   };
-  return { clock, resource, group, news, followed, last, shown, plan };
+  return { clock, resource, group, events, followed, last, shown, plan };
 }
 
 test('the check starts when the resource is up; a failure restarts both, and the reason is reported', async () => {
-  const { clock, news, followed, last, shown, group } = await started();
+  const { clock, events, followed, last, shown, group } = await started();
   equal(shown(), 'running warming');
-  last().looked({ ok: false, reason: 'nothing listens' });
+  last().onProbe({ ok: false, reason: 'nothing listens' });
   equal(shown(), 'running warming nothing listens');
-  last().looked({ ok: true });
-  last().tell(WELL);
+  last().onProbe({ ok: true });
+  last().onVerdict(HEALTHY);
   equal(shown(), 'running well');
-  last().looked({ ok: false, reason: 'no answer' });
+  last().onProbe({ ok: false, reason: 'no answer' });
   equal(shown(), 'running failing no answer');
-  deepEqual(news, []);
-  last().tell(BAD);
+  deepEqual(events, []);
+  last().onVerdict(BAD);
   await clock.pass(0);
-  deepEqual(news, ['resource.failed: no answer, 3 times', 'resource.restarting: restart 1 of 2 in place']);
+  deepEqual(events, ['resource.failed: no answer, 3 times', 'resource.restarting: restart 1 of 2 in place']);
   equal(followed.length, 1);
   equal(last().ended, true);
   await clock.pass(10_000);
@@ -125,85 +130,85 @@ test('the check starts when the resource is up; a failure restarts both, and the
 });
 
 test('a hanging stop is forced after a failed check, but not during a planned stop', async () => {
-  const { clock, resource, news, last, group } = await started();
+  const { clock, resource, events, last, group } = await started();
   resource.stop = (signal) =>
     new Promise((done) => {
       signal.addEventListener('abort', () => done({ ok: false, severity: 'soft', reason: 'it does not stop' }));
     });
-  last().tell(BAD);
+  last().onVerdict(BAD);
   await clock.pass(UNANSWERING_STOP_MS - 1_000);
   equal(resource.runs, true);
   await clock.pass(2_000);
   equal(resource.life, 2);
-  equal(news.includes('resource.stop-failed: it does not stop; it is being stopped by force'), true);
-  last().tell(WELL);
+  equal(events.includes('resource.stop-failed: it does not stop; it is being stopped by force'), true);
+  last().onVerdict(HEALTHY);
   group.down('graceful');
   await clock.pass(10 * UNANSWERING_STOP_MS);
   equal(resource.runs, true);
 });
 
 test('a check that keeps failing makes the node give up the group', async () => {
-  const { clock, news, last } = await started();
+  const { clock, events, last } = await started();
   for (let time = 0; time < 3; time += 1) {
-    last().tell(BAD);
+    last().onVerdict(BAD);
     await clock.pass(30_000);
   }
-  equal(news.at(-1), 'down: no answer, 3 times (failed 3 times within 10m)');
+  equal(events.at(-1), 'down: no answer, 3 times (failed 3 times within 10m)');
 });
 
 test('a failed check restarts a repairable resource, because a repair would change nothing', async () => {
-  const { clock, news, last } = await started({}, true);
-  last().tell(BAD);
+  const { clock, events, last } = await started({}, true);
+  last().onVerdict(BAD);
   await clock.pass(0);
-  deepEqual(news, ['resource.failed: no answer, 3 times', 'resource.restarting: restart 1 of 2 in place']);
+  deepEqual(events, ['resource.failed: no answer, 3 times', 'resource.restarting: restart 1 of 2 in place']);
 });
 
 test('`fall` of the resource does not count on top of that of its check', async () => {
-  const { clock, news, last } = await started({ fall: 5 });
-  last().tell(BAD);
+  const { clock, events, last } = await started({ fall: 5 });
+  last().onVerdict(BAD);
   await clock.pass(0);
-  equal(news[0], 'resource.failed: no answer, 3 times');
+  equal(events[0], 'resource.failed: no answer, 3 times');
 });
 
 test('an ignored failure is reported once, is still probed, and clears when the check passes', async () => {
-  const { clock, news, followed, last, shown, resource } = await started({ onFail: 'ignore' });
-  last().tell(BAD);
+  const { clock, events, followed, last, shown, resource } = await started({ onFail: 'ignore' });
+  last().onVerdict(BAD);
   await clock.pass(60_000);
   equal(shown(), 'failed failing no answer, 3 times');
-  equal(news.length, 2);
-  last().tell(WELL);
+  equal(events.length, 2);
+  last().onVerdict(HEALTHY);
   await clock.pass(0);
   equal(shown(), 'running well');
-  equal(news.at(-1), 'resource.recovered');
+  equal(events.at(-1), 'resource.recovered');
   deepEqual([followed.length, resource.runs], [1, true]);
 });
 
 test('a failed check restarts nothing in a group that is paused or on hold', async () => {
-  const { clock, group, last, resource, shown, news } = await started();
+  const { clock, group, last, resource, shown, events } = await started();
   group.pause(true);
-  last().tell(BAD);
+  last().onVerdict(BAD);
   await clock.pass(60_000);
   equal(shown(), 'failed failing no answer, 3 times');
   equal(resource.runs, true);
   group.pause(false);
   await clock.pass(0);
-  equal(news.at(-1), 'resource.restarting: restart 1 of 2 in place');
+  equal(events.at(-1), 'resource.restarting: restart 1 of 2 in place');
   const other = await started({ onFail: 'hold' });
-  other.last().tell(BAD);
+  other.last().onVerdict(BAD);
   await other.clock.pass(60_000);
   deepEqual([other.group.report().state, other.resource.runs], ['held', true]);
 });
 
 test('a manual start gets the grace period, like any other start', async () => {
-  const { clock, group, last, followed, resource, shown, news } = await started();
-  last().tell(WELL);
+  const { clock, group, last, followed, resource, shown, events } = await started();
+  last().onVerdict(HEALTHY);
   await clock.pass(resource.times.monitorIntervalMs + 1);
   group.pause(true);
-  last().tell(BAD);
+  last().onVerdict(BAD);
   resource.life += 1;
   group.pause(false);
   await clock.pass(0);
-  deepEqual([news.filter((one) => !one.startsWith('resource.failed')), shown()], [[], 'running warming']);
+  deepEqual([events.filter((one) => !one.startsWith('resource.failed')), shown()], [[], 'running warming']);
   equal(followed.length, 2);
   await clock.pass(60_000);
   equal(followed.length, 2, 'once for each start');
@@ -211,7 +216,7 @@ test('a manual start gets the grace period, like any other start', async () => {
 
 test('a changed check takes effect without a restart, and the old verdict is dropped', async () => {
   const { clock, group, last, followed, plan, resource, shown } = await started({ onFail: 'ignore' });
-  last().tell(BAD);
+  last().onVerdict(BAD);
   await clock.pass(0);
   group.declare(plan());
   equal(followed.length, 1);
@@ -223,40 +228,40 @@ test('a changed check takes effect without a restart, and the old verdict is dro
 });
 
 test('a changed check causes no restart until it has passed once or the resource has restarted', async () => {
-  const { clock, group, last, plan, resource, shown, news } = await started();
-  last().tell(WELL);
+  const { clock, group, last, plan, resource, shown, events } = await started();
+  last().onVerdict(HEALTHY);
   group.declare(plan({ ...CHECK, port: 81 }));
   await clock.pass(0);
-  last().looked({ ok: false, reason: 'nothing listens' });
-  last().tell(BAD);
+  last().onProbe({ ok: false, reason: 'nothing listens' });
+  last().onVerdict(BAD);
   await clock.pass(60_000);
   const why = 'no answer, 3 times; no restart, because this check has not passed since it was changed';
   deepEqual([shown(), resource.life], [`failed failing ${why}`, 1]);
-  deepEqual(news, [`resource.failed: ${why}`, 'resource.ignored']);
+  deepEqual(events, [`resource.failed: ${why}`, 'resource.ignored']);
 
   group.declare(plan({ ...CHECK, port: 82 }));
-  last().tell(BAD);
+  last().onVerdict(BAD);
   await clock.pass(60_000);
   equal(resource.life, 1, 'nor for the next one that is wrong');
 
-  last().looked({ ok: true });
-  last().tell(WELL);
+  last().onProbe({ ok: true });
+  last().onVerdict(HEALTHY);
   await clock.pass(0);
-  deepEqual([shown(), news.at(-1)], ['running well', 'resource.recovered']);
-  last().tell(BAD);
+  deepEqual([shown(), events.at(-1)], ['running well', 'resource.recovered']);
+  last().onVerdict(BAD);
   await clock.pass(0);
-  equal(news.at(-1), 'resource.restarting: restart 1 of 2 in place');
+  equal(events.at(-1), 'resource.restarting: restart 1 of 2 in place');
   await clock.pass(10_000);
 
-  last().tell(WELL);
+  last().onVerdict(HEALTHY);
   group.declare(plan({ ...CHECK, port: 83 }));
-  last().tell(BAD);
+  last().onVerdict(BAD);
   await clock.pass(0);
   resource.life += 1;
   await clock.pass(resource.times.monitorIntervalMs + 1);
-  last().tell(BAD);
+  last().onVerdict(BAD);
   await clock.pass(0);
-  equal(news.at(-1)?.startsWith('resource.restarting'), true);
+  equal(events.at(-1)?.startsWith('resource.restarting'), true);
 });
 
 test('an external restart is detected even before the first monitor', async () => {
@@ -275,19 +280,19 @@ test('a resource that was up before its check began keeps serving', async () => 
       .resources.map(({ check, wasUp = false }) => `${check} ${wasUp}`)
       .join();
   equal(serves(), 'warming false', 'it was started for this');
-  last().tell(WELL);
+  last().onVerdict(HEALTHY);
   group.declare(plan({ ...CHECK, everyMs: 1_000 }));
   await clock.pass(0);
   equal(serves(), 'warming true');
-  last().looked({ ok: false, reason: 'no answer' });
+  last().onProbe({ ok: false, reason: 'no answer' });
   equal(serves(), 'warming true', 'a single failed probe is no failure');
-  last().looked({ ok: true });
-  last().tell(WELL);
+  last().onProbe({ ok: true });
+  last().onVerdict(HEALTHY);
   await clock.pass(resource.times.monitorIntervalMs + 1);
   resource.life += 1;
   await clock.pass(resource.times.monitorIntervalMs + 1);
   equal(serves(), 'warming true', 'somebody has restarted it, which is mostly over by now');
-  last().looked({ ok: false, reason: 'no answer' });
+  last().onProbe({ ok: false, reason: 'no answer' });
   equal(serves(), 'warming false');
 });
 

@@ -15,7 +15,7 @@ const UNTRIED = 'no restart, because this check has not passed since it was chan
 export interface PlannedCheck {
   readonly check: Check;
   /** As `follow` in conditions/. */
-  follow(check: Check, tell: (verdict: Told) => void, looked: (look: Look) => void): () => void;
+  follow(check: Check, onVerdict: (verdict: Told) => void, onProbe: (result: Look) => void): () => void;
 }
 
 export class CheckUp {
@@ -24,11 +24,11 @@ export class CheckUp {
   #isUp = false;
   #end: (() => void) | undefined;
   #verdict: Told | undefined;
-  #look: Look | undefined;
+  #lastResult: Look | undefined;
   /** The resource's instance id at the last monitor. */
-  #life: string | undefined;
+  #instanceId: string | undefined;
   /** Set if the resource was already up when the check began: how long it still counts as serving. */
-  #trusted: 'until a look fails' | 'until it counts' | undefined;
+  #trusted: 'until a probe fails' | 'until it counts' | undefined;
 
   /** The check was failing when the resource last went down. */
   #endedBad = false;
@@ -57,9 +57,9 @@ export class CheckUp {
     if (isUp === this.#isUp) return;
     this.#isUp = isUp;
     this.#endedBad = !isUp && this.#verdict?.is === 'bad';
-    this.#life = undefined;
+    this.#instanceId = undefined;
     this.#isUntried = false;
-    this.#begin(wasFound ? 'until a look fails' : undefined);
+    this.#begin(wasFound ? 'until a probe fails' : undefined);
   }
 
   end(): void {
@@ -74,37 +74,37 @@ export class CheckUp {
 
   get #isTrusted(): boolean {
     if (this.#trusted === undefined || this.#verdict !== undefined) return false;
-    return this.#trusted === 'until it counts' || this.#look?.ok !== false;
+    return this.#trusted === 'until it counts' || this.#lastResult?.ok !== false;
   }
 
-  #begin(trusted?: 'until a look fails' | 'until it counts'): void {
+  #begin(trusted?: 'until a probe fails' | 'until it counts'): void {
     this.end();
     this.#trusted = trusted;
     const wasBad = this.#verdict?.is === 'bad';
     this.#verdict = undefined;
-    this.#look = undefined;
+    this.#lastResult = undefined;
     if (this.#isUp && this.#planned !== undefined)
       this.#end = this.#planned.follow(
         this.#planned.check,
-        (verdict) => this.#heard(verdict),
-        (look) => {
-          this.#look = look;
-          if (look.ok) this.#isUntried = false;
+        (verdict) => this.#onVerdict(verdict),
+        (result) => {
+          this.#lastResult = result;
+          if (result.ok) this.#isUntried = false;
           this.#changed('report');
         },
       );
     if (this.#isUp && wasBad) this.#changed('verdict');
   }
 
-  #heard(verdict: Told): void {
-    const bears = verdict.is === 'bad' || this.#verdict?.is === 'bad';
+  #onVerdict(verdict: Told): void {
+    const affectsMonitor = verdict.is === 'bad' || this.#verdict?.is === 'bad';
     this.#verdict = verdict;
-    this.#changed(bears ? 'verdict' : 'report');
+    this.#changed(affectsMonitor ? 'verdict' : 'report');
   }
 
   /** @returns the monitor's result, or the failure of the check. */
   judge(probe: Probe): Probe {
-    this.#follow(probe);
+    this.#detectRestart(probe);
     if (probe.state !== 'running' || this.#verdict?.is !== 'bad') return probe;
     // the check has applied its own `fall`, so that of the resource's policy does not apply on top
     const { reason } = this.#verdict;
@@ -114,23 +114,24 @@ export class CheckUp {
 
   /** Notes that the resource may have been restarted, perhaps before its first monitor. */
   suspect(): void {
-    this.#life ??= 'unseen';
+    this.#instanceId ??= 'unseen';
   }
 
   /** Restarts the check if the resource was restarted outside Holdfast. */
-  #follow(probe: Probe): void {
-    const before = this.#life;
-    if (probe.state === 'running') this.#life = probe.life ?? 'up';
-    else if (probe.state === 'stopped' || probe.ended === true) this.#life = 'down';
-    if (probe.state !== 'running' || before === undefined || before === this.#life) return;
+  #detectRestart(probe: Probe): void {
+    const before = this.#instanceId;
+    if (probe.state === 'running') this.#instanceId = probe.life ?? 'up';
+    else if (probe.state === 'stopped' || probe.ended === true) this.#instanceId = 'down';
+    if (probe.state !== 'running' || before === undefined || before === this.#instanceId) return;
     this.#isUntried = false;
-    this.#begin(this.#verdict?.is === 'well' ? 'until a look fails' : undefined);
+    this.#begin(this.#verdict?.is === 'well' ? 'until a probe fails' : undefined);
   }
 
   get report(): Pick<ResourceReport, 'check' | 'reason' | 'wasUp'> {
     if (this.#end === undefined) return {};
-    const said = this.#verdict?.is === 'bad' ? this.#verdict : this.#look;
-    const reason = said !== undefined && 'reason' in said ? { reason: said.reason.slice(0, MAX_REPORTED_REASON) } : {};
+    const latest = this.#verdict?.is === 'bad' ? this.#verdict : this.#lastResult;
+    const reason =
+      latest !== undefined && 'reason' in latest ? { reason: latest.reason.slice(0, MAX_REPORTED_REASON) } : {};
     if (this.#verdict === undefined)
       return { check: 'warming', ...reason, ...(this.#isTrusted ? { wasUp: true } : {}) };
     return { check: 'reason' in reason ? 'failing' : 'well', ...reason };

@@ -6,23 +6,23 @@ import type { Disk } from '../../schemas/wire/report.ts';
 import { type Clock, diskIds, type Timer } from '../system/index.ts';
 
 /** A disk may appear after the configuration that names it (iSCSI, multipath), or be reformatted. */
-const LOOK_MS = 30_000;
+const POLL_MS = 30_000;
 
 export class Disks {
   readonly #onChange: () => void;
   #devices: readonly string[] = [];
-  #told: readonly Disk[] = [];
+  #current: readonly Disk[] = [];
   readonly #clock: Clock;
-  readonly #looking: Timer;
+  readonly #timer: Timer;
 
   constructor(clock: Clock, onChange: () => void) {
     this.#onChange = onChange;
     this.#clock = clock;
-    this.#looking = clock.setInterval(() => void this.#look(), LOOK_MS).unref();
+    this.#timer = clock.setInterval(() => void this.#poll(), POLL_MS).unref();
   }
 
   get told(): readonly Disk[] {
-    return this.#told;
+    return this.#current;
   }
 
   /** Settles when the ids of all configured disks have been read. */
@@ -30,20 +30,20 @@ export class Disks {
     const resources = config.groups.flatMap((group) => group.resources);
     const devices = resources.flatMap(thingsOf).flatMap(({ what, name }) => (what === 'device' ? [name] : []));
     this.#devices = [...new Set(devices)].slice(0, MAX_DISKS);
-    await this.#look();
+    await this.#poll();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const devices = this.#devices;
     const found = await Promise.all(
       devices.map(async (device) => ({ device, ids: (await diskIds(device).catch(() => [])).slice(0, MAX_DISK_IDS) })),
     );
-    if (devices !== this.#devices || JSON.stringify(found) === JSON.stringify(this.#told)) return;
-    this.#told = found;
+    if (devices !== this.#devices || JSON.stringify(found) === JSON.stringify(this.#current)) return;
+    this.#current = found;
     this.#onChange();
   }
 
   dispose(): void {
-    this.#clock.clear(this.#looking);
+    this.#clock.clear(this.#timer);
   }
 }

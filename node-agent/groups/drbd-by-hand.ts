@@ -8,34 +8,34 @@ export type CopyHere = Pick<Copy, 'role' | 'disk' | 'peers' | 'generation'>;
 export type Looked = { readonly copy: CopyHere } | { readonly problem: string; readonly next?: string };
 
 /** Undefined on success, otherwise the last lines of output. */
-type Done = readonly string[] | undefined;
+type FailureOutput = readonly string[] | undefined;
 
 export interface CopyByHand {
   look(): Promise<Looked>;
   /** Connects the replica and discards its data in favour of the peer's. */
-  giveUp(): Promise<Done>;
+  giveUp(): Promise<FailureOutput>;
   /** Connects the replica and keeps its data. */
-  connect(): Promise<Done>;
+  connect(): Promise<FailureOutput>;
 }
 
 /** @param resource the name of the DRBD resource. */
 export function copyByHand(resource: string, drbd = new Drbd()): CopyByHand {
-  const done = async (args: readonly string[]): Promise<Done> => {
+  const runAdm = async (args: readonly string[]): Promise<FailureOutput> => {
     const result = await drbd.adm([...args, resource]);
     return result.code === 0 ? undefined : result.output.trim().split('\n').slice(-3);
   };
   return {
-    look: () => look(resource, drbd),
+    look: () => probe(resource, drbd),
     async giveUp() {
       // the disconnect fails if the connection is already down; only the connect matters
       await drbd.adm(['disconnect', resource]);
-      return await done(['connect', '--discard-my-data']);
+      return await runAdm(['connect', '--discard-my-data']);
     },
-    connect: () => done(['connect']),
+    connect: () => runAdm(['connect']),
   };
 }
 
-async function look(resource: string, drbd: Drbd): Promise<Looked> {
+async function probe(resource: string, drbd: Drbd): Promise<Looked> {
   const read = await drbd.config();
   if ('problem' in read) return read;
   const config = read.resources.get(resource);

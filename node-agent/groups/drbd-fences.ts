@@ -18,7 +18,7 @@ export type FenceVerdict =
   | { readonly verdict: 'pending'; readonly frozen: boolean; readonly why: string }
   | { readonly verdict: 'none'; readonly why: string };
 
-interface Question {
+interface FenceRequest {
   readonly group: string;
   /** The number of the last report sent before the handler asked. Clocks are too coarse to order the two. */
   readonly after: number;
@@ -26,7 +26,7 @@ interface Question {
 }
 
 export class Fences {
-  readonly #open = new Set<Question>();
+  readonly #open = new Set<FenceRequest>();
   readonly #clock: Clock;
 
   constructor(clock = systemClock) {
@@ -40,25 +40,25 @@ export class Fences {
    */
   async wait(group: string, after: number): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const question: Question = { group, after, answered: () => resolve(true) };
-    this.#open.add(question);
+    const request: FenceRequest = { group, after, answered: () => resolve(true) };
+    this.#open.add(request);
     const timer = this.#clock.setTimeout(() => resolve(false), FENCE_ANSWER_MS);
     timer.unref();
     try {
       return await promise;
     } finally {
       this.#clock.clear(timer);
-      this.#open.delete(question);
+      this.#open.delete(request);
     }
   }
 
   /** @param number identifies the request that was replied to; undefined if it is no longer known. */
   answered({ leases, problem }: Pick<Reply, 'leases' | 'problem'>, number: number | undefined): void {
     if (number === undefined || problem !== undefined) return;
-    for (const question of this.#open) {
-      if (number <= question.after) continue;
-      const lease = leases.find(({ group }) => group === question.group);
-      if (lease?.verdict === 'renewed' && lease.copies === 'stored') question.answered();
+    for (const request of this.#open) {
+      if (number <= request.after) continue;
+      const lease = leases.find(({ group }) => group === request.group);
+      if (lease?.verdict === 'renewed' && lease.copies === 'stored') request.answered();
     }
   }
 }

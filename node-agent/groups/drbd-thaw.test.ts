@@ -5,7 +5,7 @@ import type { FenceVerdict } from './drbd-fences.ts';
 import { Thaw } from './drbd-thaw.ts';
 
 /** One resource, initially frozen, with the coordinator's verdict and a log of actions. */
-function around(t: TestContext) {
+function setUp(t: TestContext) {
   t.mock.timers.enable({ apis: ['setInterval'] });
   const is: { frozen: boolean; verdict: FenceVerdict } = { frozen: true, verdict: { verdict: 'outdated' } };
   const done: string[] = [];
@@ -24,8 +24,8 @@ function around(t: TestContext) {
     log: { info: () => undefined, warn: () => undefined },
   });
   t.after(() => thawing.dispose());
-  const later = async (looks = 1) => {
-    for (let look = 0; look < looks; look++) {
+  const later = async (polls = 1) => {
+    for (let poll = 0; poll < polls; poll++) {
       t.mock.timers.tick(COPY_LOOK_MS);
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -34,7 +34,7 @@ function around(t: TestContext) {
 }
 
 test('frozen writes without a handler resume on the same verdict as with a handler', async (t) => {
-  const { is, done, later } = around(t);
+  const { is, done, later } = setUp(t);
   await later();
   deepEqual(done, [], 'the handler may not have been called yet');
   is.verdict = { verdict: 'pending', frozen: true, why: 'no coordinator' };
@@ -49,8 +49,8 @@ test('frozen writes without a handler resume on the same verdict as with a handl
 });
 
 test('the agent does not ask while a handler does', async (t) => {
-  const { done, thawing, later } = around(t);
-  for (let look = 0; look < 3; look++) {
+  const { done, thawing, later } = setUp(t);
+  for (let poll = 0; poll < 3; poll++) {
     await thawing.handler('r0');
     await later();
   }

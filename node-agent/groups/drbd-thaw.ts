@@ -59,13 +59,13 @@ export class Thaw {
     const asked = new Set(this.#asked);
     this.#before = new Set(frozen.map(({ name }) => name));
     this.#asked.clear();
-    const forgotten = frozen.filter(
+    const abandoned = frozen.filter(
       ({ name }) => before.has(name) && !asked.has(name) && (this.#waiting.get(name) ?? 0) === 0,
     );
-    await Promise.all(forgotten.map((one) => this.#goOn(one)));
+    await Promise.all(abandoned.map((one) => this.#resume(one)));
   }
 
-  async #goOn({ name, thaw }: Frozen): Promise<void> {
+  async #resume({ name, thaw }: Frozen): Promise<void> {
     const { ask, isLeaseHeld, log } = this.#options;
     try {
       const { verdict } = await ask(name);

@@ -48,7 +48,7 @@ const madeWith = (given: ResourceContext): Pick<Examiner, 'create' | 'alternativ
   create: (declared) => createResource(declared, given),
   alternatives: (declared) => alternativesTo(declared, given.addresses),
 });
-const examiner = (change: Partial<Examiner> = {}): Examiner => ({
+const deps = (change: Partial<Examiner> = {}): Examiner => ({
   inForce: [],
   policy: () => Promise.resolve({ policy }),
   ...madeWith(context),
@@ -56,7 +56,7 @@ const examiner = (change: Partial<Examiner> = {}): Examiner => ({
   ...change,
 });
 const ask = (groups: readonly NodeGroup[], change?: Partial<Examiner>, signal?: AbortSignal) =>
-  examine({ id: 'q', groups: [...groups] }, examiner(change), signal ?? AbortSignal.timeout(60_000));
+  examine({ id: 'q', groups: [...groups] }, deps(change), signal ?? AbortSignal.timeout(60_000));
 
 describe('the needs of a group', () => {
   const pace = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 2 };
@@ -67,13 +67,13 @@ describe('the needs of a group', () => {
   ];
 
   test('are reported if unmet, and a script that the policy does not define is never run', async () => {
-    const looked: string[] = [];
-    const look: Examiner['probe'] = async ({ kind }) => {
-      looked.push(kind);
+    const probed: string[] = [];
+    const probeCondition: Examiner['probe'] = async ({ kind }) => {
+      probed.push(kind);
       return kind === 'service' ? { ok: false, reason: 'haproxy.service is inactive' } : { ok: true };
     };
-    const { refusals } = await ask([{ ...group('web'), needs }], { look });
-    deepEqual(looked, ['service', 'ping']);
+    const { refusals } = await ask([{ ...group('web'), needs }], { look: probeCondition });
+    deepEqual(probed, ['service', 'ping']);
     deepEqual(
       refusals.map(({ need, passes }) => [need, passes]),
       [
@@ -88,10 +88,10 @@ describe('the needs of a group', () => {
 test('a failing check is reported beside the refusals of its resource', async () => {
   const check = checkDeclaration.parse({ kind: 'tcp', address: '127.0.0.1', port: 8081, ...CHECK_PACE });
   const address = declare(vip('192.0.2.10/24', 'lo'));
-  const look: Examiner['probe'] = async () => ({ ok: false, reason: 'nothing listens there' });
-  const { refusals } = await ask([{ ...group('web'), resources: [{ ...address, check }] }], { look });
-  const told = refusals.filter((one) => one.check !== undefined);
-  deepEqual(told, [
+  const probeCondition: Examiner['probe'] = async () => ({ ok: false, reason: 'nothing listens there' });
+  const { refusals } = await ask([{ ...group('web'), resources: [{ ...address, check }] }], { look: probeCondition });
+  const reported = refusals.filter((one) => one.check !== undefined);
+  deepEqual(reported, [
     {
       group: 'web',
       resource: address.id,
@@ -154,7 +154,7 @@ describe('a preflight', () => {
       free: ['address 192.0.2.7', 'address 192.0.2.8'],
     };
     const change = madeWith({ ...context, announcer: { ...context.announcer, probe } });
-    const { refusals } = await examine(question, examiner(change), AbortSignal.timeout(60_000));
+    const { refusals } = await examine(question, deps(change), AbortSignal.timeout(60_000));
     deepEqual(asked.sort(), ['192.0.2.7', '192.0.2.8']);
     deepEqual(refusals, [
       {
@@ -192,20 +192,20 @@ describe('preflight requests', () => {
 
   test('run once each, and the result is reported until the coordinator has it', async () => {
     const asked: string[] = [];
-    let told = 0;
+    let reported = 0;
     const examinations = new Examinations(
       ({ id }) => {
         asked.push(id);
         return Promise.resolve({ id, judged: 0, refusals: [] });
       },
       () => {
-        told += 1;
+        reported += 1;
       },
     );
     deepEqual(examinations.result(), undefined);
     examinations.receive(question('one'));
     examinations.receive(question('one'));
-    await until('it is answered', () => told === 1);
+    await until('it is answered', () => reported === 1);
     deepEqual(asked, ['one']);
     equal(examinations.result()?.id, 'one');
     examinations.receive(undefined);

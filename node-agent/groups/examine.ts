@@ -24,10 +24,10 @@ import { objectionToNeed } from './needs.ts';
 type Refused = Examined['refusals'][number];
 
 /** The number of groups that are checked concurrently, sharing their reads of the machine's state. */
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 
 /** The timeout for probing a group's needs, or its checks. */
-const LOOK_MS = EXAMINE_MS / 2;
+const PROBE_TIMEOUT_MS = EXAMINE_MS / 2;
 
 /** The dependencies of a preflight. */
 export interface Examiner {
@@ -45,20 +45,20 @@ export interface Examiner {
 /** @returns the refusals that were found before the signal fired. */
 export async function examine(
   { id, groups, free = [] }: Question,
-  examiner: Examiner,
+  deps: Examiner,
   signal: AbortSignal = AbortSignal.timeout(EXAMINE_MS),
 ): Promise<Examined> {
   const refusals: Refused[] = [];
   let judged = 0;
-  const look = async () => {
-    const { policy, problem = 'the policy of this node cannot be read' } = await examiner.policy(groups);
+  const probe = async () => {
+    const { policy, problem = 'the policy of this node cannot be read' } = await deps.policy(groups);
     while (judged < groups.length) {
-      const some = groups.slice(judged, judged + AT_ONCE);
+      const batch = groups.slice(judged, judged + CONCURRENCY);
       const found = await Promise.all(
-        some.map(async (group) => [
-          ...(await objections(group, policy ?? problem, examiner, new Set(free))),
-          ...(policy === undefined ? [] : await unmetNow(group, policy, examiner)),
-          ...(policy === undefined ? [] : await failingNow(group, policy, examiner)),
+        batch.map(async (group) => [
+          ...(await refusalsOf(group, policy ?? problem, deps, new Set(free))),
+          ...(policy === undefined ? [] : await unmetNeeds(group, policy, deps)),
+          ...(policy === undefined ? [] : await failingChecks(group, policy, deps)),
         ]),
       );
       if (signal.aborted) return;
@@ -70,24 +70,24 @@ export async function examine(
       }
     }
   };
-  await Promise.race([look(), aborted(signal)]);
+  await Promise.race([probe(), aborted(signal)]);
   return { id, judged, refusals: truncateReasons(refusals, MAX_EXAMINED_CHARACTERS) };
 }
 
 /** @param policy the policy, or the reason why it is unavailable. */
-async function objections(
+async function refusalsOf(
   group: NodeGroup,
   policy: Policy | string,
-  examiner: Examiner,
+  deps: Examiner,
   free: ReadonlySet<string>,
 ): Promise<Refused[]> {
   const found = await Promise.all(
     group.resources.map(async (declared): Promise<Refused | undefined> => {
       const about = { group: group.name, resource: declared.id };
       if (typeof policy === 'string') return { ...about, reason: policy };
-      const found = await objectionTo(declared, group, policy, examiner, free);
+      const found = await refusalOf(declared, group, policy, deps, free);
       if (found === undefined || found.passes === true) return found && { ...about, ...found };
-      const meant = await meantBy(declared, policy, examiner);
+      const meant = await suggestName(declared, policy, deps);
       if (meant !== undefined) return { ...about, ...found, meant };
       if (!policy.isAllowable(declared, group.resources)) return { ...about, ...found };
       const allow = allowCommand(policy.optionsNeeded([declared], group.resources), dirname(policy.path));
@@ -98,9 +98,9 @@ async function objections(
 }
 
 /** The needs that are unmet now. They may be met at any time, so the group is not refused for them. */
-async function unmetNow(group: NodeGroup, policy: Policy, { look }: Examiner): Promise<Refused[]> {
+async function unmetNeeds(group: NodeGroup, policy: Policy, { look: probe }: Examiner): Promise<Refused[]> {
   // a probe that takes longer does not count as failed
-  const limit = AbortSignal.timeout(LOOK_MS);
+  const limit = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   const found = await Promise.all(
     (group.needs ?? []).map(async (need): Promise<Refused | undefined> => {
       const about = { group: group.name, resource: 'needs', need: conditionText(need).slice(0, 300), passes: true };
@@ -111,28 +111,28 @@ async function unmetNow(group: NodeGroup, policy: Policy, { look }: Examiner): P
           options.length === 0 ? '' : `; to allow it, there: ${allowCommand(options, dirname(policy.path))}`;
         return { ...about, reason: `${forbidden}${allow}` };
       }
-      const seen = await look(need, policy, limit);
+      const result = await probe(need, policy, limit);
       // a leader-only need is expected to be unmet while another node leads
-      return seen.ok || limit.aborted || need.leader === true ? undefined : { ...about, reason: seen.reason };
+      return result.ok || limit.aborted || need.leader === true ? undefined : { ...about, reason: result.reason };
     }),
   );
   return found.filter((one) => one !== undefined);
 }
 
 /** The checks that fail now. The coordinator knows whether their resources run here. */
-async function failingNow(group: NodeGroup, policy: Policy, { look }: Examiner): Promise<Refused[]> {
-  const limit = AbortSignal.timeout(LOOK_MS);
+async function failingChecks(group: NodeGroup, policy: Policy, { look: probe }: Examiner): Promise<Refused[]> {
+  const limit = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   const found = await Promise.all(
     group.resources.map(async (declared): Promise<Refused | undefined> => {
       const { id, check } = declared;
       if (check === undefined || !policy.checkWhole(declared, group.resources).allowed) return undefined;
-      const seen = await look(check, policy, limit);
-      if (seen.ok || limit.aborted) return undefined;
+      const result = await probe(check, policy, limit);
+      if (result.ok || limit.aborted) return undefined;
       return {
         group: group.name,
         resource: id,
         check: conditionText(check).slice(0, 300),
-        reason: seen.reason,
+        reason: result.reason,
         passes: true,
       };
     }),
@@ -141,7 +141,7 @@ async function failingNow(group: NodeGroup, policy: Policy, { look }: Examiner):
 }
 
 /** Why this node could not run the resource; undefined if no reason is known. */
-async function objectionTo(
+async function refusalOf(
   declared: ResourceDeclaration,
   group: NodeGroup,
   policy: Policy,
@@ -155,12 +155,12 @@ async function objectionTo(
   try {
     const created = await create(declared, group);
     if ('problem' in created) return { reason: created.problem, ...(created.absent === true ? { absent: true } : {}) };
-    const obstacle = isFreed(declared, inForce) ? undefined : await created.obstacle?.();
+    const blocker = isFreed(declared, inForce) ? undefined : await created.obstacle?.();
     // the group would start without an optional resource
-    if (obstacle !== undefined) return isNeeded(declared.policy) ? obstacle : { ...obstacle, passes: true };
+    if (blocker !== undefined) return isNeeded(declared.policy) ? blocker : { ...blocker, passes: true };
     const isFree = declared.type === 'vip' && thingNames(declared).every((name) => free.has(name));
-    const stranger = isFree ? await created.stranger?.() : undefined;
-    return stranger === undefined ? undefined : { reason: stranger, passes: true, taken: true };
+    const conflict = isFree ? await created.stranger?.() : undefined;
+    return conflict === undefined ? undefined : { reason: conflict, passes: true, taken: true };
   } catch (error) {
     // the probe itself failed, for example because systemd does not respond
     return { reason: textOf(error), passes: true };
@@ -179,7 +179,7 @@ function isFreed(declared: ResourceDeclaration, inForce: readonly NodeGroup[]): 
 }
 
 /** Suggests a name for a typo. Offers only names that the policy allows, so as not to reveal others. */
-async function meantBy(
+async function suggestName(
   declared: ResourceDeclaration,
   policy: Policy,
   { alternatives }: Examiner,
@@ -196,35 +196,35 @@ async function meantBy(
 
 /** Runs the coordinator's newest preflight request, and keeps the result for the reports. */
 export class Examinations {
-  readonly #examine: (question: Question, signal: AbortSignal) => Promise<Examined>;
-  readonly #onAnswer: () => void;
+  readonly #preflight: (request: Question, signal: AbortSignal) => Promise<Examined>;
+  readonly #onResult: () => void;
   /** The id of the request in the coordinator's last reply. */
-  #asked: string | undefined;
+  #requestedId: string | undefined;
   /** The running or most recent preflight. */
   #begun: { readonly id: string; readonly end: AbortController } | undefined;
-  #answer: Examined | undefined;
+  #result: Examined | undefined;
 
   /** @param onResult called when a result is ready to report. */
-  constructor(examine: (question: Question, signal: AbortSignal) => Promise<Examined>, onAnswer: () => void) {
-    this.#examine = examine;
-    this.#onAnswer = onAnswer;
+  constructor(examine: (request: Question, signal: AbortSignal) => Promise<Examined>, onResult: () => void) {
+    this.#preflight = examine;
+    this.#onResult = onResult;
   }
 
   result(): Examined | undefined {
-    return this.#answer?.id === this.#asked ? this.#answer : undefined;
+    return this.#result?.id === this.#requestedId ? this.#result : undefined;
   }
 
-  receive(question: Question | undefined): void {
-    this.#asked = question?.id;
-    if (question === undefined || question.id === this.#begun?.id) return;
+  receive(request: Question | undefined): void {
+    this.#requestedId = request?.id;
+    if (request === undefined || request.id === this.#begun?.id) return;
     this.#begun?.end.abort();
-    const begun = { id: question.id, end: new AbortController() };
+    const begun = { id: request.id, end: new AbortController() };
     this.#begun = begun;
-    this.#examine(question, anySignal([begun.end.signal, AbortSignal.timeout(EXAMINE_MS)])).then(
-      (answer) => {
+    this.#preflight(request, anySignal([begun.end.signal, AbortSignal.timeout(EXAMINE_MS)])).then(
+      (result) => {
         if (this.#begun !== begun) return;
-        this.#answer = answer;
-        this.#onAnswer();
+        this.#result = result;
+        this.#onResult();
       },
       // the coordinator proceeds without this node's result
       () => undefined,

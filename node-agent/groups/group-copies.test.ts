@@ -18,7 +18,7 @@ class Replica implements Resource {
   readonly type = 'drbd';
   readonly times = OPERATION_TIMES.drbd;
   readonly log: string[];
-  tell: (copy: CopyFacts) => void = () => undefined;
+  report: (copy: CopyFacts) => void = () => undefined;
   visible = true;
 
   constructor(log: string[]) {
@@ -32,14 +32,14 @@ class Replica implements Resource {
   forceStop = async (): Promise<Outcome> => ({ ok: true });
   watch = () => () => undefined;
 
-  attend(tell: (copy: CopyFacts) => void): Attendance {
+  attend(report: (copy: CopyFacts) => void): Attendance {
     this.log.push('monitor');
-    this.tell = tell;
+    this.report = report;
     return { look: async () => this.visible, end: () => this.log.push('end') };
   }
 }
 
-async function around(t: TestContext) {
+async function setUp(t: TestContext) {
   const dir = mkdtempSync(join(tmpdir(), 'hf-copies-'));
   const fake = await FakeGuard.listen(dir);
   const guard = await GuardClient.connect(dir);
@@ -70,24 +70,24 @@ async function around(t: TestContext) {
 }
 
 it('a replica is monitored without a lease, and each change is reported once', async (t) => {
-  const { group, replica, log } = await around(t);
+  const { group, replica, log } = await setUp(t);
   deepEqual(group.copies, []);
-  replica.tell(copyFacts('Inconsistent'));
-  replica.tell(copyFacts('Inconsistent'));
-  replica.tell(copyFacts('UpToDate'));
+  replica.report(copyFacts('Inconsistent'));
+  replica.report(copyFacts('Inconsistent'));
+  replica.report(copyFacts('UpToDate'));
   deepEqual(log, ['monitor', 'reported', 'reported']);
   deepEqual(group.copies, [{ group: 'db', resource: 'r0', ...copyFacts('UpToDate') }]);
 });
 
 it('probing the replicas returns whether all probes succeeded', async (t) => {
-  const { group, replica } = await around(t);
+  const { group, replica } = await setUp(t);
   equal(await group.lookAtCopies(), true);
   replica.visible = false;
   equal(await group.lookAtCopies(), false);
 });
 
 it('monitoring ends when the resource is removed', async (t) => {
-  const { group, log } = await around(t);
+  const { group, log } = await setUp(t);
   group.begin();
   await until('it is down', () => group.isDown);
   group.declare([]);

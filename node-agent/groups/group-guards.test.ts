@@ -21,15 +21,15 @@ class Address implements Resource {
   readonly id = 'ip';
   readonly type = 'vip';
   readonly times = OPERATION_TIMES.vip;
-  readonly #said: (what: string) => void;
+  readonly #record: (what: string) => void;
   is: Probe = { state: 'stopped' };
   /** When a start ends. */
   started: Promise<void> = Promise.resolve();
   /** When the stop commands of a forced stop end; undefined: it has none. */
   stopped: Promise<void> | undefined;
 
-  constructor(said: (what: string) => void) {
-    this.#said = said;
+  constructor(record: (what: string) => void) {
+    this.#record = record;
   }
 
   holdings = async () => [{ kind: 'vip', interface: 'lan0', address: '192.0.2.10/24' } as const];
@@ -44,24 +44,24 @@ class Address implements Resource {
   }
 
   async start(): Promise<Outcome> {
-    this.#said('start');
+    this.#record('start');
     await this.started;
-    this.#said('started');
+    this.#record('started');
     this.is = { state: 'running' };
     return OK;
   }
 
   async stop(): Promise<Outcome> {
-    this.#said('stop');
+    this.#record('stop');
     this.is = { state: 'stopped' };
     return OK;
   }
 
-  async forceStop(_: AbortSignal, letGo?: LetGo): Promise<Outcome> {
-    this.#said('force');
+  async forceStop(_: AbortSignal, release?: LetGo): Promise<Outcome> {
+    this.#record('force');
     if (this.stopped !== undefined) {
-      await letGo?.();
-      this.#said('stop commands');
+      await release?.();
+      this.#record('stop commands');
       await this.stopped;
     }
     this.is = { state: 'stopped' };
@@ -69,7 +69,7 @@ class Address implements Resource {
   }
 }
 
-async function around(
+async function setUp(
   t: TestContext,
   options: Partial<GroupOptions> = {},
   policy = DEFAULT_POLICY,
@@ -108,7 +108,7 @@ async function around(
 }
 
 it('the guard knows the holdings of a resource before its start begins', async (t) => {
-  const { group, log, state } = await around(t);
+  const { group, log, state } = await setUp(t);
   group.begin();
   group.up(1, false);
   await state('running');
@@ -118,7 +118,7 @@ it('the guard knows the holdings of a resource before its start begins', async (
 it('a group runs without a missing optional resource, and starts it under the guard once installed', async (t) => {
   const problem = 'it is not installed';
   let isInstalled = false;
-  const { group, log, state } = await around(t, {}, { ...DEFAULT_POLICY, critical: false }, (address) => {
+  const { group, log, state } = await setUp(t, {}, { ...DEFAULT_POLICY, critical: false }, (address) => {
     const create = async () => (isInstalled ? address : ({ problem, absent: true } as const));
     const declaration = declare({ type: 'vip', id: 'ip', address: '192.0.2.10/24' });
     return new AbsentResource(declaration, { problem, create, cgroup: undefined });
@@ -137,7 +137,7 @@ it('a group runs without a missing optional resource, and starts it under the gu
 });
 
 it('a resource does not start if the guard refuses its holdings', async (t) => {
-  const { fake, group, log } = await around(t);
+  const { fake, group, log } = await setUp(t);
   fake.refusals.set('hold', 'error late the instant to fire was 1, it is 2');
   group.begin();
   group.up(1, false);
@@ -147,13 +147,13 @@ it('a resource does not start if the guard refuses its holdings', async (t) => {
 });
 
 it('a running resource is adopted only if the guard accepts its holdings', async (t) => {
-  const { fake, address, group, log, state } = await around(t);
+  const { fake, address, group, log, state } = await setUp(t);
   address.is = { state: 'running' };
   group.up(1, false);
   await state('running');
   deepEqual(log[0], 'hold db vip');
   fake.refusals.set('hold', 'error unknown no such group');
-  const other = await around(t);
+  const other = await setUp(t);
   other.address.is = { state: 'running' };
   other.fake.refusals.set('hold', 'error unknown no such group');
   other.group.up(1, false);
@@ -161,7 +161,7 @@ it('a running resource is adopted only if the guard accepts its holdings', async
 });
 
 it('holdings that a running resource gains are registered when a probe finds them', async (t) => {
-  const { address, group, log, state } = await around(t);
+  const { address, group, log, state } = await setUp(t);
   group.begin();
   group.up(1, false);
   await state('running');
@@ -171,7 +171,7 @@ it('holdings that a running resource gains are registered when a probe finds the
 });
 
 it('a stop succeeds only if the guard finds no holding left; otherwise it is forced', async (t) => {
-  const { fake, group, log, downs, state } = await around(t);
+  const { fake, group, log, downs, state } = await setUp(t);
   group.begin();
   group.up(1, false);
   await state('running');
@@ -185,7 +185,7 @@ it('a stop succeeds only if the guard finds no holding left; otherwise it is for
 });
 
 it('a stop waits until an aborted start has ended', async (t) => {
-  const { address, group, log, downs } = await around(t);
+  const { address, group, log, downs } = await setUp(t);
   const { promise, resolve } = Promise.withResolvers<void>();
   address.started = promise;
   group.begin();
@@ -201,11 +201,11 @@ it('a stop waits until an aborted start has ended', async (t) => {
 
 it('a resource that another group of this node owns is not an orphan', async (t) => {
   const asked: (readonly string[])[] = [];
-  const isElsewhere = (things: readonly string[]) => {
-    asked.push(things);
+  const isElsewhere = (keys: readonly string[]) => {
+    asked.push(keys);
     return true;
   };
-  const { address, group, log, downs } = await around(t, { isElsewhere });
+  const { address, group, log, downs } = await setUp(t, { isElsewhere });
   address.is = { state: 'running' };
   group.begin();
   await until('it counts as down', () => downs.length > 0);
@@ -214,7 +214,7 @@ it('a resource that another group of this node owns is not an orphan', async (t)
 });
 
 it('holdings are released before the stop commands begin, and the group once only those remain', async (t) => {
-  const { address, group, log, downs, state } = await around(t);
+  const { address, group, log, downs, state } = await setUp(t);
   const { promise, resolve } = Promise.withResolvers<void>();
   address.stopped = promise;
   group.begin();
@@ -229,7 +229,7 @@ it('holdings are released before the stop commands begin, and the group once onl
 });
 
 it('the guard does not forget a group that still has a holding', async (t) => {
-  const { address, fake, group, log, state } = await around(t);
+  const { address, fake, group, log, state } = await setUp(t);
   address.stopped = Promise.resolve();
   group.begin();
   group.up(1, false);
@@ -241,10 +241,10 @@ it('the guard does not forget a group that still has a holding', async (t) => {
 });
 
 it('a blocked optional resource does not block its group', async (t) => {
-  const needed = await around(t);
+  const needed = await setUp(t);
   deepEqual(await needed.group.obstacle(), { resource: 'ip', reason: 'the link is down' });
   for (const policy of [{ critical: false }, { onFail: 'ignore' }] as const) {
-    const { group } = await around(t, {}, { ...DEFAULT_POLICY, ...policy });
+    const { group } = await setUp(t, {}, { ...DEFAULT_POLICY, ...policy });
     equal(await group.obstacle(), undefined);
   }
 });

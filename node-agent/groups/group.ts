@@ -40,7 +40,7 @@ import { type Planned, Slots } from './slots.ts';
 const AFTER_REFUSAL_MS = 1_000;
 
 /** An orphan that stops within this time causes an event, but no refusal. */
-const TOLD_AFTER_MS = 2_000;
+const REPORT_AFTER_MS = 2_000;
 
 export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | 'onLetGo'> {
   readonly everywhere?: boolean;
@@ -50,7 +50,7 @@ export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | '
   readonly startsDeferred?: boolean;
   /** Default: the real runner. */
   readonly run?: typeof run;
-  readonly onNews: (news: ResourceEvent) => void;
+  readonly onNews: (event: ResourceEvent) => void;
   /** Every resource is verified to be down. */
   readonly onDown: (failure: GiveUp | undefined) => void;
   readonly onStuck: (reason: string) => void;
@@ -90,7 +90,7 @@ export class Group {
   #declared: number;
   #revision: number;
   #applying = false;
-  readonly #waiting: RunEvent[] = [];
+  readonly #queue: RunEvent[] = [];
 
   constructor(options: GroupOptions, plan: readonly Planned[], revision = 0) {
     this.name = options.name;
@@ -101,7 +101,7 @@ export class Group {
       ...options,
       state: () => this.#state,
       apply: (event) => this.#apply(event),
-      onLetGo: () => this.#tellOnlyStops(),
+      onLetGo: () => this.#emitOnlyStops(),
     });
     this.#slots = new Slots({
       ...options,
@@ -125,7 +125,9 @@ export class Group {
 
   /** @param paused only probe the resources. */
   up(epoch: number, paused: boolean): void {
-    const elsewhere = [...this.#slots].filter(([, { things }]) => this.#options.isElsewhere?.(things, false) === true);
+    const elsewhere = [...this.#slots].filter(
+      ([, { things: exclusiveKeys }]) => this.#options.isElsewhere?.(exclusiveKeys, false) === true,
+    );
     this.#apply({ type: 'want', want: 'up', epoch, paused, inherits: new Set(elsewhere.map(([key]) => key)) });
   }
 
@@ -260,9 +262,9 @@ export class Group {
 
   /** Orphans that are left alone or slow to stop, each with how it is being handled. */
   get unleased(): { resource: string; reason: string }[] {
-    const { want, leased, strayed, sinceMs, resources } = this.#state;
+    const { want, leased, strayed: startedExternally, sinceMs, resources } = this.#state;
     if (want === 'up' || leased) return [];
-    const lasts = strayed && this.#clock.bootMs() - sinceMs >= TOLD_AFTER_MS;
+    const lasts = startedExternally && this.#clock.bootMs() - sinceMs >= REPORT_AFTER_MS;
     return resources.flatMap(({ id, state, reason = '' }) =>
       state.is === 'stray' || (lasts && state.is === 'stopping') ? [{ resource: id, reason }] : [],
     );
@@ -339,18 +341,22 @@ export class Group {
   }
 
   /** True if the group owns a resource with one of these exclusive keys. */
-  has(things: readonly string[]): boolean {
-    return this.#state.resources.some(({ key }) => this.#slots.owns(key, things));
+  has(exclusiveKeys: readonly string[]): boolean {
+    return this.#state.resources.some(({ key }) => this.#slots.owns(key, exclusiveKeys));
   }
 
   /** True if the first probe of such a resource is under way. */
-  isProbing(things: readonly string[]): boolean {
-    return this.#state.resources.some(({ key, state }) => state.is === 'probing' && this.#slots.owns(key, things));
+  isProbing(exclusiveKeys: readonly string[]): boolean {
+    return this.#state.resources.some(
+      ({ key, state }) => state.is === 'probing' && this.#slots.owns(key, exclusiveKeys),
+    );
   }
 
   /** The exclusive keys of every resource that the group has here or is declared to start. */
   get things(): Things {
-    return Object.fromEntries(this.#slots.all.flatMap(({ id, things }) => things.map((thing) => [thing, id])));
+    return Object.fromEntries(
+      this.#slots.all.flatMap(({ id, things: exclusiveKeys }) => exclusiveKeys.map((key) => [key, id])),
+    );
   }
 
   /** The group's part of the saved configuration. */
@@ -366,14 +372,14 @@ export class Group {
 
   /** The last known state of each replica. */
   get copies(): Copy[] {
-    return this.#slots.all.flatMap(({ copy }) => copy ?? []);
+    return this.#slots.all.flatMap(({ copy: replica }) => replica ?? []);
   }
 
   /** Replicas whose writes are frozen until the coordinator knows of a lost peer. */
   get frozen(): Frozen[] {
-    return this.#slots.all.flatMap(({ copy, attendance }) =>
-      copy !== undefined && attendance?.frozen === true
-        ? [{ name: copy.name, thaw: async (isLeaseHeld) => (await attendance.thaw?.(isLeaseHeld)) === true }]
+    return this.#slots.all.flatMap(({ copy: replica, attendance: monitor }) =>
+      replica !== undefined && monitor?.frozen === true
+        ? [{ name: replica.name, thaw: async (isLeaseHeld) => (await monitor.thaw?.(isLeaseHeld)) === true }]
         : [],
     );
   }
@@ -389,16 +395,16 @@ export class Group {
 
   /** The optional resources that could not start here now. */
   async lacks(): Promise<Part[]> {
-    const spare = this.#state.resources.filter(({ policy }) => !isNeeded(policy));
+    const optional = this.#state.resources.filter(({ policy }) => !isNeeded(policy));
     const found = await Promise.all(
-      spare.map(async ({ key, id }) => ({ id, found: await this.#slots.get(key)?.resource.obstacle?.() })),
+      optional.map(async ({ key, id }) => ({ id, found: await this.#slots.get(key)?.resource.obstacle?.() })),
     );
     return found.flatMap((one) => (one.found === undefined ? [] : [{ resource: one.id, reason: one.found.reason }]));
   }
 
   /** Probes every replica now. @returns whether all probes succeeded. */
   async lookAtCopies(): Promise<boolean> {
-    const results = await Promise.all(this.#slots.all.map(({ attendance }) => attendance?.look() ?? true));
+    const results = await Promise.all(this.#slots.all.map(({ attendance: monitor }) => monitor?.look() ?? true));
     return results.every((succeeded) => succeeded);
   }
 
@@ -414,11 +420,11 @@ export class Group {
    */
   #apply(event: RunEvent): void {
     if (this.#disposed) return;
-    this.#waiting.push(event);
+    this.#queue.push(event);
     if (this.#applying) return;
     this.#applying = true;
     try {
-      for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) this.#applyOne(next);
+      for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) this.#applyOne(next);
     } finally {
       this.#applying = false;
     }
@@ -434,7 +440,7 @@ export class Group {
     this.#slots.watch(this.#state);
     for (const effect of outcome.effects) this.#carryOut(effect);
     this.#slots.forget(this.#state);
-    if (event.type === 'stopped') this.#tellOnlyStops();
+    if (event.type === 'stopped') this.#emitOnlyStops();
     const isRefused = outcome.effects.some(({ kind }) => kind === 'invariant-broken');
     this.#schedule(Math.min(runDue(this.#state, nowMs) ?? Infinity, isRefused ? nowMs + AFTER_REFUSAL_MS : Infinity));
     if (outcome.state !== before) this.#options.onChange();
@@ -471,7 +477,7 @@ export class Group {
   }
 
   /** Waits for all aborted actions to end: none may bring a resource back after the guard has forgotten the group. */
-  #tellOnlyStops(): void {
+  #emitOnlyStops(): void {
     if (this.#state.want !== 'down-now' || allStopped(this.#state)) return;
     const done = this.#state.resources.every(
       ({ key, state: is }) => is.is === 'stopped' || this.#actions.holdings.hasLetGo(this.#slots.get(key)?.resource),

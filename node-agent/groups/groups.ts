@@ -29,11 +29,11 @@ import type { Planned } from './slots.ts';
 import type { Surroundings } from './surroundings.ts';
 
 /** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
-const MAX_LEFTOVER_REASONS = 6_000;
+const MAX_ORPHAN_REASONS = 6_000;
 const RETRY_MS = 10_000;
 
 export class Groups {
-  readonly #around: Surroundings;
+  readonly #deps: Surroundings;
   readonly #groups = new Map<string, Group>();
   readonly refusals: Refusals;
   /** The groups that need no lease. They are not in `#groups`. */
@@ -43,10 +43,10 @@ export class Groups {
   /** Groups that no configuration names here any more and that are still being stopped. */
   readonly #leaving = new Set<string>();
   readonly #disks: Disks;
-  readonly #idleLooks: IdleLooks;
+  readonly #idleProbes: IdleLooks;
   readonly #clock: Clock;
   readonly #planner: Planner;
-  readonly #obstacles: Obstacles;
+  readonly #blockers: Obstacles;
   #config: NodeConfig | undefined;
   readonly #saved: SavedConfig;
   /** After `begin`, a new group is probed as soon as it is added. */
@@ -60,19 +60,19 @@ export class Groups {
   /** Serializes configurations. Before `begin`, one would stop a group whose lease this agent has yet to adopt. */
   #busy: Promise<void> = this.#beginning.promise;
   /** Retries a configuration that could not be applied. */
-  #again: Timer | undefined;
+  #retryTimer: Timer | undefined;
   #reviewTimer: Timer | undefined;
   readonly #regroup: Regroup;
   readonly #endWatch: () => void;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
-    const { machine, log, onNews, onBroken } = around;
+  constructor(deps: Surroundings) {
+    this.#deps = deps;
+    const { machine, log, onNews: onEvent, onBroken } = deps;
     const { clock } = machine;
     this.#clock = clock;
-    this.#idleLooks = new IdleLooks(clock);
-    this.#disks = new Disks(clock, () => around.onCopies());
-    const onNotWritable = (error: unknown) => around.onStateNotWritable(error);
+    this.#idleProbes = new IdleLooks(clock);
+    this.#disks = new Disks(clock, () => deps.onCopies());
+    const onNotWritable = (error: unknown) => deps.onStateNotWritable(error);
     const policy = machine.policy(onNotWritable);
     this.#saved = new SavedConfig({
       files: machine.files,
@@ -80,24 +80,24 @@ export class Groups {
       everywhere: () => this.everywhere.all().map(({ group }) => group.inUse),
       onNotWritable,
     });
-    this.#planner = new Planner({ ...around, policy, config: () => this.#config });
-    this.#obstacles = new Obstacles({
+    this.#planner = new Planner({ ...deps, policy, config: () => this.#config });
+    this.#blockers = new Obstacles({
       idle: () => this.all().filter((group) => this.#mayHaveToStart(group)),
       missing: () => this.all().flatMap((group) => group.missing),
       ofNode: () => machine.noRoom(),
       watchHost: (changed) => machine.watchHost(changed),
       clock,
-      onChange: () => around.onReconsider(),
+      onChange: () => deps.onReconsider(),
     });
     this.refusals = new Refusals({
-      ...around,
+      ...deps,
       groups: () => this.all(),
       isInForce: () => this.#inForce !== undefined && this.#inForce === this.#newest,
       notice: (groups) => policy.notice(groups),
-      obstacles: this.#obstacles,
+      obstacles: this.#blockers,
     });
     this.#regroup = new Regroup({
-      ...around,
+      ...deps,
       clock,
       called: (group) => this.calledByPeople(group),
       groups: () => [...this.all(), ...this.everywhere.all().map(({ group }) => group)],
@@ -106,14 +106,14 @@ export class Groups {
     this.everywhere = new Everywhere({
       clock,
       log,
-      onNews,
+      onNews: onEvent,
       onChange: (name) => {
         this.#saved.save();
-        around.onChange(name);
+        deps.onChange(name);
       },
       onBroken,
       run: machine.run,
-      idleLooks: this.#idleLooks,
+      idleLooks: this.#idleProbes,
       plan: (groups) => this.#planner.plan(groups),
       underLease: (name) => this.#underLease(name),
       ownership: (name) => this.#regroup.optionsFor(name),
@@ -124,7 +124,7 @@ export class Groups {
     // a policy change takes effect at once, even if it forbids a running group
     this.#endWatch = machine.watchPolicy(() => {
       if (this.#config === undefined) return;
-      around.log.info('policy.yaml has changed: reloading');
+      deps.log.info('policy.yaml has changed: reloading');
       this.#enqueue(this.#config);
     });
   }
@@ -174,11 +174,11 @@ export class Groups {
   async restore(config: NodeConfig, kept: readonly KeptGroup[] = []): Promise<void> {
     this.#saved.restore(config);
     // a group that has a lease by now no longer runs without one
-    const goesOn = kept.filter(({ group }) => this.#around.epochOf(group.name) === undefined);
+    const stillEverywhere = kept.filter(({ group }) => this.#deps.epochOf(group.name) === undefined);
     this.#newest = this.#config = config;
     // concurrently, because the leases wait for this
     const planned = this.#planner.plan(config.groups);
-    await Promise.all([planned, this.everywhere.restore(goesOn)]);
+    await Promise.all([planned, this.everywhere.restore(stillEverywhere)]);
     await this.#configure(config, planned);
     this.#inForce = config;
   }
@@ -193,12 +193,12 @@ export class Groups {
 
   /** A graceful stop waits for the newest configuration, which may move a running resource to another group. */
   stop(name: string, how: 'graceful' | 'forced'): void {
-    const epoch = this.#around.epochOf(name);
+    const epoch = this.#deps.epochOf(name);
     const stop = () => this.#groups.get(name)?.down(how);
     if (how === 'forced' || this.#inForce === this.#newest) stop();
     else
       void this.#busy.then(() => {
-        if (this.#around.epochOf(name) === epoch) stop();
+        if (this.#deps.epochOf(name) === epoch) stop();
       });
   }
 
@@ -209,13 +209,13 @@ export class Groups {
   pause(name: string, paused: boolean): void {
     this.#resuming.delete(name);
     if (paused || this.#inForce === this.#newest) this.#groups.get(name)?.pause(paused);
-    else this.#resuming.set(name, this.#around.epochOf(name));
+    else this.#resuming.set(name, this.#deps.epochOf(name));
   }
 
   #resume(): void {
     if (this.#inForce !== this.#newest) return;
     for (const [name, epoch] of this.#resuming)
-      if (this.#around.epochOf(name) === epoch) this.#groups.get(name)?.pause(false);
+      if (this.#deps.epochOf(name) === epoch) this.#groups.get(name)?.pause(false);
     this.#resuming.clear();
   }
 
@@ -225,12 +225,12 @@ export class Groups {
     for (const group of this.#groups.values()) group.begin();
     this.everywhere.begin();
     this.#beginning.resolve();
-    void this.#obstacles.look();
+    void this.#blockers.look();
   }
 
   /** Reconsiders after each reply from the coordinator whether orphans are tolerated. */
   heard(): void {
-    const { epochOf: heldEpoch, observes } = this.#around;
+    const { epochOf: heldEpoch, observes } = this.#deps;
     for (const group of this.#groups.values())
       if (heldEpoch(group.name) === undefined && observes(group.name)) group.tolerate(this.#tolerance(group.name));
   }
@@ -239,7 +239,7 @@ export class Groups {
   found(): Found[] {
     return (this.#config?.groups ?? []).flatMap(({ name }) => {
       // nothing is known about a group until it is planned
-      if (!this.refusals.isPlanned(name) || this.#around.epochOf(name) !== undefined) return [];
+      if (!this.refusals.isPlanned(name) || this.#deps.epochOf(name) !== undefined) return [];
       if (this.everywhere.has(name) || this.#tolerance(name) !== 'unowned') return [];
       const group = this.#groups.get(name);
       return group === undefined || group.isDown ? [{ group: name, resources: group?.strays ?? [] }] : [];
@@ -248,19 +248,19 @@ export class Groups {
 
   dispose(): void {
     this.#endWatch();
-    this.#clock.clear(this.#again);
+    this.#clock.clear(this.#retryTimer);
     this.#clock.clear(this.#reviewTimer);
     this.#regroup.dispose();
     this.#disks.dispose();
-    this.#obstacles.end();
+    this.#blockers.end();
     for (const group of this.#groups.values()) group.dispose();
     this.everywhere.dispose();
   }
 
   /** The guard has forgotten the group: nothing of it is held here any more. */
   settled(name: string): void {
-    if (this.refusals.settled(name)) this.#around.log.info(`${name}: fully stopped on this node`, { group: name });
-    void this.#obstacles.look();
+    if (this.refusals.settled(name)) this.#deps.log.info(`${name}: fully stopped on this node`, { group: name });
+    void this.#blockers.look();
     if (!this.#leaving.delete(name)) return;
     this.#groups.get(name)?.dispose();
     this.#groups.delete(name);
@@ -272,7 +272,7 @@ export class Groups {
 
   stuck(name: string, reason: string): void {
     if (this.refusals.stuck(name, reason))
-      this.#around.log.warn(`${this.calledByPeople(name)}: not stopped yet: ${reason}`, { group: name });
+      this.#deps.log.warn(`${this.calledByPeople(name)}: not stopped yet: ${reason}`, { group: name });
   }
 
   /** How the group is ended if this node cannot stop it gracefully; undefined if it is no longer configured. */
@@ -292,7 +292,7 @@ export class Groups {
         !this.#leaving.has(group.name) &&
         this.refusals.of(group.name).length === 0 &&
         // a group that already runs here needs no start
-        (group.strays.length > 0 || this.#obstacles.allows(group.name)),
+        (group.strays.length > 0 || this.#blockers.allows(group.name)),
     );
     return new Set(ready.map((group) => group.name));
   }
@@ -308,18 +308,18 @@ export class Groups {
 
   /** The optional resources that could not start here, for each group that this node may have to start. */
   get lacks(): readonly Lacking[] {
-    return this.#obstacles.lacks;
+    return this.#blockers.lacks;
   }
 
   /** The orphans of groups for which this node has no lease. */
   leftovers(hasLease: (group: string) => boolean): Leftover[] {
     const found = this.all().flatMap((group) => (hasLease(group.name) ? [] : (group.leftover() ?? [])));
-    return truncateReasons(found, MAX_LEFTOVER_REASONS).slice(0, MAX_GROUPS);
+    return truncateReasons(found, MAX_ORPHAN_REASONS).slice(0, MAX_GROUPS);
   }
 
   /** Checks whether this node could run the groups of a document that is not in force. Changes nothing. */
-  examine(question: Question, signal: AbortSignal): Promise<Examined> {
-    return this.#planner.examine(question, signal);
+  examine(request: Question, signal: AbortSignal): Promise<Examined> {
+    return this.#planner.examine(request, signal);
   }
 
   #enqueue(config: NodeConfig): void {
@@ -329,14 +329,14 @@ export class Groups {
         this.#inForce = config;
         this.#resume();
         this.#saved.save();
-        this.#around.onReconsider();
+        this.#deps.onReconsider();
         // idle groups may have other blockers now
-        if (this.#begun) void this.#obstacles.look();
+        if (this.#begun) void this.#blockers.look();
       })
       .catch((error: unknown) => {
-        this.#around.log.warn(`the configuration could not be applied, and will be retried: ${textOf(error)}`);
-        this.#clock.clear(this.#again);
-        this.#again = this.#clock
+        this.#deps.log.warn(`the configuration could not be applied, and will be retried: ${textOf(error)}`);
+        this.#clock.clear(this.#retryTimer);
+        this.#retryTimer = this.#clock
           .setTimeout(() => {
             if (config === this.#newest) this.#enqueue(config);
           }, RETRY_MS)
@@ -351,22 +351,22 @@ export class Groups {
     await this.#disks.follow(config);
     const all = await (planned ?? this.#planner.plan(config.groups));
     this.refusals.plan(all);
-    const plans = await this.everywhere.follow(config, all, this.#numberOf(config));
+    const plans = await this.everywhere.follow(config, all, this.#revisionOf(config));
     const moves = this.#regroup.moves(plans);
     for (const [name, plan] of plans) {
       this.#leaving.delete(name);
-      this.#take(name, plan, this.#numberOf(config), moves);
+      this.#applyPlan(name, plan, this.#revisionOf(config), moves);
     }
     for (const group of this.all()) if (!plans.has(group.name)) group.undeclare(moves.leaving.get(group.name));
     this.#regroup.endLater(moves);
-    this.#letGo(new Set(plans.keys()));
-    this.#clock.clear(this.#again);
+    this.#dropRemoved(new Set(plans.keys()));
+    this.#clock.clear(this.#retryTimer);
     await this.#scheduleReview(config);
   }
 
   /** Returns stopped units that no group names to systemd. A review follows while such a unit or a refusal remains. */
   async #scheduleReview(config: NodeConfig): Promise<void> {
-    const { machine, log } = this.#around;
+    const { machine, log } = this.#deps;
     this.#clock.clear(this.#reviewTimer);
     const named = unitsOf([...config.groups, ...this.everywhere.inForce]);
     const allReleased = await machine.releaseUnits(named).catch((error: unknown) => {
@@ -393,24 +393,24 @@ export class Groups {
       if (plan === undefined || JSON.stringify(plan.refusals) === JSON.stringify(this.refusals.of(group.name)))
         continue;
       changed = true;
-      await this.#replan(group, plan, this.#numberOf(config));
+      await this.#replan(group, plan, this.#revisionOf(config));
     }
-    if (changed) this.#around.onReconsider();
+    if (changed) this.#deps.onReconsider();
     await this.#scheduleReview(config);
   }
 
   async #replan(declared: NodeGroup, plan: GroupPlan, revision: number): Promise<void> {
     this.refusals.planAnew(declared.name, plan.refusals);
-    if (declared.everywhere !== true) this.#take(declared.name, plan, revision);
+    if (declared.everywhere !== true) this.#applyPlan(declared.name, plan, revision);
     else if (this.#underLease(declared.name) === 'nothing') await this.everywhere.take({ declared, plan, revision });
   }
 
   /** The revision to report. 0 once a newer configuration has arrived: after a restore it may reuse the number. */
-  #numberOf(config: NodeConfig): number {
+  #revisionOf(config: NodeConfig): number {
     return config === this.#newest ? config.revision : 0;
   }
 
-  #take(name: string, { planned, refusals }: GroupPlan, revision: number, moves?: Moves): void {
+  #applyPlan(name: string, { planned, refusals }: GroupPlan, revision: number, moves?: Moves): void {
     const group = this.#groups.get(name);
     if (refusals.length > 0) {
       // the refusal keeps the group off this node; if it runs here, it is stopped gracefully and released
@@ -430,17 +430,27 @@ export class Groups {
   }
 
   /** Handles removed groups: a leased group waits for the coordinator's order, any other is stopped and forgotten. */
-  #letGo(named: ReadonlySet<string>): void {
+  #dropRemoved(named: ReadonlySet<string>): void {
     for (const [name, group] of this.#groups) {
       if (named.has(name)) continue;
       this.#leaving.add(name);
       // tolerated orphans keep running
-      if (this.#around.epochOf(name) === undefined) group.down(group.spares ? 'graceful' : 'forced');
+      if (this.#deps.epochOf(name) === undefined) group.down(group.spares ? 'graceful' : 'forced');
     }
   }
 
   #add(name: string, planned: readonly Planned[], revision: number): void {
-    const { log, guard, onNews, onDown, onChange, onStuck, onOnlyStops, onCopies, onBroken } = this.#around;
+    const {
+      log,
+      guard,
+      onNews: onEvent,
+      onDown,
+      onChange,
+      onStuck,
+      onOnlyStops,
+      onCopies: onStorageChange,
+      onBroken,
+    } = this.#deps;
     const group = new Group(
       {
         name,
@@ -449,11 +459,11 @@ export class Groups {
         ...this.#regroup.optionsFor(name),
         guard,
         clock: this.#clock,
-        run: this.#around.machine.run,
-        idleLooks: this.#idleLooks,
+        run: this.#deps.machine.run,
+        idleLooks: this.#idleProbes,
         log,
-        onNews: (news) => onNews(name, news),
-        onDown: (failure) => onDown(name, this.#judged(name, failure)),
+        onNews: (event) => onEvent(name, event),
+        onDown: (failure) => onDown(name, this.#limitBlockedReleases(name, failure)),
         onStuck: (reason) => {
           this.stuck(name, reason);
           onStuck(name);
@@ -463,9 +473,9 @@ export class Groups {
           this.#saved.save();
           onChange(name);
           this.#onIdle(name);
-          this.#obstacles.onRunning();
+          this.#blockers.onRunning();
         },
-        onCopies,
+        onCopies: onStorageChange,
         onBroken,
         record: (key) => this.#saved.record(name, key),
       },
@@ -477,36 +487,36 @@ export class Groups {
   }
 
   /** True if the group is down here and the node does not refuse it. */
-  #mayHaveToStart({ name, isDown, strays }: Group): boolean {
-    return isDown && strays.length === 0 && !this.#leaving.has(name) && this.refusals.of(name).length === 0;
+  #mayHaveToStart({ name, isDown, strays: orphans }: Group): boolean {
+    return isDown && orphans.length === 0 && !this.#leaving.has(name) && this.refusals.of(name).length === 0;
   }
 
   /** Too many releases because of a blocker count as a failure. */
-  #judged(group: string, failure: GiveUp | undefined): GiveUp | undefined {
+  #limitBlockedReleases(group: string, failure: GiveUp | undefined): GiveUp | undefined {
     if (failure?.obstacle !== true) return failure;
     const { resource, reason, obstacle: _none, ...rest } = failure;
-    return this.#obstacles.met({ group, resource, reason }) ? failure : { ...rest, resource, reason };
+    return this.#blockers.met({ group, resource, reason }) ? failure : { ...rest, resource, reason };
   }
 
   /** The probed state of a group without a lease affects whether it may be claimed. */
   #onIdle(name: string): void {
     const group = this.#groups.get(name);
-    if (group === undefined || this.#around.epochOf(name) !== undefined) return;
+    if (group === undefined || this.#deps.epochOf(name) !== undefined) return;
     const idle = `${group.isDown} ${group.strays.join()}`;
     if (this.#idle.get(name) === idle) return;
     this.#idle.set(name, idle);
-    void this.#obstacles.look();
-    this.#around.onReconsider();
+    void this.#blockers.look();
+    this.#deps.onReconsider();
   }
 
   #tolerance(name: string): StrayTolerance | undefined {
-    return this.everywhere.mustBeDown(name) ? undefined : this.#around.tolerance(name);
+    return this.everywhere.mustBeDown(name) ? undefined : this.#deps.tolerance(name);
   }
 
   #underLease(name: string): 'nothing' | 'down' | 'something' {
     const group = this.#groups.get(name);
     if (group === undefined) return 'nothing';
-    return group.isDown && group.strays.length === 0 && this.#around.epochOf(name) === undefined ? 'down' : 'something';
+    return group.isDown && group.strays.length === 0 && this.#deps.epochOf(name) === undefined ? 'down' : 'something';
   }
 
   /** Applies the configuration again, for a group that was waiting to switch between leased and everywhere. */

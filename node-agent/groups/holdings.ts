@@ -7,7 +7,7 @@ export class GroupHoldings {
   readonly #guard: Pick<GuardClient, 'hold' | 'unhold'>;
   readonly #group: string;
   /** Resources whose holdings a forced stop has released. Their stop commands may still be running. */
-  readonly #letGo = new WeakSet<Resource>();
+  readonly #released = new WeakSet<Resource>();
 
   constructor(guard: Pick<GuardClient, 'hold' | 'unhold'>, group: string) {
     this.#guard = guard;
@@ -21,7 +21,7 @@ export class GroupHoldings {
   }
 
   async hold(resource: Resource): Promise<Outcome> {
-    this.#letGo.delete(resource);
+    this.#released.delete(resource);
     try {
       for (const holding of await resource.holdings()) await this.#guard.hold(this.#group, holding);
       return { ok: true };
@@ -42,12 +42,12 @@ export class GroupHoldings {
       // any other error means that no guard would remove the holding
       if (error.code === 'held') return false; // mutant: gone/held
     }
-    this.#letGo.add(resource);
+    this.#released.add(resource);
     return true;
   }
 
   hasLetGo(resource: Resource | undefined): boolean {
-    return resource !== undefined && this.#letGo.has(resource);
+    return resource !== undefined && this.#released.has(resource);
   }
 
   /** A stop counts as successful only if the guard also finds no holding left. */

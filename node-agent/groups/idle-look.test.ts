@@ -37,11 +37,11 @@ class Service implements Resource {
     await Promise.race([this.seen, new Promise((resolve) => signal.addEventListener('abort', resolve))]);
     return { state: this.runs ? 'running' : 'stopped' };
   };
-  start = async (): Promise<Outcome> => this.#turn('start', true);
-  stop = async (): Promise<Outcome> => this.#turn('stop', false);
-  forceStop = async (): Promise<Outcome> => this.#turn('force', false);
+  start = async (): Promise<Outcome> => this.#setRunning('start', true);
+  stop = async (): Promise<Outcome> => this.#setRunning('stop', false);
+  forceStop = async (): Promise<Outcome> => this.#setRunning('force', false);
 
-  #turn(what: string, runs: boolean): Outcome {
+  #setRunning(what: string, runs: boolean): Outcome {
     this.log.push(what);
     this.runs = runs;
     return { ok: true };
@@ -59,31 +59,31 @@ class Service implements Resource {
 test('an event triggers a probe at once, but rate-limited, and deferred during a stop', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const service = new Service();
-  let looks = 0;
+  let probes = 0;
   const idle = new IdleLook(service, 'be down', () => {
-    looks += 1;
+    probes += 1;
   });
   service.changed('started');
   t.mock.timers.tick(10_000);
-  equal(looks, 0, 'it is still being stopped');
+  equal(probes, 0, 'it is still being stopped');
   idle.open = true;
   t.mock.timers.tick(1);
-  equal(looks, 1);
+  equal(probes, 1);
   service.changed('started');
   service.changed('started');
   t.mock.timers.tick(1);
-  equal(looks, 1);
+  equal(probes, 1);
   t.mock.timers.tick(1_000);
-  equal(looks, 2);
+  equal(probes, 2);
   idle.again();
   t.mock.timers.tick(5_000);
-  equal(looks, 3);
+  equal(probes, 3);
   t.mock.timers.tick(450_000);
-  equal(looks > 3, true, 'periodic probes need no event');
+  equal(probes > 3, true, 'periodic probes need no event');
   idle.end();
-  const before = looks;
+  const before = probes;
   t.mock.timers.tick(900_000);
-  equal(looks, before);
+  equal(probes, before);
   equal(service.watched, undefined);
 });
 

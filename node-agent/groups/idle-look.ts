@@ -6,14 +6,14 @@ import type { Resource } from '../resources/index.ts';
 import { type Clock, systemClock, type Timer } from '../system/index.ts';
 
 /** The mean interval between periodic probes of one resource. */
-const NOW_AND_THEN_MS = 300_000;
+const PERIOD_MS = 300_000;
 /** The least mean interval between such probes on the whole node: an OCF monitor takes 0.1 s of CPU or more. */
-const EACH_MS = 10_000;
+const NODE_INTERVAL_MS = 10_000;
 /** Probes requested by `soon` are spread over this time per resource. */
 const SPREAD_MS = 200;
 const RECENTLY_MS = 120_000;
 /** The delay before a failed probe is repeated for confirmation. */
-const SECOND_LOOK_MS = 5_000;
+const RETRY_MS = 5_000;
 /** The minimum interval between event-driven probes: another program may keep starting the resource. */
 const GAP_MS = 1_000;
 
@@ -30,12 +30,12 @@ export class IdleLooks {
 
 export class IdleLook {
   readonly should: 'run' | 'be down';
-  readonly #look: () => void;
+  readonly #probe: () => void;
   readonly #unwatch: () => void;
   readonly #all: IdleLooks;
   readonly #clock: Clock;
   #timer: Timer | undefined;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #probedMs = Number.NEGATIVE_INFINITY;
   #open = false;
   /** A probe was requested while probes were suspended. */
   #missed = false;
@@ -43,13 +43,13 @@ export class IdleLook {
   #repeated = 0;
 
   /** @param should the expected state, which causes no event; see `Resource.watch`. */
-  constructor(resource: Resource, should: 'run' | 'be down', look: () => void, all = new IdleLooks()) {
+  constructor(resource: Resource, should: 'run' | 'be down', probe: () => void, all = new IdleLooks()) {
     this.#all = all;
     this.#clock = all.clock;
     all.count += 1;
     this.should = should;
-    this.#look = look;
-    this.#unwatch = resource.watch(() => this.#onNews(), should);
+    this.#probe = probe;
+    this.#unwatch = resource.watch(() => this.#onEvent(), should);
   }
 
   /** False during the resource's stop or first probe. Events are deferred meanwhile. */
@@ -57,22 +57,22 @@ export class IdleLook {
     if (open === this.#open) return;
     this.#open = open;
     if (!open) this.#clock.clear(this.#timer);
-    else if (this.#missed) this.#onNews();
+    else if (this.#missed) this.#onEvent();
     // check soon whether a resource that was just stopped has stayed down
-    else if (this.#clock.now() - this.#lookedMs < RECENTLY_MS) this.#lookIn(SECOND_LOOK_MS);
-    else this.#lookLater();
+    else if (this.#clock.now() - this.#probedMs < RECENTLY_MS) this.#probeIn(RETRY_MS);
+    else this.#probeLater();
   }
 
   /** Probes soon, because the resource may have changed without an event. */
   soon(): void {
     this.#missed = !this.#open;
-    if (this.#open) this.#lookIn(this.#clock.random() * this.#all.count * SPREAD_MS);
+    if (this.#open) this.#probeIn(this.#clock.random() * this.#all.count * SPREAD_MS);
   }
 
   /** Retries a failed probe with exponential backoff. */
   again(): void {
     this.#missed = !this.#open;
-    if (this.#open) this.#lookIn(Math.min(SECOND_LOOK_MS * 2 ** this.#repeated++, NOW_AND_THEN_MS));
+    if (this.#open) this.#probeIn(Math.min(RETRY_MS * 2 ** this.#repeated++, PERIOD_MS));
   }
 
   end(): void {
@@ -82,24 +82,24 @@ export class IdleLook {
     this.#unwatch();
   }
 
-  #onNews(): void {
+  #onEvent(): void {
     this.#missed = !this.#open;
-    if (this.#open) this.#lookIn(this.#lookedMs + GAP_MS - this.#clock.now());
+    if (this.#open) this.#probeIn(this.#probedMs + GAP_MS - this.#clock.now());
   }
 
   /** Jitter keeps the groups from probing all at once. */
-  #lookLater(): void {
-    this.#lookIn(Math.max(NOW_AND_THEN_MS, this.#all.count * EACH_MS) * (0.5 + this.#clock.random()));
+  #probeLater(): void {
+    this.#probeIn(Math.max(PERIOD_MS, this.#all.count * NODE_INTERVAL_MS) * (0.5 + this.#clock.random()));
   }
 
-  #lookIn(ms: number): void {
+  #probeIn(ms: number): void {
     this.#clock.clear(this.#timer);
-    const look = () => {
-      this.#lookedMs = this.#clock.now();
-      this.#lookLater();
-      this.#look();
+    const probe = () => {
+      this.#probedMs = this.#clock.now();
+      this.#probeLater();
+      this.#probe();
     };
-    this.#timer = this.#clock.setTimeout(look, Math.max(0, ms));
+    this.#timer = this.#clock.setTimeout(probe, Math.max(0, ms));
     this.#timer.unref();
   }
 }

@@ -6,10 +6,10 @@ import { groupMachine } from './machine.ts';
 
 test('a starting agent kills the probe scripts of a killed agent', { skip: noCgroups() }, async () => {
   const cgroups = testCgroups();
-  const looks = cgroups.group('.looks');
-  const hangs = looks.operation();
+  const probes = cgroups.group('.looks');
+  const hangs = probes.operation();
   const left = run(['/bin/sleep', '600'], { env: {}, cgroup: hangs.path, timeoutMs: 600_000 });
-  await until('it runs', () => looks.populated());
+  await until('it runs', () => probes.populated());
   const guard = { announce: async () => undefined, probe: async () => ({ taken: false }) as const };
   groupMachine({
     stateDir: '/nowhere',

@@ -25,7 +25,7 @@ import {
 import { run } from './runner/runner.ts';
 
 /** The cgroup for condition scripts. No group can have this name. */
-const LOOKS = '.looks';
+const PROBES_CGROUP = '.looks';
 
 /** The facts about a group that its resources need. */
 export type GroupContext = Pick<
@@ -72,9 +72,9 @@ export interface GroupMachineOptions {
 /** The machine that this process runs on. */
 export function groupMachine(options: GroupMachineOptions): GroupMachine {
   const { stateDir, clock, files, guard, addresses, cgroups, keeper, log } = options;
-  const looks = cgroups?.group(LOOKS);
+  const probes = cgroups?.group(PROBES_CGROUP);
   // kill the scripts that a killed agent left behind
-  looks?.killNow();
+  probes?.killNow();
   const contextOf = (group: GroupContext) => ({
     ...group,
     announcer: guard,
@@ -89,7 +89,7 @@ export function groupMachine(options: GroupMachineOptions): GroupMachine {
     files,
     cgroups,
     policy: (onStateNotWritable) => new PolicyKeeper({ stateDir, addresses, log, onStateNotWritable }),
-    looks: { addresses, units: new Systemd({ log }), cgroup: looks },
+    looks: { addresses, units: new Systemd({ log }), cgroup: probes },
     watchPolicy: (changed) => watchForFile(stateDir, 'policy.yaml', changed),
     watchHost: (changed) => addresses.watchHost(changed),
     noRoom: () => noRoomFor(stateDir),

@@ -7,7 +7,7 @@ import { silent } from '../system/index.ts';
 import { changesBelow, MendedFiles } from './mended.ts';
 
 const failure = { resource: 'nginx', severity: 'soft', reason: 'no' } as const;
-const told = [{ group: 'web', resource: 'nginx' }];
+const cleared = [{ group: 'web', resource: 'nginx' }];
 
 function scratch(): string {
   const path = mkdtempSync(join(tmpdir(), 'holdfast-mended-'));
@@ -20,12 +20,12 @@ async function failing(reason = 'no') {
   const site = join(etc, 'nginx/conf.d/site');
   mkdirSync(join(site, '..'), { recursive: true });
   writeFileSync(site, 'sever {}');
-  const mended = new MendedFiles({ log: silent, files: changesBelow(etc), onChange: () => undefined });
-  after(() => mended.end());
-  await mended.failed('web', { ...failure, reason });
-  await mended.look();
-  deepEqual(mended.told, [], 'nothing was changed');
-  return { mended, etc, site };
+  const fixes = new MendedFiles({ log: silent, files: changesBelow(etc), onChange: () => undefined });
+  after(() => fixes.end());
+  await fixes.failed('web', { ...failure, reason });
+  await fixes.look();
+  deepEqual(fixes.told, [], 'nothing was changed');
+  return { fixes, etc, site };
 }
 
 for (const [what, change] of [
@@ -34,43 +34,43 @@ for (const [what, change] of [
   ['removed', (site) => rmSync(site)],
 ] satisfies [string, (site: string) => void][])
   test(`a failure is cleared when a file was ${what}, until the group fails again`, async () => {
-    const { mended, site } = await failing();
+    const { fixes, site } = await failing();
     change(site);
-    await mended.look();
-    deepEqual(mended.told, told);
-    await mended.failed('web', failure);
-    deepEqual(mended.told, [], 'it has failed with the files as they are now');
+    await fixes.look();
+    deepEqual(fixes.told, cleared);
+    await fixes.failed('web', failure);
+    deepEqual(fixes.told, [], 'it has failed with the files as they are now');
   });
 
 test('a file that the failure names counts in any directory', async () => {
   const elsewhere = join(scratch(), 'site.conf');
-  const { mended } = await failing(`cannot read ${elsewhere}: no such file`);
+  const { fixes } = await failing(`cannot read ${elsewhere}: no such file`);
   writeFileSync(elsewhere, '');
-  await mended.look();
-  deepEqual(mended.told, told);
+  await fixes.look();
+  deepEqual(fixes.told, cleared);
 });
 
 test('editor files, system-written files and constant changes do not count as a fix', async () => {
-  const { mended, etc, site } = await failing();
+  const { fixes, etc, site } = await failing();
   for (const name of ['.site.swp', 'site~', 'resolv.conf']) writeFileSync(join(etc, name), '');
-  await mended.look();
-  deepEqual(mended.told, []);
+  await fixes.look();
+  deepEqual(fixes.told, []);
   const counted: number[] = [];
   for (let n = 0; n < 8; n++) {
     writeFileSync(`${site}-${n}`, '');
-    await mended.look();
-    counted.push(mended.told.length);
-    await mended.failed('web', failure);
+    await fixes.look();
+    counted.push(fixes.told.length);
+    await fixes.failed('web', failure);
   }
   deepEqual(counted, [1, 1, 1, 1, 1, 0, 0, 0]);
 });
 
 test('a file change retries a non-critical resource, once for each failure', async () => {
-  const { mended, site } = await failing();
-  mended.forget('web');
+  const { fixes, site } = await failing();
+  fixes.forget('web');
   const tried: string[] = [];
   const waiting = (...untilMs: number[]) =>
-    mended.waiting(
+    fixes.waiting(
       'web',
       untilMs.map((at) => ({ key: 'log', resource: 'log', reason: 'no', untilMs: at })),
       (key) => tried.push(key),
@@ -79,26 +79,26 @@ test('a file change retries a non-critical resource, once for each failure', asy
   await waiting(1_000);
   deepEqual(tried, []);
   writeFileSync(site, 'server {}');
-  await mended.look();
-  await mended.look();
+  await fixes.look();
+  await fixes.look();
   deepEqual(tried, ['log']);
-  deepEqual(mended.told, [], 'the coordinator has no failure to clear');
+  deepEqual(fixes.told, [], 'the coordinator has no failure to clear');
   await waiting();
   await waiting(2_000);
   writeFileSync(`${site}-2`, '');
-  await mended.look();
+  await fixes.look();
   deepEqual(tried, ['log', 'log']);
   await waiting(3_000);
   await waiting();
   writeFileSync(`${site}-3`, '');
-  await mended.look();
+  await fixes.look();
   deepEqual(tried, ['log', 'log'], 'it runs');
 });
 
 test('a group that runs again is forgotten', async () => {
-  const { mended, site } = await failing();
-  mended.forget('web');
+  const { fixes, site } = await failing();
+  fixes.forget('web');
   writeFileSync(site, 'server {}');
-  await mended.look();
-  deepEqual(mended.told, []);
+  await fixes.look();
+  deepEqual(fixes.told, []);
 });

@@ -9,15 +9,15 @@ import { FAILURE_WINDOW_MS, RETRY_LAST_MS } from '../../schemas/limits.ts';
 import type { Mended, Release } from '../../schemas/wire/report.ts';
 import { type Clock, type Log, systemClock, type Timer } from '../system/index.ts';
 
-const LOOK_MS = 3_000;
+const POLL_MS = 3_000;
 /** A larger tree holds more than configuration. */
 const MAX_FILES = 20_000;
 /** The limit of retries within the failure window: a file that changes all the time is not a fix. */
-const MAX_TIMES = 5;
+const MAX_RETRIES = 5;
 /** Files that the system writes by itself, and editors' temporary files. */
-const NO_REPAIR = /^(?:resolv\.conf|adjtime|mtab|\.pwd\.lock|4913)$|^\.#|~$|\.sw[a-z]$/;
+const IGNORED_FILES = /^(?:resolv\.conf|adjtime|mtab|\.pwd\.lock|4913)$|^\.#|~$|\.sw[a-z]$/;
 /** Where services write while they run. */
-const WRITTEN = /^\/(?:dev|proc|run|sys|var\/log)(?:\/|$)/;
+const RUNTIME_PATHS = /^\/(?:dev|proc|run|sys|var\/log)(?:\/|$)/;
 
 type GivenUp = NonNullable<Release['failure']>;
 
@@ -70,8 +70,8 @@ export class MendedFiles {
 
   /** Groups whose failure a file change has cleared, until they run or fail again. */
   get told(): Mended[] {
-    return [...this.#failed.values()].flatMap(({ group, resource, isMended, waits }) =>
-      isMended && waits === undefined ? [{ group, resource }] : [],
+    return [...this.#failed.values()].flatMap(({ group, resource, isMended: isCleared, waits }) =>
+      isCleared && waits === undefined ? [{ group, resource }] : [],
     );
   }
 
@@ -83,17 +83,18 @@ export class MendedFiles {
 
   /**
    * Replaces the group's list of resources that wait for a retry. Settles as `failed`.
-   * @param again retries a resource at once.
+   * @param retry retries a resource at once.
    */
-  async waiting(group: string, all: readonly Waiting[], again: (key: string) => void): Promise<void> {
+  async waiting(group: string, all: readonly Waiting[], retry: (key: string) => void): Promise<void> {
     const nameOf = ({ key }: Waiting) => `${group}/${key}`;
     const names = new Set(all.map(nameOf));
     for (const name of this.#failed.keys())
       if (name.startsWith(`${group}/`) && !names.has(name)) this.#failed.delete(name);
     // a new backoff deadline means a new failure
-    const anew = all.filter((one) => this.#failed.get(nameOf(one))?.waits?.untilMs !== one.untilMs);
-    for (const one of anew) this.#enter(nameOf(one), group, one, { untilMs: one.untilMs, again: () => again(one.key) });
-    if (anew.length > 0) await this.look();
+    const added = all.filter((one) => this.#failed.get(nameOf(one))?.waits?.untilMs !== one.untilMs);
+    for (const one of added)
+      this.#enter(nameOf(one), group, one, { untilMs: one.untilMs, again: () => retry(one.key) });
+    if (added.length > 0) await this.look();
   }
 
   #enter(
@@ -103,7 +104,7 @@ export class MendedFiles {
     waits?: Failed['waits'],
   ): void {
     const named = [...new Set(`${reason}\n${output}`.match(/(?<![\w/.])\/[\w.@%+,=-]+(?:\/[\w.@%+,=-]+)*/g))];
-    const outside = named.map((path) => path.replace(/[.,]+$/, '')).filter((path) => !WRITTEN.test(path));
+    const outside = named.map((path) => path.replace(/[.,]+$/, '')).filter((path) => !RUNTIME_PATHS.test(path));
     const failed = { group, resource, named: outside, atMs: this.#clock.now(), before: undefined, isMended: false };
     this.#failed.set(name, waits === undefined ? failed : { ...failed, waits });
   }
@@ -123,7 +124,7 @@ export class MendedFiles {
     const { files = changesBelow('/etc') } = this.#options;
     // after the longest backoff the retry happens anyway
     const oldestMs = this.#clock.now() - RETRY_LAST_MS;
-    const waiting = [...this.#failed].filter(([, { isMended, atMs }]) => !isMended && atMs > oldestMs);
+    const waiting = [...this.#failed].filter(([, { isMended: isCleared, atMs }]) => !isCleared && atMs > oldestMs);
     if (waiting.length === 0) return;
     const everything = await files.all();
     let changed = false;
@@ -143,14 +144,14 @@ export class MendedFiles {
       failed.before = now;
     }
     this.#clock.clear(this.#timer);
-    if (this.#failed.size > 0) this.#timer = this.#clock.setTimeout(() => void this.look(), LOOK_MS).unref();
+    if (this.#failed.size > 0) this.#timer = this.#clock.setTimeout(() => void this.look(), POLL_MS).unref();
     if (changed) this.#options.onChange();
   }
 
   #counts(name: string): boolean {
     const nowMs = this.#clock.now();
     const timesMs = (this.#timesMs.get(name) ?? []).filter((at) => nowMs - at < FAILURE_WINDOW_MS);
-    if (timesMs.length >= MAX_TIMES) return false;
+    if (timesMs.length >= MAX_RETRIES) return false;
     this.#timesMs.set(name, [...timesMs, nowMs]);
     return true;
   }
@@ -174,7 +175,7 @@ async function newestBelow(root: string): Promise<string> {
   const directories = [root];
   for (let directory = directories.pop(); directory !== undefined && count < MAX_FILES; directory = directories.pop()) {
     const entries = await readdir(directory, { withFileTypes: true }).catch(() => []);
-    const files = entries.filter(({ name }) => !NO_REPAIR.test(name));
+    const files = entries.filter(({ name }) => !IGNORED_FILES.test(name));
     count += files.length;
     const times = await Promise.all(
       files.map(async (entry) => {

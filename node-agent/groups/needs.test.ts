@@ -28,11 +28,11 @@ function node(active: Set<string>) {
   const clock = new FakeClock();
   const watching = new Map<string, () => void>();
   let changes = 0;
-  let looks = 0;
+  let probes = 0;
   const activityOf = (unit: string) => ({ active: active.has(unit) ? 'active' : 'inactive', sub: '', job: false });
   const units = {
     activity: async (unit: string) => {
-      looks += 1;
+      probes += 1;
       return activityOf(unit);
     },
     origin: async (unit: string) => ({ ...activityOf(unit), load: 'loaded', file: '', wantedBy: [], triggeredBy: [] }),
@@ -49,8 +49,8 @@ function node(active: Set<string>) {
     get changes() {
       return changes;
     },
-    get looks() {
-      return looks;
+    get probes() {
+      return probes;
     },
   };
 }
@@ -61,8 +61,8 @@ test('a group is reported once all its needs are probed, and at once on each cha
   here.needs.follow({ revision: 3, groups: [group('web', haproxy, nginx), group('plain')] }, policy);
   deepEqual(here.needs.told, []);
   await here.clock.pass(10);
-  const [told] = here.needs.told;
-  deepEqual([here.needs.told.length, told?.group, told?.revision, told?.unmet], [1, 'web', 3, []]);
+  const [status] = here.needs.told;
+  deepEqual([here.needs.told.length, status?.group, status?.revision, status?.unmet], [1, 'web', 3, []]);
   const { changes } = here;
   active.delete('haproxy.service');
   here.watching.get('haproxy.service')?.();
@@ -129,10 +129,10 @@ test('a need that many groups share is probed once, and keeps its verdict across
   const groups = Array.from({ length: 50 }, (_, index) => group(`g${index}`, haproxy));
   here.needs.follow({ revision: 1, groups }, policy);
   await here.clock.pass(10);
-  equal(here.looks, 1);
+  equal(here.probes, 1);
   const { sinceMs } = here.needs.told[0] ?? {};
   await here.clock.pass(1_000);
   here.needs.follow({ revision: 2, groups }, policy);
-  deepEqual([here.looks, here.needs.told[0]?.revision, here.needs.told[0]?.sinceMs], [1, 2, sinceMs]);
+  deepEqual([here.probes, here.needs.told[0]?.revision, here.needs.told[0]?.sinceMs], [1, 2, sinceMs]);
   here.needs.end();
 });

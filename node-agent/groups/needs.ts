@@ -33,7 +33,7 @@ export class Needs {
   #policy: Policy | string = 'the policy of this node was not read yet';
   /** By group and condition. */
   #forbidden = new Map<string, Forbidden>();
-  #told = '[]';
+  #lastStatus = '[]';
   #ended = false;
 
   constructor(options: NeedsOptions) {
@@ -72,7 +72,7 @@ export class Needs {
 
   /** The status of each group that has an unmet need, or a verdict on all its needs. */
   get told(): Standing[] {
-    return this.#groups.flatMap((group) => this.#standing(group) ?? []);
+    return this.#groups.flatMap((group) => this.#statusOf(group) ?? []);
   }
 
   end(): void {
@@ -101,7 +101,7 @@ export class Needs {
     );
   }
 
-  #standing(group: NodeGroup): Standing | undefined {
+  #statusOf(group: NodeGroup): Standing | undefined {
     const found = (group.needs ?? []).map((need) => {
       const { verdict, fails = false } = this.#followed.get(JSON.stringify(need)) ?? {};
       const forbidden = this.#forbidden.get(keyOf(group, need));
@@ -128,9 +128,9 @@ export class Needs {
   }
 
   #changed(): void {
-    const told = JSON.stringify(this.told);
-    if (told === this.#told) return;
-    this.#told = told;
+    const status = JSON.stringify(this.told);
+    if (status === this.#lastStatus) return;
+    this.#lastStatus = status;
     this.#options.onChange();
   }
 }

@@ -19,11 +19,11 @@ interface Seen {
   missing?: () => readonly Missing[];
 }
 
-function around(t: TestContext) {
+function setUp(t: TestContext) {
   mock.timers.enable({ apis: ['setTimeout'] });
   const seen: Seen = { now: 0, changes: 0, idle: ['web'] };
   let onHost = (): void => undefined;
-  const obstacles = new Obstacles({
+  const blockers = new Obstacles({
     idle: () =>
       seen.idle.map((name) => ({
         name,
@@ -42,7 +42,7 @@ function around(t: TestContext) {
     clock: { ...systemClock, now: () => seen.now },
   });
   t.after(() => {
-    obstacles.end();
+    blockers.end();
     mock.timers.reset();
   });
   const pass = async (ms: number) => {
@@ -52,7 +52,7 @@ function around(t: TestContext) {
       await settled();
     }
   };
-  return { obstacles, seen, pass, hostChanges: () => onHost() };
+  return { blockers, seen, pass, hostChanges: () => onHost() };
 }
 
 const lasting = ({ conditions }: Obstacles) => toList(conditions, 'refusals');
@@ -61,124 +61,124 @@ const transient = ({ conditions }: Obstacles) => toList(conditions, 'hindered');
 const CABLE = { group: 'web', resource: 'vip', reason: 'the link of eth0 is down' };
 
 test('a group is not claimed before its first probe, nor while it is blocked', async (t) => {
-  const { obstacles, seen, pass, hostChanges } = around(t);
-  assert.deepEqual([obstacles.allows('web'), obstacles.isComplete], [false, false]);
-  await obstacles.look();
-  assert.equal(obstacles.allows('web'), true);
+  const { blockers, seen, pass, hostChanges } = setUp(t);
+  assert.deepEqual([blockers.allows('web'), blockers.isComplete], [false, false]);
+  await blockers.look();
+  assert.equal(blockers.allows('web'), true);
   seen.obstacle = CABLE.reason;
   hostChanges();
   await pass(100);
-  assert.equal(obstacles.allows('web'), false);
+  assert.equal(blockers.allows('web'), false);
 });
 
 test('a blocker is transient at first, becomes a refusal if it lasts, and clears at once', async (t) => {
-  const { obstacles, seen, pass, hostChanges } = around(t);
+  const { blockers, seen, pass, hostChanges } = setUp(t);
   seen.obstacle = CABLE.reason;
-  await obstacles.look();
-  assert.deepEqual([transient(obstacles), lasting(obstacles), obstacles.isComplete], [[CABLE], [], false]);
+  await blockers.look();
+  assert.deepEqual([transient(blockers), lasting(blockers), blockers.isComplete], [[CABLE], [], false]);
   await pass(4_000);
-  assert.deepEqual([transient(obstacles), lasting(obstacles), obstacles.isComplete], [[], [CABLE], true]);
+  assert.deepEqual([transient(blockers), lasting(blockers), blockers.isComplete], [[], [CABLE], true]);
   const { changes } = seen;
   seen.obstacle = undefined;
   hostChanges();
   await pass(100);
-  assert.deepEqual([transient(obstacles), lasting(obstacles), obstacles.allows('web')], [[], [], true]);
+  assert.deepEqual([transient(blockers), lasting(blockers), blockers.allows('web')], [[], [], true]);
   assert.equal(seen.changes, changes + 1);
 });
 
 test('polling finds that a blocker has cleared without an event', async (t) => {
-  const { obstacles, seen, pass } = around(t);
+  const { blockers, seen, pass } = setUp(t);
   seen.obstacle = 'the device /dev/sdb1 is not there';
-  await obstacles.look();
+  await blockers.look();
   await pass(10_000);
   seen.obstacle = undefined;
   await pass(2_500);
-  assert.equal(obstacles.allows('web'), true);
+  assert.equal(blockers.allows('web'), true);
 });
 
 test('a missing optional resource does not block its group, and is reported after a delay', async (t) => {
-  const { obstacles, seen, pass } = around(t);
+  const { blockers, seen, pass } = setUp(t);
   const missing = [{ group: 'web', parts: [{ resource: 'metrics', reason: 'there is no such unit' }] }];
   seen.lacks = 'there is no such unit';
-  await obstacles.look();
-  assert.deepEqual([obstacles.allows('web'), obstacles.lacks], [true, []]);
+  await blockers.look();
+  assert.deepEqual([blockers.allows('web'), blockers.lacks], [true, []]);
   await pass(3_200);
-  assert.deepEqual([obstacles.allows('web'), lasting(obstacles), obstacles.lacks], [true, [], missing]);
+  assert.deepEqual([blockers.allows('web'), lasting(blockers), blockers.lacks], [true, [], missing]);
   seen.lacks = undefined;
-  await obstacles.look();
-  assert.deepEqual(obstacles.lacks, [{ group: 'web', parts: [] }]);
+  await blockers.look();
+  assert.deepEqual(blockers.lacks, [{ group: 'web', parts: [] }]);
   seen.idle = [];
-  await obstacles.look();
-  assert.deepEqual(obstacles.lacks, [], 'running groups are not listed');
+  await blockers.look();
+  assert.deepEqual(blockers.lacks, [], 'running groups are not listed');
 });
 
 test('missing optional resources fit into a report, however long their reasons are', async (t) => {
-  const { obstacles, seen, pass } = around(t);
+  const { blockers, seen, pass } = setUp(t);
   seen.lacks = 'x'.repeat(10_000);
   for (const idle of [['web'], Array.from({ length: MAX_GROUPS }, (_, index) => `g${index}`)]) {
     seen.idle = idle;
-    await obstacles.look();
+    await blockers.look();
     await pass(3_200);
-    const told = reportSchema.shape.lacks.parse(obstacles.lacks);
-    assert.equal(told?.length, idle.length);
-    assert.ok(JSON.stringify(told).length < 32 * 1024);
+    const reported = reportSchema.shape.lacks.parse(blockers.lacks);
+    assert.equal(reported?.length, idle.length);
+    assert.ok(JSON.stringify(reported).length < 32 * 1024);
   }
 });
 
 const FULL = 'nothing can be written in /var/lib/holdfast: no space left on the device';
 
 test('a node with a full disk starts no group until there is space again', async (t) => {
-  const { obstacles, seen, pass } = around(t);
+  const { blockers, seen, pass } = setUp(t);
   seen.idle = ['web', 'db'];
   seen.ofNode = FULL;
-  await obstacles.look();
+  await blockers.look();
   const refused = seen.idle.map((group) => ({ group, resource: group, reason: FULL, ofNode: true }));
-  assert.deepEqual([obstacles.ofNode, transient(obstacles), lasting(obstacles)], [undefined, refused, []]);
+  assert.deepEqual([blockers.ofNode, transient(blockers), lasting(blockers)], [undefined, refused, []]);
   await pass(4_000);
-  assert.deepEqual([obstacles.ofNode, transient(obstacles), lasting(obstacles)], [FULL, [], refused]);
+  assert.deepEqual([blockers.ofNode, transient(blockers), lasting(blockers)], [FULL, [], refused]);
   seen.ofNode = undefined;
   await pass(2_500);
-  assert.deepEqual([obstacles.ofNode, lasting(obstacles), obstacles.allows('web')], [undefined, [], true]);
+  assert.deepEqual([blockers.ofNode, lasting(blockers), blockers.allows('web')], [undefined, [], true]);
 });
 
 test('a full disk is also detected on a node without idle groups', async (t) => {
-  const { obstacles, seen, pass } = around(t);
+  const { blockers, seen, pass } = setUp(t);
   seen.idle = [];
-  await obstacles.look();
+  await blockers.look();
   const { changes } = seen;
   seen.ofNode = FULL;
   await pass(20_000);
-  assert.deepEqual([obstacles.ofNode, lasting(obstacles)], [FULL, []]);
+  assert.deepEqual([blockers.ofNode, lasting(blockers)], [FULL, []]);
   assert.equal(seen.changes, changes + 1);
   // the node gives up its group; the node's blocker is no longer transient by now
   seen.idle = ['web'];
-  await obstacles.look();
-  assert.deepEqual([transient(obstacles).length, lasting(obstacles).length], [0, 1]);
+  await blockers.look();
+  assert.deepEqual([transient(blockers).length, lasting(blockers).length], [0, 1]);
 });
 
 test('a blocker that causes a release is a refusal at once, and repeated releases count as a failure', async (t) => {
-  const { obstacles, seen } = around(t);
+  const { blockers, seen } = setUp(t);
   seen.obstacle = CABLE.reason;
-  assert.equal(obstacles.met(CABLE), true);
-  assert.deepEqual(lasting(obstacles), [CABLE]);
-  for (let times = 1; times < 10; times++) assert.equal(obstacles.met(CABLE), true);
-  assert.equal(obstacles.met(CABLE), false);
+  assert.equal(blockers.met(CABLE), true);
+  assert.deepEqual(lasting(blockers), [CABLE]);
+  for (let times = 1; times < 10; times++) assert.equal(blockers.met(CABLE), true);
+  assert.equal(blockers.met(CABLE), false);
   seen.now += 3_600_000;
-  assert.equal(obstacles.met(CABLE), true);
+  assert.equal(blockers.met(CABLE), true);
 });
 
 test('a missing resource of a running group is retried when its blocker clears, once per backoff', async (t) => {
-  const { obstacles, seen, pass } = around(t);
+  const { blockers, seen, pass } = setUp(t);
   const again: string[] = [];
   let pause = 'web/log 1';
   seen.idle = [];
   seen.missing = () => [{ name: pause, obstacle: async () => seen.obstacle, again: () => void again.push(pause) }];
-  obstacles.onRunning();
+  blockers.onRunning();
   await pass(5_000);
   assert.deepEqual(again, [], 'without a blocker the backoff applies');
   seen.obstacle = CABLE.reason;
   pause = 'web/log 2';
-  obstacles.onRunning();
+  blockers.onRunning();
   await pass(5_000);
   assert.deepEqual(again, []);
   seen.obstacle = undefined;

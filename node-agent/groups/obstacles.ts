@@ -8,20 +8,20 @@ import type { Lacking, Refusal } from '../../schemas/wire/report.ts';
 import { type Clock, systemClock, type Timer } from '../system/index.ts';
 
 /** The polling interval. A poll costs a few system calls, and one `ip` for all addresses. */
-const LOOK_EVERY_MS = 15_000;
+const POLL_MS = 15_000;
 /** The interval while a blocker exists: most clear without an event, and a group may be waiting. */
-const LOOK_AGAIN_MS = 2_000;
+const BLOCKED_POLL_MS = 2_000;
 /** Debounces bursts of events. */
 const SETTLE_MS = 20;
 /** A blocker is transient until it has lasted this long. The group is not claimed meanwhile either. */
-const TOLD_AFTER_MS = 3_000;
+const TRANSIENT_MS = 3_000;
 /** A slower probe counts as finding no blocker, because a timeout proves nothing. */
-const LOOK_MS = 5_000;
+const PROBE_TIMEOUT_MS = 5_000;
 /** Releases because of a blocker that are free within the window. Further ones are failures, with backoff. */
-const FREE_RETURNS = 10;
+const FREE_RELEASES = 10;
 
 /** A group that is down here. */
-interface Idle {
+interface IdleGroup {
   readonly name: string;
   obstacle(): Promise<{ readonly resource: string; readonly reason: string } | undefined>;
   /** The optional resources that could not start. */
@@ -42,7 +42,7 @@ interface Since {
   readonly sinceMs: number;
 }
 
-interface Obstacle {
+interface Blocker {
   readonly condition: NodeCondition;
   readonly sinceMs: number;
   /** The group was released because of this blocker, so it is not transient. */
@@ -51,7 +51,7 @@ interface Obstacle {
 
 export interface ObstaclesOptions {
   /** Groups that this node may have to take over, and that are down here. */
-  readonly idle: () => readonly Idle[];
+  readonly idle: () => readonly IdleGroup[];
   readonly missing?: () => readonly Missing[];
   /** Why the node could not start any group. */
   readonly ofNode: () => Promise<string | undefined>;
@@ -66,19 +66,19 @@ export class Obstacles {
   readonly #options: ObstaclesOptions;
   readonly #clock: Clock;
   readonly #endWatch: () => void;
-  #found = new Map<string, Obstacle>();
-  readonly #lacks = new Lacks();
+  #found = new Map<string, Blocker>();
+  readonly #blockedOptional = new BlockedOptional();
   /** A blocker of the whole node. Tracked even without idle groups, when nothing else would reveal it. */
   #ofNode: Since | undefined;
-  #lookedAt: ReadonlySet<string> = new Set();
+  #probed: ReadonlySet<string> = new Set();
   /** The missing resources of running groups, and whether each was blocked at the last poll. */
   #missing: ReadonlyMap<string, boolean> = new Map();
   /** The serialized state at the last `onChange`. */
-  #said = '';
+  #lastState = '';
   /** By group: the times of its releases because of a blocker. */
-  readonly #returnsMs = new Map<string, readonly number[]>();
+  readonly #releasesMs = new Map<string, readonly number[]>();
   #timer: Timer | undefined;
-  #looking: Promise<void> | undefined;
+  #polling: Promise<void> | undefined;
   #again = false;
   #ended = false;
 
@@ -90,7 +90,7 @@ export class Obstacles {
 
   /** True if the group was probed since it went down here, and has no blocker. */
   allows(group: string): boolean {
-    return this.#lookedAt.has(group) && !this.#found.has(group);
+    return this.#probed.has(group) && !this.#found.has(group);
   }
 
   /** Why the node could not start any group, unless the blocker is still transient. */
@@ -100,11 +100,11 @@ export class Obstacles {
 
   /** At most one for each group. */
   get conditions(): NodeCondition[] {
-    return [...this.#found.values()].map((one) => ({ ...one.condition, transient: !this.#isTold(one) }));
+    return [...this.#found.values()].map((one) => ({ ...one.condition, transient: !this.#isPersistent(one) }));
   }
 
   get lacks(): readonly Lacking[] {
-    return this.#lacks.told;
+    return this.#blockedOptional.told;
   }
 
   /** True if every idle group has been probed and no blocker is transient. */
@@ -113,7 +113,7 @@ export class Obstacles {
     return (
       !isBrief &&
       !this.conditions.some(({ transient }) => transient) &&
-      this.#options.idle().every(({ name }) => this.#lookedAt.has(name))
+      this.#options.idle().every(({ name }) => this.#probed.has(name))
     );
   }
 
@@ -123,9 +123,9 @@ export class Obstacles {
    */
   met(refusal: Refusal): boolean {
     const nowMs = this.#clock.now();
-    const returnsMs = (this.#returnsMs.get(refusal.group) ?? []).filter((at) => nowMs - at < FAILURE_WINDOW_MS);
-    if (returnsMs.length >= FREE_RETURNS) return false;
-    this.#returnsMs.set(refusal.group, [...returnsMs, nowMs]);
+    const releasesMs = (this.#releasesMs.get(refusal.group) ?? []).filter((at) => nowMs - at < FAILURE_WINDOW_MS);
+    if (releasesMs.length >= FREE_RELEASES) return false;
+    this.#releasesMs.set(refusal.group, [...releasesMs, nowMs]);
     this.#found.set(refusal.group, { condition: toCondition(refusal, 'refusals'), sinceMs: nowMs, met: true });
     this.lookIn(SETTLE_MS);
     return true;
@@ -138,14 +138,14 @@ export class Obstacles {
 
   /** Polls now. Settles after a complete poll that began no earlier than this call. */
   async look(): Promise<void> {
-    if (this.#looking !== undefined) {
+    if (this.#polling !== undefined) {
       this.#again = true;
-      return this.#looking;
+      return this.#polling;
     }
-    this.#looking = this.#lookUntilDone().finally(() => {
-      this.#looking = undefined;
+    this.#polling = this.#pollUntilDone().finally(() => {
+      this.#polling = undefined;
     });
-    return this.#looking;
+    return this.#polling;
   }
 
   lookIn(ms: number): void {
@@ -161,85 +161,85 @@ export class Obstacles {
     this.#endWatch();
   }
 
-  async #lookUntilDone(): Promise<void> {
-    let lackMs: number | undefined;
+  async #pollUntilDone(): Promise<void> {
+    let optionalDueMs: number | undefined;
     do {
       this.#again = false;
       const groups = this.#options.idle();
       const ofNode = await this.#options.ofNode().catch(() => undefined);
       const found = await Promise.all(
-        groups.map(async (group) => [group.name, await this.#lookAt(group, ofNode)] as const),
+        groups.map(async (group) => [group.name, await this.#probe(group, ofNode)] as const),
       );
-      const lacks = await Promise.all(
+      const optional = await Promise.all(
         groups.map(async (group) => [group.name, await this.#limited(group.lacks())] as const),
       );
-      await this.#lookAtMissing();
+      await this.#probeMissing();
       if (this.#ended) return;
-      lackMs = this.#lacks.take(new Map(lacks), this.#clock.now());
+      optionalDueMs = this.#blockedOptional.take(new Map(optional), this.#clock.now());
       this.#ofNode =
         ofNode === undefined ? undefined : { reason: ofNode, sinceMs: this.#ofNode?.sinceMs ?? this.#clock.now() };
-      this.#take(found);
+      this.#update(found);
     } while (this.#again);
     const nowMs = this.#clock.now();
-    const standing = [
+    const blockers = [
       ...this.#found.values(),
       ...(this.#ofNode === undefined ? [] : [{ ...this.#ofNode, met: false }]),
     ];
-    const dueMs = standing.map((one) =>
-      this.#isTold(one) ? LOOK_AGAIN_MS : Math.min(LOOK_AGAIN_MS, one.sinceMs + TOLD_AFTER_MS - nowMs),
+    const dueMs = blockers.map((one) =>
+      this.#isPersistent(one) ? BLOCKED_POLL_MS : Math.min(BLOCKED_POLL_MS, one.sinceMs + TRANSIENT_MS - nowMs),
     );
-    if ([...this.#missing.values()].includes(true)) dueMs.push(LOOK_AGAIN_MS);
-    if (lackMs !== undefined) dueMs.push(lackMs);
-    this.lookIn(Math.max(1, Math.min(LOOK_EVERY_MS, ...dueMs)));
+    if ([...this.#missing.values()].includes(true)) dueMs.push(BLOCKED_POLL_MS);
+    if (optionalDueMs !== undefined) dueMs.push(optionalDueMs);
+    this.lookIn(Math.max(1, Math.min(POLL_MS, ...dueMs)));
   }
 
   /** Retries a missing resource as soon as its blocker clears, without waiting for the backoff. */
-  async #lookAtMissing(): Promise<void> {
+  async #probeMissing(): Promise<void> {
     const before = this.#missing;
-    const looked = await Promise.all(
+    const results = await Promise.all(
       (this.#options.missing?.() ?? []).map(async (one) => ({ one, found: await this.#limited(one.obstacle()) })),
     );
-    this.#missing = new Map(looked.map(({ one, found }) => [one.name, found !== undefined]));
+    this.#missing = new Map(results.map(({ one, found }) => [one.name, found !== undefined]));
     if (this.#ended) return;
-    for (const { one, found } of looked) if (found === undefined && before.get(one.name) === true) one.again();
+    for (const { one, found } of results) if (found === undefined && before.get(one.name) === true) one.again();
   }
 
-  #take(looked: readonly (readonly [string, NodeCondition | undefined])[]): void {
+  #update(results: readonly (readonly [string, NodeCondition | undefined])[]): void {
     const before = this.#found;
-    this.#lookedAt = new Set(looked.map(([group]) => group));
+    this.#probed = new Set(results.map(([group]) => group));
     this.#found = new Map(
-      looked.flatMap(([group, condition]) => {
+      results.flatMap(([group, condition]) => {
         if (condition === undefined) return [];
         const known = before.get(group);
         const sinceMs = (condition.code === 'node-unavailable' ? this.#ofNode : known)?.sinceMs ?? this.#clock.now();
         return [[group, { condition, sinceMs, met: known?.met ?? false }] as const];
       }),
     );
-    const said = JSON.stringify([this.ofNode, this.conditions, [...this.#lookedAt]]);
-    if (said === this.#said) return;
-    this.#said = said;
+    const state = JSON.stringify([this.ofNode, this.conditions, [...this.#probed]]);
+    if (state === this.#lastState) return;
+    this.#lastState = state;
     this.#options.onChange();
   }
 
-  #isTold(one: Pick<Obstacle, 'met' | 'sinceMs'>): boolean {
+  #isPersistent(one: Pick<Blocker, 'met' | 'sinceMs'>): boolean {
     return one.met || this.#hasLasted(one);
   }
 
   #hasLasted({ sinceMs }: Pick<Since, 'sinceMs'>): boolean {
-    return this.#clock.now() - sinceMs >= TOLD_AFTER_MS;
+    return this.#clock.now() - sinceMs >= TRANSIENT_MS;
   }
 
-  async #lookAt(group: Idle, ofNode: string | undefined): Promise<NodeCondition | undefined> {
+  async #probe(group: IdleGroup, ofNode: string | undefined): Promise<NodeCondition | undefined> {
     if (ofNode !== undefined) return blocking('node-unavailable', group.name, group.name, ofNode);
     const found = await this.#limited(group.obstacle());
     return found && blocking('resource-unavailable', group.name, found.resource, found.reason);
   }
 
   /** Undefined if the probe fails or times out. */
-  async #limited<T>(look: Promise<T>): Promise<T | undefined> {
+  async #limited<T>(probe: Promise<T>): Promise<T | undefined> {
     const { promise: late, resolve } = Promise.withResolvers<undefined>();
-    const timer = this.#clock.setTimeout(() => resolve(undefined), LOOK_MS).unref();
-    const found = await Promise.race([look.catch(() => undefined), late]);
+    const timer = this.#clock.setTimeout(() => resolve(undefined), PROBE_TIMEOUT_MS).unref();
+    const found = await Promise.race([probe.catch(() => undefined), late]);
     this.#clock.clear(timer);
     return found;
   }
@@ -252,17 +252,17 @@ export type Part = Lacking['parts'][number];
 /** Total characters of the reasons, which must fit into one report beside the leases. */
 const MAX_REASONS = 6_000;
 
-class Lacks {
+class BlockedOptional {
   /** By group. A group is absent until it has a result while idle. */
-  #told: ReadonlyMap<string, readonly Part[]> = new Map();
+  #reported: ReadonlyMap<string, readonly Part[]> = new Map();
   /** By group and resource: since when the resource has been blocked. */
   #sinceMs: ReadonlyMap<string, number> = new Map();
 
   /** An entry for each idle group that has a result. */
   get told(): Lacking[] {
-    const count = [...this.#told.values()].flat().length;
+    const count = [...this.#reported.values()].flat().length;
     const length = Math.min(MAX_DETAIL_LENGTH, Math.floor(MAX_REASONS / Math.max(1, count)));
-    return [...this.#told].map(([group, parts]) => ({
+    return [...this.#reported].map(([group, parts]) => ({
       group,
       parts: parts.map(({ resource, reason }) => ({ resource, reason: reason.slice(0, length) })),
     }));
@@ -272,17 +272,17 @@ class Lacks {
    * @param results by idle group; undefined if the probe failed, which keeps the previous result.
    * @returns the time until the next blocker has lasted long enough to be reported; undefined if none is waiting.
    */
-  take(looked: ReadonlyMap<string, readonly Part[] | undefined>, nowMs: number): number | undefined {
-    const before = this.#told;
+  take(results: ReadonlyMap<string, readonly Part[] | undefined>, nowMs: number): number | undefined {
+    const before = this.#reported;
     const sinceMs = new Map<string, number>();
     const waits: number[] = [];
-    this.#told = new Map(
-      [...looked].flatMap(([group, parts]) => {
+    this.#reported = new Map(
+      [...results].flatMap(([group, parts]) => {
         const left = (parts ?? []).map(({ resource }) => {
           const key = `${group}/${resource}`;
           const since = this.#sinceMs.get(key) ?? nowMs;
           sinceMs.set(key, since);
-          return since + TOLD_AFTER_MS - nowMs;
+          return since + TRANSIENT_MS - nowMs;
         });
         const waitMs = Math.max(0, ...left);
         if (waitMs > 0) waits.push(waitMs);

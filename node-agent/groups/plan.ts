@@ -92,17 +92,20 @@ export async function planGroup(
       refuse(declared.id, `${where}: ${verdict.reason}`);
       continue;
     }
-    const only = group.everywhere === true ? belongsToOne(declared) : undefined;
+    const exclusive = group.everywhere === true ? belongsToOne(declared) : undefined;
     // mutant: policy/without-lease
-    if (only !== undefined) {
+    if (exclusive !== undefined) {
       isForbidden = true;
-      refuse(declared.id, `${only} belongs to one node at a time, and this group runs everywhere, without a lease`);
+      refuse(
+        declared.id,
+        `${exclusive} belongs to one node at a time, and this group runs everywhere, without a lease`,
+      );
       continue;
     }
     const created = await create(declared);
-    const goesWithout = 'problem' in created && created.absent === true && !isNeeded(declared.policy);
-    if ('problem' in created && !goesWithout) refuse(declared.id, created.problem);
-    const resource: Resource | undefined = goesWithout
+    const isAbsentOptional = 'problem' in created && created.absent === true && !isNeeded(declared.policy);
+    if ('problem' in created && !isAbsentOptional) refuse(declared.id, created.problem);
+    const resource: Resource | undefined = isAbsentOptional
       ? new AbsentResource(declared, {
           problem: created.problem,
           create: () => create(declared),
@@ -112,7 +115,7 @@ export async function planGroup(
         ? created.resource
         : created;
     if (resource === undefined) continue;
-    const harm = resourceType(declared.type).secondHarms(declared);
+    const risk = resourceType(declared.type).secondHarms(declared);
     const dependence = dependenceOf(declared);
     planned.push({
       resource,
@@ -125,7 +128,7 @@ export async function planGroup(
         times: resource.times,
         policy: declared.policy,
         repairable: resource.repair !== undefined,
-        ...definedFields({ patienceMs: resource.patienceMs, secondHarms: harm, dependence }),
+        ...definedFields({ patienceMs: resource.patienceMs, secondHarms: risk, dependence }),
         ...(declared.type === 'promote' ? { keepsAddresses: true } : {}),
       },
     });

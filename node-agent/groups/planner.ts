@@ -11,7 +11,7 @@ import { comesLate, type GroupPlan, isSourceIn, planGroup } from './plan.ts';
 import type { Surroundings } from './surroundings.ts';
 
 /** The group name under which a preflight reads OCF metadata. No real group can have this name. */
-const EXAMINED = '.examined';
+const PREFLIGHT_GROUP = '.examined';
 
 export interface PlannerOptions
   extends Pick<Surroundings, 'machine' | 'needs' | 'log' | 'lifetimeSeconds' | 'node' | 'instances'> {
@@ -31,9 +31,10 @@ export class Planner {
   async plan(groups: readonly NodeGroup[]): Promise<Map<string, GroupPlan>> {
     const plans = new Map<string, GroupPlan>();
     const { machine, policy: keeper, log, needs } = this.#options;
-    const { cgroups, looks, clock } = machine;
-    const around = { ...looks, clock, log, script: async (name: string) => keeper.script(name) };
-    const follow: PlannedCheck['follow'] = (check, tell, looked) => followCondition(check, around, tell, looked);
+    const { cgroups, looks: probes, clock } = machine;
+    const deps = { ...probes, clock, log, script: async (name: string) => keeper.script(name) };
+    const follow: PlannedCheck['follow'] = (check, onVerdict, onProbe) =>
+      followCondition(check, deps, onVerdict, onProbe);
     const { policy, problem } = await keeper.load(this.#groups());
     const config = this.#options.config();
     if (config !== undefined) needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
@@ -46,23 +47,23 @@ export class Planner {
   }
 
   /** Checks whether this node could run the groups of a document that is not in force. Changes nothing. */
-  examine(question: Question, signal: AbortSignal): Promise<Examined> {
+  examine(request: Question, signal: AbortSignal): Promise<Examined> {
     const { machine } = this.#options;
     const inForce = this.#groups();
-    const others = inForce.filter((group) => question.groups.every(({ name }) => name !== group.name));
+    const others = inForce.filter((group) => request.groups.every(({ name }) => name !== group.name));
     const create: Examiner['create'] = (declared, group) =>
       machine.create(declared, {
-        ...this.#contextOf(EXAMINED, group.everywhere),
+        ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
         isSource: (address) => isSourceIn(group, address),
-        comesLate: (id) => comesLate([...others, ...question.groups], group.name, id),
+        comesLate: (id) => comesLate([...others, ...request.groups], group.name, id),
         looksOnly: true,
       });
     const alternatives: Examiner['alternatives'] = (declared) => machine.alternatives(declared);
-    const around = { ...machine.looks, clock: machine.clock, log: this.#options.log };
-    const look: Examiner['look'] = (need, policy, limit) =>
-      lookOnce(need, { ...around, script: async (name) => policy.script(name) }, limit);
+    const deps = { ...machine.looks, clock: machine.clock, log: this.#options.log };
+    const probe: Examiner['look'] = (need, policy, limit) =>
+      lookOnce(need, { ...deps, script: async (name) => policy.script(name) }, limit);
     const policy = (groups: readonly NodeGroup[]) => this.#options.policy.load(groups);
-    return examine(question, { inForce, policy, create, alternatives, look }, signal);
+    return examine(request, { inForce, policy, create, alternatives, look: probe }, signal);
   }
 
   #groups(): readonly NodeGroup[] {

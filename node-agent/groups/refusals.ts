@@ -29,7 +29,7 @@ export class Refusals {
   /** By group: why it could not be stopped. */
   readonly #stuck = new Map<string, string>();
   /** True once this agent has probed every group that it may have to start. */
-  #hasLooked = false;
+  #hasProbed = false;
 
   constructor(options: RefusalsOptions) {
     this.#options = options;
@@ -66,7 +66,7 @@ export class Refusals {
   }
 
   get all(): Refusal[] {
-    const { groups, epochOf, tolerance, notice, obstacles } = this.#options;
+    const { groups, epochOf, tolerance, notice, obstacles: blockers } = this.#options;
     // a stuck group loses any lease that it still had
     const stuck = [...this.#stuck].map(([group, reason]) =>
       blocking('orphan', group, group, `runs here without a lease and is not stopped yet: ${reason}`),
@@ -75,13 +75,13 @@ export class Refusals {
     const first = [...this.#planned.values()].flatMap((refusals) => refusals.slice(0, 1));
     const unleased = groups()
       // an orphan that may turn out to be legitimate is no reason to refuse the group
-      .filter(({ name }) => !this.#stuck.has(name) && epochOf(name) === undefined && !isMaybeRight(tolerance(name)))
+      .filter(({ name }) => !this.#stuck.has(name) && epochOf(name) === undefined && !mayBeLegitimate(tolerance(name)))
       .flatMap((group) =>
         group.unleased.slice(0, 1).map((one) => blocking('orphan', group.name, one.resource, one.reason)),
       );
     const names = groups().map(({ name }) => name);
     const planned = [...notice(names), ...first].map((refusal) => toCondition(refusal, 'refusals'));
-    const conditions = [...this.#couldStartNothing(names), ...planned, ...stuck, ...unleased, ...obstacles.conditions];
+    const conditions = [...this.#nodeUnavailable(names), ...planned, ...stuck, ...unleased, ...blockers.conditions];
     return cutToFit(toList(conditions, 'refusals'));
   }
 
@@ -91,8 +91,8 @@ export class Refusals {
    */
   get toTell(): readonly Refusal[] | undefined {
     const refusals = this.all;
-    this.#hasLooked ||= this.#isLookedAt();
-    return this.#hasLooked || refusals.length > 0 ? refusals : undefined;
+    this.#hasProbed ||= this.#isAllProbed();
+    return this.#hasProbed || refusals.length > 0 ? refusals : undefined;
   }
 
   get transient(): Refusal[] {
@@ -100,15 +100,16 @@ export class Refusals {
   }
 
   /** True if every group is known to run here, or has been probed for blockers. */
-  #isLookedAt(): boolean {
-    const { groups, isInForce, epochOf, obstacles } = this.#options;
+  #isAllProbed(): boolean {
+    const { groups, isInForce, epochOf, obstacles: blockers } = this.#options;
     if (!isInForce()) return false;
-    const isKnown = ({ name, isDown, strays }: Group) => isDown || strays.length > 0 || epochOf(name) !== undefined;
-    return groups().every(isKnown) && obstacles.isComplete;
+    const isKnown = ({ name, isDown, strays: orphans }: Group) =>
+      isDown || orphans.length > 0 || epochOf(name) !== undefined;
+    return groups().every(isKnown) && blockers.isComplete;
   }
 
   /** Uses a name that no group has, so that running groups stay. Listed before the refusals with the same cause. */
-  #couldStartNothing(groups: readonly string[]): NodeCondition[] {
+  #nodeUnavailable(groups: readonly string[]): NodeCondition[] {
     const reason = this.#options.obstacles.ofNode;
     if (reason === undefined) return [];
     const { group, resource } = ANY_START;
@@ -121,6 +122,6 @@ function cutToFit(refusals: readonly Refusal[]): Refusal[] {
   return truncateReasons(refusals.slice(0, MAX_GROUPS), MAX_REASONS, MAX_REASON);
 }
 
-function isMaybeRight(tolerance: StrayTolerance | undefined): boolean {
+function mayBeLegitimate(tolerance: StrayTolerance | undefined): boolean {
   return tolerance === 'unowned' || tolerance === 'unheard';
 }

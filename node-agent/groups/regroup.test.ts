@@ -15,7 +15,7 @@ import { Group } from './group.ts';
 import { Regroup } from './regroup.ts';
 import { declared } from './testing/track.ts';
 
-const THINGS = ['address 192.0.2.10'];
+const KEYS = ['address 192.0.2.10'];
 
 interface Machine {
   up: boolean;
@@ -75,7 +75,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
     declared: declared('ip'),
     declaration: { type },
     resource: new Address(name, machine),
-    things: THINGS,
+    things: KEYS,
   });
   const add = (name: string, plan = [planned(name)]) => {
     const group = new Group(
@@ -138,7 +138,7 @@ it('a resource stays with its old group if the new one no longer declares it whi
   };
   web.declare([planned('web')], 2, { inherited: new Set(db.keys) });
   await until('the guard holds it for db again', () => machine.log.includes('hold db vip'));
-  deepEqual([db.has(THINGS), web.has(THINGS)], [true, false]);
+  deepEqual([db.has(KEYS), web.has(KEYS)], [true, false]);
 });
 
 it('the new group stops a resource that is removed just after the handover', async (t) => {

@@ -14,9 +14,9 @@ import type { Surroundings } from './surroundings.ts';
 
 /** How long a moved resource waits for its new group's lease before it is stopped: lease periods, and bounds. */
 const MOVE = { leases: 4, minMs: 15_000, maxMs: 60_000 } as const;
-const LOOK_AGAIN_MS = 20;
+const POLL_MS = 20;
 /** After this many polls (ten seconds) the wait is logged. */
-const LOOKS_UNSAID = 500;
+const POLLS_BEFORE_WARNING = 500;
 
 export interface RegroupOptions extends Pick<Surroundings, 'guard' | 'passesThings' | 'othersHave' | 'log'> {
   readonly clock: Pick<Clock, 'sleep' | 'setTimeout' | 'clear'>;
@@ -44,11 +44,11 @@ export class Regroup {
 
   /** The resources that these plans move between groups and that can be handed over while running. */
   moves(plans: ReadonlyMap<string, GroupPlan>): Moves {
-    const { passesThings, groups, othersHave } = this.#options;
+    const { passesThings: canHandOver, groups, othersHave } = this.#options;
     const places = new Map<string, string[]>();
     for (const [name, { planned, refusals }] of plans) {
       // a resource that joins another node's group stops here, then starts there
-      if (!passesThings || refusals.length > 0 || othersHave(name)) continue;
+      if (!canHandOver || refusals.length > 0 || othersHave(name)) continue;
       for (const { declared, declaration } of planned)
         if (canBePassed(declaration)) places.set(declared.key, [...(places.get(declared.key) ?? []), name]);
     }
@@ -87,7 +87,7 @@ export class Regroup {
   /** How the group finds out whether it may own a resource. */
   optionsFor(name: string): Ownership {
     return {
-      isElsewhere: (things, isLeased) => this.#ownerOf(name, things, isLeased) !== undefined,
+      isElsewhere: (exclusiveKeys, isLeased) => this.#ownerOf(name, exclusiveKeys, isLeased) !== undefined,
       inherit: (arrival) => this.#inherit(name, arrival),
     };
   }
@@ -97,37 +97,40 @@ export class Regroup {
    * only a group without a lease yields, and only to a group with a lease.
    * @param isLeased the asking group has a lease.
    */
-  #ownerOf(name: string, things: readonly string[], isLeased: boolean): Group | undefined {
-    const isShared = (other: Group) => this.#declares(name, things) && this.#declares(other.name, things);
+  #ownerOf(name: string, exclusiveKeys: readonly string[], isLeased: boolean): Group | undefined {
+    const isShared = (other: Group) => this.#declares(name, exclusiveKeys) && this.#declares(other.name, exclusiveKeys);
     return this.#options
       .groups()
-      .find((other) => other.name !== name && other.has(things) && (!isShared(other) || (other.hasLease && !isLeased)));
+      .find(
+        (other) =>
+          other.name !== name && other.has(exclusiveKeys) && (!isShared(other) || (other.hasLease && !isLeased)),
+      );
   }
 
   /** Settles when the group owns the resource, handed over or stopped, or no longer wants it. */
   async #inherit(name: string, arrival: Arrival): Promise<void> {
-    const { resource, things, signal, isWanted, own } = arrival;
-    const { called, log, clock } = this.#options;
+    const { resource, things: exclusiveKeys, signal, isWanted, own } = arrival;
+    const { called: labelOf, log, clock } = this.#options;
     const warn = (text: string) =>
-      log.warn(`${called(name)}: ${resource.id} ${text}`, { group: name, resource: resource.id });
-    let mayPass = true;
-    for (let looks = 1; !signal.aborted; looks++) {
-      const other = this.#ownerOf(name, things, true);
+      log.warn(`${labelOf(name)}: ${resource.id} ${text}`, { group: name, resource: resource.id });
+    let mayHandOver = true;
+    for (let polls = 1; !signal.aborted; polls++) {
+      const other = this.#ownerOf(name, exclusiveKeys, true);
       if (other === undefined) return own(); // mutant: passes-on/waits
       // an owner without a lease may tolerate the orphan that its probe finds
-      if (!isWanted() && (other.hasLease || !other.isProbing(things))) return;
+      if (!isWanted() && (other.hasLease || !other.isProbing(exclusiveKeys))) return;
       try {
-        if (mayPass && (await this.#pass(other, name, arrival))) return;
+        if (mayHandOver && (await this.#handOver(other, name, arrival))) return;
       } catch (error) {
         warn(`could not be taken over while running: ${textOf(error)}`);
-        mayPass = false;
+        mayHandOver = false;
       }
-      if (looks === LOOKS_UNSAID) warn(`waits, because ${called(other.name)} has not stopped it here yet`);
-      await clock.sleep(LOOK_AGAIN_MS);
+      if (polls === POLLS_BEFORE_WARNING) warn(`waits, because ${labelOf(other.name)} has not stopped it here yet`);
+      await clock.sleep(POLL_MS);
     }
   }
 
-  async #pass(other: Group, name: string, { key, resource, isWanted, own }: Arrival): Promise<boolean> {
+  async #handOver(other: Group, name: string, { key, resource, isWanted, own }: Arrival): Promise<boolean> {
     const { guard } = this.#options;
     const before = other.lends(key);
     if (before === undefined) return false;
@@ -154,9 +157,9 @@ export class Regroup {
     return true;
   }
 
-  #declares(name: string, things: readonly string[]): boolean {
+  #declares(name: string, exclusiveKeys: readonly string[]): boolean {
     const group = this.#options.config()?.groups.find((one) => one.name === name);
     const declared = thingsIn(group?.resources ?? []);
-    return things.some((thing) => declared[thing] !== undefined);
+    return exclusiveKeys.some((key) => declared[key] !== undefined);
   }
 }

@@ -89,15 +89,15 @@ type Places = ReadonlyMap<string, readonly string[]>;
 
 /** By exclusive key: the owning groups, or else the declaring group. Omits agents that several groups declare. */
 function placesOf(declared: readonly NodeGroup[], used: readonly GroupInUse[]): Places {
-  const byThing = (groups: readonly { name: string; resources: readonly ResourceDeclaration[] }[]) => {
+  const byKey = (groups: readonly { name: string; resources: readonly ResourceDeclaration[] }[]) => {
     const places = new Map<string, string[]>();
     for (const { name, resources } of groups)
-      for (const thing of resources.flatMap(thingNames)) places.set(thing, [...(places.get(thing) ?? []), name]);
+      for (const key of resources.flatMap(thingNames)) places.set(key, [...(places.get(key) ?? []), name]);
     return places;
   };
-  const declaring = byThing(declared);
-  const owning = byThing(used.map(({ name, live }) => ({ name, resources: live })));
-  return new Map([...declaring, ...owning].filter(([thing]) => (declaring.get(thing)?.length ?? 0) <= 1));
+  const declaring = byKey(declared);
+  const owning = byKey(used.map(({ name, live }) => ({ name, resources: live })));
+  return new Map([...declaring, ...owning].filter(([key]) => (declaring.get(key)?.length ?? 0) <= 1));
 }
 
 /** A resource that moves between two groups is named by one of them. */
@@ -107,7 +107,7 @@ function asInUse(group: NodeGroup, used: GroupInUse | undefined, places: Places)
   const hasOutgoing = group.everywhere !== true && used?.live.some((one) => !declared.has(keyOf(one))) === true;
   const all = hasOutgoing ? used.declarations : group.resources;
   const resources = all.filter((one) =>
-    thingNames(one).every((thing) => places.get(thing)?.includes(group.name) !== false),
+    thingNames(one).every((key) => places.get(key)?.includes(group.name) !== false),
   );
   return all === group.resources && resources.length === all.length ? group : { ...group, resources };
 }

@@ -64,7 +64,7 @@ export interface SlotsOptions {
 
 export class Slots extends Map<string, Slot> {
   readonly #options: SlotsOptions;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(options: SlotsOptions) {
     super();
@@ -73,7 +73,7 @@ export class Slots extends Map<string, Slot> {
 
   /** Creates slots for the plan's new resources, and updates the others. */
   adopt(plan: readonly Planned[]): Declared[] {
-    const { name, apply, onChange, onCopies } = this.#options;
+    const { name, apply, onChange, onCopies: onStorageChange } = this.#options;
     for (const planned of plan) {
       const { key } = planned.declared;
       const known = this.get(key);
@@ -83,10 +83,10 @@ export class Slots extends Map<string, Slot> {
         const slot = newSlot(planned, checkUp);
         this.set(key, slot);
         slot.attendance = slot.resource.attend?.((facts) => {
-          const copy = { group: name, resource: slot.id, ...facts };
-          if (JSON.stringify(copy) === JSON.stringify(slot.copy)) return;
-          slot.copy = copy;
-          if (!this.#isOver) onCopies?.();
+          const replica = { group: name, resource: slot.id, ...facts };
+          if (JSON.stringify(replica) === JSON.stringify(slot.copy)) return;
+          slot.copy = replica;
+          if (!this.#isEnded) onStorageChange?.();
         });
       }
       this.get(key)?.checkUp.declare(planned.check);
@@ -113,21 +113,21 @@ export class Slots extends Map<string, Slot> {
         slot.unwatch = undefined;
       }
       slot.checkUp.follow(isUp && isCheckable(is), startMs === undefined);
-      this.#watchIdly(state, slot, resource);
+      this.#watchIdle(state, slot, resource);
     }
   }
 
-  #watchIdly({ want, downSent }: RunState, slot: Slot, { key, state: is }: RunResource): void {
+  #watchIdle({ want, downSent }: RunState, slot: Slot, { key, state: is }: RunResource): void {
     if (want === 'up') {
       slot.idle?.end();
       slot.idle = undefined;
       return;
     }
-    const { lookIdly, idleLooks } = this.#options;
+    const { lookIdly: probeIdle, idleLooks: idleProbes } = this.#options;
     const should = is.is === 'stray' ? 'run' : 'be down';
     if (slot.idle?.should !== should) {
       slot.idle?.end();
-      slot.idle = new IdleLook(slot.resource, should, () => lookIdly(key, slot), idleLooks);
+      slot.idle = new IdleLook(slot.resource, should, () => probeIdle(key, slot), idleProbes);
       if (is.is === 'stray' && is.unsure !== undefined) slot.idle.again();
     }
     slot.idle.open = downSent && (is.is === 'stopped' || is.is === 'stray');
@@ -152,23 +152,23 @@ export class Slots extends Map<string, Slot> {
   }
 
   /** True if the resource is owned and has one of these exclusive keys. */
-  owns(key: string, things: readonly string[]): boolean {
+  owns(key: string, exclusiveKeys: readonly string[]): boolean {
     const slot = this.get(key);
-    return slot?.isOwned === true && slot.things.some((thing) => things.includes(thing));
+    return slot?.isOwned === true && slot.things.some((exclusiveKey) => exclusiveKeys.includes(exclusiveKey));
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     for (const slot of this.values()) endSlot(slot);
   }
 }
 
-function newSlot({ declared, declaration, resource, things = [] }: Planned, checkUp: CheckUp): Slot {
+function newSlot({ declared, declaration, resource, things: exclusiveKeys = [] }: Planned, checkUp: CheckUp): Slot {
   return {
     id: declared.id,
     declaration,
     resource,
-    things,
+    things: exclusiveKeys,
     isOwned: false,
     isEnded: false,
     queue: Promise.resolve(),

@@ -28,7 +28,7 @@ export interface Surroundings {
   /** True if another node has the group's lease, according to the coordinator's last reply. */
   othersHave(group: string): boolean;
   lifetimeSeconds(group: string): number;
-  onNews(group: string, news: ResourceEvent): void;
+  onNews(group: string, event: ResourceEvent): void;
   onDown(group: string, failure: GiveUp | undefined): void;
   onStuck(group: string): void;
   onOnlyStops(group: string): void;

@@ -4,7 +4,7 @@ import type { LookSurroundings } from '../index.ts';
 const DOWN = { active: 'inactive', sub: 'dead', job: false };
 
 /** A node with nothing but its loopback. */
-export function surroundings(differs: Partial<LookSurroundings> = {}): LookSurroundings {
+export function surroundings(overrides: Partial<LookSurroundings> = {}): LookSurroundings {
   return {
     clock: systemClock,
     addresses: { read: async () => [], watchHost: () => () => undefined },
@@ -16,6 +16,6 @@ export function surroundings(differs: Partial<LookSurroundings> = {}): LookSurro
     script: async (name) => ({ problem: `the policy names no script ${name}` }),
     cgroup: undefined,
     log: silent,
-    ...differs,
+    ...overrides,
   };
 }

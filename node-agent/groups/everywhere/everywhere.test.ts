@@ -29,7 +29,7 @@ class Node {
   readonly broken = new Set<string>();
   /** The actions, in order. */
   done: string[] = [];
-  news: ResourceEvent[] = [];
+  events: ResourceEvent[] = [];
   kept: readonly KeptGroup[] = [];
   lease: 'nothing' | 'down' | 'something' = 'nothing';
   /** Services that the policy forbids. */
@@ -49,7 +49,7 @@ class Node {
         new Map(await Promise.all(groups.map(async (one) => [one.name, await this.#plan(one)] as const))),
       underLease: () => this.lease,
       ownership: () => ({}),
-      onNews: (_group, news) => this.news.push(news),
+      onNews: (_group, event) => this.events.push(event),
       onChange: () => undefined,
       onGone: () => {
         this.gone += 1;
@@ -187,8 +187,8 @@ describe('a starting agent', () => {
     node.running.add('haproxy');
     await node.clock.pass(600_000);
     deepEqual([node.done, node.report()], [['stop haproxy', 'stop haproxy'], 'stopped by 1']);
-    equal(node.news.at(-1)?.kind, 'resource.stopped-without-lease');
-    match(node.news.at(-1)?.detail ?? '', /^runs here although the group should be down, started by something other/);
+    equal(node.events.at(-1)?.kind, 'resource.stopped-without-lease');
+    match(node.events.at(-1)?.detail ?? '', /^runs here although the group should be down, started by something other/);
   });
 
   it('remembers that the group runs under an earlier document', async () => {
@@ -303,10 +303,10 @@ describe('a group that has failed here', () => {
     node.running.clear();
     await node.clock.pass(20_000);
     deepEqual(node.done, ['stop haproxy']);
-    match(node.news.at(-1)?.detail ?? '', /started there again in 30s/);
+    match(node.events.at(-1)?.detail ?? '', /started there again in 30s/);
     await node.clock.pass(30_000);
     deepEqual(node.done, ['stop haproxy', 'start haproxy', 'stop haproxy']);
-    match(node.news.at(-1)?.detail ?? '', /again in 1m/);
+    match(node.events.at(-1)?.detail ?? '', /again in 1m/);
     node.broken.clear();
     await node.clock.pass(60_000);
     equal(node.report(), 'running by 1');
@@ -317,14 +317,14 @@ describe('a group that has failed here', () => {
     node.running.clear();
     await node.clock.pass(24 * 3_600_000);
     deepEqual([node.done, node.report()], [['stop haproxy'], 'failed by 1']);
-    match(node.news.at(-1)?.detail ?? '', /holdfast group cleanup web/);
+    match(node.events.at(-1)?.detail ?? '', /holdfast group cleanup web/);
     deepEqual(node.everywhere.get('web')?.waiting, [], 'whatever files are changed meanwhile');
-    const told = node.news.length;
+    const eventCount = node.events.length;
     await node.restart();
     await node.clock.pass(60_000);
     deepEqual(
-      [node.done, node.report(), node.news.length],
-      [[], 'failed by 1', told],
+      [node.done, node.report(), node.events.length],
+      [[], 'failed by 1', eventCount],
       'nor does the next agent start it',
     );
     await node.order();
@@ -340,10 +340,14 @@ describe('a group that has failed here', () => {
     node.running.add('haproxy');
     await node.clock.pass(600_000);
     deepEqual([node.done, node.report()], [['stop haproxy'], 'running by 1']);
-    node.news = [];
+    node.events = [];
     node.running.clear();
     await node.clock.pass(20_000);
-    deepEqual([node.report(), node.news.at(-1)?.kind], ['failed by 1', 'resource.held'], 'the new failure is reported');
+    deepEqual(
+      [node.report(), node.events.at(-1)?.kind],
+      ['failed by 1', 'resource.held'],
+      'the new failure is reported',
+    );
   });
 });
 

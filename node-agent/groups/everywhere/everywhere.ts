@@ -18,7 +18,7 @@ export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' |
   /** The state of the leased group with this name, including a group that is still stopping. */
   readonly underLease: (group: string) => 'nothing' | 'down' | 'something';
   readonly ownership: (group: string) => Ownership;
-  readonly onNews: (group: string, news: ResourceEvent) => void;
+  readonly onNews: (group: string, event: ResourceEvent) => void;
   readonly onChange: (group: string) => void;
   /** A group that is now leased, or no longer configured, has finished stopping here. */
   readonly onGone: () => void;
@@ -33,10 +33,10 @@ export interface Asked {
 }
 
 /** Resource types whose stop commands only the agent knows. */
-const OWN: readonly ResourceDeclaration['type'][] = ['ocf', 'script'];
+const AGENT_STOPPED_TYPES: readonly ResourceDeclaration['type'][] = ['ocf', 'script'];
 
 /** Applies until the first order arrives: the agent has just started, or the group is new. */
-const UNHEARD: Orders = { order: 'run', turn: false, cleanups: undefined };
+const DEFAULT_ORDERS: Orders = { order: 'run', turn: false, cleanups: undefined };
 
 export class Everywhere {
   readonly #options: EverywhereOptions;
@@ -68,7 +68,7 @@ export class Everywhere {
     for (const one of kept) {
       const plan = plans.get(one.group.name);
       if (plan === undefined) continue;
-      const orders = { ...UNHEARD, order: one.order };
+      const orders = { ...DEFAULT_ORDERS, order: one.order };
       this.#add({ declared: one.group, plan, revision: one.revision }, orders, one);
     }
   }
@@ -108,7 +108,7 @@ export class Everywhere {
     const member = this.#members.get(declared.name);
     this.#gone.delete(declared.name);
     if (member === undefined) {
-      this.#add(declaration, this.#orders.get(declared.name) ?? UNHEARD);
+      this.#add(declaration, this.#orders.get(declared.name) ?? DEFAULT_ORDERS);
       return;
     }
     member.declare(declaration);
@@ -132,7 +132,7 @@ export class Everywhere {
   }
 
   get #own(): Member[] {
-    return this.all().filter(({ inForce }) => inForce.resources.some(({ type }) => OWN.includes(type)));
+    return this.all().filter(({ inForce }) => inForce.resources.some(({ type }) => AGENT_STOPPED_TYPES.includes(type)));
   }
 
   /** From now on groups are started, stopped and repaired. */
@@ -147,8 +147,8 @@ export class Everywhere {
     this.#orderedBy = number;
     this.#orders = new Map(orders.map(({ group, ...order }) => [group, order]));
     for (const [name, order] of this.#orders) this.#members.get(name)?.obey(order, sentMs);
-    for (const [name, toldBy] of this.#gone)
-      if (toldBy !== undefined && number >= toldBy && !this.#orders.has(name)) this.#gone.delete(name);
+    for (const [name, reportedBy] of this.#gone)
+      if (reportedBy !== undefined && number >= reportedBy && !this.#orders.has(name)) this.#gone.delete(name);
     void this.#file.save();
   }
 
@@ -186,8 +186,8 @@ export class Everywhere {
         if (this.#options.underLease(name) !== 'something') this.#gone.set(name, undefined);
     // a lease here shows that the coordinator already knows
     for (const name of this.#gone.keys()) if (this.#options.underLease(name) === 'something') this.#gone.delete(name);
-    const gone = [...this.#gone].map(([group, toldBy = request]): GroupReport => {
-      this.#gone.set(group, toldBy);
+    const gone = [...this.#gone].map(([group, reportedBy = request]): GroupReport => {
+      this.#gone.set(group, reportedBy);
       return { group, epoch: 0, state: 'stopped', forMs: 0, resources: [], revision: this.#revision };
     });
     return [...this.all().flatMap((member) => member.report() ?? []), ...gone];
@@ -199,7 +199,7 @@ export class Everywhere {
   }
 
   #add(declaration: Declaration, orders: Orders, kept?: KeptGroup): void {
-    const { onNews, onChange, ownership, ...common } = this.#options;
+    const { onNews: onEvent, onChange, ownership, ...common } = this.#options;
     const { name } = declaration.declared;
     const member = new Member(
       {
@@ -209,7 +209,7 @@ export class Everywhere {
           this.#file.ensure((kept) =>
             kept.some(({ group }) => group.name === name && group.resources.some((one) => keyOf(one) === key)),
           ),
-        onNews: (news) => onNews(name, news),
+        onNews: (event) => onEvent(name, event),
         onChange: () => {
           void this.#file.save();
           onChange(name);

@@ -16,9 +16,9 @@ import type { GiveUp, ResourceEvent } from '../runner/runner.ts';
 import { next, type Step } from './next.ts';
 
 /** The retry delay after a blocker, which may clear at any time. */
-const OBSTACLE_MS = 10_000;
+const BLOCKER_RETRY_MS = 10_000;
 /** Stands for the whole group among the keys of resources to retry. */
-const WHOLE = '';
+const WHOLE_GROUP = '';
 
 /** The guard protects only exclusive resources, and an everywhere group has none. */
 const NO_GUARD: GroupOptions['guard'] = { hold: async () => undefined, unhold: async () => undefined };
@@ -39,7 +39,7 @@ export interface MemberOptions
     GroupOptions,
     'clock' | 'run' | 'log' | 'idleLooks' | 'inherit' | 'isElsewhere' | 'record' | 'onBroken'
   > {
-  readonly onNews: (news: ResourceEvent) => void;
+  readonly onNews: (event: ResourceEvent) => void;
   /** `report` or `kept` may have changed. */
   readonly onChange: () => void;
   /** The group was removed from this node and has finished stopping. */
@@ -57,15 +57,15 @@ export class Member {
   readonly #clock: Clock;
   readonly group: Group;
   #inForce: NodeGroup;
-  #later: Declaration | undefined;
+  #pending: Declaration | undefined;
   #orders: Orders;
   /** refused: forbidden by policy. unfit: cannot start fully; not stopped, as no node takes over. leaves: removed. */
-  #away: 'no' | 'refused' | 'unfit' | 'leaves' = 'no';
+  #exclusion: 'no' | 'refused' | 'unfit' | 'leaves' = 'no';
   /** The group was unfit when this agent started. With an incomplete plan it is only probed. */
   #isIncomplete: boolean;
   #begun = false;
   /** The group is stopping for shutdown. The next agent must not mistake this for a stop order. */
-  #ends = false;
+  #isShuttingDown = false;
   #seen = false;
   #isKnown = false;
   #startedMs = 0;
@@ -87,8 +87,8 @@ export class Member {
     // restarts ordered before the group came to this node do not apply
     this.#restarts = kept === undefined ? orders.restart?.count : (kept.restarts ?? 0);
     if (kept?.failed !== undefined) this.#failure = { ...kept.failed, count: 1, untilMs: Number.POSITIVE_INFINITY };
-    this.#away = awayBy(plan);
-    this.#isIncomplete = this.#away === 'unfit';
+    this.#exclusion = exclusionOf(plan);
+    this.#isIncomplete = this.#exclusion === 'unfit';
     this.group = new Group(
       {
         ...options,
@@ -101,7 +101,7 @@ export class Member {
         onStuck: () => this.group.down('forced'),
         onChange: () => {
           options.onChange();
-          this.#soon();
+          this.#scheduleStep();
         },
       },
       plan.planned,
@@ -112,40 +112,40 @@ export class Member {
   /** No resource is touched before this call. */
   begin(): void {
     this.#begun = true;
-    this.#soon();
+    this.#scheduleStep();
   }
 
   /** Accepts the declaration that results from a new configuration or policy. */
-  declare(later: Declaration): void {
-    this.#away = 'no';
-    const isSame = isDeepStrictEqual(later.declared.resources, this.#inForce.resources);
-    if (later.plan.refusals.length === 0) this.#later = later;
+  declare(pending: Declaration): void {
+    this.#exclusion = 'no';
+    const isSame = isDeepStrictEqual(pending.declared.resources, this.#inForce.resources);
+    if (pending.plan.refusals.length === 0) this.#pending = pending;
     else {
       // a new declaration that this node cannot run leaves the current one in force
-      this.#later = undefined;
-      if (isSame) this.#away = awayBy(later.plan);
+      this.#pending = undefined;
+      if (isSame) this.#exclusion = exclusionOf(pending.plan);
     }
-    this.#soon();
+    this.#scheduleStep();
   }
 
   /** The policy now forbids the declaration in force. */
   forbid(): void {
-    this.#away = 'refused';
-    this.#soon();
+    this.#exclusion = 'refused';
+    this.#scheduleStep();
   }
 
   /** The group is no longer configured to run everywhere on this node. */
   leave(): void {
-    this.#away = 'leaves';
-    this.#later = undefined;
-    this.#soon();
+    this.#exclusion = 'leaves';
+    this.#pending = undefined;
+    this.#scheduleStep();
   }
 
   /** Stops the group because the host or Holdfast shuts down. The next agent starts it again. */
   end(): void {
-    if (this.#ends) return;
-    this.#ends = true;
-    this.#soon();
+    if (this.#isShuttingDown) return;
+    this.#isShuttingDown = true;
+    this.#scheduleStep();
   }
 
   /** @param askedMs the send time of the request whose reply carries the orders. */
@@ -157,7 +157,7 @@ export class Member {
       this.#failure = undefined;
       this.group.cleanup(askedMs);
     }
-    if (!isDeepStrictEqual(before, orders)) this.#soon();
+    if (!isDeepStrictEqual(before, orders)) this.#scheduleStep();
   }
 
   get inForce(): NodeGroup {
@@ -197,15 +197,15 @@ export class Member {
   /** The pending retries, each due after its backoff or when files change. */
   get waiting(): readonly Waiting[] {
     const { waiting } = this.group;
-    return this.#failure === undefined || !this.#rests || this.#staysDown
+    return this.#failure === undefined || !this.#isBackingOff || this.#staysDown
       ? waiting
-      : [...waiting, { key: WHOLE, ...this.#failure }];
+      : [...waiting, { key: WHOLE_GROUP, ...this.#failure }];
   }
 
   tryAgain(key: string): void {
-    if (key !== WHOLE) this.group.tryAgain(key);
+    if (key !== WHOLE_GROUP) this.group.tryAgain(key);
     else if (this.#failure !== undefined) this.#failure = { ...this.#failure, untilMs: 0 };
-    this.#soon();
+    this.#scheduleStep();
   }
 
   /** Leaves the resources as they are. */
@@ -220,27 +220,28 @@ export class Member {
     return this.#failure?.untilMs === Number.POSITIVE_INFINITY;
   }
 
-  get #rests(): boolean {
+  get #isBackingOff(): boolean {
     return this.#failure !== undefined && this.#clock.bootMs() < this.#failure.untilMs;
   }
 
   /** Defers the next step: the group must not be re-entered from its own callback. */
-  #soon(): void {
+  #scheduleStep(): void {
     if (this.#isDue || !this.#begun) return;
     this.#isDue = true;
     queueMicrotask(() => {
       this.#isDue = false;
-      if (!this.#ended) this.#go();
+      if (!this.#ended) this.#step();
     });
   }
 
-  #go(): void {
+  #step(): void {
     const { group } = this;
     const { turn, restart } = this.#orders;
     const order = this.#order;
     if (group.isUp && order !== 'stop') group.pause(order === 'pause');
     const isRestarted = this.#noteRestart();
-    const mayRun = order !== 'stop' || (this.#away === 'unfit' && this.#orders.order !== 'stop' && !this.#ends);
+    const mayRun =
+      order !== 'stop' || (this.#exclusion === 'unfit' && this.#orders.order !== 'stop' && !this.#isShuttingDown);
     group.tolerate(mayRun ? 'unowned' : undefined);
     if (!this.#seen && this.#failure !== undefined && this.#staysDown && order === 'run') {
       // restore the previous agent's failure; if the group runs by now, it is adopted below
@@ -254,13 +255,13 @@ export class Member {
       turn,
       is,
       isLeftAlone: group.isLeftAlone,
-      later: this.#later === undefined ? 'nothing' : group.changeBy(this.#later.plan.planned),
+      later: this.#pending === undefined ? 'nothing' : group.changeBy(this.#pending.plan.planned),
       mustRestart: restart !== undefined && restart.count > (this.#restarts ?? 0),
       // a resource started outside Holdfast is adopted at once
-      rests: this.#rests && group.strays.length === 0,
+      rests: this.#isBackingOff && group.strays.length === 0,
     });
     for (const step of steps) this.#carryOut(step);
-    if (is === 'down' && this.#away === 'leaves') this.#options.onGone();
+    if (is === 'down' && this.#exclusion === 'leaves') this.#options.onGone();
     else if (steps.length > 0 || waits !== this.#waits || isRestarted) {
       this.#waits = waits;
       this.#options.onChange();
@@ -269,9 +270,9 @@ export class Member {
 
   /** The last order, limited to what this node may and can do. */
   get #order(): Orders['order'] {
-    const order = this.#ends ? 'stop' : this.#orders.order;
-    if (this.#away === 'no' || order === 'stop') return order;
-    if (this.#away !== 'unfit') return 'stop';
+    const order = this.#isShuttingDown ? 'stop' : this.#orders.order;
+    if (this.#exclusion === 'no' || order === 'stop') return order;
+    if (this.#exclusion !== 'unfit') return 'stop';
     if (this.#seen && !this.group.isUp) return 'stop';
     return this.#isIncomplete ? 'pause' : order;
   }
@@ -280,12 +281,12 @@ export class Member {
     const { restart } = this.#orders;
     switch (step) {
       case 'take-up': {
-        if (this.#later === undefined) return;
-        const { declared, plan, revision } = this.#later;
+        if (this.#pending === undefined) return;
+        const { declared, plan, revision } = this.#pending;
         // the new resources may fix the failure
         if (!isDeepStrictEqual(declared.resources, this.#inForce.resources)) this.#failure = undefined;
         this.#inForce = declared;
-        this.#later = undefined;
+        this.#pending = undefined;
         this.#isIncomplete = false;
         this.group.declare(plan.planned, revision);
         return;
@@ -327,9 +328,10 @@ export class Member {
     if (failure === undefined || this.#staysDown) return;
     const { resource, reason, verdict, obstacle } = failure;
     const nowMs = this.#clock.bootMs();
-    const ranWell = nowMs - this.#startedMs >= FAILURE_WINDOW_MS;
-    const count = ranWell ? 1 : (this.#failure?.count ?? 0) + 1;
-    const waitMs = verdict === 'stop' ? Number.POSITIVE_INFINITY : obstacle === true ? OBSTACLE_MS : retryMs(count);
+    const wasStable = nowMs - this.#startedMs >= FAILURE_WINDOW_MS;
+    const count = wasStable ? 1 : (this.#failure?.count ?? 0) + 1;
+    const waitMs =
+      verdict === 'stop' ? Number.POSITIVE_INFINITY : obstacle === true ? BLOCKER_RETRY_MS : retryMs(count);
     this.#failure = { resource, reason, count, untilMs: nowMs + waitMs };
     this.#clock.clear(this.#timer);
     if (verdict === 'stop') {
@@ -339,11 +341,11 @@ export class Member {
     }
     const detail = `the group is down on this node, and is started there again in ${formatDuration(waitMs)}`;
     this.#options.onNews({ kind: 'resource.restarting', severity: 'warning', resource, detail });
-    this.#timer = this.#clock.setTimeout(() => this.tryAgain(WHOLE), waitMs).unref();
+    this.#timer = this.#clock.setTimeout(() => this.tryAgain(WHOLE_GROUP), waitMs).unref();
   }
 }
 
-function awayBy({ isForbidden, refusals }: GroupPlan): 'no' | 'refused' | 'unfit' {
+function exclusionOf({ isForbidden, refusals }: GroupPlan): 'no' | 'refused' | 'unfit' {
   if (isForbidden) return 'refused';
   return refusals.length > 0 ? 'unfit' : 'no';
 }

@@ -28,8 +28,8 @@ export interface Next {
   readonly waits: boolean;
 }
 
-export function next(standing: Standing): Next {
-  const { order, turn, is, isLeftAlone, later, mustRestart, rests } = standing;
+export function next(state: Standing): Next {
+  const { order, turn, is, isLeftAlone, later: pending, mustRestart, rests: isBackingOff } = state;
   switch (is) {
     case 'ending':
       return now();
@@ -37,19 +37,19 @@ export function next(standing: Standing): Next {
       // running resources continue under the declaration that started them
       return now(order === 'stop' ? 'stop' : 'start');
     case 'down': {
-      const taken: readonly Step[] = later === 'nothing' ? [] : ['take-up'];
+      const taken: readonly Step[] = pending === 'nothing' ? [] : ['take-up'];
       if (order === 'stop') return now(...taken);
       // a fresh start counts as the ordered restart
       const fresh: readonly Step[] = mustRestart ? ['is-fresh'] : [];
-      return rests && taken.length === 0 ? now(...fresh) : now(...taken, ...fresh, 'start');
+      return isBackingOff && taken.length === 0 ? now(...fresh) : now(...taken, ...fresh, 'start');
     }
     case 'up': {
       if (order === 'stop') return now('stop');
-      if (isLeftAlone) return later === 'same' ? now('take-up') : now();
-      const mayTake = later === 'same' || later === 'goes-on' || (later === 'stops' && turn);
+      if (isLeftAlone) return pending === 'same' ? now('take-up') : now();
+      const mayTake = pending === 'same' || pending === 'goes-on' || (pending === 'stops' && turn);
       const steps: Step[] = mayTake ? ['take-up'] : [];
       if (mustRestart && turn) steps.push('restart');
-      return { steps, waits: !turn && (later === 'stops' || mustRestart) };
+      return { steps, waits: !turn && (pending === 'stops' || mustRestart) };
     }
     default:
       return is satisfies never;

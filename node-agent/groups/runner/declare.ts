@@ -13,15 +13,15 @@ export function adoptDeclaration(state: RunState, nowMs: number): RunOutcome & {
   const staying = state.resources.filter(({ key }) => !leaving.has(key));
   const own = next.filter(({ inherited }) => inherited !== true);
   const same = staying.length === own.length && staying.every(({ key }, index) => own[index]?.key === key);
-  const off = whyUnmanaged(state) !== undefined;
-  if (!same && off) return { state, effects: [], done: true };
+  const isUnmanaged = whyUnmanaged(state) !== undefined;
+  if (!same && isUnmanaged) return { state, effects: [], done: true };
   const down = takenDown(staying, own);
   if (staying.some((resource) => down.has(resource.key) && !isStopped(resource.state))) {
     if (state.want !== 'up') return { state, effects: [], done: true };
     return { ...stopFrom(state, 0, nowMs, ({ key }) => down.has(key)), done: false };
   }
   // wait for a stop that a superseded declaration began, so that later resources are not stopped as well
-  if (state.want === 'up' && !off && staying.some(({ state: is }) => is.is === 'stopping' && !is.failed))
+  if (state.want === 'up' && !isUnmanaged && staying.some(({ state: is }) => is.is === 'stopping' && !is.failed))
     return { state, effects: [], done: false };
   const old = new Map(staying.filter(({ key }) => !down.has(key)).map((resource) => [resource.key, resource]));
   const resources = next.map((declared) => {

@@ -28,11 +28,11 @@ export function failed(state: RunState, resource: RunResource, failure: Failure,
       state: set(state, resource.key, { state: { is: 'broken' }, reason: failure.reason }),
       effects: [resourceEvent('resource.failed', 'error', resource.id, fullReason(failure))],
     };
-  const off = whyUnmanaged(state);
-  if (off !== undefined) return leaveAlone(state, resource, off, failure, nowMs);
+  const unmanaged = whyUnmanaged(state);
+  if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, failure, nowMs);
   const { onFail, critical } = resource.policy;
   if (onFail === 'ignore' || failure.ignored === true) return leaveAlone(state, resource, 'ignored', failure, nowMs);
-  if (!critical) return tryForEver(state, resource, failure, nowMs);
+  if (!critical) return retryWithBackoff(state, resource, failure, nowMs);
   if (onFail === 'hold') return hold(state, resource, failure, nowMs);
   const counted = count(state, resource, failure, nowMs);
   return {
@@ -49,17 +49,17 @@ export function failedByObstacle(
   state: RunState,
   resource: RunResource,
   failure: Failure,
-  obstacle: string | undefined,
+  blocker: string | undefined,
   nowMs: number,
 ): RunOutcome {
-  if (obstacle === undefined || state.want !== 'up' || whyUnmanaged(state) !== undefined)
+  if (blocker === undefined || state.want !== 'up' || whyUnmanaged(state) !== undefined)
     return failed(state, resource, failure, nowMs);
   const { patienceMs = 0, repairsMs } = resource;
   const sinceMs = resource.blocked?.sinceMs ?? nowMs;
   const untilMs = sinceMs + patienceMs;
   if (resource.state.is !== 'starting' && nowMs < untilMs) {
     const unhealthy: ResourceState = { is: 'unhealthy', why: 'below-fall', checkAtMs: untilMs };
-    const waiting = { state: unhealthy, reason: obstacle, blocked: { by: obstacle, sinceMs } };
+    const waiting = { state: unhealthy, reason: blocker, blocked: { by: blocker, sinceMs } };
     // a repair that a blocker prevented does not count against the free ones
     const repairs = resource.state.is === 'repairing' ? repairsMs.slice(0, -1) : repairsMs;
     return { state: set(state, resource.key, { ...waiting, repairsMs: repairs }), effects: [] };
@@ -69,7 +69,7 @@ export function failedByObstacle(
   const givenUp: GiveUp = {
     resource: resource.id,
     severity: 'soft',
-    reason: obstacle.slice(0, MAX_REASON),
+    reason: blocker.slice(0, MAX_REASON),
     obstacle: true,
   };
   const broken = set(state, resource.key, { state: { is: 'broken' }, reason: failure.reason, repairsMs: [] });
@@ -103,16 +103,16 @@ function count(state: RunState, resource: RunResource, failure: Failure, nowMs: 
 }
 
 /** The group keeps running without the resource, which is restarted alone, with backoff. */
-function tryForEver(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
+function retryWithBackoff(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
   const { upSinceMs, policy } = resource;
-  const ranWell = upSinceMs !== undefined && nowMs - upSinceMs >= policy.failureWindowMs;
+  const wasStable = upSinceMs !== undefined && nowMs - upSinceMs >= policy.failureWindowMs;
   const known = resource.isReported && resource.reason === failure.reason;
   const restart = 'the group keeps running without it; retrying with backoff';
   return {
     state: set(state, resource.key, {
       state: { is: 'broken' },
       reason: failure.reason,
-      tries: ranWell ? 1 : resource.tries + 1,
+      tries: wasStable ? 1 : resource.tries + 1,
       upSinceMs: undefined,
       repairsMs: [],
       isReported: true,
@@ -166,15 +166,15 @@ function doubled(firstMs: number, lastMs: number, count: number): number {
 
 /** True if later resources may start. An ignored failure blocks no other resource. */
 export function isUp(state: ResourceState): boolean {
-  const bearable = (why: LeftAlone | undefined) => why === undefined || why === 'below-fall' || why === 'ignored';
+  const isTolerable = (why: LeftAlone | undefined) => why === undefined || why === 'below-fall' || why === 'ignored';
   switch (state.is) {
     case 'running':
     case 'repairing':
       return true;
     case 'checking':
-      return bearable(state.was);
+      return isTolerable(state.was);
     case 'unhealthy':
-      return bearable(state.why);
+      return isTolerable(state.why);
     default:
       return false;
   }

@@ -109,9 +109,9 @@ describe('a hold', () => {
       const track = held();
       deepEqual(track.pause(), []);
       track.now += 1_000;
-      const told =
+      const steps =
         order === 'cleanup first' ? [track.cleanup(), track.pause(false)] : [track.pause(false), track.cleanup()];
-      const effects = told.flat();
+      const effects = steps.flat();
       equal(effects.includes('probe web'), true, order);
       deepEqual(track.probed('web', gone), ['start web'], order);
       equal(track.shown, 'starting');

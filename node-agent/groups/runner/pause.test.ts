@@ -4,7 +4,7 @@ import type { Outcome, Probe } from '../../resources/index.ts';
 import { Track } from '../testing/track.ts';
 
 const soft: Outcome = { ok: false, severity: 'soft', reason: 'no' };
-const well: Probe = { state: 'running' };
+const healthy: Probe = { state: 'running' };
 const gone: Probe = { state: 'stopped' };
 const bad: Probe = { state: 'failed', severity: 'soft', reason: 'slow' };
 
@@ -30,7 +30,7 @@ describe('a pause', () => {
     equal(track.shown, 'running');
     track.now += 10_000;
     deepEqual(track.tick(), ['probe a', 'probe b', 'probe c']);
-    for (const id of ['a', 'b', 'c']) deepEqual(track.probed(id, well), []);
+    for (const id of ['a', 'b', 'c']) deepEqual(track.probed(id, healthy), []);
   });
 
   test('reports a dead resource once, as failed, and the group as degraded, and takes no action', () => {
@@ -57,7 +57,7 @@ describe('a pause', () => {
     track.probed('b', gone);
     track.now += 10_000;
     track.tick();
-    deepEqual(track.probed('b', well), ['resource.recovered b']);
+    deepEqual(track.probed('b', healthy), ['resource.recovered b']);
     equal(track.shown, 'running');
   });
 
@@ -100,9 +100,13 @@ describe('a pause', () => {
     deepEqual([shownOf(track, 'b'), shownOf(track, 'c')], ['failed', 'stopped']);
     track.now += 10_000;
     deepEqual(track.tick(), ['probe a', 'probe b', 'probe c']);
-    deepEqual(track.probed('c', well), ['resource.adopted c', 'probe c'], 'a person has started it: it is known again');
+    deepEqual(
+      track.probed('c', healthy),
+      ['resource.adopted c', 'probe c'],
+      'a person has started it: it is known again',
+    );
     deepEqual(track.probed('b', gone), []);
-    for (const id of ['a', 'c']) track.probed(id, well);
+    for (const id of ['a', 'c']) track.probed(id, healthy);
     deepEqual(track.pause(false), ['probe a', 'probe b', 'probe c']);
   });
 
@@ -137,14 +141,14 @@ describe('a pause', () => {
     track.want('up');
     track.started('a');
     track.pause();
-    const looked = () => {
+    const monitor = () => {
       track.now += 10_000;
       track.tick();
       return track.probed('a', bad);
     };
-    deepEqual(looked(), []);
+    deepEqual(monitor(), []);
     equal(track.shown, 'running');
-    deepEqual(looked(), ['resource.failed a']);
+    deepEqual(monitor(), ['resource.failed a']);
     deepEqual(track.pause(false), ['probe a']);
     deepEqual(track.probed('a', bad), ['resource.restarting a', 'stop a']);
   });
@@ -176,8 +180,8 @@ describe('the end of a pause', () => {
     track.probed('b', gone);
     deepEqual(track.pause(false), ['probe a', 'probe b', 'probe c']);
     equal(track.shown, 'degraded');
-    track.probed('a', well);
-    track.probed('c', well);
+    track.probed('a', healthy);
+    track.probed('c', healthy);
     deepEqual(track.probed('b', gone), ['resource.restarting b', 'stop c']);
     track.stopped('c');
     track.stopped('b');
@@ -206,7 +210,7 @@ describe('the end of a pause', () => {
     track.pause();
     track.started('a');
     deepEqual(track.pause(false), ['probe a', 'probe b']);
-    track.probed('a', well);
+    track.probed('a', healthy);
     deepEqual(track.probed('b', gone), ['start b']);
   });
 });
@@ -221,20 +225,20 @@ describe('a group under an adopted lease', () => {
   test('is only probed until the coordinator orders `run`', () => {
     const track = taken();
     deepEqual(track.effects, ['probe a', 'probe b']);
-    deepEqual(track.probed('a', well), ['resource.adopted a', 'probe a']);
+    deepEqual(track.probed('a', healthy), ['resource.adopted a', 'probe a']);
     deepEqual(track.probed('b', gone), []);
     equal(track.shown, 'degraded');
-    track.probed('a', well);
+    track.probed('a', healthy);
     deepEqual(track.pause(false), ['probe a', 'probe b']);
-    track.probed('a', well);
+    track.probed('a', healthy);
     deepEqual(track.probed('b', gone), ['start b']);
   });
 
   test('keeps running if all resources are healthy', () => {
     const track = taken();
-    for (const id of ['a', 'b']) track.probed(id, well);
+    for (const id of ['a', 'b']) track.probed(id, healthy);
     equal(track.shown, 'running');
-    for (const id of ['a', 'b']) track.probed(id, well);
+    for (const id of ['a', 'b']) track.probed(id, healthy);
     deepEqual(track.pause(false), ['probe a', 'probe b']);
     equal(track.shown, 'running');
   });
@@ -243,8 +247,8 @@ describe('a group under an adopted lease', () => {
     const track = taken();
     deepEqual(track.probed('b', bad), ['resource.failed b']);
     equal(track.is('b'), 'unhealthy');
-    track.probed('a', well);
-    track.probed('a', well);
+    track.probed('a', healthy);
+    track.probed('a', healthy);
     track.pause(false);
     deepEqual(track.probed('b', bad), ['resource.restarting b', 'stop b']);
   });

@@ -21,8 +21,8 @@ import { leaveAlone, nextProbeMs } from './unmanaged.ts';
 const REPAIR_MS = 5_000;
 
 type Checking = Extract<RunResource['state'], { is: 'checking' }>;
-type Well = Extract<Probe, { state: 'running' }>;
-type Unwell = Exclude<Probe, { state: 'running' }>;
+type Healthy = Extract<Probe, { state: 'running' }>;
+type Unhealthy = Exclude<Probe, { state: 'running' }>;
 
 export function onProbed(
   state: RunState,
@@ -51,8 +51,8 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
   if (state.want !== 'up' && !state.leased && state.tolerance !== undefined)
     return tolerate(state, resource, state.tolerance, unsureOf(probe));
   if (probe.state === 'failed') {
-    const off = whyUnmanaged(state);
-    if (off !== undefined) return leaveAlone(state, resource, off, probe, nowMs);
+    const unmanaged = whyUnmanaged(state);
+    if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, probe, nowMs);
     return { state: set(state, key, { state: { is: 'broken' }, reason: probe.reason }), effects: [] };
   }
   // `start` waits for a resource that is starting, as if this agent had started it
@@ -88,18 +88,18 @@ function onHealthy(
   state: RunState,
   resource: RunResource,
   { was }: Checking,
-  { note, surplus }: Well,
+  { note, surplus }: Healthy,
   nowMs: number,
 ): RunOutcome {
   const goodProbes = resource.goodProbes + 1;
   if (was !== undefined && goodProbes < resource.policy.rise)
     return { state: set(state, resource.key, { state: nextCheck(resource, nowMs, was), goodProbes }), effects: [] };
   const effects = resource.isReported ? [recovered(resource.id)] : [];
-  const well = set(state, resource.key, { ...healthyNow(resource, nowMs), reason: note });
-  if (surplus === undefined || whyUnmanaged(state) !== undefined) return { state: well, effects };
+  const healthy = set(state, resource.key, { ...healthyNow(resource, nowMs), reason: note });
+  if (surplus === undefined || whyUnmanaged(state) !== undefined) return { state: healthy, effects };
   // a surplus is no failure of the resource, however often it comes back
   return {
-    state: set(well, resource.key, { state: { is: 'repairing', surplus } }),
+    state: set(healthy, resource.key, { state: { is: 'repairing', surplus } }),
     effects: [...effects, { kind: 'repair', key: resource.key, timeoutMs: REPAIR_MS }],
   };
 }
@@ -108,13 +108,13 @@ function onHealthy(
 function onUnhealthy(
   before: RunState,
   resource: RunResource,
-  { was, anew }: Checking,
-  probe: Unwell,
+  { was, anew: reprobe }: Checking,
+  probe: Unhealthy,
   obstacle: string | undefined,
   nowMs: number,
 ): RunOutcome {
   const { key, policy } = resource;
-  if (anew === true) return { state: set(before, key, { state: { is: 'unknown' } }), effects: [] };
+  if (reprobe === true) return { state: set(before, key, { state: { is: 'unknown' } }), effects: [] };
   const failedProbes = resource.failedProbes + 1;
   const state = set(before, key, { failedProbes, goodProbes: 0 });
   const failure =

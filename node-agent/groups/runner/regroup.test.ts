@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import type { Probe } from '../../resources/index.ts';
 import { declared, Track } from '../testing/track.ts';
 
-const well: Probe = { state: 'running' };
+const healthy: Probe = { state: 'running' };
 const WEB: ReadonlySet<string> = new Set(['web']);
 
 function up(...ids: string[]): Track {
@@ -102,7 +102,7 @@ test('a resource that arrives from another group is probed, and causes no stop',
   const track = up('ip', 'log');
   const resources = [declared('ip'), { ...declared('web'), inherited: true as const }, declared('log')];
   deepEqual(track.apply({ type: 'declare', resources }), ['probe web']);
-  deepEqual(track.probed('web', well), ['resource.adopted web', 'probe web']);
+  deepEqual(track.probed('web', healthy), ['resource.adopted web', 'probe web']);
   deepEqual(track.declare('ip', 'web', 'log'), []);
 });
 

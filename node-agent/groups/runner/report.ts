@@ -24,8 +24,8 @@ export function groupReport(
 ): GroupReport {
   const resources = before.resources.map((resource) => {
     const isBusy = resource.state.is === 'starting' || resource.state.is === 'stopping';
-    const said = isBusy ? progressOf(resource.key) || undefined : undefined;
-    return said === undefined ? resource : { ...resource, reason: said };
+    const progress = isBusy ? progressOf(resource.key) || undefined : undefined;
+    return progress === undefined ? resource : { ...resource, reason: progress };
   });
   const state = { ...before, resources };
   const reason = reasonOf(state);
@@ -41,7 +41,7 @@ export function groupReport(
 }
 
 /** Stop time after which an orphan is reported. `unseen`: not run by this agent; the guard is likely removing it. */
-const LEFTOVER_MS = { seen: 300, unseen: 1_000 } as const;
+const ORPHAN_REPORT_MS = { seen: 300, unseen: 1_000 } as const;
 
 /** The first orphan to report for a group without a lease, if any. */
 export function leftoverOf(
@@ -49,15 +49,15 @@ export function leftoverOf(
   nowMs: number,
 ): Leftover | undefined {
   if (want === 'up') return undefined;
-  const left = resources.find(({ state: { is }, upSinceMs }) => {
+  const orphan = resources.find(({ state: { is }, upSinceMs }) => {
     if (is === 'unknown' || is === 'probing' || is === 'stopped' || is === 'waiting') return false;
     // this orphan may make the node the group's first owner
     if (is === 'stray' && tolerance !== 'unmanaged') return false;
-    return is === 'stuck' || nowMs - sinceMs >= LEFTOVER_MS[upSinceMs === undefined ? 'unseen' : 'seen'];
+    return is === 'stuck' || nowMs - sinceMs >= ORPHAN_REPORT_MS[upSinceMs === undefined ? 'unseen' : 'seen'];
   });
-  return left === undefined
+  return orphan === undefined
     ? undefined
-    : { group, resource: left.id, reason: cut(left.reason ?? 'it is being stopped by force') };
+    : { group, resource: orphan.id, reason: cut(orphan.reason ?? 'it is being stopped by force') };
 }
 
 function reasonOf({ givenUp, held, resources }: RunState): string | undefined {
@@ -136,11 +136,11 @@ function upStateOf(state: RunState): GroupReport['state'] {
   if (shown.every((is) => is === 'running')) return 'running';
   if (whyUnmanaged(state) !== undefined)
     return shown.some((is) => is === 'unknown' || is === 'starting' || is === 'stopping') ? 'starting' : 'degraded';
-  const bearable = state.resources.every(
+  const isTolerable = state.resources.every(
     (resource, index) =>
       shown[index] === 'running' || isLeftFailed(resource.state) || (!resource.policy.critical && resource.isReported),
   );
-  return bearable ? 'degraded' : 'starting';
+  return isTolerable ? 'degraded' : 'starting';
 }
 
 /** True if the resource has failed and is left alone, or is not handled yet because a pause has just ended. */

@@ -11,11 +11,11 @@ import { stopFrom } from './stop.ts';
 export function onRestart(state: RunState, { count, resource }: Restart, nowMs: number): RunOutcome {
   const isKnown = state.restart !== undefined && state.restart.count >= count;
   if (isKnown || state.want !== 'up') return { state, effects: [] };
-  const meant = meantBy(state.resources, resource);
-  const restart = { count, down: new Set([...meant, ...(state.restart?.down ?? [])]), isDone: false };
+  const affected = affectedBy(state.resources, resource);
+  const restart = { count, down: new Set([...affected, ...(state.restart?.down ?? [])]), isDone: false };
   // an ordered restart skips the backoff
   const resources = state.resources.map((one) =>
-    one.state.is === 'waiting' && meant.has(one.key)
+    one.state.is === 'waiting' && affected.has(one.key)
       ? { ...one, state: { is: 'waiting', untilMs: nowMs } as const }
       : one,
   );
@@ -23,7 +23,7 @@ export function onRestart(state: RunState, { count, resource }: Restart, nowMs: 
 }
 
 /** Keys of the resource with this id and of its possible dependents; without an id, all keys. */
-function meantBy(resources: readonly RunResource[], id: string | undefined): ReadonlySet<string> {
+function affectedBy(resources: readonly RunResource[], id: string | undefined): ReadonlySet<string> {
   if (id === undefined) return new Set(resources.map(({ key }) => key));
   const others = resources.filter((one) => one.id !== id);
   return takenDown(resources, others);
@@ -35,14 +35,14 @@ export function takeDown(state: RunState, nowMs: number): RunOutcome & { readonl
   if (restart === undefined || restart.down.size === 0) return { state, effects: [], done: true };
   // a pause or a hold defers the restart
   if (whyUnmanaged(state) !== undefined) return { state, effects: [], done: true };
-  const isMeant = (one: RunResource) => restart.down.has(one.key) && !isTriedAlone(one);
-  if (resources.every((one) => !isMeant(one) || isStopped(one.state)))
+  const isTarget = (one: RunResource) => restart.down.has(one.key) && !isQuietlyStuck(one);
+  if (resources.every((one) => !isTarget(one) || isStopped(one.state)))
     return { state: { ...state, restart: { ...restart, down: new Set() } }, effects: [], done: true };
-  return { ...stopFrom(state, 0, nowMs, isMeant), done: false };
+  return { ...stopFrom(state, 0, nowMs, isTarget), done: false };
 }
 
 /** True if the resource cannot be stopped, and the group runs without it. */
-const isTriedAlone = ({ state }: RunResource) => state.is === 'stuck' && state.quiet;
+const isQuietlyStuck = ({ state }: RunResource) => state.is === 'stuck' && state.quiet;
 
 /** The restart is done once the group is up. */
 export function withRestartDone(state: RunState): RunState {

@@ -36,7 +36,7 @@ test('an address that fails to start is restarted without its neighbours', () =>
   track.want('up');
   track.started('disk');
   track.started('v1');
-  const acts = (said: string[]) => said.filter((what) => /^(start|stop|force|abort) /.test(what));
+  const acts = (effects: string[]) => effects.filter((what) => /^(start|stop|force|abort) /.test(what));
   deepEqual(acts(track.started('v2', soft)), ['stop v2']);
   track.started('v3');
   equal(track.shown, 'starting');

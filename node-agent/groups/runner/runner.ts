@@ -206,10 +206,10 @@ function onRepaired(state: RunState, resource: RunResource, { outcome, obstacle 
   if (!outcome.ok) return failedByObstacle(state, resource, during('repair', outcome), obstacle, nowMs);
   const how = repairOf(resource, resource.state, nowMs);
   const repaired = resourceEvent('resource.repaired', 'warning', resource.id, how);
-  const well = healthyNow(resource, nowMs);
+  const healthy = healthyNow(resource, nowMs);
   // a change during the repair may have undone it
   const next =
-    resource.state.changed === true ? { ...well, state: { is: 'running', checkAtMs: nowMs } as const } : well;
+    resource.state.changed === true ? { ...healthy, state: { is: 'running', checkAtMs: nowMs } as const } : healthy;
   return {
     state: set(state, resource.key, next),
     effects: resource.isReported ? [repaired, recovered(resource.id)] : [repaired],
@@ -250,8 +250,8 @@ function onStopped(
     };
   }
   const failure = during(method === 'stop' ? 'stop' : 'forced stop', outcome);
-  const off = whyUnmanaged(state);
-  if (off !== undefined) return leaveAlone(state, resource, off, failure, nowMs);
+  const unmanaged = whyUnmanaged(state);
+  if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, failure, nowMs);
   return method === 'stop'
     ? onStopFailed(state, resource, failure, outcome.reason, nowMs)
     : onForceFailed(state, resource, failure, outcome.reason, nowMs);

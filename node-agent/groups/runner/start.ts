@@ -16,8 +16,8 @@ import { asUnmanaged } from './unmanaged.ts';
 
 /** If a critical resource has to stop, stops it and everything after its row; otherwise advances each resource. */
 export function bringUp(before: RunState, nowMs: number): RunOutcome {
-  const off = whyUnmanaged(before);
-  if (off !== undefined) return probeDue(asUnmanaged(before, off, nowMs), nowMs);
+  const unmanaged = whyUnmanaged(before);
+  if (unmanaged !== undefined) return probeDue(asUnmanaged(before, unmanaged, nowMs), nowMs);
   const rows = rowsOf(before.resources);
   const broken = before.resources.findIndex(({ policy, state: is }) => policy.critical && goesDown(is));
   if (broken >= 0) {

@@ -75,7 +75,17 @@ export interface Declared {
 
 /** The declaration in a resource, without its state. */
 export function declarationOf(declared: Declared): Declared {
-  const { key, id, times, policy, repairable, patienceMs, secondHarms, dependence, keepsAddresses } = declared;
+  const {
+    key,
+    id,
+    times,
+    policy,
+    repairable,
+    patienceMs,
+    secondHarms: splitBrainRisk,
+    dependence,
+    keepsAddresses,
+  } = declared;
   return {
     key,
     id,
@@ -83,7 +93,7 @@ export function declarationOf(declared: Declared): Declared {
     policy,
     repairable,
     ...(patienceMs === undefined ? {} : { patienceMs }),
-    ...(secondHarms === undefined ? {} : { secondHarms }),
+    ...(splitBrainRisk === undefined ? {} : { secondHarms: splitBrainRisk }),
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
     ...(dependence === undefined ? {} : { dependence }),
   };

@@ -19,21 +19,21 @@ const FORCE_STOP_MS = 1_000;
 const FORCE_STOP_LAST_MS = 120_000;
 
 /** States with an action in flight. */
-const UNDER_WAY: readonly ResourceState['is'][] = ['starting', 'checking', 'repairing', 'probing', 'stopping'];
+const IN_FLIGHT: readonly ResourceState['is'][] = ['starting', 'checking', 'repairing', 'probing', 'stopping'];
 
 /** Stops the resources from `position` on that match `isTarget`, last first, one row at a time. */
 export function stopFrom(
   before: RunState,
   position: number,
   nowMs: number,
-  isMeant: (resource: RunResource) => boolean = () => true,
+  isTarget: (resource: RunResource) => boolean = () => true,
 ): RunOutcome {
   const rows = rowsOf(before.resources);
   let { state, effects }: RunOutcome = { state: before, effects: [] };
   /** The last row that is not down yet. */
   let row: number | undefined;
   for (const resource of inStopOrder(before.resources.slice(position))) {
-    if (isLeaving(before, resource) || !isMeant(resource) || isStopped(resource.state)) continue;
+    if (isLeaving(before, resource) || !isTarget(resource) || isStopped(resource.state)) continue;
     if (row !== undefined && rows.get(resource.key) !== row) break;
     row = rows.get(resource.key);
     const step = stopInTurn(state, resource, nowMs);
@@ -93,9 +93,9 @@ export function stop(
   const { key, state: is, reason } = resource;
   const sinceMs = is.is === 'stopping' || is.is === 'stuck' ? is.sinceMs : nowMs;
   // an unhealthy resource has a `reason`; an aborted probe leaves none
-  const well = method === 'stop' && reason === undefined ? { well: true } : {};
+  const health = method === 'stop' && reason === undefined ? { well: true } : {};
   return {
-    state: set(state, key, { state: { is: 'stopping', method, failed, sinceMs, ...well } }),
+    state: set(state, key, { state: { is: 'stopping', method, failed, sinceMs, ...health } }),
     effects: [{ kind: 'stop', key, method, timeoutMs: stopTimeoutMs(state, resource, method) }],
   };
 }
@@ -110,8 +110,8 @@ export function stopTimeoutMs(state: RunState, resource: RunResource, method: 's
 
 /** Takes the group a step further down, and sends `down` once when everything is stopped. */
 export function bringDown(before: RunState, nowMs: number): RunOutcome {
-  const calm = { ...before, resources: before.resources.map(withoutRestart) };
-  const step = calm.want === 'down-now' ? stopAllNow(calm, nowMs) : stopInOrder(calm, nowMs);
+  const state = { ...before, resources: before.resources.map(withoutRestart) };
+  const step = state.want === 'down-now' ? stopAllNow(state, nowMs) : stopInOrder(state, nowMs);
   if (!allStopped(step.state) || step.state.downSent) return step; // mutant: restart-stops/looked
   // a new declaration takes effect first: its new resources must be probed before the group counts as down
   if (step.state.next !== undefined) return step;
@@ -137,7 +137,7 @@ function stopInOrder(before: RunState, nowMs: number): RunOutcome {
     if (!ends || isLeaving(before, resource)) return { state, effects: [] };
     return { state: set(state, key, { state: { is: 'broken' } }), effects: [{ kind: 'abort', key }] };
   });
-  const step = before.leased ? stopFrom(ended.state, 0, nowMs) : stopStrays(ended.state, nowMs);
+  const step = before.leased ? stopFrom(ended.state, 0, nowMs) : stopOrphans(ended.state, nowMs);
   return { state: step.state, effects: [...ended.effects, ...step.effects] };
 }
 
@@ -145,11 +145,12 @@ function stopInOrder(before: RunState, nowMs: number): RunOutcome {
  * Stops orphans. Those that may remain from an earlier lease are stopped by force, all at once. Those started outside
  * Holdfast stop gracefully, unless two instances of the group damage data; an address is always removed at once.
  */
-function stopStrays(before: RunState, nowMs: number): RunOutcome {
+function stopOrphans(before: RunState, nowMs: number): RunOutcome {
   // mutant: unleased/harm
-  const noPatience = !before.strayed || before.resources.some(({ secondHarms }) => secondHarms === 'data');
-  const forced = forceStopFound(before, (resource) => noPatience || resource.secondHarms === 'traffic', nowMs);
-  if (noPatience) return forced;
+  const forceAll =
+    !before.strayed || before.resources.some(({ secondHarms: splitBrainRisk }) => splitBrainRisk === 'data');
+  const forced = forceStopFound(before, (resource) => forceAll || resource.secondHarms === 'traffic', nowMs);
+  if (forceAll) return forced;
   const rest = stopFrom(forced.state, 0, nowMs);
   return { state: rest.state, effects: [...forced.effects, ...rest.effects] };
 }
@@ -171,7 +172,7 @@ function stopAllNow(before: RunState, nowMs: number): RunOutcome {
     const isDone = is.is === 'stopped' || is.is === 'stray' || (is.is === 'stopping' && is.method === 'force');
     if (isDone || (is.is === 'stuck' && !is.quiet && nowMs < is.untilMs)) return { state, effects: [] };
     const step = stop(state, resource, 'force', nowMs);
-    return UNDER_WAY.includes(is.is)
+    return IN_FLIGHT.includes(is.is)
       ? { ...step, effects: [{ kind: 'abort', key: resource.key }, ...step.effects] }
       : step;
   });

@@ -22,23 +22,23 @@ export function unsureOf(probe: Probe): string | undefined {
 /** Leaves an orphan alone. Emits an event if another node may have the group and the orphan certainly runs. */
 export function tolerate(state: RunState, resource: RunResource, why: StrayTolerance, unsure?: string): RunOutcome {
   const known = resource.state.is === 'stray' && resource.isReported;
-  const tell = why === 'unmanaged' && !known && unsure === undefined;
+  const mustReport = why === 'unmanaged' && !known && unsure === undefined;
   const reason =
     unsure === undefined ? TOLERATED[why] : `may be running here, and will be probed again soon: ${unsure}`;
   return {
-    state: set(state, resource.key, { state: { is: 'stray', unsure }, reason, isReported: known || tell }),
-    effects: tell ? [resourceEvent('resource.ignored', 'warning', resource.id, TOLERATED[why])] : [],
+    state: set(state, resource.key, { state: { is: 'stray', unsure }, reason, isReported: known || mustReport }),
+    effects: mustReport ? [resourceEvent('resource.ignored', 'warning', resource.id, TOLERATED[why])] : [],
   };
 }
 
 /** Emits one event until a probe finds the resource stopped; an error if two instances can damage data. */
-function stopStray(
+function stopOrphan(
   before: RunState,
   resource: RunResource,
   unsure: string | undefined,
   startedBy?: string,
 ): RunOutcome {
-  const harm = before.resources.some(({ secondHarms }) => secondHarms === 'data');
+  const risksData = before.resources.some(({ secondHarms: splitBrainRisk }) => splitBrainRisk === 'data');
   const text = (everywhere: boolean) =>
     unsure === undefined
       ? `${orphanText(everywhere)}, started by something other than Holdfast${startedBy === undefined ? '' : ` (most likely ${startedBy})`}: it is being stopped`
@@ -49,7 +49,7 @@ function stopStray(
     state: { ...state, strayed: true, downSent: false },
     effects: resource.isReported
       ? []
-      : [resourceEvent('resource.stopped-without-lease', harm ? 'error' : 'warning', resource.id, detail)],
+      : [resourceEvent('resource.stopped-without-lease', risksData ? 'error' : 'warning', resource.id, detail)],
   };
 }
 
@@ -66,10 +66,10 @@ export function onIdleProbed(state: RunState, resource: RunResource, probe: Prob
   // mutant: unleased/wanted
   if (state.want === 'up' || state.leased || (is !== 'stopped' && is !== 'stray')) return { state, effects: [] };
   if (probe.state === 'stopped') {
-    const well = { state: { is: 'stopped' }, failedProbes: 0, isReported: false, reason: undefined } as const;
+    const stopped = { state: { is: 'stopped' }, failedProbes: 0, isReported: false, reason: undefined } as const;
     const over = is === 'stray' && resource.isReported;
     return {
-      state: set(state, resource.key, well),
+      state: set(state, resource.key, stopped),
       effects: over ? [resourceEvent('resource.recovered', 'info', resource.id, 'does not run here any more')] : [],
     };
   }
@@ -79,8 +79,8 @@ export function onIdleProbed(state: RunState, resource: RunResource, probe: Prob
     return { state: set(state, resource.key, { failedProbes: 1 }), effects: [] };
   if (state.tolerance !== undefined) return tolerate(state, resource, state.tolerance, unsure);
   return probe.state === 'failed'
-    ? stopStray(state, resource, probe.reason)
-    : stopStray(state, resource, undefined, probe.startedBy);
+    ? stopOrphan(state, resource, probe.reason)
+    : stopOrphan(state, resource, undefined, probe.startedBy);
 }
 
 export function onTolerance(before: RunState, why: StrayTolerance | undefined): RunOutcome {
@@ -90,6 +90,6 @@ export function onTolerance(before: RunState, why: StrayTolerance | undefined): 
     const { unsure } = resource.state;
     if (why !== undefined) return tolerate(state, resource, why, unsure);
     // an event reported the orphan as left alone, so another must report its stop
-    return stopStray(state, { ...resource, isReported: false }, unsure);
+    return stopOrphan(state, { ...resource, isReported: false }, unsure);
   });
 }

@@ -40,8 +40,8 @@ describe('a non-critical resource', () => {
       track.now += pauses.at(-1) ?? 0;
       track.tick();
       for (const id of ['ip', 'log']) track.probed(id, well);
-      const told = track.started('web', soft);
-      if (n > 0) deepEqual(told, ['stop web']);
+      const effects = track.started('web', soft);
+      if (n > 0) deepEqual(effects, ['stop web']);
     }
     deepEqual(pauses.slice(0, 4), [2_000, 4_000, 8_000, 16_000]);
     deepEqual(pauses.slice(-3), [UNCRITICAL_BACKOFF_LAST_MS, UNCRITICAL_BACKOFF_LAST_MS, UNCRITICAL_BACKOFF_LAST_MS]);

@@ -11,7 +11,7 @@ import {
   whyUnmanaged,
 } from './state.ts';
 
-const LEFT: Readonly<Record<'ignored' | 'held' | 'paused', string>> = {
+const NO_ACTION: Readonly<Record<'ignored' | 'held' | 'paused', string>> = {
   ignored: 'the failure is ignored',
   held: 'the group is on hold, so no action is taken',
   paused: 'the group is paused, so no action is taken',
@@ -39,14 +39,17 @@ export function leaveAlone(
   if (resource.isReported) return { state: next, effects: [] };
   const effects =
     why === 'ignored'
-      ? [...tellFailure(resource, failure), resourceEvent('resource.ignored', 'warning', resource.id, LEFT.ignored)]
-      : [resourceEvent('resource.failed', 'error', resource.id, `${LEFT[why]}: ${fullReason(failure)}`)];
+      ? [
+          ...tellFailure(resource, failure),
+          resourceEvent('resource.ignored', 'warning', resource.id, NO_ACTION.ignored),
+        ]
+      : [resourceEvent('resource.failed', 'error', resource.id, `${NO_ACTION[why]}: ${fullReason(failure)}`)];
   return { state: next, effects };
 }
 
 /** Failed resources are not stopped, nor stopped ones started. All are probed, as an operator may start them. */
 export function asUnmanaged(state: RunState, why: 'held' | 'paused', nowMs: number): RunState {
-  const off = (resource: RunResource): RunResource => {
+  const unmanage = (resource: RunResource): RunResource => {
     const { is } = resource.state;
     const checkAtMs = nextProbeMs(resource, why, nowMs);
     // the failure was reported when it happened
@@ -54,7 +57,7 @@ export function asUnmanaged(state: RunState, why: 'held' | 'paused', nowMs: numb
     const down = is === 'stopped' || is === 'waiting';
     return down ? { ...resource, state: { is: 'unhealthy', why: 'unstarted', checkAtMs } } : resource;
   };
-  const resources = state.resources.map(off);
+  const resources = state.resources.map(unmanage);
   return resources.every((resource, index) => resource === state.resources[index]) ? state : { ...state, resources };
 }
 
@@ -67,11 +70,11 @@ export function onPause(state: RunState, paused: boolean, nowMs: number): RunOut
 
 function asManaged(state: RunState, nowMs: number): RunState {
   if (whyUnmanaged(state) !== undefined) return state;
-  const on = ({ state: is }: RunResource): ResourceState => {
+  const manage = ({ state: is }: RunResource): ResourceState => {
     if (is.is === 'unhealthy' && is.why === 'unstarted') return { is: 'unknown' };
     return is.is === 'running' || is.is === 'unhealthy' ? { ...is, checkAtMs: nowMs } : is;
   };
-  return { ...state, resources: state.resources.map((resource) => ({ ...resource, state: on(resource) })) };
+  return { ...state, resources: state.resources.map((resource) => ({ ...resource, state: manage(resource) })) };
 }
 
 /**
@@ -84,13 +87,13 @@ export function onCleanup(before: RunState, askedMs: number, nowMs: number): Run
   const resources = before.resources.map((resource) => ({
     ...resource,
     ...NOTHING_COUNTED,
-    state: forgiven(resource.state, nowMs),
+    state: afterCleanup(resource.state, nowMs),
   }));
   const state = { ...before, held: undefined, resources };
   return { state: before.held === undefined ? state : asManaged(state, nowMs), effects: [] };
 }
 
-function forgiven(is: ResourceState, nowMs: number): ResourceState {
+function afterCleanup(is: ResourceState, nowMs: number): ResourceState {
   switch (is.is) {
     case 'unhealthy':
       return is.why === 'below-fall' ? { is: 'running', checkAtMs: nowMs } : { is: 'unknown' };

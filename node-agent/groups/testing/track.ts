@@ -42,10 +42,18 @@ export type Described = { id: string; repairable?: boolean } & Pick<
 function described(one: string | Declared | Described): Declared {
   if (typeof one === 'string') return declared(one);
   if ('policy' in one) return one;
-  const { id, repairable = false, secondHarms, dependence, patienceMs, keepsAddresses, ...policy } = one;
+  const {
+    id,
+    repairable = false,
+    secondHarms: splitBrainRisk,
+    dependence,
+    patienceMs,
+    keepsAddresses,
+    ...policy
+  } = one;
   const more = {
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
-    ...(secondHarms === undefined ? {} : { secondHarms }),
+    ...(splitBrainRisk === undefined ? {} : { secondHarms: splitBrainRisk }),
     ...(dependence === undefined ? {} : { dependence }),
     ...(patienceMs === undefined ? {} : { patienceMs }),
   };
@@ -75,7 +83,7 @@ export class Track {
     for (const effect of outcome.effects) if (effect.kind === 'invariant-broken') throw new Error(effect.invariant);
     this.state = outcome.state;
     for (const effect of outcome.effects) if (effect.kind === 'down') this.failure = effect.failure;
-    this.effects = outcome.effects.map(words);
+    this.effects = outcome.effects.map(effectText);
     return this.effects;
   }
 
@@ -173,7 +181,7 @@ export class Track {
   }
 }
 
-function words(effect: RunEffect): string {
+function effectText(effect: RunEffect): string {
   switch (effect.kind) {
     case 'event':
       return `${effect.event.kind} ${effect.event.resource}`;
