@@ -1,4 +1,4 @@
-/** O6: what `holdfast leave` reports to the coordinator, against its decisions. */
+/** O6: the report of `holdfast leave`, tested against the coordinator's decisions. */
 
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';

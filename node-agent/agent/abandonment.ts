@@ -1,6 +1,6 @@
 /**
- * O6: before a node leaves its cluster with paused groups running, it reports that their leases rest without an end. The coordinator stores that as any rest,
- * so it grants these groups to nobody until an operator confirms that they are gone. Pure.
+ * O6: a node that leaves with paused groups running reports an unlimited pause extension for their leases. The
+ * coordinator stores it, and grants these groups to no node until an operator confirms that they are gone. Pure.
  */
 import { ABANDONED_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
@@ -9,7 +9,7 @@ import type { GuardState } from '../guard/index.ts';
 
 type Sender = Pick<Report, 'id' | 'node' | 'history' | 'agentVersion' | 'leaseMs' | 'abilities' | 'coordinator'>;
 
-/** To be sent when the agent has ended: a later report of it would shorten the rest. @returns undefined if the guard has no lease to abandon. */
+/** Send it after the agent has exited, or a later report would shorten the extension. Undefined: no armed lease. */
 export function abandonmentReport(
   sender: Sender,
   { incarnation, groups }: GuardState,
@@ -34,7 +34,7 @@ export function abandonmentReport(
   };
 }
 
-/** @returns why the reply does not prove that the rests are stored; undefined: it does. */
+/** @returns why the reply does not prove that the pause extensions are stored; undefined if it does. */
 export function abandonmentProblem(report: Report, reply: Reply): string | undefined {
   if (reply.id !== report.id) return 'it answered another request';
   if (reply.problem !== undefined) return reply.problem.detail;

@@ -1,11 +1,11 @@
-/** What DRBD's fence-peer handler is told while the coordinator is away. */
+/** The verdicts for DRBD's fence-peer handler during a coordinator outage. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../system/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
 import { DrbdQuestions } from './drbd-questions.ts';
 
-/** Bob's machine is called hbob, and so on. @returns whether the coordinator had to answer before writes went on. */
+/** Bob's host name is hbob, and so on. @returns true if writes had to wait for the coordinator's reply. */
 async function asksCoordinator(abstaining, lost, unanswered = 2) {
   const peers = ['bob', 'carol'].map((node) => ({
     host: `h${node}`,
@@ -36,14 +36,14 @@ async function asksCoordinator(abstaining, lost, unanswered = 2) {
   return asked;
 }
 
-test('writes go on without peers that abstain; any other has to be known to the coordinator first', async () => {
+test('writes continue without abstaining peers; any other lost peer must first be reported to the coordinator', async () => {
   equal(await asksCoordinator(['bob'], ['bob']), false);
   equal(await asksCoordinator(['bob'], ['bob', 'carol']), true);
   equal(await asksCoordinator(undefined, ['bob']), true);
   equal(await asksCoordinator(['bob'], ['bob'], 0), true, 'it answers again, and bob is about to be needed');
 });
 
-/** A frozen Primary whose probes take so long. The coordinator answers at once, or never. */
+/** A frozen Primary whose probes take `probeMs`. The coordinator replies at once, or never. */
 function slowPrimary(probeMs, { isAnswered, thawMs = 1 }) {
   const clock = new FakeClock();
   const writes = { isFrozen: true };

@@ -9,9 +9,9 @@ export interface DrbdQuestionsOptions {
   readonly groups: Groups;
   readonly log: Log;
   readonly clock: Clock;
-  /** The keeper's state as it is when it is asked for. */
+  /** Returns the keeper's current state. */
   readonly keep: () => KeepState;
-  /** Reports at once, with all copies: its answer says that they are stored. */
+  /** Reports all replicas at once. The reply confirms that their states are stored. */
   readonly reportCopies: () => void;
   /** The node that DRBD's configuration knows by this name. */
   readonly nodeOf: (host: string) => string | undefined;
@@ -41,7 +41,7 @@ export class DrbdQuestions {
     });
   }
 
-  /** The question of the fence-peer handler. */
+  /** Answers the fence-peer handler. */
   async fencePeer(resource: string): Promise<FenceVerdict> {
     const { clock } = this.#options;
     const { promise: timedOut, resolve } = Promise.withResolvers<FenceVerdict>();
@@ -54,14 +54,14 @@ export class DrbdQuestions {
     }
   }
 
-  /** Looks at a DRBD resource now, so that what it finds is told without delay. @returns whether it could be seen. */
+  /** Probes a DRBD resource now, so that a change is reported without delay. @returns false if the probe failed. */
   async look(resource: string): Promise<boolean> {
     const { groups } = this.#options;
     const name = groups.groupOfDrbd(resource);
     return name !== undefined && (await groups.get(name)?.lookAtCopies()) === true;
   }
 
-  /** @param number of the request that this answers. */
+  /** @param number the number of the request that the reply belongs to. */
   answered(reply: Reply, number: number | undefined): void {
     this.#fences.answered(reply, number);
   }
@@ -85,12 +85,13 @@ export class DrbdQuestions {
       return keep().observed[name]?.claim === 'after'
         ? { verdict: 'owned' }
         : { verdict: 'none', why: `this node has no lease of ${name}` };
-    const seen = await this.look(resource);
-    const copy = groups.copies().find((one) => one.group === name && one.name === resource);
-    if (!seen || copy === undefined) return this.#pendingByLastReport(resource, `the probe of ${resource} has failed`);
+    const isProbed = await this.look(resource);
+    const replica = groups.copies().find((one) => one.group === name && one.name === resource);
+    if (!isProbed || replica === undefined)
+      return this.#pendingByLastReport(resource, `the probe of ${resource} has failed`);
     const frozen = groups.frozen().some((one) => one.name === resource);
     // the lease may have expired during the probe
-    if (holds(keep(), name) && this.#isDoneWithout(name, copy)) return { verdict: 'outdated' };
+    if (holds(keep(), name) && this.#lostPeersAbstain(name, replica)) return { verdict: 'outdated' };
     const answer = this.#fences.wait(name, keep().lastRequest);
     reportCopies();
     const isStored = await answer;
@@ -100,10 +101,10 @@ export class DrbdQuestions {
   }
 
   /**
-   * A3: do all lost peers abstain? Their copies count as behind until this node has told the coordinator what has become of them, so writes go on while it is
-   * away. Once it answers, they are about to be taken back (A4).
+   * A3: true if all lost peers abstain. Their replicas count as outdated until this node reports otherwise, so writes
+   * continue during an outage. Once the coordinator replies, their abstentions are about to end (A4).
    */
-  #isDoneWithout(group: string, { peers }: Copy): boolean {
+  #lostPeersAbstain(group: string, { peers }: Copy): boolean {
     const { keep, nodeOf } = this.#options;
     if (!isUnanswered(keep())) return false;
     const { abstaining = [] } = keep().leases[group]?.voters ?? {};
@@ -112,7 +113,7 @@ export class DrbdQuestions {
   }
 }
 
-/** Has this node a lease of the group by which it runs? */
+/** True if this node holds a lease under which the group may run. */
 export function holds({ leases }: KeepState, group: string): boolean {
   const phase = leases[group]?.phase;
   return phase === 'active' || phase === 'draining';

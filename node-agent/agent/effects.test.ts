@@ -5,8 +5,8 @@ import { heldLease, Keeper } from '../leases/testing/keeper.ts';
 import { bootMs, silent, systemClock } from '../system/index.ts';
 import { Effects, type EffectsOptions } from './effects.ts';
 
-/** Around a keeper that holds `db` so, with a fuse that notes what it is to forget, and answers so. */
-function around(lease: Parameters<typeof heldLease>[0], answers: boolean[] = [true], needsReset = false) {
+/** Effects with this lease of `db`, and a guard that records each `forget` and returns `answers` in order. */
+function setUp(lease: Parameters<typeof heldLease>[0], answers: boolean[] = [true], needsReset = false) {
   const asked: string[] = [];
   const events: KeepEvent['type'][] = [];
   const noted: string[] = [];
@@ -25,35 +25,35 @@ function around(lease: Parameters<typeof heldLease>[0], answers: boolean[] = [tr
     clock: systemClock,
     keep: () => state,
     decide: (event: KeepEvent) => events.push(event.type),
-  } as unknown as EffectsOptions; // what is tested here reaches none of the others, which are whole machines
+  } as unknown as EffectsOptions; // these tests use none of the other dependencies
   return { effects: new Effects(options), asked, events, noted };
 }
 
-test('what cannot be stopped is left to the fuse, and noted for the agent that follows', () => {
+test('a stuck group is left to the guard, and noted for the next agent', () => {
   for (const phase of ['active', 'stuck', 'lost'] as const) {
-    const { effects, asked, events, noted } = around({ epoch: 3, deadlineMs: bootMs() + 1_000, phase });
+    const { effects, asked, events, noted } = setUp({ epoch: 3, deadlineMs: bootMs() + 1_000, phase });
     effects.onStuck('db');
     deepEqual([asked, events, noted], [[], ['stuck', 'news'], ['db 3']]);
   }
 });
 
-describe('a lease of which only stop commands go on', () => {
-  test('is forgotten by the guard as soon as that finds nothing held', async () => {
+describe('a lease of which only stop commands remain', () => {
+  test('is disarmed as soon as the guard finds no holding', async () => {
     for (const phase of ['stuck', 'lost'] as const) {
-      const { effects, asked } = around({ epoch: 3, deadlineMs: bootMs() + 1_000, phase }, [false, false, true]);
+      const { effects, asked } = setUp({ epoch: 3, deadlineMs: bootMs() + 1_000, phase }, [false, false, true]);
       await Promise.all([effects.onOnlyStops('db'), effects.onOnlyStops('db')]);
       deepEqual(asked, ['db 3', 'db 3', 'db 3']);
     }
   });
 
-  test('is not forgotten where the machine has to be reset unless they are done in time', async () => {
-    const { effects, asked } = around({ epoch: 3, deadlineMs: bootMs() + 1_000, phase: 'lost' }, [true], true);
+  test('stays armed if the machine must be reset unless they finish in time', async () => {
+    const { effects, asked } = setUp({ epoch: 3, deadlineMs: bootMs() + 1_000, phase: 'lost' }, [true], true);
     await effects.onOnlyStops('db');
     deepEqual(asked, []);
   });
 
   test('is not touched while it is held', async () => {
-    const { effects, asked } = around({ epoch: 3, deadlineMs: bootMs() + 1_000, phase: 'draining' });
+    const { effects, asked } = setUp({ epoch: 3, deadlineMs: bootMs() + 1_000, phase: 'draining' });
     await effects.onOnlyStops('db');
     deepEqual(asked, []);
   });

@@ -1,7 +1,7 @@
 /**
- * Carries out what the lease keeper decides, in the one order that is safe: an epoch is on disk, then the guard is armed, then the first
- * resource starts; everything is down, the guard has forgotten it, then it is given back; a promise is on disk and in the guard, then it is
- * answered. What stops a group is never queued behind anything.
+ * Executes the lease keeper's effects in the only safe order. A stop is never queued behind another effect.
+ * Start: store the epoch, arm the guard, start resources. Release: stop resources, disarm the guard, release the lease.
+ * Promise: store it on disk and in the guard, then reply.
  */
 import type { Release } from '../../schemas/wire/report.ts';
 import type { Groups } from '../groups/index.ts';
@@ -12,7 +12,7 @@ import { type Clock, type Log, textOf } from '../system/index.ts';
 
 type Effect<Kind extends KeepEffect['kind']> = Extract<KeepEffect, { kind: Kind }>;
 
-const FORGET_AGAIN_MS = 30;
+const FORGET_RETRY_MS = 30;
 
 export interface EffectsOptions {
   readonly groups: Groups;
@@ -23,27 +23,27 @@ export interface EffectsOptions {
   readonly telling: Telling;
   readonly log: Log;
   readonly clock: Pick<Clock, 'sleep' | 'bootMs'>;
-  /** The keeper's state as it is when it is asked for. */
+  /** Returns the keeper's current state. */
   readonly keep: () => KeepState;
   readonly decide: (event: KeepEvent) => void;
-  /** A group is down, and its lease given back or left to run out. */
+  /** Called when a group is down and its lease is released or left to expire. */
   readonly onSettled: () => void;
 }
 
 export class Effects {
-  readonly #parts: EffectsOptions;
-  /** Why each neighbour was last promised nothing: said once, though it asks several times a second. */
-  readonly #unpromised = new Map<string, string>();
+  readonly #deps: EffectsOptions;
+  /** By peer, why the last promise failed. Logged once, although the peer asks several times a second. */
+  readonly #promiseErrors = new Map<string, string>();
   #answered: Promise<void> = Promise.resolve();
   /** Groups whose lease the guard is being asked to forget. */
   readonly #forgetting = new Set<string>();
 
   constructor(parts: EffectsOptions) {
-    this.#parts = parts;
+    this.#deps = parts;
   }
 
   carryOut(effects: readonly KeepEffect[]): void {
-    const { groups, guardedLeases, seen, telling, clock } = this.#parts;
+    const { groups, guardedLeases, seen, telling, clock } = this.#deps;
     const promised: Promise<void>[] = [];
     for (const effect of effects) {
       switch (effect.kind) {
@@ -69,7 +69,7 @@ export class Effects {
           this.#pet(effect);
           break;
         case 'rest':
-          this.#rest(effect);
+          this.#extendForPause(effect);
           break;
         case 'stop':
           groups.stop(effect.group, effect.how); // mutant: stop-at-deadline/carried-out
@@ -104,46 +104,46 @@ export class Effects {
     }
   }
 
-  /** P1: nothing is answered before it is certain to outlast this process and this host. */
-  #answer({ kind: _, to, id, ...verdict }: Effect<'answer'>, noted: readonly Promise<void>[]): void {
+  /** P1: replies only when the promise is certain to survive a restart of this process or this host. */
+  #answer({ kind: _, to, id, ...verdict }: Effect<'answer'>, stored: readonly Promise<void>[]): void {
     // mutant: guard-keeps-promise, highest-durable/answer
-    this.#answered = Promise.all([this.#parts.seen.onDisk(this.#parts.keep), ...noted]).then(
+    this.#answered = Promise.all([this.#deps.seen.onDisk(this.#deps.keep), ...stored]).then(
       () => {
-        this.#parts.lan.answer(to, id, verdict);
-        this.#unpromised.delete(to);
+        this.#deps.lan.answer(to, id, verdict);
+        this.#promiseErrors.delete(to);
       },
       (error: unknown) => {
-        this.#parts.lan.answer(to, id, undefined); // mutant: promise-refused
+        this.#deps.lan.answer(to, id, undefined); // mutant: promise-refused
         const reason = textOf(error);
-        if (this.#unpromised.get(to) === reason) return;
-        this.#unpromised.set(to, reason);
-        this.#parts.log.warn(`nothing was promised to ${to}: ${reason}`);
+        if (this.#promiseErrors.get(to) === reason) return;
+        this.#promiseErrors.set(to, reason);
+        this.#deps.log.warn(`could not promise to ${to}: ${reason}`);
       },
     );
   }
 
-  /** Settles when the last answer to another node has left, or will not. */
+  /** Settles when the last reply to a peer has been sent or has failed. */
   answered(): Promise<void> {
     return this.#answered;
   }
 
-  /** The first time before the group starts; again when the guard is to know of other voters. */
+  /** Called before the group starts, and again whenever the voters change. */
   #arm(effect: Effect<'arm'>): void {
     const { group, epoch, voters } = effect;
-    const again = this.#parts.keep().leases[group]?.armed === true;
-    const stillHeld = () => (again ? this.#parts.keep().leases[group]?.epoch === epoch : this.#runs(group, epoch));
+    const isRearm = this.#deps.keep().leases[group]?.armed === true;
+    const stillHeld = () => (isRearm ? this.#deps.keep().leases[group]?.epoch === epoch : this.#isActive(group, epoch));
     // mutant: arm-first/on-disk
-    this.#parts.guardedLeases.arm(effect, again ? Promise.resolve() : this.#parts.seen.saved, stillHeld);
+    this.#deps.guardedLeases.arm(effect, isRearm ? Promise.resolve() : this.#deps.seen.saved, stillHeld);
     // mutant: confirm/kept
-    this.#parts.guardedLeases.armed(group).then(
+    this.#deps.guardedLeases.armed(group).then(
       () => {
         const { version, abstaining = [] } = voters;
-        this.#parts.decide({ type: 'armed', group, epoch, version, abstaining });
+        this.#deps.decide({ type: 'armed', group, epoch, version, abstaining });
       },
       (error: unknown) => {
-        // the first time the start judges it
-        if (!again || !stillHeld() || !(error instanceof GuardError)) return;
-        this.#parts.decide({
+        // `#start` handles a failure of the first arming
+        if (!isRearm || !stillHeld() || !(error instanceof GuardError)) return;
+        this.#deps.decide({
           type: 'unprotected',
           group,
           why: `its voters could not be written to the guard: ${textOf(error)}`,
@@ -152,124 +152,130 @@ export class Effects {
     );
   }
 
-  /** Is this lease one to run the group by? */
-  #runs(group: string, epoch: number): boolean {
-    const lease = this.#parts.keep().leases[group];
+  /** True if the lease of this epoch is active. */
+  #isActive(group: string, epoch: number): boolean {
+    const lease = this.#deps.keep().leases[group];
     return lease?.epoch === epoch && lease.phase === 'active';
   }
 
   /** P2, O4: the epoch is on disk and the guard armed before the first start. */
   #start(group: string, epoch: number): void {
     // mutant: arm-first/start
-    this.#parts.guardedLeases.armed(group).then(
+    this.#deps.guardedLeases.armed(group).then(
       () => {
-        if (this.#runs(group, epoch))
-          this.#parts.groups.get(group)?.up(epoch, this.#parts.keep().leases[group]?.paused ?? false);
+        if (this.#isActive(group, epoch))
+          this.#deps.groups.get(group)?.up(epoch, this.#deps.keep().leases[group]?.paused ?? false);
       },
       (error: unknown) => {
-        if (!this.#runs(group, epoch)) return;
-        const runner = this.#parts.groups.get(group);
+        if (!this.#isActive(group, epoch)) return;
+        const runner = this.#deps.groups.get(group);
         const reason = `not started: ${textOf(error)}`;
-        // a lost guard is no fault of the group; what cannot be written here cannot be run here until somebody looks
-        if (error instanceof GuardError) this.#parts.decide({ type: 'unprotected', group, why: reason });
+        // a lost guard is not the group's fault; a write failure blocks the group here until an operator repairs it
+        if (error instanceof GuardError) this.#deps.decide({ type: 'unprotected', group, why: reason });
         else runner?.giveUp({ resource: 'state', severity: 'hard', reason });
       },
     );
   }
 
   #pet(effect: Effect<'pet'>): void {
-    const stillHeld = () => this.#parts.keep().leases[effect.group]?.epoch === effect.epoch;
-    this.#parts.guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
+    const stillHeld = () => this.#deps.keep().leases[effect.group]?.epoch === effect.epoch;
+    this.#deps.guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
       if (!stillHeld()) return;
-      this.#parts.log.warn(`${effect.group}: the guard did not take the renewal: ${textOf(error)}`, {
+      this.#deps.log.warn(`${effect.group}: the guard did not accept the renewal: ${textOf(error)}`, {
         group: effect.group,
       });
       // mutant: unprotected/pet
-      this.#parts.decide({ type: 'unprotected', group: effect.group, why: 'its fuse could not be petted' });
+      this.#deps.decide({
+        type: 'unprotected',
+        group: effect.group,
+        why: 'its lease could not be renewed in the guard',
+      });
     });
   }
 
-  /** O6: the coordinator and this agent rely on it when the guard has it. What it refuses is asked for again with the next renewal. */
-  #rest(effect: Effect<'rest'>): void {
+  /** O6: a pause extension counts once the guard has it. After a refusal the next renewal requests it again. */
+  #extendForPause(effect: Effect<'rest'>): void {
     const { group, epoch, deadlineMs: untilMs } = effect;
-    const stillHeld = () => this.#parts.keep().leases[group]?.epoch === epoch;
-    this.#parts.guardedLeases.rest(effect, stillHeld).then(
+    const stillHeld = () => this.#deps.keep().leases[group]?.epoch === epoch;
+    this.#deps.guardedLeases.rest(effect, stillHeld).then(
       (done) => {
-        if (done) this.#parts.decide({ type: 'rested', group, epoch, untilMs });
+        if (done) this.#deps.decide({ type: 'rested', group, epoch, untilMs });
       },
       (error: unknown) => {
         if (stillHeld())
-          this.#parts.log.warn(`${group}: its guard was not told of the pause: ${textOf(error)}`, { group });
+          this.#deps.log.warn(`${group}: the pause could not be updated in the guard: ${textOf(error)}`, { group });
       },
     );
   }
 
   /**
-   * The resources say that they are down. O5: the lease is given back only when the guard, which knows what was made exclusive under
-   * it, finds nothing of it left; without that certainty it is left to run out.
+   * Called when all resources are down. O5: the lease is released only if the guard finds none of its holdings left.
+   * Without that proof it is left to expire.
    */
   async onDown(name: string, failure: Release['failure']): Promise<void> {
-    const epoch = this.#parts.keep().leases[name]?.epoch;
+    const epoch = this.#deps.keep().leases[name]?.epoch;
     if (epoch !== undefined) {
-      // once the guard is armed the group would be started in the middle of this
-      this.#parts.decide({ type: 'closing', group: name }); // mutant: release-closing/shell
-      const closing = await this.#parts.guardedLeases.close(name, epoch); // mutant: disarm-first
+      // otherwise a pending arming would start the group during the release
+      this.#deps.decide({ type: 'closing', group: name }); // mutant: release-closing/shell
+      const closing = await this.#deps.guardedLeases.close(name, epoch); // mutant: disarm-first
       // mutant: release-stopped
       if (closing.is === 'held') {
-        this.#parts.groups.stuck(name, closing.what);
+        this.#deps.groups.stuck(name, closing.what);
         this.onStuck(name);
         return;
       }
       if (closing.is === 'unsure') {
-        this.#parts.log.warn(`${name}: not given back, because the guard does not answer: ${closing.why}`, {
+        this.#deps.log.warn(`${name}: not released, because the guard does not answer: ${closing.why}`, {
           group: name,
         });
-        this.#parts.onSettled();
+        this.#deps.onSettled();
         return; // mutant: disarm-first/unsure
       }
     }
-    if (this.#parts.keep().leases[name]?.epoch === epoch && epoch !== undefined)
-      this.#parts.decide({
+    if (this.#deps.keep().leases[name]?.epoch === epoch && epoch !== undefined)
+      this.#deps.decide({
         type: 'stopped',
         group: name,
-        stops: this.#parts.groups.get(name)?.stops(epoch) ?? [],
+        stops: this.#deps.groups.get(name)?.stops(epoch) ?? [],
         ...(failure === undefined ? {} : { failure }),
       });
-    this.#parts.groups.settled(name);
-    this.#parts.onSettled();
+    this.#deps.groups.settled(name);
+    this.#deps.onSettled();
   }
 
-  /** Under a lease the guard will end it. Without one, the node refuses the group and says why. */
+  /** With a lease, the guard will fence the group. Without one, the node refuses the group and reports why. */
   onStuck(name: string): void {
-    const epoch = this.#parts.keep().leases[name]?.epoch;
-    if (epoch !== undefined) this.#parts.stuck.note(name, epoch);
-    this.#parts.decide({ type: 'stuck', group: name });
-    this.#parts.decide({ type: 'news' });
+    const epoch = this.#deps.keep().leases[name]?.epoch;
+    if (epoch !== undefined) this.#deps.stuck.note(name, epoch);
+    this.#deps.decide({ type: 'stuck', group: name });
+    this.#deps.decide({ type: 'news' });
   }
 
   /**
-   * Of a lease that is lost only stop commands go on, which may take longer than it lasts. The guard is to forget it: before it fires, or it would end
-   * this agent, which waits for them; where it has fired, or it would go on ending whatever runs in the group's cgroup, this agent's looks too. It
-   * does so when it finds nothing held, which a look that is just under way may put off. Where another node must not start it before they are done, the
-   * machine is reset instead.
+   * Disarms a lost lease of which only stop commands remain, as these may outlast it. An armed guard would fire and
+   * kill this agent, which waits for them; a fired guard would keep killing the group's cgroup, probes included.
+   * Disarming is retried, because a running probe counts as a holding. If no other node may start the group before the
+   * commands finish, the lease stays armed and the machine is reset.
    */
   async onOnlyStops(name: string): Promise<void> {
-    const epoch = this.#parts.keep().leases[name]?.epoch;
+    const epoch = this.#deps.keep().leases[name]?.epoch;
     // mutant: watchdog/until-down
-    if (epoch === undefined || this.#forgetting.has(name) || this.#parts.guardedLeases.needsReset(name)) return;
+    if (epoch === undefined || this.#forgetting.has(name) || this.#deps.guardedLeases.needsReset(name)) return;
     this.#forgetting.add(name);
     try {
-      while (this.#isLost(name, epoch) && !(await this.#parts.guardedLeases.forget(name, epoch)))
-        await this.#parts.clock.sleep(FORGET_AGAIN_MS);
+      while (this.#isLost(name, epoch) && !(await this.#deps.guardedLeases.forget(name, epoch)))
+        await this.#deps.clock.sleep(FORGET_RETRY_MS);
     } catch (error) {
-      this.#parts.log.warn(`${name}: the guard was not told to forget it: ${textOf(error)}`, { group: name });
+      this.#deps.log.warn(`${name}: its lost lease could not be disarmed: ${textOf(error)}`, {
+        group: name,
+      });
     } finally {
       this.#forgetting.delete(name);
     }
   }
 
   #isLost(name: string, epoch: number): boolean {
-    const lease = this.#parts.keep().leases[name];
+    const lease = this.#deps.keep().leases[name];
     return lease?.epoch === epoch && (lease.phase === 'lost' || lease.phase === 'stuck');
   }
 }

@@ -1,4 +1,4 @@
-/** When a node goes over to another coordinator, and when not. */
+/** When a node switches to another coordinator. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { KnownCoordinator } from '../../schemas/wire/peer.ts';
@@ -11,7 +11,7 @@ const OLD = { url: 'http://old/', clusterKey: 'old' };
 const NEW = { url: 'http://new/', clusterKey: 'new' };
 const LATER = nextEra(7);
 
-/** A node that has heard generation 7 of the old coordinator, with a clock in the hands of the test. */
+/** A node that knows generation 7 of the old coordinator, with a manual clock. */
 function node(change: Partial<Moves> = {}) {
   let nowMs = 1_000_000;
   let next: () => void = () => undefined;
@@ -19,7 +19,7 @@ function node(change: Partial<Moves> = {}) {
   const asked: KnownCoordinator[] = [];
   const did: string[] = [];
   const lines: string[] = [];
-  const say = (line: string) => lines.push(line);
+  const logLine = (line: string) => lines.push(line);
   const moves: Moves = {
     find: async (place) => ({ identity: place as Identity, generation: LATER }),
     save: async ({ url }) => void did.push(`save ${url}`),
@@ -42,7 +42,7 @@ function node(change: Partial<Moves> = {}) {
       },
       clear: () => undefined,
     } as never,
-    log: { info: say, warn: say },
+    log: { info: logLine, warn: logLine },
   });
   const settled = () => new Promise((resolve) => setImmediate(resolve));
   return {
@@ -51,7 +51,7 @@ function node(change: Partial<Moves> = {}) {
     asked,
     did,
     lines,
-    /** @param answered by the coordinator meanwhile. */
+    /** @param answered whether the coordinator replies meanwhile. */
     async passes(ms: number, answered: boolean) {
       for (const untilMs = nowMs + ms; nowMs < untilMs; ) {
         nowMs += 2_000;
@@ -59,7 +59,7 @@ function node(change: Partial<Moves> = {}) {
         next();
       }
     },
-    async hears(knows: Partial<KnownCoordinator> = {}, from = 'bob') {
+    async receivesHint(knows: Partial<KnownCoordinator> = {}, from = 'bob') {
       following.onThere(from, { ...NEW, generation: LATER, ...knows });
       await settled();
       await settled();
@@ -68,7 +68,7 @@ function node(change: Partial<Moves> = {}) {
 }
 
 describe('a node', () => {
-  test('asks the others for a later coordinator after its start, while it has no answer, and for a while after that', async () => {
+  test('asks its peers for a newer coordinator after its start, during an outage, and for a while afterwards', async () => {
     const { following, asked, passes } = node();
     following.start();
     equal(asked.length, 1);
@@ -84,9 +84,9 @@ describe('a node', () => {
     deepEqual(asked[0], { ...OLD, generation: 7 });
   });
 
-  test('goes over, with the place on disk first, and tells who led it there', async () => {
-    const { did, lines, hears, following } = node();
-    await hears();
+  test('stores the destination before it switches, and logs which peer named it', async () => {
+    const { did, lines, receivesHint, following } = node();
+    await receivesHint();
     deepEqual(did, ['save http://new/', 'agent.coordinator-reachable', 'move http://new/']);
     match(lines.join(), /from http:\/\/old\/ to http:\/\/new\/, as bob says/);
     equal(following.url, 'http://new/');
@@ -96,51 +96,51 @@ describe('a node', () => {
     ['that is not the cluster’s', { problem: 'it has another history' }],
     ['whose data are no later, whatever the other node says', { identity: {} as Identity, generation: 8 }],
   ] as const satisfies readonly (readonly [string, Elsewhere])[])
-    test(`does not go over to one ${name}, and looks at it once a minute`, async () => {
-      let looks = 0;
+    test(`does not switch to a coordinator ${name}, and checks it once a minute`, async () => {
+      let checks = 0;
       const find = async () => {
-        looks += 1;
+        checks += 1;
         return found;
       };
-      const { did, lines, hears, passes, following } = node({ find });
+      const { did, lines, receivesHint, passes, following } = node({ find });
       following.start();
-      await hears();
-      await hears();
-      deepEqual([did, looks, lines.length], [[], 1, 1]);
+      await receivesHint();
+      await receivesHint();
+      deepEqual([did, checks, lines.length], [[], 1, 1]);
       await passes(62_000, false);
-      await hears();
-      equal(looks, 2);
+      await receivesHint();
+      equal(checks, 2);
     });
 
-  test('is not led away by an answer that was held back until its coordinator answers again', async () => {
-    const { did, hears, passes, following } = node();
+  test('ignores a peer’s reply that was delayed until its coordinator is reachable again', async () => {
+    const { did, receivesHint, passes, following } = node();
     following.start();
     await passes(20_000, true);
-    await hears();
+    await receivesHint();
     deepEqual(did, []);
   });
 
-  test('looks at nothing that is no later than what it has heard', async () => {
-    const { did, hears } = node();
-    await hears({ generation: 9 });
+  test('ignores a coordinator that is not newer than its own', async () => {
+    const { did, receivesHint } = node();
+    await receivesHint({ generation: 9 });
     deepEqual(did, []);
   });
 
-  test('stays where its policy says so, unless its own administrator wants it', async () => {
-    const { did, hears, following } = node({ mayFollow: async () => false });
-    await hears();
+  test('does not switch if its policy forbids it, except for a local administrator', async () => {
+    const { did, receivesHint, following } = node({ mayFollow: async () => false });
+    await receivesHint();
     deepEqual(did, []);
     equal(await following.goOver(NEW, 'as an administrator says'), undefined);
     equal(did.at(-1), 'move http://new/');
   });
 
-  test('stays where it is when the new place cannot be written down', async () => {
+  test('does not switch if the destination cannot be saved', async () => {
     const { did, following } = node({ save: () => Promise.reject(new Error('the disk is full')) });
     equal(await following.goOver(NEW, ''), 'the disk is full');
     deepEqual([did, following.url], [[], 'http://old/']);
   });
 
-  test('tells who asks only of a later one than that', () => {
+  test('names its coordinator only to a peer that has an older one', () => {
     const { following, keep } = node();
     equal(following.onWhere({ ...OLD, generation: 3 }), undefined);
     keep.coordinator.generation = LATER;
@@ -156,7 +156,7 @@ describe('a node that is sent to another URL of its coordinator', () => {
   });
   const HINT = { ...OLD, url: ORDER.url, generation: 7, urlOrder: 5 };
 
-  test('goes over once, reports it, and tells peers that have had no such order', async () => {
+  test('switches once, reports it, and passes the URL to peers that missed the order', async () => {
     const { following, did } = node(answers('i1'));
     equal(await following.onOrder(ORDER, 'i1'), true);
     equal(await following.onOrder(ORDER, 'i1'), false);
@@ -167,44 +167,44 @@ describe('a node that is sent to another URL of its coordinator', () => {
   });
 
   test('stays if a copy of the coordinator answers there, reports why, and tries again later', async () => {
-    let looks = 0;
-    const find: Moves['find'] = async () => ({ identity: OLD as Identity, generation: 9, instance: `copy${++looks}` });
+    let checks = 0;
+    const find: Moves['find'] = async () => ({ identity: OLD as Identity, generation: 9, instance: `copy${++checks}` });
     const { following, did, passes } = node({ find });
     following.start();
     await following.onOrder(ORDER, 'i1');
     await following.onOrder(ORDER, 'i1');
-    deepEqual([did, looks], [[], 1]);
+    deepEqual([did, checks], [[], 1]);
     deepEqual(following.standing, { done: 0, failed: { number: 5, problem: 'another coordinator answers there' } });
     await passes(30_000, true);
     await following.onOrder(ORDER, 'i1');
-    equal(looks, 2);
+    equal(checks, 2);
   });
 
-  test('believes a peer only while its coordinator is away, and only for data that is no older', async () => {
+  test('follows a peer only during an outage, and only to data that is not older', async () => {
     for (const [answered, generation, moves] of [
       [true, 8, false],
       [false, 6, false],
       [false, LATER, false],
       [false, 8, true],
     ] as const) {
-      const { following, hears, passes } = node(answers('i2', generation));
+      const { following, receivesHint, passes } = node(answers('i2', generation));
       following.start();
       await passes(answered ? 2_000 : 12_000, answered);
-      await hears(HINT);
+      await receivesHint(HINT);
       equal(following.url, moves ? ORDER.url : OLD.url);
     }
   });
 
-  test('lets no peer take TLS away', async () => {
-    const { following, hears, passes } = node(answers('i1'));
+  test('refuses a peer’s downgrade from TLS', async () => {
+    const { following, receivesHint, passes } = node(answers('i1'));
     await following.onOrder(ORDER, 'i1');
     following.start();
     await passes(12_000, false);
-    await hears({ ...HINT, url: 'http://new/', urlOrder: 6 });
+    await receivesHint({ ...HINT, url: 'http://new/', urlOrder: 6 });
     equal(following.url, ORDER.url);
   });
 
-  test('takes no administrator’s word for a second coordinator while the first one answers', async () => {
+  test('refuses an administrator’s switch to a second coordinator while the first one replies', async () => {
     match((await node(answers('copy', 9)).following.setUrl(ORDER.url, 'test')) ?? '', /another coordinator answers/);
   });
 });

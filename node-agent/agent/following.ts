@@ -1,8 +1,8 @@
 /**
- * Goes over to a coordinator that has taken the place of the one that this node knows (decision 0028). Whoever is left without an answer, or has just started, asks
- * the other nodes whether they hear a later one; an administrator says it by `holdfast coordinator adopt`.
+ * Switches to a replacement coordinator (decision 0028). A node that gets no reply, or has just started, asks its peers
+ * for a newer coordinator; an administrator names one with `holdfast coordinator adopt`.
  *
- * Goes over to another URL of the same coordinator too (decision 0030): when that orders it, an administrator says so, or a peer has had a later order.
+ * Also switches to a new URL (decision 0030) that the coordinator, an administrator or a peer with a later order names.
  */
 import type { KnownCoordinator } from '../../schemas/wire/peer.ts';
 import { MAX_COORDINATOR_URL } from '../../schemas/wire/peer.ts';
@@ -15,15 +15,15 @@ import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 
 const ASK_EVERY_MS = 2_000;
 /**
- * For so long without an answer the coordinator is away; and for so long after that, and after its start, the node goes on asking, although it has an answer: a
- * coordinator that was replaced may have come back.
+ * After this time without a reply the coordinator counts as unreachable. The node keeps asking its peers for this long
+ * after an outage and after its own start, even if it gets replies: a replaced coordinator may have come back.
  */
-const AWAY_MS = 10_000;
-/** A place that was wrong is looked at again after this time. */
-const AGAIN_MS = 60_000;
+const OUTAGE_MS = 10_000;
+/** Delay before a rejected destination is checked again. */
+const RECHECK_MS = 60_000;
 /** The same for a URL that the coordinator orders. */
-const ORDER_AGAIN_MS = 30_000;
-const BUSY = 'it goes over to another one at this moment; try again';
+const ORDER_RETRY_MS = 30_000;
+const BUSY = 'another switch of the coordinator is in progress; try again';
 
 /** Without a key: the coordinator that this node knows, at another URL. */
 type Destination = Pick<Place, 'url'> & Partial<Place>;
@@ -31,20 +31,20 @@ type Found = Exclude<Elsewhere, { readonly problem: string }>;
 
 interface Move {
   readonly to: Destination;
-  /** In words. */
+  /** The reason, for the log. */
   readonly why: string;
-  /** The order that it carries out. */
+  /** The number of the URL order that this move executes. */
   readonly urlOrder?: number;
-  /** @returns why what answers there is not the right one. */
+  /** @returns why the coordinator at the destination is not the right one. */
   readonly objection: (found: Found) => string | undefined;
 }
 
-/** What of the machine is needed to go over. */
+/** The machine's operations that a switch needs. */
 export interface Moves {
   find(place: Destination): Promise<Elsewhere>;
-  /** On disk when it settles. */
+  /** Resolves when the destination is on disk. */
   save(place: Destination & Pick<Identity, 'urlOrder'>): Promise<void>;
-  /** Does the policy of this node let others lead it to another coordinator or URL? */
+  /** True if this node's policy lets a peer or the coordinator redirect it. */
   mayFollow(): Promise<boolean>;
 }
 
@@ -68,28 +68,28 @@ export class Following {
   #timer: Timer | undefined;
   #closed = false;
   #isMoving = false;
-  /** By place, when it was found to be wrong. */
-  readonly #wrong = new Map<string, number>();
+  /** By destination, when it was rejected. */
+  readonly #rejectedAtMs = new Map<string, number>();
 
   constructor(options: FollowingOptions) {
     this.#options = options;
     const { url, clusterKey } = options.identity;
     this.#place = { url, clusterKey };
     this.#urlOrder = options.identity.urlOrder ?? 0;
-    this.#askUntilMs = options.clock.bootMs() + AWAY_MS;
+    this.#askUntilMs = options.clock.bootMs() + OUTAGE_MS;
   }
 
-  /** The coordinator that this node speaks to. */
+  /** The URL of the current coordinator. */
   get url(): string {
     return this.#place.url;
   }
 
-  /** The cluster has another key, which peers are to be told. */
+  /** Records the cluster's new key, which is passed on to peers. */
   trusts(clusterKey: string): void {
     this.#place = { ...this.#place, clusterKey };
   }
 
-  /** For each report. */
+  /** The result of URL orders, for each report. */
   get standing(): UrlStanding {
     const done = this.#urlOrder;
     const failed = this.#failed;
@@ -101,8 +101,8 @@ export class Following {
     if (this.#closed) return;
     const { clock, lan } = this.#options;
     const nowMs = clock.bootMs();
-    if (this.#isAway()) this.#askUntilMs = nowMs + AWAY_MS;
-    if (nowMs < this.#askUntilMs) lan.where(this.#knows());
+    if (this.#isOutage()) this.#askUntilMs = nowMs + OUTAGE_MS;
+    if (nowMs < this.#askUntilMs) lan.where(this.#current());
     this.#timer = clock.setTimeout(() => this.start(), ASK_EVERY_MS);
     this.#timer.unref();
   }
@@ -114,43 +114,43 @@ export class Following {
 
   /** A peer asks for a later coordinator, or a later URL, than this one. */
   onWhere(theirs: KnownCoordinator): KnownCoordinator | undefined {
-    const known = this.#knows();
+    const known = this.#current();
     const later = eraOf(known.generation) - eraOf(theirs.generation) || this.#urlOrder - (theirs.urlOrder ?? 0);
     return later > 0 && known.url.length <= MAX_COORDINATOR_URL ? known : undefined;
   }
 
   onThere(from: string, knows: KnownCoordinator): void {
     const { clock, log } = this.#options;
-    // an answer may be held back until the coordinator answers again
+    // a peer's reply may be delayed until the coordinator is reachable again
     if (clock.bootMs() >= this.#askUntilMs) return;
-    const move = this.#isMoving ? undefined : this.#hinted(knows, `as ${from} says`);
+    const move = this.#isMoving ? undefined : this.#moveFromHint(knows, `as ${from} says`);
     if (move === undefined) return;
     const name = `${knows.url} ${knows.clusterKey}`;
-    if (clock.bootMs() - (this.#wrong.get(name) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return;
+    if (clock.bootMs() - (this.#rejectedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < RECHECK_MS) return;
     void this.#follow(move).then((problem) => {
       if (problem === undefined || problem === BUSY) return;
-      this.#wrong.clear();
-      this.#wrong.set(name, clock.bootMs());
-      log.warn(`${from} names another coordinator, ${knows.url}; this node does not go over: ${problem}`);
+      this.#rejectedAtMs.clear();
+      this.#rejectedAtMs.set(name, clock.bootMs());
+      log.warn(`${from} names another coordinator, ${knows.url}; this node does not switch: ${problem}`);
     });
   }
 
-  #hinted({ url, clusterKey, generation, urlOrder = 0 }: KnownCoordinator, why: string): Move | undefined {
-    if (eraOf(generation) > this.#era()) return this.#toSuccessor({ url, clusterKey }, why);
-    // a coordinator that answers tells its URL itself
-    if (eraOf(generation) < this.#era() || urlOrder <= this.#urlOrder || !this.#isAway()) return undefined;
-    // no peer takes TLS away
+  #moveFromHint({ url, clusterKey, generation, urlOrder = 0 }: KnownCoordinator, why: string): Move | undefined {
+    if (eraOf(generation) > this.#term()) return this.#toSuccessor({ url, clusterKey }, why);
+    // a reachable coordinator announces its URL itself
+    if (eraOf(generation) < this.#term() || urlOrder <= this.#urlOrder || !this.#isOutage()) return undefined;
+    // a peer cannot downgrade the connection from TLS
     if (url === this.#place.url || (this.#place.url.startsWith('https:') && !url.startsWith('https:')))
       return undefined;
     return { ...this.#toSame(url, why), urlOrder };
   }
 
-  /** The coordinator orders another URL. @param instance the start of it that says so. @returns whether there is something new to report. */
+  /** Executes a URL order of this coordinator instance. @returns true if there is a new result to report. */
   async onOrder({ number, url }: UrlOrder, instance: string): Promise<boolean> {
     const { clock, log } = this.#options;
     const failed = this.#failed?.number === number ? this.#failed : undefined;
     if (number <= this.#urlOrder || this.#isMoving) return false;
-    if (failed !== undefined && clock.bootMs() - failed.atMs < ORDER_AGAIN_MS) return false;
+    if (failed !== undefined && clock.bootMs() - failed.atMs < ORDER_RETRY_MS) return false;
     const problem = await this.#follow({
       to: { url },
       why: 'as the coordinator orders',
@@ -165,46 +165,46 @@ export class Following {
     return true;
   }
 
-  /** An administrator names the coordinator that has taken over. @returns what is in the way; undefined: it speaks to that coordinator. */
+  /** Switches to the replacement coordinator that an administrator names. @returns the problem, if any. */
   goOver(place: Place, why: string): Promise<string | undefined> {
-    return this.#go(this.#toSuccessor(place, why));
+    return this.#switchExclusively(this.#toSuccessor(place, why));
   }
 
-  /** An administrator names another URL of the same coordinator. @returns as `goOver`. */
+  /** Switches to the URL of the same coordinator that an administrator names. @returns the problem, if any. */
   setUrl(url: string, why: string): Promise<string | undefined> {
-    return this.#go(this.#toSame(url, why));
+    return this.#switchExclusively(this.#toSame(url, why));
   }
 
   #toSuccessor(to: Place, why: string): Move {
     const objection = (found: Found) => {
-      if (eraOf(found.generation) <= this.#era())
-        return 'it is no later than the one that this node has heard, and may have been replaced itself';
+      if (eraOf(found.generation) <= this.#term())
+        return 'it is not newer than the coordinator that this node knows, and may have been replaced itself';
       return undefined;
     };
     return { to, why, objection };
   }
 
-  /** The start that this node hears; or, if it hears none, a later start of the same data. */
+  /** Accepts only the current coordinator instance or, during an outage, a later instance with the same data. */
   #toSame(url: string, why: string): Move {
     const objection = ({ instance, generation }: Found) => {
-      const heard = this.#options.keep().coordinator;
-      if (instance !== undefined && instance === heard?.instance) return undefined;
-      if (!this.#isAway())
-        return `another coordinator answers there than the one that this node has heard within ${AWAY_MS / 1_000} s`;
-      const isLater = eraOf(generation) === this.#era() && generation >= (heard?.generation ?? 0);
-      return isLater ? undefined : 'the coordinator there has other data than the one that this node has heard';
+      const current = this.#options.keep().coordinator;
+      if (instance !== undefined && instance === current?.instance) return undefined;
+      if (!this.#isOutage())
+        return `another coordinator answers there, and the current one has replied within ${OUTAGE_MS / 1_000} s`;
+      const isLater = eraOf(generation) === this.#term() && generation >= (current?.generation ?? 0);
+      return isLater ? undefined : 'the coordinator there has different data from the one that this node knows';
     };
     return { to: { url }, why, objection };
   }
 
-  /** Moves on the word of somebody else, if the policy allows it. */
+  /** Switches at the request of a peer or the coordinator, if the policy allows it. */
   async #follow(move: Move): Promise<string | undefined> {
-    if (this.#isAt(move.to) || (await this.#options.moves.mayFollow())) return await this.#go(move);
+    if (this.#isAt(move.to) || (await this.#options.moves.mayFollow())) return await this.#switchExclusively(move);
     const command = move.to.clusterKey === undefined ? 'node set-url URL --here' : 'coordinator adopt URL';
     return `\`followCoordinator: false\` in its policy; \`holdfast ${command}\` here does it`;
   }
 
-  async #go(move: Move): Promise<string | undefined> {
+  async #switchExclusively(move: Move): Promise<string | undefined> {
     if (this.#isMoving) return BUSY;
     this.#isMoving = true;
     try {
@@ -229,7 +229,7 @@ export class Following {
     if (problem !== undefined) return problem;
     const place = { url: to.url, clusterKey: found.identity.clusterKey };
     await moves.save({ ...place, ...(urlOrder === 0 ? {} : { urlOrder }) });
-    if (this.#closed) return 'this agent ends';
+    if (this.#closed) return 'this agent is exiting';
     const detail = `it follows the coordinator from ${this.#place.url} to ${place.url}, ${why}`;
     this.#place = place;
     this.#urlOrder = urlOrder;
@@ -247,16 +247,16 @@ export class Following {
     return url === this.#place.url && clusterKey === this.#place.clusterKey;
   }
 
-  #isAway(): boolean {
+  #isOutage(): boolean {
     const { clock, keep } = this.#options;
-    return clock.bootMs() - keep().lastAnswerMs >= AWAY_MS;
+    return clock.bootMs() - keep().lastAnswerMs >= OUTAGE_MS;
   }
 
-  #era(): number {
+  #term(): number {
     return eraOf(this.#options.keep().coordinator?.generation ?? 0);
   }
 
-  #knows(): KnownCoordinator {
+  #current(): KnownCoordinator {
     const generation = this.#options.keep().coordinator?.generation ?? 0;
     return { ...this.#place, generation, ...(this.#urlOrder === 0 ? {} : { urlOrder: this.#urlOrder }) };
   }

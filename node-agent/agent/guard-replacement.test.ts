@@ -1,4 +1,4 @@
-/** O6: what a new guard is given, and when paused groups have to stop after all. */
+/** O6: the state that a new guard gets, and when paused groups have to stop after all. */
 import { deepEqual, equal, rejects } from 'node:assert/strict';
 import { test } from 'node:test';
 import { heldLease, Keeper, START } from '../leases/testing/keeper.ts';

@@ -1,29 +1,29 @@
 /**
- * O6: a paused group outlives a lost guard. Nobody else is granted the group while its lease rests, so there is time to start another guard and to give it
- * all that the lost one knew. The incarnation goes on, with the next agent. Groups that are not paused are stopped first, as with any lost guard (O4).
+ * O6: a paused group survives a lost guard. Its pause extension leaves time to start a new guard and restore the lost
+ * one's state. The next agent continues the incarnation. Groups that are not paused are stopped first (O4).
  */
 import { CLOCK_GRANULARITY_MS } from '../../schemas/limits.ts';
 import { guardFireInstant, type KeepEvent, type KeepState, QUARANTINE_NOTE, restsUntil } from '../leases/index.ts';
 import type { Machine } from './machine.ts';
 import type { Parts } from './parts.ts';
 
-/** So much of a pause must remain: other groups stop first, and the start of a guard may take seconds before it counts as failed. */
-const LEAST_REST_MS = 60_000;
+/** The minimum remaining pause: other groups stop first, and a guard's start may take seconds to fail. */
+const MIN_PAUSE_LEFT_MS = 60_000;
 
 /** How long the other groups may take to go down. Meanwhile the paused ones have no guard. */
 const OTHERS_DOWN_MS = 20_000;
 
-/** The paused groups that go on. None where a watchdog resets the machine, as it does when its guard is gone. */
+/** The paused groups that keep running. None with a watchdog, which resets the machine when the guard is lost. */
 export function outliveGuard({ leases, hostReset }: KeepState, nowMs: number): string[] {
   if (hostReset?.kind === 'watchdog') return [];
   return Object.entries(leases)
     .filter(
-      ([, lease]) => lease.phase === 'active' && lease.paused === true && restsUntil(lease) > nowMs + LEAST_REST_MS,
+      ([, lease]) => lease.phase === 'active' && lease.paused === true && restsUntil(lease) > nowMs + MIN_PAUSE_LEFT_MS,
     )
     .map(([group]) => group);
 }
 
-/** True for an event that needs the guard, or would change what the new guard is given, while these groups wait for it. */
+/** True if the event needs the guard, or would change the state that the new guard gets for the paused groups. */
 export function waitsForGuard(paused: readonly string[], event: KeepEvent): boolean {
   if (event.type === 'unprotected') return paused.includes(event.group);
   return event.type === 'reply' || event.type === 'ask' || event.type === 'promised';
@@ -39,15 +39,15 @@ export interface Replacement {
 /** @throws if the paused groups are not guarded again; they have to be stopped then. */
 export async function replaceGuard({ paused, keep, machine, parts }: Replacement): Promise<void> {
   const { clock } = machine;
-  const isAlone = () => Object.keys(keep().leases).every((group) => paused.includes(group));
+  const areOthersDown = () => Object.keys(keep().leases).every((group) => paused.includes(group));
   const waitFor = async (isMet: () => boolean, withinMs: number) => {
     const untilMs = clock.bootMs() + withinMs;
     while (!isMet() && clock.bootMs() < untilMs) await clock.sleep(CLOCK_GRANULARITY_MS);
   };
-  await waitFor(isAlone, OTHERS_DOWN_MS);
+  await waitFor(areOthersDown, OTHERS_DOWN_MS);
   // the journal ends with this agent
   await waitFor(() => parts.journal.pending === 0, keep().timing.stopMs);
-  if (!isAlone()) throw new Error('other groups are not down in time');
+  if (!areOthersDown()) throw new Error('other groups are not down in time');
   const guard = await machine.connectGuard(() => undefined);
   try {
     await guard.hello();

@@ -8,23 +8,22 @@ import { AgentRunning, listenLocally } from './local-socket.ts';
 import { AgentLoop } from './loop.ts';
 import { leaveToSystemd, reasonToHandOver } from './shutdown.ts';
 
-/** Exit code when another agent has the state directory; a unit must not try again. */
+/** Exit code when another agent uses the state directory; the unit must not restart this one. */
 export const EXIT_ALREADY_RUNNING = 75;
 
 /**
- * Runs the agent until SIGTERM or SIGINT (which leave guard and services as they are, for a successor to take over within the lease;
- * but while the host goes down or the package is removed, hand them over), or until the guard is lost (then everything has been stopped).
- * A service manager that asks for it (Type=notify) is told when the agent serves: what the guard knows is taken up by then, whether or
- * not the coordinator answers.
- * @returns the exit code: 0 told to end, 70 the guard was lost (start again), 75 another agent has the state directory.
+ * Runs the agent until SIGTERM, SIGINT or the loss of the guard. A signal leaves guard and services running, for the
+ * next agent to adopt within the lease; during host shutdown or package removal the groups are handed over instead.
+ * With Type=notify, readiness is signalled once the guard's state is adopted, even if the coordinator is unreachable.
+ * @returns the exit code: 0 on request, 70 the guard was lost (restart), 75 another agent uses the state directory.
  * @throws IdentityError when the node has not joined; StateFileError, GuardError when it must not or cannot run.
  */
 export async function runAgent(options: { stateDir: string; guardPath: string; reset: ResetChoice }): Promise<number> {
   const identity = await loadIdentity(options.stateDir);
   let loop: AgentLoop | undefined;
   const log = journalLog(identity, (group) => loop?.calledByPeople(group) ?? group);
-  /** What each DRBD resource was told last. */
-  const said = new Map<string, string>();
+  /** By DRBD resource, the last verdict that was logged. */
+  const loggedVerdicts = new Map<string, string>();
   let socket: Awaited<ReturnType<typeof listenLocally>>;
   try {
     socket = await listenLocally(options.stateDir, {
@@ -38,8 +37,8 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
         const verdict = await loop.fencePeer(resource);
         const text = `${handler}: ${verdict.verdict}${'why' in verdict ? `, ${verdict.why}` : ''}`;
         // a handler asks every few seconds for as long as writes are frozen
-        if (said.get(resource) !== text) log.info(`drbd ${resource}: ${text}`);
-        said.set(resource, text);
+        if (loggedVerdicts.get(resource) !== text) log.info(`drbd ${resource}: ${text}`);
+        loggedVerdicts.set(resource, text);
         return { ...verdict };
       },
     });
@@ -49,16 +48,16 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
     return EXIT_ALREADY_RUNNING;
   }
   try {
-    // what systemd itself has started, and no program below that (systemd.exec(5)); its unit has Restart=always
+    // true only for the process that systemd started directly (systemd.exec(5)); the unit has Restart=always
     const startedAgain = process.env.SYSTEMD_EXEC_PID === String(process.pid);
     loop = await AgentLoop.start({ ...options, startedAgain, identity, log, version: VERSION });
   } catch (error) {
-    // a process that still answers there is taken for an agent that runs, and never ends
+    // an open socket would keep this process alive, and make it pass for a running agent
     socket.close();
     throw error;
   }
   const running = loop;
-  const toldToEnd = () => {
+  const onSignal = () => {
     reasonToHandOver(log).then(
       async (reason) => {
         if (reason === undefined) {
@@ -66,22 +65,22 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
           return await running.leaveRenewed();
         }
         running.handOver(reason);
-        void tell({ state: 'stopping', status: `${reason}: handing over what runs here` }, log);
+        void notifySystemd({ state: 'stopping', status: `${reason}: handing over all groups` }, log);
       },
       () => running.leaveRenewed(),
     );
   };
-  process.once('SIGTERM', toldToEnd);
-  process.once('SIGINT', toldToEnd);
-  await tell({ state: 'ready', status: `node ${identity.node} of cluster ${identity.cluster}` }, log);
+  process.once('SIGTERM', onSignal);
+  process.once('SIGINT', onSignal);
+  await notifySystemd({ state: 'ready', status: `node ${identity.node} of cluster ${identity.cluster}` }, log);
   const end = await loop.ended;
   socket.close();
   log.info(`the agent ends: ${end.reason}`);
   return end.code;
 }
 
-/** Never rejects: an agent that cannot tell goes on. */
-async function tell(news: Parameters<typeof tellServiceManager>[0], log: Log): Promise<void> {
-  const problem = await tellServiceManager(news);
-  if (problem !== undefined) log.warn(`systemd is not told that this agent is ${news.state}: ${problem}`);
+/** Never rejects: the agent keeps running if systemd cannot be notified. */
+async function notifySystemd(notification: Parameters<typeof tellServiceManager>[0], log: Log): Promise<void> {
+  const problem = await tellServiceManager(notification);
+  if (problem !== undefined) log.warn(`could not notify systemd that this agent is ${notification.state}: ${problem}`);
 }

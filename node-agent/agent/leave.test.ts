@@ -11,8 +11,8 @@ test('a group may be left running only with a day of its pause ahead', () => {
     ['running', { ...until(4_000), state: 'armed' }],
     ['paused briefly', { ...until(LEAST_PAUSE_MS), state: 'armed', renewedMs: 4_000 }],
     ['paused', { ...until(2 * LEAST_PAUSE_MS), state: 'armed', renewedMs: 4_000 }],
-    ['being taken away', { ...fired, clean: false }],
+    ['being fenced', { ...fired, clean: false }],
     ['gone', { ...fired, clean: true }],
   ]);
-  deepEqual(notPaused({ groups }, 1_000), ['running', 'paused briefly', 'being taken away']);
+  deepEqual(notPaused({ groups }, 1_000), ['running', 'paused briefly', 'being fenced']);
 });

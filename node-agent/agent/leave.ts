@@ -1,4 +1,4 @@
-/** A node leaves its cluster and stops nothing: what runs there is left for another cluster manager to find. */
+/** Leaves the cluster without stopping any resource, so that another cluster manager can adopt them. */
 
 import { randomUUID } from 'node:crypto';
 import { rename } from 'node:fs/promises';
@@ -24,16 +24,16 @@ import {
 import { VERSION } from '../version.ts';
 import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
 
-/** A group is left running only with so much of its pause ahead: where the coordinator does not acknowledge the report, only the pause keeps other nodes from starting it. */
+/** The minimum remaining pause: if the report is not acknowledged, only the pause keeps other nodes out. */
 export const LEAST_PAUSE_MS = 24 * 3_600_000;
 
-const ANSWER_MS = 10_000;
+const REPLY_TIMEOUT_MS = 10_000;
 
 export type Left =
-  /** Nothing was taken from the guard. `groups` run here, and another node could get them. */
+  /** The guard is unchanged. `groups` run here, and could be granted to another node. */
   | { readonly outcome: 'not-paused'; readonly groups: readonly string[] }
   | { readonly outcome: 'old-guard' }
-  /** Nothing was taken from the guard. The coordinator has not stored that these groups stay here. */
+  /** The guard is unchanged. The coordinator has not stored that these groups stay here. */
   | { readonly outcome: 'not-reported'; readonly groups: readonly string[]; readonly why: string }
   | {
       readonly outcome: 'left';
@@ -43,7 +43,7 @@ export type Left =
       readonly reportError?: string;
     };
 
-/** @returns the leases, by their names, that the guard must go on protecting. */
+/** @returns the names of the leases that the guard must keep protecting. */
 export function notPaused({ groups }: Pick<GuardState, 'groups'>, nowMs: number): string[] {
   return [...groups]
     .filter(([, lease]) =>
@@ -64,11 +64,11 @@ export async function leave(
 ): Promise<Left> {
   const files = new StateFile(stateDir);
   const declared = (await files.config())?.groups ?? [];
-  const called = (lease: string) => declared.find(({ name }) => name === lease)?.label ?? lease;
+  const displayName = (lease: string) => declared.find(({ name }) => name === lease)?.label ?? lease;
   const before = await withGuard(stateDir, async (guard) => notPaused(await guard.state(), bootMs()));
-  if (before !== undefined && before.length > 0) return { outcome: 'not-paused', groups: before.map(called) };
+  if (before !== undefined && before.length > 0) return { outcome: 'not-paused', groups: before.map(displayName) };
   await agent.stop();
-  const abandoned = await withGuard(stateDir, (guard) => abandonAll(stateDir, guard, called, mayRunTwice));
+  const abandoned = await withGuard(stateDir, (guard) => abandonAll(stateDir, guard, displayName, mayRunTwice));
   if (abandoned !== undefined && abandoned.outcome !== 'left') {
     await agent.start();
     return abandoned;
@@ -89,18 +89,18 @@ export async function leave(
 async function abandonAll(
   stateDir: string,
   guard: GuardClient,
-  called: (lease: string) => string,
+  displayName: (lease: string) => string,
   mayRunTwice: boolean,
 ): Promise<Left> {
-  // the agent may have got a group, or the end of a pause, before it ended
+  // the agent may have been granted a group, or a pause may have ended, before it exited
   const state = await guard.state();
-  const open = notPaused(state, bootMs());
-  if (open.length > 0) return { outcome: 'not-paused', groups: open.map(called) };
+  const unpaused = notPaused(state, bootMs());
+  if (unpaused.length > 0) return { outcome: 'not-paused', groups: unpaused.map(displayName) };
   const armed = [...state.groups].filter(([, lease]) => lease.state === 'armed');
   const why = await reportAbandonment(stateDir, state).catch(textOf);
   if (why !== undefined && !mayRunTwice)
-    return { outcome: 'not-reported', groups: armed.map(([name]) => called(name)), why };
-  // not before a refusal: the guard kills whoever has said hello when the next agent does
+    return { outcome: 'not-reported', groups: armed.map(([name]) => displayName(name)), why };
+  // only after the checks: the guard kills the client that sent `hello` when the next agent sends it
   await guard.hello();
   try {
     for (const [name, { epoch }] of armed) await guard.abandon(name, epoch);
@@ -108,11 +108,11 @@ async function abandonAll(
     if (error instanceof GuardError && error.code === 'syntax') return { outcome: 'old-guard' };
     throw error;
   }
-  const groups = armed.map(([name, { fireAtMs }]) => ({ group: called(name), pauseLeftMs: fireAtMs - bootMs() }));
+  const groups = armed.map(([name, { fireAtMs }]) => ({ group: displayName(name), pauseLeftMs: fireAtMs - bootMs() }));
   return { outcome: 'left', groups, addresses: [], ...(why === undefined ? {} : { reportError: why }) };
 }
 
-/** @returns why the coordinator has not stored that the guard's leases are abandoned; undefined: it has, or there are none. */
+/** @returns why the coordinator has not stored the abandonment; undefined if it has, or if there are no leases. */
 async function reportAbandonment(stateDir: string, state: GuardState): Promise<string | undefined> {
   if (state.groups.size === 0) return undefined;
   const files = new StateFile(stateDir);
@@ -129,12 +129,12 @@ async function reportAbandonment(stateDir: string, state: GuardState): Promise<s
     history,
     agentVersion: VERSION,
     leaseMs,
-    // a guard that lets leases rest has the earlier abilities as well
+    // a guard that supports pause extensions also has the earlier capabilities
     abilities: abilitiesWith({ resets: true, passes: true, rests: true }, false),
     coordinator: coordinator ?? undefined,
   };
   const report = abandonmentReport(sender, state, bootMs());
-  return report && abandonmentProblem(report, await reportOnce(identity, report, ANSWER_MS));
+  return report && abandonmentProblem(report, await reportOnce(identity, report, REPLY_TIMEOUT_MS));
 }
 
 /** @returns undefined where no guard runs. */

@@ -1,4 +1,4 @@
-/** A5: which leases an owner says to be over. */
+/** A5: which leases an owner confirms as ended. */
 import { deepEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { heldLease, Keeper, START } from '../leases/testing/keeper.ts';
@@ -15,21 +15,21 @@ async function asked(state = {}, { isDown = true, onDisk = async () => {} } = {}
 }
 
 describe('an owner that is asked about a lease', () => {
-  test('says once that it is over, also while it runs the group by a later one', async () => {
+  test('confirms its end once, even while it runs the group under a later lease', async () => {
     for (const letGo of [await asked(), await asked({ epochs: { db: 6 }, leases: lease(6) }, { isDown: false })])
       deepEqual([letGo.take(), letGo.take()], [{ letGo: awaited }, {}]);
   });
 
-  test('says nothing while it has the lease, also one that is lost', async () => {
+  test('confirms nothing while it holds the lease, even a lost one', async () => {
     for (const phase of ['active', 'draining', 'lost', 'stuck'])
       deepEqual((await asked({ leases: lease(5, phase) })).take(), {}, phase);
   });
 
-  test('says nothing while something of the group is not down', async () => {
+  test('confirms nothing until the whole group is down', async () => {
     deepEqual((await asked({}, { isDown: false })).take(), {});
   });
 
-  test('says nothing of an epoch that it could still be granted', async () => {
+  test('confirms nothing for an epoch that it could still be granted', async () => {
     deepEqual((await asked({ epochs: { db: 4 } })).take(), {});
     deepEqual((await asked({}, { onDisk: () => Promise.reject(new Error('the disk is full')) })).take(), {});
   });

@@ -27,7 +27,7 @@ async function asked(t: TestContext, answers: LocalAnswers, question: string): P
 
 const status = () => ({ node: 'alice' });
 
-it('answers how the agent is, and what DRBD asks', async (t) => {
+it('answers status queries and DRBD’s handlers', async (t) => {
   deepEqual(await asked(t, { status }, '{"query":"status"}'), { node: 'alice' });
   const drbd = (handler: string, resource: string) => Promise.resolve({ handler, resource });
   deepEqual(await asked(t, { status, drbd }, '{"query":"fence-peer","resource":"r0"}'), {
@@ -36,7 +36,7 @@ it('answers how the agent is, and what DRBD asks', async (t) => {
   });
 });
 
-it('what is no question is told so, and a failure is no verdict', async (t) => {
+it('returns an error for an invalid query and for a failed handler', async (t) => {
   for (const question of [
     'status',
     '{"query":"fence-peer"}',

@@ -1,7 +1,4 @@
-/**
- * STATE_DIR/agent.sock: what this agent knows, for the command line on the same machine; and the sign that an agent runs here, so that
- * a second one on the same state directory does not start.
- */
+/** STATE_DIR/agent.sock: serves the local command line, and keeps a second agent off the same state directory. */
 import { chmodSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -11,11 +8,11 @@ import type { Place } from '../link/index.ts';
 import { parseJson, textOf } from '../system/index.ts';
 
 const CONNECT_MS = 1_000;
-/** How long an answer may take that depends on the coordinator. */
-const ANSWER_MS = 30_000;
-const MAX_QUESTION_BYTES = 4_096;
+/** Timeout for a response that depends on the coordinator. */
+const RESPONSE_TIMEOUT_MS = 30_000;
+const MAX_REQUEST_BYTES = 4_096;
 
-/** Another agent answers on this state directory. */
+/** Another agent is listening in this state directory. */
 export class AgentRunning extends Error {
   constructor(path: string) {
     super(
@@ -27,7 +24,7 @@ export class AgentRunning extends Error {
 
 export interface LocalAnswers {
   status(): Record<string, unknown>;
-  /** The coordinator is somewhere else from now on. @returns what is in the way; undefined: nothing. */
+  /** Switches to a replacement coordinator. @returns the problem, if any. */
   follow?(place: Place): Promise<string | undefined>;
   /** The same coordinator has another URL. @returns as `follow`. */
   setUrl?(url: string): Promise<string | undefined>;
@@ -37,7 +34,7 @@ export interface LocalAnswers {
 
 export type DrbdHandler = 'fence-peer' | 'unfence-peer';
 
-const questionSchema = z.union([
+const requestSchema = z.union([
   z.strictObject({ query: z.literal('status') }),
   z.strictObject({ query: z.literal('follow'), url: z.url(), clusterKey: z.string().refine(isPublicKey) }),
   z.strictObject({ query: z.literal('set-url'), url: z.url() }),
@@ -47,20 +44,20 @@ const questionSchema = z.union([
 /** @throws {AgentRunning} */
 export async function listenLocally(stateDir: string, answers: LocalAnswers): Promise<Server> {
   const path = join(stateDir, 'agent.sock');
-  if (await isAnswered(path)) throw new AgentRunning(path);
+  if (await isListening(path)) throw new AgentRunning(path);
   rmSync(path, { force: true });
   const server = createServer((socket) => {
-    let question = '';
+    let line = '';
     socket.setEncoding('utf8');
     socket.setTimeout(CONNECT_MS * 5, () => socket.destroy());
     socket.on('error', () => socket.destroy());
     socket.on('data', (text: string) => {
-      question += text;
-      if (question.length > MAX_QUESTION_BYTES) socket.destroy();
-      else if (question.includes('\n')) {
+      line += text;
+      if (line.length > MAX_REQUEST_BYTES) socket.destroy();
+      else if (line.includes('\n')) {
         socket.removeAllListeners('data');
-        socket.setTimeout(ANSWER_MS);
-        void tell(socket, question, answers);
+        socket.setTimeout(RESPONSE_TIMEOUT_MS);
+        void respond(socket, line, answers);
       }
     });
   });
@@ -72,27 +69,27 @@ export async function listenLocally(stateDir: string, answers: LocalAnswers): Pr
   return server;
 }
 
-async function tell(socket: Socket, question: string, answers: LocalAnswers): Promise<void> {
+async function respond(socket: Socket, line: string, answers: LocalAnswers): Promise<void> {
   try {
-    socket.end(`${JSON.stringify(await answer(question, answers))}\n`);
+    socket.end(`${JSON.stringify(await answer(line, answers))}\n`);
   } catch (error) {
     socket.end(`${JSON.stringify({ error: textOf(error) })}\n`);
   }
 }
 
-async function answer(question: string, answers: LocalAnswers): Promise<Record<string, unknown>> {
-  const { data: asked } = questionSchema.safeParse(parseJson(question));
-  if (asked === undefined) return { error: 'ask {"query":"status"}' };
-  if (asked.query === 'status') return answers.status();
-  if (asked.query === 'follow' || asked.query === 'set-url') {
-    const moving = asked.query === 'follow' ? answers.follow?.(asked) : answers.setUrl?.(asked.url);
+async function answer(line: string, answers: LocalAnswers): Promise<Record<string, unknown>> {
+  const { data: request } = requestSchema.safeParse(parseJson(line));
+  if (request === undefined) return { error: 'ask {"query":"status"}' };
+  if (request.query === 'status') return answers.status();
+  if (request.query === 'follow' || request.query === 'set-url') {
+    const moving = request.query === 'follow' ? answers.follow?.(request) : answers.setUrl?.(request.url);
     const problem = moving === undefined ? 'the agent is starting' : await moving;
     return problem === undefined ? {} : { error: problem };
   }
-  return (await answers.drbd?.(asked.query, asked.resource)) ?? { error: 'the agent is starting' };
+  return (await answers.drbd?.(request.query, request.resource)) ?? { error: 'the agent is starting' };
 }
 
-function isAnswered(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
     const done = (result: boolean) => {

@@ -28,11 +28,11 @@ export function localStatus(parts: Parts, keep: KeepState, cluster: string, nowM
         leaseRemainingMs: lease === undefined ? null : lastsUntil(lease) - nowMs,
         voters: lease?.voters.names ?? [],
         livesOnPromises: lease !== undefined && livesOnPromises(keep, lease, nowMs),
-        // of the voters, those that keep out for good, so that this node does without them
+        // the voters whose promises this node does not need
         abstaining: lease?.voters.abstaining ?? [],
-        // whose lease this node keeps out of before that incarnation of the owner is known to be over
+        // the owner for which this node abstains until that incarnation is known to have ended
         abstainsFrom: lease === undefined ? (keep.abstentions[group.name]?.owner ?? null) : null,
-        // who has it, as far as that node asks this one to keep out
+        // the owner, as known from this node's running promise
         promisedTo: lease === undefined ? (runningPromise(keep, group.name, nowMs)?.owner ?? null) : null,
         refusals: groups.refusals.of(group.name),
         unleased: group.unleased,

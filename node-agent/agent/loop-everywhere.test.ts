@@ -18,7 +18,7 @@ async function withGroup(t: TestContext) {
 }
 
 describe('a group that runs everywhere', () => {
-  it('runs without a lease, and the guard is told nothing of it', async (t) => {
+  it('runs without a lease, and is not registered with the guard', async (t) => {
     const { coordinator, guard } = await withGroup(t);
     const report = await firstReport(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
     deepEqual([report.groups?.[0]?.epoch, report.groups?.[0]?.revision, report.leases, report.claims], [0, 1, [], []]);
@@ -34,7 +34,7 @@ describe('a group that runs everywhere', () => {
     await reports(coordinator, 'it runs again', ({ groups }) => groups?.[0]?.state === 'running');
   });
 
-  it('that needs a lease from now on is claimed when nothing of it is left, and the coordinator has heard that', async (t) => {
+  it('and now needs a lease is claimed once it is stopped and the coordinator knows that', async (t) => {
     const { coordinator } = await withGroup(t);
     await firstReport(coordinator, 'it runs', ({ groups }) => groups?.[0]?.state === 'running');
     coordinator.config = { ...CONFIG, revision: 2 };

@@ -1,6 +1,6 @@
 /**
- * What the agent's shell must keep to, since nothing behind it would notice: the order of disk, guard and start, of disk, guard and answer, of
- * guard and release. A real agent, with a guard and a coordinator that take their time or refuse.
+ * Orderings that only the agent's shell enforces: disk, guard, start; disk, guard, reply; guard, release. Runs a real
+ * agent against a guard and a coordinator that delay or refuse.
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
@@ -27,7 +27,7 @@ import {
 } from './testing/running.ts';
 
 describe('P2, O4: a grant', () => {
-  it('is on disk before the guard is asked, and the group starts when that has answered', async (t) => {
+  it('is on disk before the guard is armed, and the group starts after the guard’s reply', async (t) => {
     const { dir, guard, coordinator, start } = await around(t);
     const answer = guard.hold('arm');
     let onDisk: unknown;
@@ -41,18 +41,18 @@ describe('P2, O4: a grant', () => {
     equal(stateOf(loop), 'stopped');
     ok((coordinator.last?.leases.length ?? 0) > 0, 'it is renewed meanwhile');
     equal(coordinator.last?.leases[0]?.voters, undefined, 'and confirms nothing');
-    const told = coordinator.reports.flatMap(({ groups = [] }) => groups);
-    deepEqual(told, [], 'and nothing is told of it, as of a group that runs without a lease');
+    const reported = coordinator.reports.flatMap(({ groups = [] }) => groups);
+    deepEqual(reported, [], 'and it is not reported as running without a lease');
     answer();
     await until('it starts', () => stateOf(loop) === 'running');
     await reports(coordinator, 'it is confirmed', (report) => report.leases[0]?.voters === 1);
   });
 
-  it('that cannot be written to disk is neither armed nor started, and is given back', async (t) => {
+  it('that cannot be written to disk is neither armed nor started, and is released', async (t) => {
     const { dir, guard, coordinator, start } = await around(t);
     breakDisk(dir);
     const loop = await start();
-    const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    const report = await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
     match(report.releases[0]?.failure?.reason ?? '', /not started: cannot write/);
     deepEqual(guard.asked('arm'), []);
     equal(stateOf(loop), 'failed');
@@ -62,16 +62,16 @@ describe('P2, O4: a grant', () => {
     const { guard, coordinator, start } = await around(t);
     guard.refusals.set('arm', 'error full 200 groups are the limit');
     const loop = await start();
-    await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
     equal(stateOf(loop), 'stopped');
   });
 
-  it('that is being given back while the guard arms it is not started any more', async (t) => {
+  it('that is being released while the guard arms it is not started', async (t) => {
     const { guard, coordinator, start } = await around(t);
     const answer = guard.hold('arm');
     const loop = await start();
     await until('the guard is asked', () => guard.asked('arm').length > 0);
-    // its new declaration is one that this node may not carry out
+    // this node's policy forbids the new declaration
     const service = { type: 'service', id: 'x', unit: 'x.service', times: {} } as const;
     const [db] = CONFIG.groups;
     ok(db);
@@ -83,17 +83,17 @@ describe('P2, O4: a grant', () => {
     coordinator.grant = false;
     await reports(coordinator, 'it is in force', (one) => one.revision === 2 && one.refusals !== undefined);
     answer();
-    await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
     equal(stateOf(loop), 'stopped');
   });
 });
 
-describe('a fuse that cannot be petted', () => {
+describe('a guard that cannot be petted', () => {
   it('costs the lease', async (t) => {
     const { guard, coordinator, loop } = await running(t);
     guard.refusals.set('pet', 'error late it is 1 already');
     guard.hold('disarm');
-    await reports(coordinator, 'it is renewed no more', (one) => one.leases.length === 0);
+    await reports(coordinator, 'renewals stop', (one) => one.leases.length === 0);
     equal(phaseOf(loop), 'lost');
   });
 });
@@ -103,7 +103,7 @@ describe('a lease that only a reset ends', () => {
   ok(db);
   const always = { ...CONFIG, groups: [{ ...db, fence: 'watchdog' as const, resetAlways: true }] };
 
-  /** With a guard that answers `hello` so. */
+  /** A running agent whose guard replies to `hello` with these fields. */
   async function fenced(t: TestContext, hello: string): Promise<Around & { readonly loop: AgentLoop }> {
     const all = await around(t);
     all.guard.refusals.set('hello', `ok ${process.pid} 0 - ${hello}`);
@@ -125,7 +125,7 @@ describe('a lease that only a reset ends', () => {
     deepEqual(guard.asked('fire'), ['fire db 1']);
   });
 
-  it('is none for a guard from before, which the agent says of itself', async (t) => {
+  it('is not sent to an older guard, and the agent does not report that capability', async (t) => {
     const { guard, coordinator, warnings } = await fenced(t, 'watchdog:1:600:-:/dev/no-watchdog');
     equal(coordinator.last?.abilities?.includes('resets-always'), false);
     deepEqual(guard.asked('end'), []);
@@ -133,8 +133,8 @@ describe('a lease that only a reset ends', () => {
   });
 });
 
-describe('C3: other voters', () => {
-  it('are named when the guard has them', async (t) => {
+describe('C3: new voters', () => {
+  it('are reported once the guard has them', async (t) => {
     const { guard, coordinator } = await running(t);
     const answer = guard.hold('arm');
     const voters = { version: 2, names: ['alice', 'carol'] };
@@ -142,7 +142,7 @@ describe('C3: other voters', () => {
     coordinator.changes = ({ leases }) => ({
       leases: leases.map(({ group, epoch }) => ({ ...renewed, group, epoch, voters })),
     });
-    await until('the guard is told', () => guard.asked('arm').some((line) => line.endsWith(' 2:alice,carol')));
+    await until('the guard gets the request', () => guard.asked('arm').some((line) => line.endsWith(' 2:alice,carol')));
     await pause();
     equal(coordinator.last?.leases[0]?.voters, 1);
     answer();
@@ -151,7 +151,7 @@ describe('C3: other voters', () => {
 });
 
 describe('O5: a release', () => {
-  it('is told when the guard has forgotten the lease, which is renewed until then', async (t) => {
+  it('is reported once the lease is disarmed, and renewals continue until then', async (t) => {
     const { guard, coordinator } = await running(t);
     const answer = guard.hold('disarm');
     release(coordinator);
@@ -159,15 +159,15 @@ describe('O5: a release', () => {
     await pause();
     deepEqual([coordinator.last?.releases, coordinator.last?.leases.length], [[], 1]);
     answer();
-    const report = await reports(coordinator, 'it is told', (one) => one.releases.length > 0);
+    const report = await reports(coordinator, 'the release is reported', (one) => one.releases.length > 0);
     deepEqual(report.releases, [{ group: 'db', epoch: 1 }]);
   });
 
-  it('is not told while the guard still finds something held', async (t) => {
+  it('is not reported while the guard still finds a holding', async (t) => {
     const { guard, coordinator, loop } = await running(t);
     guard.refusals.set('disarm', 'error held an address is still there');
     release(coordinator);
-    await reports(coordinator, 'it is renewed no more', (one) => one.leases.length === 0);
+    await reports(coordinator, 'renewals stop', (one) => one.leases.length === 0);
     await pause();
     deepEqual(
       coordinator.reports.flatMap(({ releases }) => releases),
@@ -176,7 +176,7 @@ describe('O5: a release', () => {
     equal(phaseOf(loop), 'stuck');
   });
 
-  it('is not told when the guard gives no answer that can be relied on', async (t) => {
+  it('is not reported without a reliable reply from the guard', async (t) => {
     const { guard, coordinator } = await running(t);
     guard.refusals.set('disarm', 'error syntax malformed request');
     release(coordinator);
@@ -189,7 +189,7 @@ describe('O5: a release', () => {
   });
 });
 
-/** bob, who asks alice to promise that it keeps out of these epochs. */
+/** A peer, bob, that asks alice for promises. */
 async function withBob(t: TestContext, { coordinator }: Around) {
   const answers: PeerAnswer[] = [];
   const bob = new Peers({
@@ -211,11 +211,11 @@ async function withBob(t: TestContext, { coordinator }: Around) {
   coordinator.changes = ({ peers }) =>
     peers === 'v1' ? {} : { peers: { version: 'v1', list: [{ node: 'bob', ...bob.endpoint(new Set()) }] } };
   const asks = async (epoch: number) => {
-    const told = await until('alice says where it is and knows bob', () => {
+    const reported = await until('alice reports its endpoint and knows bob', () => {
       const endpoint = coordinator.reports.findLast((one) => one.endpoint != null)?.endpoint;
       return (coordinator.last?.peers === 'v1' && endpoint) || undefined;
     });
-    bob.setPeers([{ node: 'alice', ...told }]);
+    bob.setPeers([{ node: 'alice', ...reported }]);
     bob.ask('alice', { id: randomUUID(), leaseMs: T.leaseMs, leases: [{ group: 'db', epoch }] });
   };
   return { answers, asks };
@@ -228,7 +228,7 @@ describe('P1: a promise', () => {
     const answer = all.guard.hold('promise');
     await all.start();
     await asks(3);
-    const line = await until('the guard is told', () => all.guard.asked('promise')[0]);
+    const line = await until('the guard gets the request', () => all.guard.asked('promise')[0]);
     match(line, /^promise db 3 \d+ bob$/);
     await pause();
     await until('it is on disk', () => isDeepStrictEqual(epochsOf(all.dir), { db: 3 }));
@@ -244,17 +244,17 @@ describe('P1: a promise', () => {
     await all.start();
     breakDisk(all.dir);
     await asks(3);
-    await until('it is said', () =>
-      all.warnings.some((line) => line.startsWith('nothing was promised to bob: cannot write')),
+    await until('the failure is logged', () =>
+      all.warnings.some((line) => line.startsWith('could not promise to bob: cannot write')),
     );
     await asks(4);
     await asks(5);
     await pause();
     equal(answers.length, 0);
-    const told = all.coordinator.reports.flatMap(({ events }) => events ?? []);
-    const ids = new Set(told.filter(({ kind }) => kind === 'agent.state-not-writable').map(({ id }) => id));
-    equal(ids.size, 1, 'told once, however often it is asked');
-    equal(all.warnings.filter((line) => line.startsWith('nothing was promised to bob')).length, 1);
+    const reported = all.coordinator.reports.flatMap(({ events }) => events ?? []);
+    const ids = new Set(reported.filter(({ kind }) => kind === 'agent.state-not-writable').map(({ id }) => id));
+    equal(ids.size, 1, 'reported once, however often it is asked');
+    equal(all.warnings.filter((line) => line.startsWith('could not promise to bob')).length, 1);
   });
 
   it('is not answered when the guard refuses it', async (t) => {
@@ -263,7 +263,9 @@ describe('P1: a promise', () => {
     all.guard.refusals.set('promise', 'error armed who has the group armed or fired promises nothing');
     await all.start();
     await asks(3);
-    await until('it is said', () => all.warnings.some((line) => line.startsWith('nothing was promised to bob')));
+    await until('the failure is logged', () =>
+      all.warnings.some((line) => line.startsWith('could not promise to bob')),
+    );
     await pause();
     equal(answers.length, 0);
   });

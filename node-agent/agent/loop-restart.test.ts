@@ -1,4 +1,4 @@
-/** What an agent takes up from its guard and its disk when it starts, and how it ends when its guard is lost. */
+/** The state that a starting agent adopts from its guard and its disk, and its exit when the guard is lost. */
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ import {
 } from './testing/running.ts';
 
 describe('P3: an agent that starts', () => {
-  it('with a guard that remembers a lease goes on with it, as the same incarnation', async (t) => {
+  it('with a lease in the guard continues it as the same incarnation', async (t) => {
     const { dir, guard, coordinator, start } = await around(t);
     const deadline = bootMs() + T.leaseMs;
     guard.state = [
@@ -31,7 +31,7 @@ describe('P3: an agent that starts', () => {
       `group db 4 ${deadline} ${deadline - 350} armed 2:alice,bob`,
       'note quarantine 0',
     ];
-    // by what it has on disk it knows the group before it hears of anybody
+    // the stored configuration defines the group before any reply arrives
     writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
     await start();
     const report = await reports(coordinator, 'it is renewed', (one) => one.leases.length > 0);
@@ -55,14 +55,14 @@ describe('P3: an agent that starts', () => {
     await until('the fired lease is being disarmed', () => guard.asked('disarm').length > 0);
     writeFileSync(join(dir, 'policy.yaml'), '{}');
     await until('the change is noticed', () => lines.some((line) => line.startsWith('policy.yaml has changed')));
-    await pause(); // what must not happen has no condition
+    await pause(); // there is no condition to await for an event that must not happen
     answerDisarm();
     await started;
     const report = await firstReport(coordinator, 'it reports', () => true);
     deepEqual([report.leases[0]?.epoch, guard.asked('disarm db')], [4, []]);
   });
 
-  it('with a guard that has fired renews nothing, and gives back when the guard has forgotten it', async (t) => {
+  it('with a fired guard renews nothing, and releases the lease once it is disarmed', async (t) => {
     const { guard, coordinator, start } = await around(t);
     coordinator.grant = false;
     const deadline = bootMs() + T.leaseMs;
@@ -72,17 +72,17 @@ describe('P3: an agent that starts', () => {
       `fired db 4 ${deadline - 350} 100 clean`,
     ];
     await start();
-    const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    const report = await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
     deepEqual(report.releases, [{ group: 'db', epoch: 4, forced: true }]);
     deepEqual(
       coordinator.reports.flatMap(({ leases }) => leases),
       [],
     );
-    // once before its resources are looked at, once more before it is given back
+    // once before the resources are probed, and again before the release
     deepEqual(guard.asked('disarm'), ['disarm db 4', 'disarm db 4']);
   });
 
-  it('with a guard that had to end what could not be stopped says that the group has failed here', async (t) => {
+  it('with a guard that has fenced a stuck group reports the group as failed', async (t) => {
     const deadline = bootMs() + T.leaseMs;
     const notes = { 'note stuck web=1 db=4': true, 'note stuck db=3': false };
     for (const known of [true, false])
@@ -97,12 +97,12 @@ describe('P3: an agent that starts', () => {
         ];
         if (known) writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
         await start();
-        const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+        const report = await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
         equal(report.releases[0]?.failure?.severity, isFailure ? 'hard' : undefined);
       }
   });
 
-  it('with a guard that is about to fire leaves it the instant it has, and gives back as soon as everything is down', async (t) => {
+  it('with a guard that is about to fire does not postpone it, and releases as soon as the group is down', async (t) => {
     const { dir, guard, coordinator, start } = await around(t);
     coordinator.grant = false;
     const deadline = bootMs() + T.stopMs;
@@ -110,7 +110,7 @@ describe('P3: an agent that starts', () => {
     guard.state = ['incarnation alice-7', `group db 4 ${deadline} ${fire} armed 2:alice,bob`];
     writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
     await start();
-    const report = await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    const report = await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
     deepEqual(report.releases, [{ group: 'db', epoch: 4, forced: true }]);
     deepEqual(
       coordinator.reports.flatMap(({ leases }) => leases),
@@ -128,18 +128,18 @@ describe('P3: an agent that starts', () => {
     ok(report.sentMs + report.quarantineMs >= endMs, String(report.quarantineMs));
   });
 
-  it('with a guard that remembers a promise keeps out, and says so', async (t) => {
+  it('with a promise in the guard claims nothing, and reports the promise', async (t) => {
     const { guard, coordinator, start } = await around(t);
     guard.state = ['incarnation alice-7', `promise db 3 ${bootMs() + 30_000} bob`];
     await start();
-    await reports(coordinator, 'it says so', (one) => one.promised?.[0]?.epoch === 3);
+    await reports(coordinator, 'the agent reports it', (one) => one.promised?.[0]?.epoch === 3);
     deepEqual(
       coordinator.reports.flatMap(({ claims }) => claims),
       [],
     );
   });
 
-  it('with a new guard waits as long as the longest promise of the one before may run, and notes that before its own name', async (t) => {
+  it('with a new guard waits out the longest earlier promise, and notes that before the incarnation', async (t) => {
     const { dir, guard, coordinator, start } = await around(t);
     const { promiseMs } = LEASE_PROFILES.wan;
     const saved = { history: 'h1', epochs: { db: 3 }, promiseMs, coordinator: null };
@@ -155,7 +155,7 @@ describe('P3: an agent that starts', () => {
     deepEqual(report.claims, []);
   });
 
-  it('waits as long as a promise of its own, whatever is on disk', async (t) => {
+  it('waits at least its own promise length, whatever is on disk', async (t) => {
     const { dir, guard, start } = await around(t);
     writeFileSync(join(dir, 'epochs.json'), JSON.stringify({ history: 'h1', epochs: { db: 3 } }));
     const before = bootMs();
@@ -169,7 +169,7 @@ describe('P3: an agent that starts', () => {
     await rejects(start(), /damaged; it holds the highest epochs/);
   });
 
-  it('with a new guard ends what it finds of groups that it knows nothing of', { skip: !hasCgroups }, async (t) => {
+  it('with a new guard kills the processes of unknown groups', { skip: !hasCgroups }, async (t) => {
     const { coordinator, start } = await around(t);
     const located = Cgroups.locate();
     ok(!('problem' in located));
@@ -194,13 +194,13 @@ describe('P3: a group', () => {
     await pause();
     ok(known());
     release(coordinator);
-    await firstReport(coordinator, 'it is given back', (one) => one.releases.length > 0);
+    await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
     await until('it is forgotten', () => !known());
   });
 });
 
 describe('a guard that is lost', () => {
-  it('ends the agent with everything stopped and given back, and nothing is claimed any more', async (t) => {
+  it('makes the agent stop and release all groups, claim nothing more, and exit', async (t) => {
     const { guard, coordinator, loop } = await running(t, NOBODY);
     const from = coordinator.reports.length;
     guard.end();
@@ -210,7 +210,7 @@ describe('a guard that is lost', () => {
     const since = coordinator.reports.slice(from);
     ok(
       since.some(({ retiring, releases }) => retiring === true && releases.length > 0),
-      'it says so',
+      'the agent reports it',
     );
     deepEqual(
       since.flatMap(({ claims }) => claims),
@@ -218,12 +218,12 @@ describe('a guard that is lost', () => {
     );
   });
 
-  it('and may still live costs the lease at once, and is given back by nobody', async (t) => {
+  it('but may still be alive costs the lease at once, which is not released', async (t) => {
     const all = await around(t);
     const { guard, coordinator } = all;
     coordinator.config = { ...CONFIG, timing: LEASE_PROFILES.wan };
     const { loop } = await running(t, process.pid, all);
-    // no renewal any more: nothing is petted, by which the loss would be noticed as well
+    // stop the renewals, because a failed pet would also reveal the loss
     coordinator.changes = () => ({ leases: [], observed: [] });
     const renewed = coordinator.reports.length;
     await until('nothing is under way', () => coordinator.reports.length > renewed + 2);
@@ -234,7 +234,7 @@ describe('a guard that is lost', () => {
       LEASE_PROFILES.wan.leaseMs / 2,
     );
     const from = coordinator.reports.length;
-    await reports(coordinator, 'it is renewed no more', (one) => one.leases.length === 0);
+    await reports(coordinator, 'renewals stop', (one) => one.leases.length === 0);
     await pause();
     const since = coordinator.reports.slice(from);
     deepEqual(
@@ -244,13 +244,13 @@ describe('a guard that is lost', () => {
     ok(!since.some(({ retiring }) => retiring), 'nor may another incarnation follow yet');
   });
 
-  it('while it holds nothing: what it claimed until then it claims no more', async (t) => {
+  it('while the node holds no lease ends its claims', async (t) => {
     const { guard, coordinator, start } = await around(t);
     coordinator.changes = () => ({ grants: [] });
     await start();
     await reports(coordinator, 'it claims', ({ claims }) => claims.length > 0);
     guard.end();
-    const last = await reports(coordinator, 'it says that it ends', ({ retiring }) => retiring === true);
+    const last = await reports(coordinator, 'the agent reports its exit', ({ retiring }) => retiring === true);
     deepEqual(last.claims, []);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * The agent's shell: turns the clock, the coordinator's answers, the guard and the groups into events of the lease keeper, and has
- * carried out what it answers (effects.ts). No decision is taken here.
+ * The agent's shell: turns timers, the coordinator's replies, the guard and the groups into events of the lease keeper,
+ * and executes the resulting effects (effects.ts). It makes no decisions.
  */
 
 import { CLOCK_GRANULARITY_MS, MAX_TIMER_MS } from '../../schemas/limits.ts';
@@ -29,31 +29,31 @@ import { AnswerTimes, isYetToStart } from './reporting.ts';
 import { type TakeUpOptions, takeUp } from './take-up.ts';
 
 export interface LoopOptions extends MachineOptions {
-  /** Whoever started this agent starts another one when it ends. */
+  /** A supervisor restarts this agent when it exits. */
   readonly startedAgain?: boolean;
   readonly version: string;
 }
 
-/** What ends the agent: a lost guard, with everything stopped. The unit starts it again. */
+/** Why the agent exits, and with which code. */
 export interface AgentEnd {
   readonly code: number;
   readonly reason: string;
 }
 
-/** Exit code of an agent whose guard was lost: start it again, it will be a new incarnation. */
+/** Exit code after the loss of the guard; the unit restarts the agent. */
 export const EXIT_GUARD_LOST = 70;
-/** What the guard could not have, in words. */
+/** A warning for each protection that the guard could not enable. */
 const WEAKNESSES: Readonly<Record<string, string>> = {
   'no-memory-lock': 'its memory is not locked, so it may be late on a machine that swaps (needs CAP_IPC_LOCK)',
   'no-realtime': 'it has no real-time priority, so it may be late on a loaded machine (needs CAP_SYS_NICE)',
-  'no-oom-protection': 'the kernel may end it when memory runs out (needs CAP_SYS_RESOURCE)',
+  'no-oom-protection': 'the kernel may kill it when memory runs out (needs CAP_SYS_RESOURCE)',
 };
 
 /** How long the last report (releases, events) may take before the agent ends. */
 const LAST_REPORT_MS = 1_500;
-/** An answer takes a few milliseconds; an agent that is to end waits for no slow one. */
+/** A reply normally takes a few milliseconds; an exiting agent does not wait for a slow one. */
 const LAST_RENEWAL_MS = 300;
-/** Between two reports, so that what many groups have to tell at one moment goes into few of them. */
+/** Minimum gap between reports, so that simultaneous changes of many groups are batched. */
 const REPORT_GAP_MS = 10;
 
 export class AgentLoop {
@@ -63,22 +63,22 @@ export class AgentLoop {
   readonly #guard: Guard;
   readonly #parts: Parts;
   readonly #loop: Loop;
-  /** It was busy with a lease that had ended: the next agent can have it replaced when nothing is held here any more. */
+  /** An expired lease blocked the guard's upgrade. Once no lease is left, exit so that the next agent upgrades it. */
   #upgradeLater = false;
   #keep: KeepState;
   #timer: Timer | undefined;
-  /** Every lease that the guard remembers is taken up: an order that came before would stop what nobody runs yet. */
+  /** All leases in the guard are adopted. An earlier stop order would reach a group that has no running state yet. */
   #begun = false;
   /** When the last report left, by Clock.now. */
   #reportedMs = Number.NEGATIVE_INFINITY;
-  readonly #answers = new AnswerTimes();
+  readonly #latency = new AnswerTimes();
   /** By group, the state that was logged last. */
   readonly #logged = new Map<string, string>();
-  #left = false;
+  #hasExited = false;
   #ending: AgentEnd | undefined;
-  /** Paused groups that go on while the guard is being replaced. */
+  /** Paused groups that keep running while the guard is being replaced. */
   #awaitGuard: readonly string[] = [];
-  /** A report has said that nothing runs here any more and that this agent ends. */
+  /** A report has announced that nothing runs here any more and that this agent is exiting. */
   #retired = false;
   readonly #ended = Promise.withResolvers<AgentEnd>();
 
@@ -93,21 +93,21 @@ export class AgentLoop {
       keep: () => this.#keep,
       decide: (event) => this.#decide(event),
       onReply: (reply) => this.#onReply(reply),
-      onNews: (group, news) => this.#onNews(group, news),
+      onNews: (group, event) => this.#onResourceEvent(group, event),
       onGroupChange: (group) => this.#onGroupChange(group),
       reconsider: () => this.#reconsider(),
       onSettled: () => {
         this.#reconsider();
         this.#endWhenDown();
       },
-      followJoin: () => this.#followJoin(),
+      followJoin: () => this.#exitIfRejoined(),
     };
     this.#parts = partsOf({ stateDir, identity, log, asked: reset?.kind ?? 'none' }, machine, start, this.#loop);
   }
 
   /**
-   * Connects to the guard (starting it if none runs) and takes up what it knows: an agent that finds its guard alive is the same
-   * incarnation and goes on; otherwise it is a new one, verifies that everything is stopped, and waits out its quarantine (P3).
+   * Connects to the guard, starting it if necessary, and adopts its state. With a surviving guard the incarnation
+   * continues; a new incarnation verifies that all resources are stopped, and waits out its quarantine (P3).
    */
   static async start(options: LoopOptions, machine: Machine = thisMachine(options)): Promise<AgentLoop> {
     const { identity, log } = options;
@@ -134,7 +134,7 @@ export class AgentLoop {
       guardCanRest: hello.rests,
     });
     loop = new AgentLoop(options, machine, { guard, hello, peerKey, state, adopted, oldGuard });
-    log.info(`${identity.node} of ${identity.cluster}: incarnation ${state.incarnation}${adopted ? ' goes on' : ''}`);
+    log.info(`${identity.node} of ${identity.cluster}: incarnation ${state.incarnation}${adopted ? ' continues' : ''}`);
     await loop.#begin({ found, config, everywhere, adopted });
     return loop;
   }
@@ -144,12 +144,12 @@ export class AgentLoop {
     return this.#ended.promise;
   }
 
-  /** What this node knows by itself, for `holdfast status` when the coordinator does not answer. */
+  /** The local view, for `holdfast status` when the coordinator is unreachable. */
   status(): Record<string, unknown> {
     return localStatus(this.#parts, this.#keep, this.#options.identity.cluster, this.#clock.bootMs());
   }
 
-  /** An administrator of this machine names its coordinator. @returns what is in the way; undefined: nothing. */
+  /** Switches to the coordinator that a local administrator names. @returns the problem, if any. */
   goOver(place: Place): Promise<string | undefined> {
     return this.#parts.following.goOver(place, 'as an administrator says');
   }
@@ -163,19 +163,19 @@ export class AgentLoop {
     return this.#parts.groups.calledByPeople(group);
   }
 
-  /** What DRBD's fence-peer handler asks: see groups/drbd-fences.ts. */
+  /** Answers DRBD's fence-peer handler; see groups/drbd-fences.ts. */
   fencePeer(resource: string): Promise<FenceVerdict> {
     return this.#parts.drbd.fencePeer(resource);
   }
 
-  /** Looks at a DRBD resource now, so that what it finds is told without delay. */
+  /** Probes a DRBD resource now, so that a change is reported without delay. */
   lookAtDrbd(resource: string): Promise<boolean> {
     return this.#parts.drbd.look(resource);
   }
 
-  /** Leaves everything as it is: the guard and the services go on, and a successor takes over within the lease. */
-  leave(end: AgentEnd = { code: 0, reason: 'told to end' }): void {
-    this.#left = true;
+  /** Exits without stopping the guard or any resource. The next agent adopts them within the lease. */
+  leave(end: AgentEnd = { code: 0, reason: 'stop requested' }): void {
+    this.#hasExited = true;
     this.#clock.clear(this.#timer);
     this.#parts.notifier.close();
     this.#parts.link.close();
@@ -190,10 +190,10 @@ export class AgentLoop {
     this.#ended.resolve(end);
   }
 
-  /** As `leave`, after one more renewal: the next agent has to start within what is left of the leases. */
+  /** As `leave`, after one more renewal: the next agent has to start before the leases expire. */
   async leaveRenewed(): Promise<void> {
     this.#decide({ type: 'leaving' });
-    // whether the coordinator answers this says whether owners may soon need this node's word
+    // if this report goes unanswered, owners may soon need this node to abstain
     this.#decide({ type: 'news' });
     await this.#abstain();
     this.#keep = untilSuccessor(this.#keep);
@@ -201,48 +201,50 @@ export class AgentLoop {
     const untilMs = this.#clock.bootMs() + LAST_RENEWAL_MS;
     const isRenewed = () =>
       Object.values(this.#keep.leases).every(({ phase, deadlineMs }) => phase !== 'active' || deadlineMs >= fullMs);
-    // their promises lengthen the leases where the coordinator is away
+    // the voters' promises extend the leases if the coordinator is unreachable
     this.#askVotersNow();
     this.#decide({ type: 'news' });
-    while (!this.#left && !isRenewed() && this.#clock.bootMs() < untilMs) await this.#clock.sleep(CLOCK_GRANULARITY_MS);
+    while (!this.#hasExited && !isRenewed() && this.#clock.bootMs() < untilMs)
+      await this.#clock.sleep(CLOCK_GRANULARITY_MS);
     // the guard answers in order: by then it has the new deadlines
     await this.#guard.state().catch(() => undefined);
-    if (!this.#left) this.leave();
+    if (!this.#hasExited) this.leave();
   }
 
-  /** An owner that the coordinator does not answer is to do without this node (A1): waits for its next question. */
+  /** A1: waits for the next request of each owner that has lost the coordinator, so as to abstain before exiting. */
   async #abstain(): Promise<void> {
     // an owner asks when a renewal and its repetition are unanswered; after this time its lease is lost
     const { leaseMs, stopMs } = this.#keep.timing;
     const untilMs = this.#clock.bootMs() + leaseMs - stopMs;
     const isAwaited = () => isToAbstain(this.#keep, this.#clock.bootMs());
-    while (!this.#left && isAwaited() && this.#clock.bootMs() < untilMs) await this.#clock.sleep(CLOCK_GRANULARITY_MS);
+    while (!this.#hasExited && isAwaited() && this.#clock.bootMs() < untilMs)
+      await this.#clock.sleep(CLOCK_GRANULARITY_MS);
     await this.#parts.effects.answered();
     // a socket that is closed in the same turn sends nothing
     await this.#clock.sleep(CLOCK_GRANULARITY_MS);
   }
 
-  /** Units of systemd that run here without a lease, and go on when no agent follows this one. */
+  /** The systemd units that run here without a lease, and keep running if no agent follows this one. */
   get unitsEverywhere(): ReadonlySet<string> {
     return unitsOf(this.#parts.groups.everywhere.inForce);
   }
 
-  /** Who is refused may have joined anew meanwhile: the next agent is the one that this machine is now. */
-  async #followJoin(): Promise<void> {
+  /** If the node has rejoined, exit so that the agent restarts with the new identity. */
+  async #exitIfRejoined(): Promise<void> {
     const reason = await this.#machine.joinedSince();
-    if (reason !== undefined && !this.#left) this.leave({ code: 0, reason });
+    if (reason !== undefined && !this.#hasExited) this.leave({ code: 0, reason });
   }
 
   /**
-   * No agent follows this one here: the coordinator is told and has everything here handed over in its order; then the agent ends for
-   * good. It is bounded by what ends it from outside (TimeoutStopSec= of its unit); what is left then, the guard takes down with the lease.
-   * @param reason what is happening to the host, in words.
+   * Has the coordinator hand over all groups in dependency order, then exits for good. Only the unit's TimeoutStopSec=
+   * bounds this; the guard fences any remaining group when its lease expires.
+   * @param reason what is happening to the host, for the log.
    */
   handOver(reason: string): void {
-    if (this.#left || this.#ending !== undefined) return;
-    this.#options.log.info(`${reason}: what runs here is handed over`);
-    this.#ending = { code: 0, reason: `${reason}, and nothing of it is held here any more` };
-    // units are stopped by systemd after this agent, or, where only Holdfast goes, run on
+    if (this.#hasExited || this.#ending !== undefined) return;
+    this.#options.log.info(`${reason}: handing over all groups`);
+    this.#ending = { code: 0, reason: `${reason}, and this node holds no more leases` };
+    // systemd stops the units after this agent; if only Holdfast is being removed, they keep running
     this.#parts.groups.everywhere.end();
     this.#decide({ type: 'shutdown' });
     this.#reconsider();
@@ -260,15 +262,15 @@ export class AgentLoop {
     const { log } = this.#options;
     await takeUp({ ...known, machine: this.#machine, parts: this.#parts, loop: this.#loop, log });
     this.#begun = true;
-    // leases do not wait for the rest
+    // renewals do not wait for the remaining startup
     if (!this.#holdsNothing()) this.#tick();
     await spare.load();
     await lan.start();
     following.start();
-    // what the first tick asked was not sent, since nothing listened yet; a lease may depend on the first answer
+    // the first tick's requests were not sent, as the socket was not open; a lease may depend on the first reply
     this.#askVotersNow();
     groups.begin();
-    // before the first report: a watchdog that is taken is no news to learn of ten seconds later
+    // the first report should already show a watchdog that is in use; the next check is ten seconds away
     await fencing.look();
     link.start();
     this.#tick();
@@ -279,14 +281,14 @@ export class AgentLoop {
     const paused = this.#ending === undefined && this.#begun ? outliveGuard(this.#keep, this.#clock.bootMs()) : [];
     const next =
       paused.length === 0
-        ? 'everything is stopped, the agent starts anew as another incarnation'
-        : 'paused groups go on under a new guard, and all others are stopped';
+        ? 'everything is stopped, the agent restarts as a new incarnation'
+        : 'paused groups keep running under a new guard, and all others are stopped';
     this.#options.log.warn(`the guard is lost (${reason}): ${next}`, { event: 'agent.guard-lost' });
     this.#parts.journal.add({ kind: 'agent.guard-lost', severity: 'error', detail: `${reason}; ${next}` });
     const ending = { code: EXIT_GUARD_LOST, reason: 'the guard was lost' };
     this.#ending = ending;
     this.#awaitGuard = paused;
-    // nothing more is claimed: what cannot be protected must not be granted
+    // stop claiming: a group that cannot be guarded must not be granted
     this.#reconsider();
     this.#stopUnguarded();
     if (paused.length === 0) return;
@@ -308,25 +310,25 @@ export class AgentLoop {
     this.#endWhenDown();
   }
 
-  /** Everything is down and told: the agent may end. */
+  /** Lets an ending agent exit once all groups are down and that is reported. */
   #endWhenDown(): void {
     const ending = this.#ending;
     if (ending === undefined || this.#awaitGuard.length > 0) return;
     const finish = () => void this.#abstain().then(() => this.leave(ending));
-    // last: what has a lease may need it
+    // everywhere groups stop last: leased groups may depend on them
     if (ending.code !== EXIT_GUARD_LOST && this.#holdsNothing()) this.#parts.groups.everywhere.stopOwn();
-    const quiet = this.#isQuiet();
-    if (quiet && this.#retired && this.#isAllTold()) {
+    const isStopped = this.#isAllStopped();
+    if (isStopped && this.#retired && this.#isAllReported()) {
       finish();
       return;
     }
-    // bounded once nobody protects what might still run, or nothing runs any more
-    if (quiet || ending.code === EXIT_GUARD_LOST)
+    // the wait is bounded once the guard is lost or nothing runs any more
+    if (isStopped || ending.code === EXIT_GUARD_LOST)
       this.#clock.setTimeout(finish, LAST_REPORT_MS + this.#keep.timing.stopMs).unref();
   }
 
   #decide(event: KeepEvent): void {
-    if (this.#left || (this.#awaitGuard.length > 0 && waitsForGuard(this.#awaitGuard, event))) return;
+    if (this.#hasExited || (this.#awaitGuard.length > 0 && waitsForGuard(this.#awaitGuard, event))) return;
     const outcome = this.#machine.decisions.keep(this.#keep, event, this.#clock.bootMs());
     this.#keep = outcome.state;
     this.#parts.tasks.advance();
@@ -335,13 +337,13 @@ export class AgentLoop {
     this.#tick();
   }
 
-  /** Sends what is due and sets the timer for what comes next. */
+  /** Sends the messages that are due and sets the next timer. */
   #tick(): void {
     if (!this.#begun) return;
     this.#clock.clear(this.#timer);
-    const lost = this.#machine.decisions.keep(this.#keep, { type: 'tick' }, this.#clock.bootMs());
-    this.#keep = lost.state;
-    this.#parts.effects.carryOut(lost.effects);
+    const outcome = this.#machine.decisions.keep(this.#keep, { type: 'tick' }, this.#clock.bootMs());
+    this.#keep = outcome.state;
+    this.#parts.effects.carryOut(outcome.effects);
     const gapMs = this.#reportedMs + REPORT_GAP_MS - this.#clock.now();
     const due = reportDue(this.#keep, this.#clock.bootMs());
     if (due && gapMs <= 0) this.#report();
@@ -351,7 +353,7 @@ export class AgentLoop {
     this.#timer = this.#clock.setTimeout(() => this.#tick(), waitMs);
   }
 
-  /** With a report, or by themselves while nobody answers those. */
+  /** Voters are asked with each report, and on their own schedule while reports go unanswered. */
   #askVoters(reported: boolean): void {
     const nowMs = this.#clock.bootMs();
     const dueMs = askDue(this.#keep);
@@ -361,7 +363,7 @@ export class AgentLoop {
     for (const question of composed.questions) this.#parts.lan.ask(question);
   }
 
-  /** However short a time ago they were asked. */
+  /** Asks the voters regardless of when they were last asked. */
   #askVotersNow(): void {
     this.#keep = { ...this.#keep, askedMs: 0 };
     this.#askVoters(true);
@@ -372,53 +374,53 @@ export class AgentLoop {
     const nowMs = this.#clock.bootMs();
     const id = this.#machine.newId();
     const attempt = attemptOf(this.#keep, nowMs);
-    const retiring = this.#ending !== undefined && this.#isQuiet(); // mutant: one-incarnation/retiring
+    const retiring = this.#ending !== undefined && this.#isAllStopped(); // mutant: one-incarnation/retiring
     this.#retired ||= retiring;
     const contents = {
-      ...reportContents(this.#parts, this.#keep, id, this.#answers.usualMs),
+      ...reportContents(this.#parts, this.#keep, id, this.#latency.usualMs),
       ...(retiring && { retiring }),
     };
     const composed = this.#machine.decisions.compose(this.#keep, id, this.#options.version, contents, nowMs);
     this.#keep = composed.state;
     this.#reportedMs = this.#clock.now();
-    this.#answers.sent(id, this.#reportedMs);
+    this.#latency.sent(id, this.#reportedMs);
     reporting.forgetAllBut(this.#keep.requests);
     link.send(composed.report, attempt, this.#keep.timing.renewMs * 2);
   }
 
   #onReply(reply: Reply): void {
-    this.#answers.answered(reply.id, this.#clock.now());
+    this.#latency.answered(reply.id, this.#clock.now());
     if (reply.problem === undefined) this.#parts.reporting.answered(reply.id, reply.instance !== this.#keep.instance);
     if (reply.problem?.code === 'gathering') this.#parts.reporting.tellAnew();
-    const asked = this.#keep.requests.get(reply.id);
+    const request = this.#keep.requests.get(reply.id);
     // an overtaken reply may describe members that have been replaced since
-    const isNewest = asked !== undefined && asked.number >= this.#keep.lastAnswered;
+    const isNewest = request !== undefined && request.number >= this.#keep.lastAnswered;
     if (reply.peers !== undefined && isNewest) void this.#parts.lan.learn(reply.peers);
     if (reply.spare !== undefined && isNewest) this.#parts.spare.learn(reply.spare);
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
-    this.#parts.tasks.receive(reply, asked?.number);
-    if (asked !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
-      if (reply.everywhere !== undefined) this.#parts.groups.everywhere.heard(reply.everywhere, asked);
-      if (reply.roles !== undefined) this.#parts.instances.receive(reply.roles, asked.number);
+    this.#parts.tasks.receive(reply, request?.number);
+    if (request !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
+      if (reply.everywhere !== undefined) this.#parts.groups.everywhere.heard(reply.everywhere, request);
+      if (reply.roles !== undefined) this.#parts.instances.receive(reply.roles, request.number);
     }
     this.#parts.groups.heard();
     void this.#parts.letGo.heard(reply);
     if (reply.problem === undefined && !this.#parts.reporting.isFoundKnown(this.#parts.groups.found()))
       this.#decide({ type: 'news' });
-    this.#parts.drbd.answered(reply, asked?.number);
+    this.#parts.drbd.answered(reply, request?.number);
     if (this.#parts.journal.pending > 0 && reply.problem === undefined) this.#decide({ type: 'news' });
     if (this.#ending !== undefined) this.#endWhenDown();
-    else if (this.#upgradeLater && reply.problem === undefined && this.#holdsNothing() && this.#isAllTold())
-      this.leave({ code: 0, reason: 'nothing is held here any more, and the next agent can have the guard replaced' });
+    else if (this.#upgradeLater && reply.problem === undefined && this.#holdsNothing() && this.#isAllReported())
+      this.leave({ code: 0, reason: 'this node holds no more leases, so the next agent can replace the guard' });
   }
 
-  #isAllTold(): boolean {
+  #isAllReported(): boolean {
     return Object.keys(this.#keep.releases).length === 0 && this.#parts.journal.pending === 0;
   }
 
-  /** Nothing is left that this agent has to stop before it ends. */
-  #isQuiet(): boolean {
+  /** True if this agent has nothing left to stop before it exits. */
+  #isAllStopped(): boolean {
     return this.#holdsNothing() && (this.#ending?.code === EXIT_GUARD_LOST || this.#parts.groups.everywhere.isOwnDown);
   }
 
@@ -426,12 +428,12 @@ export class AgentLoop {
     return Object.keys(this.#keep.leases).length === 0;
   }
 
-  #onNews(group: string, news: ResourceEvent): void {
-    this.#options.log[news.severity === 'info' ? 'info' : 'warn'](
-      `${this.calledByPeople(group)}: ${news.resource}: ${news.detail}`,
-      { group, resource: news.resource, event: news.kind },
+  #onResourceEvent(group: string, event: ResourceEvent): void {
+    this.#options.log[event.severity === 'info' ? 'info' : 'warn'](
+      `${this.calledByPeople(group)}: ${event.resource}: ${event.detail}`,
+      { group, resource: event.resource, event: event.kind },
     );
-    this.#parts.journal.add({ ...news, group, epoch: this.#keep.leases[group]?.epoch ?? 0 });
+    this.#parts.journal.add({ ...event, group, epoch: this.#keep.leases[group]?.epoch ?? 0 });
     this.#decide({ type: 'news' });
   }
 
@@ -461,7 +463,7 @@ export class AgentLoop {
   }
 
   #reconsider(): void {
-    if (this.#left) return;
+    if (this.#hasExited) return;
     const { groups, fencing, reporting } = this.#parts;
     // mutant: guard-lost/claims
     const claimable = this.#ending === undefined ? groups.claimable(fencing) : new Set<string>();

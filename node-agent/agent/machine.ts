@@ -1,7 +1,4 @@
-/**
- * What the agent needs of the machine around it, and nothing else of it does it touch: so the simulator can run many agents, each on a host of its
- * own making (test/sim/machine.ts).
- */
+/** The agent's only interface to its host, so that the simulator can run many agents (test/sim/machine.ts). */
 import { type KeyObject, randomUUID } from 'node:crypto';
 import { changesBelow, type FileChanges, type GroupMachine, groupMachine } from '../groups/index.ts';
 import { GuardClient } from '../guard/index.ts';
@@ -48,10 +45,10 @@ export type Guard = Pick<
   | ('hold' | 'unhold' | 'announce' | 'probe')
 >;
 
-/** What carries reports to the coordinator. */
+/** The transport for reports to the coordinator. */
 export type Link = Pick<Transport, 'start' | 'close' | 'send' | 'place' | 'way' | 'trouble' | 'removed'>;
 
-/** The lease keeper. The simulator watches what it decides. */
+/** The lease keeper's functions, which the simulator wraps to observe its decisions. */
 export interface Decisions {
   readonly keep: typeof keep;
   readonly compose: typeof compose;
@@ -61,25 +58,25 @@ export interface Decisions {
 export interface Machine {
   readonly decisions: Decisions;
   readonly clock: Clock;
-  /** An id that was never before. */
+  /** Returns a unique id. */
   newId(): string;
   readonly files: Pick<
     StateFile,
     | ('epochs' | 'config' | 'everywhere' | 'peers' | 'spare')
     | ('saveEpochs' | 'saveConfig' | 'saveEverywhere' | 'savePeers' | 'saveSpare')
   >;
-  /** Notes of which history of its cluster this node is. */
+  /** Stores the id of the cluster history that this node belongs to. */
   saveHistory(history: string | null): Promise<void>;
-  /** @returns in words, as whom this machine has joined again since the agent started; undefined: it has not. */
+  /** @returns a description of the new identity, if this machine has rejoined since the agent started. */
   joinedSince(): Promise<string | undefined>;
   peerKey(): Promise<KeyObject>;
-  /** Replaces a guard of another version. @returns why that goes on; undefined: none does. */
+  /** Replaces a guard of another version. @returns why the old guard keeps running, if it does. */
   upgradeGuard(): Promise<string | undefined>;
-  /** Starts one if none runs. @param onLost called when the connection has ended. */
+  /** Starts a guard if none is running. @param onLost called when the connection has ended. */
   connectGuard(onLost: (reason: Error) => void): Promise<Guard>;
-  /** Is the process of this guard proven to be gone? */
+  /** Returns a check for whether this guard process is proven dead. */
   guardIsDead(pid: number): () => boolean;
-  /** Of a watchdog, as the guard with this pid has it. */
+  /** Inspects watchdog devices on behalf of the guard with this pid. */
   watchdog(guard: number): NodeFencingOptions['seen'];
   readonly cgroups: Cgroups | undefined;
   readonly addresses: Pick<Addresses, 'read' | 'mark' | 'delete'>;
@@ -87,7 +84,7 @@ export interface Machine {
   groups(guard: Guard): GroupMachine;
   readonly instances: InstanceMachine;
   link(options: TransportOptions): Link;
-  /** How this node goes over to another coordinator. */
+  /** The operations for switching to another coordinator. */
   readonly moves: Moves;
   peers(options: PeersOptions): PeerSocket;
   notifier(options: NotifierOptions): Pick<Notifier, 'close'>;
@@ -96,9 +93,9 @@ export interface Machine {
 export interface MachineOptions {
   readonly stateDir: string;
   readonly guardPath: string;
-  /** How long the guard may take to answer; its client's own limit when left out. */
+  /** Timeout for the guard's replies. Default: the client's own. */
   readonly guardAnswerMs?: number;
-  /** What resets the machine where a guard that this agent starts cannot end a lease by itself. Left out: nothing does. */
+  /** How a guard started by this agent resets the machine if it cannot fence a group. Default: no reset. */
   readonly reset?: ResetChoice;
   readonly identity: Identity;
   readonly log: Log;

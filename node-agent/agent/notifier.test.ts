@@ -1,4 +1,4 @@
-/** What a node tells by itself, to a receiver on loopback. */
+/** A node's own notifications, sent to a receiver on loopback. */
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ const LOST: JournalEntry = {
   detail: 'not renewed in time',
 };
 
-async function around(t: TestContext, file: (receiver: Receiver) => string | undefined, waiting = []) {
+async function setUp(t: TestContext, file: (receiver: Receiver) => string | undefined, waiting = []) {
   const stateDir = mkdtempSync(join(tmpdir(), 'holdfast-notify-'));
   chmodSync(stateDir, 0o700);
   const receiver = await Receiver.start();
@@ -47,9 +47,9 @@ async function around(t: TestContext, file: (receiver: Receiver) => string | und
   return { stateDir, receiver, journal, warnings };
 }
 
-test('what the coordinator does not hear is told once, signed so that the public library verifies it', async (t) => {
+test('an unacknowledged event is sent once, with a signature that the public library verifies', async (t) => {
   const secret = newSecret();
-  const { receiver, journal } = await around(t, ({ url }) => `url: ${url}\nsecret: ${secret}\n`);
+  const { receiver, journal } = await setUp(t, ({ url }) => `url: ${url}\nsecret: ${secret}\n`);
   journal.add({ kind: 'agent.started', severity: 'info', detail: 'nothing to wake anybody up for' });
   journal.add(LOST);
   await receiver.count(1);
@@ -69,8 +69,8 @@ test('what the coordinator does not hear is told once, signed so that the public
   );
 });
 
-test('what the coordinator has heard in time is not told twice', async (t) => {
-  const { receiver, journal } = await around(t, ({ url }) => `url: ${url}\n`);
+test('an event that the coordinator acknowledges in time is not sent', async (t) => {
+  const { receiver, journal } = await setUp(t, ({ url }) => `url: ${url}\n`);
   journal.add(LOST);
   journal.acknowledge(journal.next().map(({ id }) => id));
   journal.add({ ...LOST, group: 'web' });
@@ -79,8 +79,8 @@ test('what the coordinator has heard in time is not told twice', async (t) => {
   equal(receiver.received[0]?.headers['webhook-signature'], undefined);
 });
 
-test('a receiver that refuses is asked again under the same id, and the log says so once', async (t) => {
-  const { receiver, journal, warnings } = await around(t, ({ url }) => `url: ${url}\nsecret: ${newSecret()}\n`);
+test('a refused notification is retried with the same id, and logged once', async (t) => {
+  const { receiver, journal, warnings } = await setUp(t, ({ url }) => `url: ${url}\nsecret: ${newSecret()}\n`);
   receiver.answerWith(503);
   journal.add(LOST);
   await receiver.count(1);
@@ -98,7 +98,7 @@ for (const [what, bytes] of Object.entries({
   'with no-break spaces': Buffer.from('url:\u00a0https://example.com/hook\u00a0\n'),
 }))
   test(`a file ${what} means the same as its plain form`, async (t) => {
-    const { stateDir } = await around(t, () => LINE);
+    const { stateDir } = await setUp(t, () => LINE);
     writeFileSync(join(stateDir, 'notify.yaml'), bytes);
     deepEqual(await readNotify(stateDir), { url: 'https://example.com/hook' });
   });
@@ -116,32 +116,32 @@ for (const [what, text, problem] of [
   ['nothing after a key', 'url:\n', /:1: url: is empty/],
   ['a misspelt key', 'url: https://example.com/\nsecert: x\n', /unknown key secert; did you mean secret\?/],
   ['no space after the colon', 'url:https://example.com/\n', /a space is missing after `url:`/],
-  ['an alias', 'url: &a https://example.com/\nsecret: *a\n', /:2: aliases are not read here/],
+  ['an alias', 'url: &a https://example.com/\nsecret: *a\n', /:2: aliases are not supported here/],
   ['no YAML', 'url: [\n', /notify\.yaml/],
 ] as const)
-  test(`a file with ${what} is named with what is wrong`, async (t) => {
-    const { stateDir } = await around(t, () => text);
+  test(`a file with ${what} is rejected with the reason`, async (t) => {
+    const { stateDir } = await setUp(t, () => text);
     await rejects(readNotify(stateDir), problem);
   });
 
-test('a file that others may write tells nobody anything', async (t) => {
-  const { stateDir, journal, receiver, warnings } = await around(t, ({ url }) => `url: ${url}\n`);
+test('a file that others may write disables notifications', async (t) => {
+  const { stateDir, journal, receiver, warnings } = await setUp(t, ({ url }) => `url: ${url}\n`);
   chmodSync(join(stateDir, 'notify.yaml'), 0o666);
   await rejects(readNotify(stateDir), /can be written by group or others; chmod go-w/);
   journal.add(LOST);
   await new Promise<void>((resolve) => {
-    const look = setInterval(() => {
+    const poll = setInterval(() => {
       if (warnings.length === 0) return;
-      clearInterval(look);
+      clearInterval(poll);
       resolve();
     }, 20);
   });
   equal(receiver.received.length, 0);
 });
 
-test('a group that waits for its lost owner is told once, with what helps', async (t) => {
+test('a group that waits for its lost owner is notified once, with the fix', async (t) => {
   const waiting = [{ group: 'web', epoch: 3, owner: 'bob' }];
-  const { receiver, journal } = await around(t, ({ url }) => `url: ${url}\n`, waiting);
+  const { receiver, journal } = await setUp(t, ({ url }) => `url: ${url}\n`, waiting);
   await receiver.count(1);
   journal.add(LOST);
   await receiver.count(2);

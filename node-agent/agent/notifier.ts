@@ -1,6 +1,6 @@
 /**
- * Tells a receiver of this node's own what the coordinator has not heard for a while: that it does not answer, that a lease was lost, that the
- * guard fired. Everything told here reaches the cluster's events as well, when the coordinator is back.
+ * Sends this node's own webhook the events that the coordinator has not acknowledged for a while, such as an outage, a
+ * lost lease or a fired guard. They also reach the cluster's event log once the coordinator is back.
  */
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -12,12 +12,12 @@ import type { Journal, JournalEntry } from '../link/index.ts';
 import { type Notify, readNotify } from '../policy/index.ts';
 import { type Log, textOf, withSystemAuthorities } from '../system/index.ts';
 
-/** An event that the coordinator has not acknowledged for so long is told by the node itself. */
+/** The node sends an event itself once it has been unacknowledged for this long. */
 export const UNHEARD_MS = 10_000;
-const LOOK_MS = 1_000;
-/** After a failed attempt; the last one goes on until it is told, or the coordinator has heard it. */
+const POLL_MS = 1_000;
+/** Retry delays. The last one repeats until the event is delivered or the coordinator acknowledges it. */
 const RETRY_MS: readonly number[] = [2_000, 10_000, 30_000, 60_000];
-/** What is worth waking somebody up for, or says that it is over. The rest can wait for the coordinator. */
+/** The events that are worth an alert. All others can wait for the coordinator. */
 const KINDS: readonly EventKind[] = [
   'group.waiting',
   'agent.lives-on-promises',
@@ -38,26 +38,26 @@ export interface NotifierOptions {
   readonly cluster: string;
   readonly journal: Journal;
   readonly log: Log;
-  /** What people call a group. */
+  /** Returns a group's display name. */
   readonly called: (group: string) => string;
   /** Groups that are down until their owner is back. */
   readonly waiting: () => readonly Waiting[];
-  /** How long the coordinator may take to hear of an event; UNHEARD_MS when left out. */
+  /** How long an event may stay unacknowledged. Default: UNREPORTED_MS. */
   readonly unheardMs?: number;
 }
 
 export class Notifier {
   readonly #options: NotifierOptions;
   readonly #timer: NodeJS.Timeout;
-  #told = new Set<string>();
+  #notified = new Set<string>();
   #sending = false;
   #failures = 0;
   #notBefore = 0;
-  #said = '';
+  #lastWarning = '';
 
   constructor(options: NotifierOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#look(), LOOK_MS);
+    this.#timer = setInterval(() => void this.#poll(), POLL_MS);
     this.#timer.unref();
   }
 
@@ -65,33 +65,36 @@ export class Notifier {
     clearInterval(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (this.#sending || performance.now() < this.#notBefore) return;
-    const unheard = [...this.#options.journal.unheard(this.#options.unheardMs ?? UNHEARD_MS), ...this.#down()];
-    this.#told = new Set(unheard.flatMap(({ id }) => (this.#told.has(id) ? [id] : [])));
-    const next = unheard.find(({ id, entry }) => KINDS.includes(entry.kind) && !this.#told.has(id));
+    const unreported = [
+      ...this.#options.journal.unheard(this.#options.unheardMs ?? UNHEARD_MS),
+      ...this.#waitingEvents(),
+    ];
+    this.#notified = new Set(unreported.flatMap(({ id }) => (this.#notified.has(id) ? [id] : [])));
+    const next = unreported.find(({ id, entry }) => KINDS.includes(entry.kind) && !this.#notified.has(id));
     if (next === undefined) return;
     this.#sending = true;
     try {
       const notify = await readNotify(this.#options.stateDir);
       if (notify === undefined) return;
       await this.#send(notify, next.id, this.#notice(next.entry, next.agoMs));
-      this.#told.add(next.id);
+      this.#notified.add(next.id);
       this.#failures = 0;
-      this.#say('');
+      this.#warnOnce('');
     } catch (error) {
       this.#notBefore = performance.now() + (RETRY_MS[this.#failures] ?? RETRY_MS.at(-1) ?? 0);
       this.#failures += 1;
-      this.#say(`nobody could be told by this node itself: ${textOf(error)}`);
+      this.#warnOnce(`this node could not send its own notification: ${textOf(error)}`);
     } finally {
       this.#sending = false;
     }
   }
 
-  /** The coordinator has events of its own for these, when it is back. */
-  #down(): readonly { readonly id: string; readonly agoMs: number; readonly entry: Entry }[] {
+  /** Events for waiting groups. They are not journalled: the coordinator creates its own when it is back. */
+  #waitingEvents(): readonly { readonly id: string; readonly agoMs: number; readonly entry: Entry }[] {
     return this.#options.waiting().map(({ group, epoch, owner }) => {
-      const detail = `${owner}, which ran it without this node, is not heard any more: it is down until ${owner} boots or, if that is off, somebody says so with \`holdfast confirm-dead ${owner}\`; both take the coordinator`;
+      const detail = `${owner}, which ran it without this node, has gone silent: the group is down until ${owner} boots or, if it is powered off, an operator confirms that with \`holdfast confirm-dead ${owner}\`; both require the coordinator`;
       const entry = { kind: 'group.waiting', severity: 'error', group, epoch, detail } as const;
       return { id: `waiting-${group}-${epoch}`, agoMs: 0, entry };
     });
@@ -107,7 +110,7 @@ export class Notifier {
       node,
       kind,
       severity,
-      summary: `${cluster}: ${kind} ${subject === '' ? '' : `${subject} `}on ${node}: ${detail} (the coordinator has not heard of it)`,
+      summary: `${cluster}: ${kind} ${subject === '' ? '' : `${subject} `}on ${node}: ${detail} (not yet reported to the coordinator)`,
       detail,
       at: new Date(Date.now() - agoMs).toISOString(),
       ...(group === undefined ? {} : { group }),
@@ -125,29 +128,29 @@ export class Notifier {
     if (status < 200 || status > 299) throw new Error(`${url} answered with status ${status}`);
   }
 
-  /** Once, until it is something else. */
-  #say(text: string): void {
-    if (text !== '' && text !== this.#said) this.#options.log.warn(text);
-    this.#said = text;
+  /** Logs a warning unless it repeats the previous one. */
+  #warnOnce(text: string): void {
+    if (text !== '' && text !== this.#lastWarning) this.#options.log.warn(text);
+    this.#lastWarning = text;
   }
 }
 
-/** The fetch of Node would cost the agent several megabytes. @returns the status; a redirect is not followed. */
+/** Avoids Node's fetch, which would cost several megabytes. Follows no redirect. @returns the HTTP status. */
 function post(url: URL, body: string, headers: Readonly<Record<string, string>>): Promise<number> {
   return new Promise((resolve, reject) => {
     const send = url.protocol === 'https:' ? httpsRequest : httpRequest;
-    const asking = send(url, {
+    const request = send(url, {
       method: 'POST',
       headers: { ...headers, 'content-length': Buffer.byteLength(body) },
       signal: AbortSignal.timeout(WEBHOOK_TIMEOUT_MS),
     });
-    asking.on('response', (response) => {
+    request.on('response', (response) => {
       response.resume();
       resolve(response.statusCode ?? 0);
     });
-    asking.on('error', (error) =>
+    request.on('error', (error) =>
       reject(error.name === 'AbortError' ? new Error(`no answer within ${WEBHOOK_TIMEOUT_MS / 1_000} s`) : error),
     );
-    asking.end(body);
+    request.end(body);
   });
 }

@@ -1,4 +1,4 @@
-/** What the agent consists of, and which part tells which of what. */
+/** Creates the agent's components and wires them together. */
 import type { KeyObject } from 'node:crypto';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
@@ -31,7 +31,7 @@ import { Reporting } from './reporting.ts';
 import { SpareHere } from './spare-here.ts';
 import { TaskRunner } from './tasks.ts';
 
-/** What is known before the agent begins to act. */
+/** The state gathered before the agent acts. */
 export interface Start {
   readonly guard: Guard;
   readonly hello: Awaited<ReturnType<Guard['hello']>>;
@@ -39,24 +39,24 @@ export interface Start {
   readonly state: KeepState;
   /** The incarnation is older than this agent. */
   readonly adopted: boolean;
-  /** Why a guard of another version goes on. */
+  /** Why a guard of another version is still running. */
   readonly oldGuard: string | undefined;
 }
 
-/** What the parts ask of the loop, and tell it. */
+/** The loop, as its components see it. */
 export interface Loop {
-  /** The keeper's state as it is when it is asked for. */
+  /** Returns the keeper's current state. */
   keep(): KeepState;
   decide(event: KeepEvent): void;
   onReply(reply: Reply): void;
-  onNews(group: string, news: ResourceEvent): void;
-  /** What a group reports may have changed. */
+  onNews(group: string, reportNow: ResourceEvent): void;
+  /** A group's report may have changed. */
   onGroupChange(group: string): void;
-  /** Which groups may be claimed, or what is told of the node, may have changed. */
+  /** The claimable groups or the node's facts may have changed. */
   reconsider(): void;
-  /** A group is down, and its lease given back or left to run out. */
+  /** A group is down, and its lease is released or left to expire. */
   onSettled(): void;
-  /** The coordinator refuses this node, which may have joined anew. */
+  /** The coordinator refuses this node, which may have rejoined. */
   followJoin(): Promise<void>;
 }
 
@@ -65,7 +65,7 @@ export type Parts = Readonly<ReturnType<typeof partsOf>>;
 export interface PartsOptions {
   readonly stateDir: string;
   readonly identity: Identity;
-  /** What the administrator wants a reset of the machine to be. */
+  /** The kind of reset that the administrator requested with `--reset`. */
   readonly asked: string;
   readonly log: Log;
 }
@@ -76,13 +76,13 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   const { clock, addresses, cgroups, files, saveHistory } = machine;
   const { guard, hello, peerKey, state, adopted, oldGuard } = start;
   const { incarnation } = state;
-  const news = () => loop.decide({ type: 'news' });
+  const reportNow = () => loop.decide({ type: 'news' });
   const called = (group: string) => groups.calledByPeople(group);
   const journal = new Journal(clock.bootMs);
   const telling = new Telling(journal, log, called);
   const reporting = new Reporting(journal);
   const seen = new SeenEpochs({ stateDir, identity, files, saveHistory, journal, log });
-  // a reset is the watchdog's: where there is none, the guard does what it can
+  // only a watchdog guarantees a reset; without one the guard sweeps
   const wanted = (group: string) => (hello.reset.kind === 'watchdog' ? groups.leaseEnd(group) : 'sweep');
   const leaseEnds = new LeaseEnds({ guard, log, called, wanted, known: hello.resets });
   const guardedLeases = new GuardedLeases({
@@ -106,10 +106,10 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onChange: () => queueMicrotask(() => loop.reconsider()),
   });
   fencing.follow(state.timing);
-  const mended = new MendedFiles({ log, clock, files: machine.fileChanges, onChange: news });
+  const mended = new MendedFiles({ log, clock, files: machine.fileChanges, onChange: reportNow });
   const groupMachine = machine.groups(guard);
-  const needs = new Needs({ around: { ...groupMachine.looks, clock, log }, onChange: news });
-  const instances = new Instances({ node, machine: machine.instances, log, onChange: news });
+  const needs = new Needs({ around: { ...groupMachine.looks, clock, log }, onChange: reportNow });
+  const instances = new Instances({ node, machine: machine.instances, log, onChange: reportNow });
   const groups: Groups = new Groups({
     machine: groupMachine,
     guard,
@@ -132,7 +132,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onOnlyStops: (group) => void effects.onOnlyStops(group),
     onChange: loop.onGroupChange,
     onReconsider: loop.reconsider,
-    onCopies: news,
+    onCopies: reportNow,
     onBroken: (broken) => telling.broken(broken, clock.bootMs()),
     onStateNotWritable: (error) => seen.notWritable(error),
   });
@@ -144,7 +144,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     nodeOf: (host) => lan.nodeOf(host),
     reportCopies: () => {
       reporting.tellCopies();
-      news();
+      reportNow();
     },
   });
   const link = new MovableLink(machine.link, {
@@ -224,7 +224,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     lan,
     following,
     effects,
-    // a stray that is left alone may be what the lease has left running
+    // a tolerated orphan may be left over from that lease
     letGo: new LetGo({
       keep: loop.keep,
       isDown: (group) => groups.get(group)?.isReady(undefined) !== false,
@@ -232,7 +232,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       decide: loop.decide,
     }),
     spare: new SpareHere(files, log),
-    tasks: new TaskRunner({ groups, following, keep: loop.keep, clock, reportNow: news }),
+    tasks: new TaskRunner({ groups, following, keep: loop.keep, clock, reportNow }),
     notifier: machine.notifier({
       stateDir,
       node,

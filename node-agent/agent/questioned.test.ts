@@ -1,6 +1,6 @@
 /**
- * Whatever a coordinator that was taken over asks about documents: the node only looks, executes nothing but what its policy allows, and says nothing of
- * what that does not name. A real agent on a machine on paper, as in taken-over.test.ts. Nothing is in force, so that whatever happens is an examination.
+ * Preflight requests from a compromised coordinator: the node only reads, and executes and reveals only what its policy
+ * allows. A real agent on a fake machine. No configuration is applied, so every action belongs to a preflight.
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,22 +21,22 @@ import { type Noted, PaperMachine, programOf, SECRETS } from './testing/machine.
 const QUESTIONS = Math.ceil(Number(process.env.HOLDFAST_FUZZ ?? 10_000) / 20);
 const SEED = Number(process.env.HOLDFAST_FUZZ_SEED ?? 20_261_129);
 const STALLED_MS = 60_000;
-/** Without these it would prove nothing. */
-const LEAST = ['could be run', 'refused', 'another one meant', 'meta-data'];
+/** The outcomes that must occur for the test to prove anything. */
+const REQUIRED = ['could be run', 'refused', 'another one meant', 'meta-data'];
 
-/** Does it only read? */
-function isLook(noted: Noted, stateDir: string): boolean {
-  switch (noted.kind) {
+/** True if the action only reads. */
+function isReadOnly(action: Noted, stateDir: string): boolean {
+  switch (action.kind) {
     case 'run': {
-      const [program = '', ...args] = programOf(noted.argv);
+      const [program = '', ...args] = programOf(action.argv);
       if (program.includes('/ocf/')) return args.join() === 'meta-data';
-      // needs are looked at
+      // probes of needs
       if (program === '/bin/sh' || program.endsWith('/ping')) return true;
       const reads = /^(?:.* )?(?:show|get|monitor|dump-xml|events2)(?: .*)?$/;
       return /\/(?:ip|drbdadm|drbdsetup)$/.test(program) && reads.test(args.join(' '));
     }
     case 'systemd':
-      return ['Get', 'GetAll', 'Subscribe', 'Hello', 'AddMatch'].includes(noted.call.member);
+      return ['Get', 'GetAll', 'Subscribe', 'Hello', 'AddMatch'].includes(action.call.member);
     case 'connect':
     case 'say':
       return true;
@@ -44,7 +44,7 @@ function isLook(noted: Noted, stateDir: string): boolean {
       return false;
     case 'write':
       // its own state, and the cgroup in which an agent is asked for its meta-data
-      return noted.path.startsWith(`${stateDir}/`) || /\/holdfast-(?:groups|keepers)(?:\/|$)/.test(noted.path);
+      return action.path.startsWith(`${stateDir}/`) || /\/holdfast-(?:groups|keepers)(?:\/|$)/.test(action.path);
   }
 }
 
@@ -65,39 +65,39 @@ function answerTo(report: Report, examine: Reply['examine']): Reply {
   };
 }
 
-test('whatever a node is asked about a document, it only looks, and tells of nothing that its policy does not name', async (t) => {
+test('any preflight only reads, and reveals nothing that the policy does not name', async (t) => {
   const [dir, root] = ['hf-asked-', 'hf-paper-'].map((prefix) => mkdtempSync(join(tmpdir(), prefix))) as [
     string,
     string,
   ];
   writeFileSync(join(dir, 'policy.yaml'), POLICY, { mode: 0o600 });
-  const troubles: string[] = [];
+  const violations: string[] = [];
   const counts = new Map<string, number>();
   const count = (what: string, by = 1) => counts.set(what, (counts.get(what) ?? 0) + by);
   const [guard, coordinator] = await Promise.all([FakeGuard.listen(dir), SocketCoordinator.listen()]);
   guard.state = ['incarnation alice-1'];
   guard.onLine = (line) => {
-    const isLooking = guardTrouble(line) === undefined && !/^(?:hold|arm|announce|probe|fire|reset) /.test(line);
-    if (!isLooking) troubles.push(`to the guard: ${line}`);
+    const isAllowed = guardTrouble(line) === undefined && !/^(?:hold|arm|announce|probe|fire|reset) /.test(line);
+    if (!isAllowed) violations.push(`to the guard: ${line}`);
   };
-  const machine = await PaperMachine.install(root, (noted) => {
-    if (noted.kind === 'run' && noted.argv.at(-1) === 'meta-data') count('meta-data');
-    const found = trouble(noted, dir) ?? (isLook(noted, dir) ? undefined : 'it does more than look');
-    if (found !== undefined) troubles.push(`${found}: ${JSON.stringify(noted)}`);
+  const machine = await PaperMachine.install(root, (action) => {
+    if (action.kind === 'run' && action.argv.at(-1) === 'meta-data') count('meta-data');
+    const found = trouble(action, dir) ?? (isReadOnly(action, dir) ? undefined : 'not read-only');
+    if (found !== undefined) violations.push(`${found}: ${JSON.stringify(action)}`);
   });
 
   const { promise: done, resolve: finish, reject: fail } = Promise.withResolvers<void>();
-  // what is no question by the protocol is dropped with its reply, as taken-over.test.ts has it
+  // an invalid request is dropped with the whole reply, which the fuzz test of replies covers
   const questions = fc
     .sample(questioned, { numRuns: QUESTIONS, seed: SEED })
     .filter((groups) => questionSchema.safeParse({ id: 'q', groups }).success);
   let asked = 0;
   let stalled: NodeJS.Timeout | undefined;
   const judge = ({ judged, refusals }: NonNullable<Report['examined']>, groups: readonly NodeGroup[]) => {
-    const said = JSON.stringify(refusals);
+    const reported = JSON.stringify(refusals);
     for (const secret of SECRETS)
-      if (said.includes(secret) && !JSON.stringify(groups).includes(secret))
-        troubles.push(`it tells of ${secret}: ${said}`);
+      if (reported.includes(secret) && !JSON.stringify(groups).includes(secret))
+        violations.push(`it reveals ${secret}: ${reported}`);
     count('refused', refusals.length);
     count('another one meant', refusals.filter(({ meant }) => meant !== undefined).length);
     const refused = new Set(refusals.map(({ group }) => group));
@@ -106,7 +106,7 @@ test('whatever a node is asked about a document, it only looks, and tells of not
       groups.slice(0, judged).filter(({ name, resources }) => resources.length > 0 && !refused.has(name)).length,
     );
   };
-  coordinator.onReport = (report, say) => {
+  coordinator.onReport = (report, send) => {
     clearTimeout(stalled);
     stalled = setTimeout(() => fail(new Error(`question ${asked} is not answered`)), STALLED_MS);
     const groups = questions[asked] ?? [];
@@ -114,8 +114,8 @@ test('whatever a node is asked about a document, it only looks, and tells of not
       judge(report.examined, groups);
       asked += 1;
     }
-    if (asked === questions.length || troubles.length > 0) finish();
-    say(JSON.stringify(answerTo(report, { id: `q${asked}`, groups: questions[asked] ?? [] })));
+    if (asked === questions.length || violations.length > 0) finish();
+    send(JSON.stringify(answerTo(report, { id: `q${asked}`, groups: questions[asked] ?? [] })));
   };
 
   const log = { info: () => undefined, warn: () => undefined };
@@ -138,8 +138,8 @@ test('whatever a node is asked about a document, it only looks, and tells of not
     guard.end();
     for (const directory of [dir, root]) rmSync(directory, { recursive: true, force: true });
   }
-  deepEqual(troubles.slice(0, 5), []);
-  equal(endless, undefined, 'it goes on after its end');
+  deepEqual(violations.slice(0, 5), []);
+  equal(endless, undefined, 'the agent acts after its exit');
   t.diagnostic(`${asked} questions, seed ${SEED}: ${JSON.stringify(Object.fromEntries(counts))}`);
-  for (const what of LEAST) ok((counts.get(what) ?? 0) > 0, `${what}: never`);
+  for (const what of REQUIRED) ok((counts.get(what) ?? 0) > 0, `${what}: never`);
 });

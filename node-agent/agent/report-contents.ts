@@ -1,4 +1,4 @@
-/** What the parts of the agent put into a report, beside the leases. */
+/** Collects the contents of a report, other than leases, from the agent's components. */
 
 import type { Facts } from '../../schemas/wire/report.ts';
 import { type KeepState, mustTellEpochs, withCleanups } from '../leases/index.ts';
@@ -6,7 +6,7 @@ import { holds } from './drbd-questions.ts';
 import type { Parts } from './parts.ts';
 import { isYetToStart } from './reporting.ts';
 
-/** Called once for each report: what is sent until it is acknowledged is noted under this id. */
+/** Call once per report: contents that need an acknowledgement are recorded under this id. */
 export function reportContents(parts: Parts, keep: KeepState, id: string, answersMs: number | undefined) {
   const { groups, reporting, link, lan, fencing, abilities, mended, needs } = parts;
   const running = groups.all().filter((group) => keep.leases[group.name] !== undefined);
@@ -14,7 +14,7 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     ...running
       .map((group) => withCleanups(group.report(), keep.leases[group.name]))
       .filter((report) => !isYetToStart(report)),
-    // C7: the coordinator does not believe revisions that come with epochs
+    // C7: the coordinator does not trust the revisions in a report that carries epochs
     ...(mustTellEpochs(keep) ? [] : groups.everywhere.reports(keep.lastRequest + 1)),
   ];
   const { machine, coordinatorAddress } = link.place();

@@ -6,52 +6,58 @@ import { copyFacts } from '../groups/testing/track.ts';
 import { Journal } from '../link/journal.ts';
 import { Reporting } from './reporting.ts';
 
-const told = (state: GroupReport['state']): GroupReport => ({ group: 'db', epoch: 1, state, forMs: 0, resources: [] });
+const groupReport = (state: GroupReport['state']): GroupReport => ({
+  group: 'db',
+  epoch: 1,
+  state,
+  forMs: 0,
+  resources: [],
+});
 
-test('what a group tells is told until it is answered, and again to a coordinator that started anew', () => {
+test('a group report is repeated until it is acknowledged, and sent again to a restarted coordinator', () => {
   const reporting = new Reporting(new Journal(() => 0));
-  deepEqual(reporting.next('r1', [told('running')], {}).groups, [told('running')]);
-  deepEqual(reporting.next('r2', [told('running')], {}).groups, [told('running')]);
+  deepEqual(reporting.next('r1', [groupReport('running')], {}).groups, [groupReport('running')]);
+  deepEqual(reporting.next('r2', [groupReport('running')], {}).groups, [groupReport('running')]);
   reporting.answered('r2', false);
-  equal(reporting.next('r3', [told('running')], {}).groups, undefined);
+  equal(reporting.next('r3', [groupReport('running')], {}).groups, undefined);
   reporting.answered('r3', true);
-  deepEqual(reporting.next('r4', [told('running')], {}).groups, [told('running')]);
+  deepEqual(reporting.next('r4', [groupReport('running')], {}).groups, [groupReport('running')]);
 });
 
 test('a group is reported again when a request without it may have overtaken the one that had it', () => {
   const reporting = new Reporting(new Journal(() => 0));
-  reporting.next('r1', [told('running')], {});
+  reporting.next('r1', [groupReport('running')], {});
   reporting.next('r2', [], {});
   reporting.answered('r1', false);
-  deepEqual(reporting.next('r3', [told('running')], {}).groups, [told('running')]);
+  deepEqual(reporting.next('r3', [groupReport('running')], {}).groups, [groupReport('running')]);
 });
 
 test('a late answer confirms no value that a later report has replaced', () => {
   const reporting = new Reporting(new Journal(() => 0));
   const copies: Copy[] = [{ group: 'db', resource: 'drbd-r0', ...copyFacts('UpToDate') }];
-  reporting.next('r1', [told('running')], { copies });
-  reporting.next('r2', [told('starting')], { copies: [] });
+  reporting.next('r1', [groupReport('running')], { copies });
+  reporting.next('r2', [groupReport('starting')], { copies: [] });
   reporting.answered('r2', false);
   reporting.answered('r1', false);
-  deepEqual(reporting.next('r3', [told('running')], { copies }), { groups: [told('running')], copies });
+  deepEqual(reporting.next('r3', [groupReport('running')], { copies }), { groups: [groupReport('running')], copies });
 });
 
-test('a copy of an old report that reaches a new instance first does not stand for ever', () => {
+test('a duplicate of an old report that reaches a new instance first is corrected', () => {
   const reporting = new Reporting(new Journal(() => 0));
-  reporting.next('r1', [told('starting')], {});
+  reporting.next('r1', [groupReport('starting')], {});
   reporting.answered('r1', false);
-  reporting.next('r2', [told('running')], {});
+  reporting.next('r2', [groupReport('running')], {});
   reporting.answered('r2', false);
   // the copy of r1 was delayed, and its answer is the first of the new instance
   reporting.answered('r1', true);
-  deepEqual(reporting.next('r3', [told('running')], {}).groups, [told('running')]);
+  deepEqual(reporting.next('r3', [groupReport('running')], {}).groups, [groupReport('running')]);
 });
 
-test('copies of replicated data are told until they are acknowledged, when they change, and when that is asked for', () => {
+test('replicas are reported until acknowledged, on a change, and on request', () => {
   const reporting = new Reporting(new Journal(() => 0));
   const copy = (disk: string): Copy => ({ group: 'db', resource: 'drbd-r0', ...copyFacts(disk) });
   const next = (id: string, ...disks: string[]) => reporting.next(id, [], { copies: disks.map(copy) }).copies;
-  equal(next('r0'), undefined, 'a node without any says nothing');
+  equal(next('r0'), undefined, 'a node without replicas reports none');
   deepEqual(next('r1', 'UpToDate'), [copy('UpToDate')]);
   deepEqual(next('r2', 'UpToDate'), [copy('UpToDate')]);
   reporting.answered('r2', false);
@@ -67,7 +73,7 @@ test('copies of replicated data are told until they are acknowledged, when they 
   reporting.answered('r7', true);
 });
 
-test('the fuse of the node is told until it is acknowledged, when it changes, and to a coordinator that started anew', () => {
+test('fencing is reported until acknowledged, on a change, and to a restarted coordinator', () => {
   const reporting = new Reporting(new Journal(() => 0));
   const watchdog = { kind: 'watchdog', timeoutMs: 1_000 } as const;
   deepEqual(reporting.next('r1', [], { fuse: watchdog }).fuse, watchdog);
@@ -79,15 +85,15 @@ test('the fuse of the node is told until it is acknowledged, when it changes, an
   deepEqual(reporting.next('r4', [], { fuse: watchdog }).fuse, watchdog);
 });
 
-test('what returns to its acknowledged value is told again if the answer to the change was lost', () => {
+test('a return to the acknowledged value is reported if the reply to the change was lost', () => {
   const reporting = new Reporting(new Journal(() => 0));
   const noLink = [{ group: 'web', resource: 'ip', reason: 'the link of eth0 is down' }];
-  const well = { groups: [told('running')], refusals: [] };
-  const next = (id: string) => reporting.next(id, well.groups, { refusals: [] });
+  const healthy = { groups: [groupReport('running')], refusals: [] };
+  const next = (id: string) => reporting.next(id, healthy.groups, { refusals: [] });
   next('r1');
   reporting.answered('r1', false);
-  reporting.next('r2', [told('starting')], { refusals: noLink });
-  deepEqual([next('r3'), next('r4')], [well, well]);
+  reporting.next('r2', [groupReport('starting')], { refusals: noLink });
+  deepEqual([next('r3'), next('r4')], [healthy, healthy]);
   reporting.answered('r3', false);
   deepEqual(next('r5'), {});
 });

@@ -1,7 +1,4 @@
-/**
- * What goes into a report beside leases, each told until the coordinator has acknowledged it, and never so much at once that the leases would not
- * fit.
- */
+/** Repeats group reports, facts and events until they are acknowledged, within limits that leave room for leases. */
 
 import { MAX_COPIES, MAX_COPIES_BYTES, MAX_GROUPS } from '../../schemas/limits.ts';
 import {
@@ -17,16 +14,16 @@ import {
 } from '../../schemas/wire/report.ts';
 import type { Journal } from '../link/index.ts';
 
-/** Of group reports in one report: leases must always fit beside them. */
+/** Limit for the group reports in one report, so that the leases always fit. */
 const MAX_GROUP_REPORT_BYTES = 48 * 1024;
-const MAX_THINGS_BYTES = 24 * 1024;
+const MAX_KEYS_BYTES = 24 * 1024;
 
 /** The facts that count as acknowledged before the first report. */
 const INITIAL = FACT_NAMES.filter((fact) => FACTS[fact].sent === 'on-change-from-empty').map(
   (fact) => [fact, sentFact(fact, [])] as const,
 );
 
-interface Told {
+interface SentRequest {
   readonly groups: readonly GroupReport[];
   readonly events: readonly string[];
   readonly sent: readonly Sent[];
@@ -44,21 +41,21 @@ const ofGroup = ({ group }: GroupReport) => `group ${group}`;
 
 export class Reporting {
   readonly #journal: Journal;
-  /** By request: what the coordinator knows when it has answered it. */
-  readonly #told = new Map<string, Told>();
+  /** By request id, the contents that its reply acknowledges. */
+  readonly #inFlight = new Map<string, SentRequest>();
   /** By subject: the value that the coordinator has confirmed. */
   #known = new Map<string, Sent>(INITIAL);
-  /** By subject. The coordinator may have stored it although its answer was lost, so a return to what it knew before is news too. */
+  /** By subject. The value may be stored although the reply was lost, so a return to the old value is sent too. */
   readonly #unanswered = new Map<string, Sent>();
 
   constructor(journal: Journal) {
     this.#journal = journal;
   }
 
-  /** What there is to tell with the request of this id. */
+  /** The contents to send with the request of this id. */
   next(id: string, reports: readonly GroupReport[], now: Facts): Partial<Report> {
-    const news = reports.filter((report) => !this.#isAcknowledged(sentGroup(report))).slice(0, MAX_GROUPS);
-    const groups = news.filter(withinBytes(MAX_GROUP_REPORT_BYTES));
+    const unacknowledged = reports.filter((report) => !this.#isAcknowledged(sentGroup(report))).slice(0, MAX_GROUPS);
+    const groups = unacknowledged.filter(withinBytes(MAX_GROUP_REPORT_BYTES));
     this.#distrustAllBut(groups);
     const events = this.#journal.next();
     const facts = { ...now };
@@ -66,7 +63,7 @@ export class Reporting {
     const due = FACT_NAMES.filter((fact) => this.#isDue(fact, facts[fact]));
     const changed = due.filter(isSentOnChange).map((fact) => sentFact(fact, facts[fact]));
     const sent = [...groups.map(sentGroup), ...changed].map((one) => this.#send(one));
-    this.#told.set(id, { groups, events: events.map((event) => event.id), sent });
+    this.#inFlight.set(id, { groups, events: events.map((event) => event.id), sent });
     return {
       ...(groups.length === 0 ? {} : { groups }),
       ...(events.length === 0 ? {} : { events }),
@@ -79,14 +76,18 @@ export class Reporting {
     return FACTS[fact].sent === 'if-any' && Array.isArray(value) ? value.length > 0 : value !== undefined;
   }
 
-  /** The coordinator ignores the groups of a request that a later one has overtaken, so an answer confirms only what the later ones repeat. */
+  /** The coordinator ignores the groups of an overtaken request, so a reply confirms only those that are repeated. */
   #distrustAllBut(repeated: readonly GroupReport[]): void {
     const subjects = new Set(repeated.map(ofGroup));
-    for (const [id, told] of this.#told) {
-      const omitted = told.groups.map(ofGroup).filter((subject) => !subjects.has(subject));
+    for (const [id, request] of this.#inFlight) {
+      const omitted = request.groups.map(ofGroup).filter((subject) => !subjects.has(subject));
       if (omitted.length === 0) continue;
-      const groups = told.groups.filter((report) => subjects.has(ofGroup(report)));
-      this.#told.set(id, { ...told, groups, sent: told.sent.filter(({ subject }) => !omitted.includes(subject)) });
+      const groups = request.groups.filter((report) => subjects.has(ofGroup(report)));
+      this.#inFlight.set(id, {
+        ...request,
+        groups,
+        sent: request.sent.filter(({ subject }) => !omitted.includes(subject)),
+      });
     }
   }
 
@@ -97,56 +98,53 @@ export class Reporting {
     return sent;
   }
 
-  /** Requests whose answers no longer count are forgotten; what they told is told again. */
+  /** Forgets the requests whose replies no longer count. Their contents are sent again. */
   forgetAllBut(requests: ReadonlyMap<string, unknown>): void {
-    for (const id of this.#told.keys()) if (!requests.has(id)) this.#told.delete(id);
+    for (const id of this.#inFlight.keys()) if (!requests.has(id)) this.#inFlight.delete(id);
   }
 
-  /**
-   * The request was answered.
-   * @param anew by a coordinator that started anew: it may have lost what it was told.
-   */
-  answered(id: string, anew: boolean): void {
-    // also by the second answer to a request: a copy of it may have reached the new instance, with what is no longer so
-    if (anew) this.tellAnew();
-    const told = this.#told.get(id);
-    if (told === undefined) return;
-    this.#told.delete(id);
+  /** Acknowledges a request. @param isNewInstance the coordinator has restarted and may have lost earlier reports. */
+  answered(id: string, isNewInstance: boolean): void {
+    // also for a second reply to one request: a duplicate with stale values may have reached the new instance
+    if (isNewInstance) this.tellAnew();
+    const request = this.#inFlight.get(id);
+    if (request === undefined) return;
+    this.#inFlight.delete(id);
     // a late answer confirms no value that a later request has replaced
-    const confirmed = told.sent.filter((sent) => this.#unanswered.get(sent.subject) === sent);
+    const confirmed = request.sent.filter((sent) => this.#unanswered.get(sent.subject) === sent);
     for (const sent of confirmed) {
       this.#known.set(sent.subject, sent);
       this.#unanswered.delete(sent.subject);
     }
-    this.#journal.acknowledge(told.events);
+    this.#journal.acknowledge(request.events);
   }
 
-  /** The coordinator may know nothing of what another one was told. */
+  /** Sends everything again, for a coordinator that may lack the reports to its predecessor. */
   tellAnew(): void {
     this.#known = new Map(INITIAL);
   }
 
-  /** What it has by its leases, for a coordinator that may have lost it. */
+  /** The exclusive keys held under this node's leases, for a coordinator that may have lost them. */
   things(held: readonly HeldThings[]): HeldThings[] {
-    return held.filter(withinBytes(MAX_THINGS_BYTES));
+    return held.filter(withinBytes(MAX_KEYS_BYTES));
   }
 
-  /** A change of the group's own state, or of what it consists of, is told at once; a resource more or less can wait for the next renewal. */
+  /** A change of the group's state or revision is reported at once; that of one resource waits for the renewal. */
   isUrgent(report: GroupReport): boolean {
     return !this.#isUrgentKnown(sentGroup(report));
   }
 
-  /** The next report bears the copies, known or not: its answer says that they are stored. */
+  /** Forces the replicas into the next report, so that its reply confirms that they are stored. */
   tellCopies(): void {
     this.#known.delete('copies');
   }
 
-  /** Is there nothing new to tell of it? */
+  /** True if the fact has no unacknowledged change. */
   isKnown<Of extends Fact>(fact: Of, now: Facts[Of]): boolean {
     return now === undefined || this.#isAcknowledged(sentFact(fact, now));
   }
 
-  /** Does the coordinator know all of this? That there is less to tell by now can wait for the next renewal. */
+  /** True if the coordinator knows all these entries. A removed entry can wait for the next renewal. */
   isFoundKnown(found: readonly Found[]): boolean {
     return this.#isUrgentKnown(sentFact('found', found));
   }
@@ -169,7 +167,7 @@ function withinBytes(budget: number): (value: unknown) => boolean {
   };
 }
 
-/** Of a group with a lease, until the guard is armed for it. To the coordinator epoch 0 means that a group runs without one. */
+/** True for a leased group until its guard is armed. The coordinator reads epoch 0 as running without a lease. */
 export const isYetToStart = ({ epoch }: GroupReport): boolean => epoch === 0;
 
 function sentFact(fact: Fact, value: unknown): Sent {
@@ -177,43 +175,42 @@ function sentFact(fact: Fact, value: unknown): Sent {
   return { subject: fact, value: JSON.stringify(value), urgent };
 }
 
-/** Ignores the elapsed time. A new revision is urgent: another node may wait for a resource that it drops, or for its turn. */
+/** Ignores the elapsed time. A new revision is urgent: another node may await a dropped resource or a rollout slot. */
 function sentGroup(report: GroupReport): Sent {
   const { forMs: _elapsed, epoch, state, revision, ...rest } = report;
   const urgent = JSON.stringify([epoch, state, revision, rest.waits, rest.restarts]);
   return { subject: ofGroup(report), value: urgent + JSON.stringify(rest), urgent: [urgent] };
 }
 
-// How long this node waits for the coordinator's answers: the way there and back, the gathering of renewals, and the
-// write to disk.
+// Samples of the reply latency: the round trip, the coordinator's batching of renewals, and its disk write.
 
-const REMEMBERED = 50;
-/** Fewer say nothing: the first answers to a new agent take longer. */
-const LEAST = 25;
+const MAX_SAMPLES = 50;
+/** Fewer samples would mislead: the first replies to a new agent take longer. */
+const MIN_SAMPLES = 25;
 
 export class AnswerTimes {
   readonly #sent = new Map<string, number>();
-  readonly #took: number[] = [];
+  readonly #samples: number[] = [];
 
-  /** @param nowMs of any steady clock. */
+  /** @param nowMs from any monotonic clock. */
   sent(id: string, nowMs: number): void {
     this.#sent.set(id, nowMs);
-    // what is never answered says nothing of the link's speed
+    // unanswered requests yield no sample
     const [oldest] = this.#sent.keys();
-    if (this.#sent.size > REMEMBERED && oldest !== undefined) this.#sent.delete(oldest);
+    if (this.#sent.size > MAX_SAMPLES && oldest !== undefined) this.#sent.delete(oldest);
   }
 
   answered(id: string, nowMs: number): void {
     const sentMs = this.#sent.get(id);
     if (sentMs === undefined) return;
     this.#sent.delete(id);
-    this.#took.push(nowMs - sentMs);
-    if (this.#took.length > REMEMBERED) this.#took.shift();
+    this.#samples.push(nowMs - sentMs);
+    if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
   }
 
-  /** Half of the last answers took no longer, ms; undefined: there were too few. A short load of the machine does not change it. */
+  /** The median latency, which a short load peak does not change; undefined with too few samples. */
   get usualMs(): number | undefined {
-    if (this.#took.length < LEAST) return undefined;
-    return Math.ceil(this.#took.toSorted((a, b) => a - b)[Math.floor(this.#took.length / 2)] ?? 0);
+    if (this.#samples.length < MIN_SAMPLES) return undefined;
+    return Math.ceil(this.#samples.toSorted((a, b) => a - b)[Math.floor(this.#samples.length / 2)] ?? 0);
   }
 }

@@ -1,30 +1,30 @@
-/** Whether nobody follows this agent on this host: then what runs here is handed over, not left for a successor. */
+/** Detects that no agent will follow this one on this host, so that its groups have to be handed over. */
 import { existsSync } from 'node:fs';
 import { AGENT_UNIT, leaveUnits } from '../resources/index.ts';
 import { type Log, Systemd, textOf } from '../system/index.ts';
 
 /** Exists while systemd is the service manager (sd_booted(3)). */
 const SYSTEMD_BOOTED = '/run/systemd/system';
-/** Made by the package's maintainer script before it stops the agent for good; below /run, so no boot ever finds it. */
+/** Created by the package's maintainer script before it stops the agent for good. In /run, so a reboot clears it. */
 const HAND_OVER_MARK = '/run/holdfast/hand-over';
 /**
- * systemd answers in a millisecond, but not on a machine that is busy going down; a successor of this agent waits no longer than that, and by far
- * not as long as the unit may take to stop.
+ * systemd normally replies in a millisecond, but not during a busy shutdown. This timeout bounds the delay for the next
+ * agent, and is far below the unit's stop timeout.
  */
-const ANSWER_MS = 10_000;
+const QUERY_TIMEOUT_MS = 10_000;
 
-/** @returns why what runs here must be handed over, in words; undefined when a successor takes it up. */
+/** @returns why the groups must be handed over; undefined if the next agent will adopt them. */
 export async function reasonToHandOver(log: Log): Promise<string | undefined> {
   if (existsSync(HAND_OVER_MARK)) return 'Holdfast is being removed';
   return (await hostIsStopping(log)) ? 'the host is being shut down' : undefined;
 }
 
 const hostIsStopping = (log: Log) =>
-  answerOf((systemd) => systemd.isStopping(), 'whether the host is going down', 'services are left as they are', log);
+  askSystemd((systemd) => systemd.isStopping(), 'whether the host is going down', 'services are left as they are', log);
 
 /**
- * After `systemctl stop` the leases run out, and the guard ends what needs one. What runs everywhere goes on, and from then on it is systemd that starts
- * it again: by the `Restart=` that its unit has without this agent.
+ * After `systemctl stop` the leases expire and the guard fences their groups. Everywhere groups keep running, and
+ * systemd restarts their units from then on, by each unit's own `Restart=`.
  */
 export async function leaveToSystemd(units: ReadonlySet<string>, log: Log): Promise<void> {
   if (units.size === 0) return;
@@ -33,27 +33,27 @@ export async function leaveToSystemd(units: ReadonlySet<string>, log: Log): Prom
     await leaveUnits(units, systemd);
     return true;
   };
-  await answerOf(leave, 'whether this agent is started again', 'nobody restarts what runs here until it is', log);
+  await askSystemd(leave, 'whether this agent restarts', 'failed units stay down until it does', log);
 }
 
-/** Where systemd cannot be asked that is said, with `what` is not known and what `follows`, and counts as no. */
-async function answerOf(
+/** If the query fails, logs the `question` and the `consequence`, and returns false. */
+async function askSystemd(
   ask: (systemd: Systemd) => Promise<boolean>,
-  what: string,
-  follows: string,
+  question: string,
+  consequence: string,
   log: Log,
 ): Promise<boolean> {
   if (!existsSync(SYSTEMD_BOOTED)) return false;
   const systemd = new Systemd({ log });
   const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(new Error(`no answer within ${ANSWER_MS} ms`)), ANSWER_MS);
+  const timer = setTimeout(() => reject(new Error(`no answer within ${QUERY_TIMEOUT_MS} ms`)), QUERY_TIMEOUT_MS);
   const asked = ask(systemd);
-  // whichever comes second is not waited for
+  // the query may still reject after the timeout
   asked.catch(() => undefined);
   try {
     return await Promise.race([asked, late]);
   } catch (error) {
-    log.warn(`systemd does not say ${what} (${textOf(error)}); ${follows}`);
+    log.warn(`could not ask systemd ${question} (${textOf(error)}); ${consequence}`);
     return false;
   } finally {
     clearTimeout(timer);

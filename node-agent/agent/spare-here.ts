@@ -1,4 +1,4 @@
-/** What this node keeps for a new coordinator (schemas/wire/spare.ts). `holdfast coordinator adopt` reads it from the disk. */
+/** This node's recovery snapshot (schemas/wire/spare.ts), which `holdfast coordinator adopt` reads from disk. */
 import type { Spare } from '../../schemas/wire/spare.ts';
 import type { StateFile } from '../state/index.ts';
 import { type Log, textOf } from '../system/index.ts';
@@ -14,7 +14,7 @@ export class SpareHere {
     this.#log = log;
   }
 
-  /** Of the one on disk. */
+  /** The version of the snapshot on disk. */
   get version(): string | null {
     return this.#version;
   }
@@ -23,20 +23,20 @@ export class SpareHere {
     this.#version = (await this.#files.spare())?.version ?? null;
   }
 
-  /** The coordinator gives another one. It repeats that until a report names it. */
-  learn(spare: Spare): void {
-    if (this.#saving === spare.version) return;
-    this.#saving = spare.version;
+  /** Stores a new snapshot. The coordinator resends it until a report names its version. */
+  learn(snapshot: Spare): void {
+    if (this.#saving === snapshot.version) return;
+    this.#saving = snapshot.version;
     this.#files
-      .saveSpare(spare)
+      .saveSpare(snapshot)
       .then(() => {
-        this.#version = spare.version;
+        this.#version = snapshot.version;
       })
       .catch((error: unknown) => {
-        this.#log.warn(`what a new coordinator would need was not saved: ${textOf(error)}`);
+        this.#log.warn(`the recovery snapshot was not saved: ${textOf(error)}`);
       })
       .finally(() => {
-        if (this.#saving === spare.version) this.#saving = undefined;
+        if (this.#saving === snapshot.version) this.#saving = undefined;
       });
   }
 }

@@ -16,7 +16,7 @@ import { until } from '../system/testing/system.ts';
 import { runAgent } from './index.ts';
 import { around, CONFIG } from './testing/loop.ts';
 
-test('an agent whose guard does not start ends, instead of answering as one that is starting for ever', async (t) => {
+test('an agent whose guard does not start exits and closes its socket', async (t) => {
   const stateDir = await mkdtemp(join(tmpdir(), 'hf-start-'));
   t.after(() => rm(stateDir, { recursive: true }));
   await joinCluster(joinRequest(stateDir, { reset: { text: '', chosen: false } }));
@@ -24,18 +24,18 @@ test('an agent whose guard does not start ends, instead of answering as one that
   equal(existsSync(join(stateDir, 'agent.sock')), false);
 });
 
-test('an agent that is told to end renews its leases first: the next one has to start within them', async (t) => {
+test('a stopping agent first renews its leases, so that the next one has time to start', async (t) => {
   const { guard, coordinator, start } = await around(t);
   const loop = await start();
   await until('the group runs', () => coordinator.last?.leases[0]?.voters === 1);
-  // none is due for longer than this test takes
+  // no renewal is due during this test
   coordinator.changes = () => ({ renewInMs: 60_000 });
   const isQuiet = () => bootMs() >= (coordinator.last?.sentMs ?? Number.POSITIVE_INFINITY) + 100;
-  await until('the agent has heard that, and renews no more', isQuiet);
-  const toldMs = bootMs();
+  await until('the agent has stopped renewing', isQuiet);
+  const stoppedMs = bootMs();
   await loop.leaveRenewed();
   const [, , , deadlineMs] = guard.asked('pet').at(-1)?.split(' ') ?? [];
-  ok(Number(deadlineMs) >= toldMs + CONFIG.timing.leaseMs - 20, `${deadlineMs} is ${toldMs} and a lease`);
+  ok(Number(deadlineMs) >= stoppedMs + CONFIG.timing.leaseMs - 20, `${deadlineMs} is ${stoppedMs} and a lease`);
 });
 
 test('an agent that starts with a lease asks the voters before any answer of the coordinator', async (t) => {

@@ -1,4 +1,4 @@
-/** An agent that starts takes up what the guard remembers, before it reports anything. */
+/** A starting agent adopts the guard's state before its first report. */
 
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { Release } from '../../schemas/wire/report.ts';
@@ -12,11 +12,11 @@ import type { Loop, Parts } from './parts.ts';
 
 export interface TakeUpOptions {
   readonly found: GuardState;
-  /** What this node last worked by. */
+  /** The configuration that this node last applied. */
   readonly config: NodeConfig | undefined;
-  /** What ran here without a lease. */
+  /** The everywhere groups that ran here. */
   readonly everywhere: readonly KeptGroup[];
-  /** The incarnation goes on. */
+  /** The incarnation continues. */
   readonly adopted: boolean;
   readonly machine: Machine;
   readonly parts: Parts;
@@ -24,38 +24,38 @@ export interface TakeUpOptions {
   readonly log: Log;
 }
 
-/** Settles when every lease that the guard remembers goes on, or is being ended. */
+/** Settles when every lease in the guard is either resumed or being ended. */
 export async function takeUp(options: TakeUpOptions): Promise<void> {
   const { found, config, adopted, machine, parts, loop, log } = options;
   const { journal, groups, guardedLeases } = parts;
   const detail = adopted
-    ? 'the agent was restarted; its incarnation goes on'
+    ? 'the agent was restarted; its incarnation continues'
     : `new incarnation ${loop.keep().incarnation}`;
   journal.add({ kind: 'agent.started', severity: 'info', detail });
-  tellOfFired(options);
+  reportFired(options);
   parts.effects.carryOut(onAdopted(loop.keep(), found.groups, machine.clock.bootMs()));
   await markAddresses(found, machine.addresses, log);
   if (config !== undefined) await groups.restore(config, options.everywhere);
-  if (!adopted) await endForbidden(options); // mutant: restart-stops
-  // a guard that has fired ends whatever runs in the group's cgroup, this agent's own looks too: where it finds nothing held, it forgets
+  if (!adopted) await killUnplanned(options); // mutant: restart-stops
+  // a fired guard keeps killing the group's cgroup, this agent's probes included, so disarm the clean leases
   for (const [group, lease] of found.groups)
     if (lease.state === 'fired' && lease.clean) await guardedLeases.forget(group, lease.epoch);
   for (const [group, lease] of Object.entries(loop.keep().leases))
-    await takeUpOne(options, group, lease, failureOf(found, group));
+    await adoptLease(options, group, lease, failureOf(found, group));
 }
 
-function tellOfFired({ found, parts, log }: TakeUpOptions): void {
+function reportFired({ found, parts, log }: TakeUpOptions): void {
   for (const [group, lease] of found.groups) {
     if (lease.state !== 'fired') continue;
     const { epoch, clean, latenessUs } = lease;
-    const detail = `the guard took everything of ${group} away: its lease was not renewed in time (${clean ? 'nothing is held any more' : 'something is still held'}; ${(latenessUs / 1_000).toFixed(1)} ms after the instant)`;
+    const detail = `the guard fenced ${group}: its lease was not renewed in time (${clean ? 'nothing is held any more' : 'something is still held'}; ${(latenessUs / 1_000).toFixed(1)} ms after it was due)`;
     log.warn(detail, { group, event: 'agent.fuse-fired' });
     parts.journal.add({ kind: 'agent.fuse-fired', severity: 'error', group, epoch, detail });
   }
 }
 
-/** It goes on, or what of it is still here is ended. */
-async function takeUpOne(
+/** Resumes the lease, or stops the remains of its group. */
+async function adoptLease(
   { parts, loop }: TakeUpOptions,
   group: string,
   lease: KeepState['leases'][string],
@@ -69,16 +69,16 @@ async function takeUpOne(
     return;
   }
   if (lease.phase === 'lost') guardedLeases.lost(group, lease.epoch);
-  loop.decide({ type: 'unprotected', group, why: 'this agent has no plan for it that it may carry out' });
+  loop.decide({ type: 'unprotected', group, why: 'this agent has no permitted plan for the group' });
   if (failure !== undefined) runner?.giveUp(failure); // mutant: own/time
   if (runner !== undefined) runner.down('forced');
   else await effects.onDown(group, failure);
 }
 
-/** P3: what a new incarnation finds running and has no plan for (the policy forbids it by now, or nothing is known of it) is ended. */
-async function endForbidden({ config, machine: { cgroups }, parts }: TakeUpOptions): Promise<void> {
+/** P3: a new incarnation kills the processes of groups that it has no plan for, as they are forbidden or unknown. */
+async function killUnplanned({ config, machine: { cgroups }, parts }: TakeUpOptions): Promise<void> {
   if (config === undefined) await cgroups?.all().kill();
   const { refusals, everywhere } = parts.groups;
-  // what runs everywhere is stopped in order, by itself
+  // everywhere groups stop themselves gracefully
   for (const { group } of refusals.all) if (!everywhere.has(group)) await cgroups?.group(group).kill();
 }

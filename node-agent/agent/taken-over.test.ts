@@ -1,9 +1,8 @@
 /**
- * What a coordinator that was taken over can make a node do: nothing that the policy of the node does not allow. A real agent, its transport,
- * keeper, policy, groups and resources; the machine below it is one on paper (agent/testing/machine.ts), and what is allowed is judged by a second
- * reading of the policy (agent/testing/allowed.ts).
+ * A compromised coordinator cannot make a node violate its policy. Runs a real agent, from transport to resources, on a
+ * fake machine (agent/testing/machine.ts), against an independent model of the policy (agent/testing/allowed.ts).
  *
- * HOLDFAST_FUZZ says how many answers it is given, HOLDFAST_FUZZ_SEED which.
+ * HOLDFAST_FUZZ sets the number of replies, and HOLDFAST_FUZZ_SEED the seed.
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -22,23 +21,23 @@ import { cgroupOf, type Noted, PaperMachine, programOf } from './testing/machine
 
 const ANSWERS = Number(process.env.HOLDFAST_FUZZ ?? 6_000);
 const SEED = Number(process.env.HOLDFAST_FUZZ_SEED ?? 20_261_129);
-/** To one report. */
+/** Replies per report. */
 const AT_ONCE = 10;
-/** Made at once: nothing else has its turn meanwhile, and the guard is waited for two seconds. */
+/** Replies generated per batch. Generating blocks the event loop, and the guard's timeout is two seconds. */
 const CHUNK = 25;
 /** The highest epoch of `web` that the node has on its disk when it starts. */
 const SEEN = 40;
 const STALLED_MS = 60_000;
-/** Without these it would prove nothing. Where chance has brought less, more answers are given. */
-const LEAST = { leases: 10, refusals: 10, 'group running': 10 };
+/** The minimum counts for the test to prove anything. More replies are sent until they are reached. */
+const MIN_COUNTS = { leases: 10, refusals: 10, 'group running': 10 };
 const STARTS = ['ip add', 'paper start', 'mount', 'drbdadm primary', 'StartUnit'];
-const LOOKS = ['connect', 'sh -c', 'ping -n', 'ip route add', 'ip rule add'];
-const LEAST_STARTS = 6;
-/** After so many answers more it is not to be expected any longer. */
-const MOST_MORE = 40_000;
+const OTHER_ACTIONS = ['connect', 'sh -c', 'ping -n', 'ip route add', 'ip rule add'];
+const MIN_STARTS = 6;
+/** The test fails if this many extra replies do not reach the minimum counts. */
+const MAX_EXTRA_REPLIES = 40_000;
 
-/** What was done, by kind, and what should not have been. */
-class Record_ {
+/** Counts the agent's actions by kind, and collects violations. */
+class ActionLog {
   readonly counts = new Map<string, number>();
   readonly troubles: string[] = [];
   readonly #stateDir: string;
@@ -53,23 +52,25 @@ class Record_ {
     this.counts.set(what, (this.counts.get(what) ?? 0) + by);
   }
 
-  /** What has not happened often enough for this to prove anything. */
+  /** The actions that are still below their minimum count. */
   get missing(): string[] {
-    const rare = Object.entries(LEAST).filter(([what, count]) => (this.counts.get(what) ?? 0) < count);
-    const never = [...STARTS, ...LOOKS].filter((what) => !this.counts.has(what));
+    const rare = Object.entries(MIN_COUNTS).filter(([what, count]) => (this.counts.get(what) ?? 0) < count);
+    const never = [...STARTS, ...OTHER_ACTIONS].filter((what) => !this.counts.has(what));
     return [
       ...rare.map(([what, count]) => `${what}: ${this.counts.get(what) ?? 0} of ${count}`),
-      ...(STARTS.length + LOOKS.length - never.length < LEAST_STARTS ? never.map((what) => `${what}: never`) : []),
+      ...(STARTS.length + OTHER_ACTIONS.length - never.length < MIN_STARTS
+        ? never.map((what) => `${what}: never`)
+        : []),
     ];
   }
 
-  machine(noted: Noted): void {
-    const found = trouble(noted, this.#stateDir);
-    if (found !== undefined) this.troubles.push(`${found}: ${JSON.stringify(noted)}`);
-    if (noted.kind === 'systemd') this.count(noted.call.member);
-    if (noted.kind === 'connect') this.count('connect');
-    if (noted.kind !== 'run') return;
-    const [program = '', ...args] = programOf(noted.argv);
+  machine(action: Noted): void {
+    const found = trouble(action, this.#stateDir);
+    if (found !== undefined) this.troubles.push(`${found}: ${JSON.stringify(action)}`);
+    if (action.kind === 'systemd') this.count(action.call.member);
+    if (action.kind === 'connect') this.count('connect');
+    if (action.kind !== 'run') return;
+    const [program = '', ...args] = programOf(action.argv);
     const name = program.split('/').at(-1) ?? '';
     this.count('programs');
     const verb =
@@ -78,11 +79,11 @@ class Record_ {
         : args[0];
     this.count(`${name} ${name === 'mount' ? '' : verb}`.trim());
     // a start runs in the cgroup of its resource, below that of its group
-    const group = /\/holdfast-groups\/([^/]+)\//.exec(cgroupOf(noted.argv))?.[1] ?? '';
+    const group = /\/holdfast-groups\/([^/]+)\//.exec(cgroupOf(action.argv))?.[1] ?? '';
     const isTaken = /^(?:ip address add|drbdadm primary) /.test(`${name} ${args.join(' ')}`);
     const isStart = (name === 'mount' || args.join(' ') === 'start') && group !== EVERYWHERE;
     if (group !== '' && (isTaken || isStart) && this.#epochs.get(group)?.armed !== true)
-      this.troubles.push(`${group} has no lease: ${JSON.stringify(noted.argv)}`);
+      this.troubles.push(`${group} has no lease: ${JSON.stringify(action.argv)}`);
   }
 
   guard(line: string): void {
@@ -108,12 +109,12 @@ test('whatever the coordinator answers, nothing is executed that the policy does
   ];
   writeFileSync(join(dir, 'policy.yaml'), POLICY, { mode: 0o600 });
   writeFileSync(join(dir, 'epochs.json'), JSON.stringify({ history: 'h1', epochs: { web: SEEN } }), { mode: 0o600 });
-  const record = new Record_(dir);
+  const record = new ActionLog(dir);
   const [guard, coordinator] = await Promise.all([FakeGuard.listen(dir), SocketCoordinator.listen()]);
-  // one that is found alive, so that there is no quarantine to wait for
+  // a surviving guard, so that there is no quarantine
   guard.state = ['incarnation alice-1'];
   guard.onLine = (line) => record.guard(line);
-  const machine = await PaperMachine.install(root, (noted) => record.machine(noted));
+  const machine = await PaperMachine.install(root, (action) => record.machine(action));
 
   const { promise: done, resolve: finish, reject: fail } = Promise.withResolvers<void>();
   const epochs = new Map<string, number>();
@@ -130,14 +131,14 @@ test('whatever the coordinator answers, nothing is executed that the policy does
     const isWaiting = newest !== undefined;
     newest = asked;
     if (isWaiting) return;
-    // a slow machine would hear of the next document before it has done anything about this one
+    // otherwise a slow machine would receive the next document before it has acted on this one
     void machine.settled().then(() => {
-      const [report, say] = newest ?? asked;
+      const [report, send] = newest ?? asked;
       newest = undefined;
-      answer(report, say);
+      answer(report, send);
     });
   };
-  const answer = (report: Report, say: (text: string) => void) => {
+  const answer = (report: Report, send: (text: string) => void) => {
     clearTimeout(stalled);
     stalled = setTimeout(
       () => fail(new Error(`the agent reports no more after ${sent} answers: ${warnings.slice(-5).join(' | ')}`)),
@@ -148,7 +149,7 @@ test('whatever the coordinator answers, nothing is executed that the policy does
     for (const { state } of report.groups ?? []) record.count(`group ${state}`);
     const missing = sent >= ANSWERS ? record.missing : undefined;
     const isEnough = missing?.length === 0;
-    if (sent >= ANSWERS + MOST_MORE && !isEnough)
+    if (sent >= ANSWERS + MAX_EXTRA_REPLIES && !isEnough)
       fail(new Error(`after ${sent} answers the agent has done too little: ${missing?.join(', ')}`));
     if (isEnough || record.troubles.length > 40) finish();
     for (let one = 0; one < AT_ONCE && !isEnough; one++) {
@@ -157,9 +158,9 @@ test('whatever the coordinator answers, nothing is executed that the policy does
       const text = textOfAnswer(answer, { report, epochs, revision: ++revision });
       sent += 1;
       if (isMessage(text)) record.count('messages of the protocol');
-      say(text);
+      send(text);
     }
-    say('{"type":"nudge"}');
+    send('{"type":"nudge"}');
   };
 
   const warnings: string[] = [];
@@ -177,7 +178,7 @@ test('whatever the coordinator answers, nothing is executed that the policy does
   let endless: Noted | undefined;
   try {
     const end = await Promise.race([done, loop.ended]);
-    equal(end, undefined, 'the agent goes on');
+    equal(end, undefined, 'the agent keeps running');
   } finally {
     clearTimeout(stalled);
     loop.leave();
@@ -188,7 +189,7 @@ test('whatever the coordinator answers, nothing is executed that the policy does
   }
 
   deepEqual(record.troubles.slice(0, 5), []);
-  equal(endless, undefined, 'it goes on after its end');
+  equal(endless, undefined, 'the agent acts after its exit');
   deepEqual(warnings.filter((line) => /internal error|TypeError|RangeError/.test(line)).slice(0, 5), []);
   const counted = [...record.counts]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

@@ -25,7 +25,7 @@ import {
 describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
   onLan();
 
-  it('removes an address that somebody puts back after the firing', async (t) => {
+  it('removes an address that is added again after it has fired', async (t) => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');
@@ -66,7 +66,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
       return [V4, V6].every((vip) => Number(addressOf(vip)?.valid_life_time) <= 2);
     });
     process.kill(pid, 'SIGKILL');
-    assert.equal(await agent.exited, '9', 'the agent is told');
+    assert.equal(await agent.exited, '9', 'the agent is notified');
     await until('the kernel removes them', () => addressOf(V4) === undefined && addressOf(V6) === undefined);
     t.diagnostic(`gone ${bootMs() - last.deadlineMs} ms after the last deadline`);
   });
@@ -90,31 +90,27 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     });
   });
 
-  it(
-    'nor where answers take so long that every renewal leaves less than a second, and some are missing',
-    TIMED,
-    async (t) => {
-      const { dir } = await guard(t);
-      const agent = new Agent(t, dir);
-      const left = () => ({ ...lease('db', 1, 1_500), fireAtMs: bootMs() + 990 });
-      await agent.must('hello');
-      await agent.must('arm', left());
-      await agent.must('hold', 'db', V4);
-      add(V4);
-      const end = bootMs() + 4_000;
-      let next = 0;
-      let pets = 0;
-      await until('the time to pass', async () => {
-        if (bootMs() >= next) {
-          await agent.must('pet', left());
-          pets += 1;
-          next = bootMs() + (pets % 3 === 0 ? 650 : 440);
-        }
-        assert(addressOf(V4), 'the address is there all the time');
-        return bootMs() > end;
-      });
-    },
-  );
+  it('never lets an address lapse when slow or lost replies leave less than a second per renewal', TIMED, async (t) => {
+    const { dir } = await guard(t);
+    const agent = new Agent(t, dir);
+    const left = () => ({ ...lease('db', 1, 1_500), fireAtMs: bootMs() + 990 });
+    await agent.must('hello');
+    await agent.must('arm', left());
+    await agent.must('hold', 'db', V4);
+    add(V4);
+    const end = bootMs() + 4_000;
+    let next = 0;
+    let pets = 0;
+    await until('the time to pass', async () => {
+      if (bootMs() >= next) {
+        await agent.must('pet', left());
+        pets += 1;
+        next = bootMs() + (pets % 3 === 0 ? 650 : 440);
+      }
+      assert(addressOf(V4), 'the address is there all the time');
+      return bootMs() > end;
+    });
+  });
 
   it('does not add an absent address with a renewal', async (t) => {
     const { dir } = await guard(t);
@@ -126,7 +122,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert.equal(addressOf(V4), undefined);
   });
 
-  it('corrects the neighbours with an announcement, IPv4 and IPv6', async (t) => {
+  it('updates the neighbour caches with an announcement, for IPv4 and IPv6', async (t) => {
     const { dir } = await guard(t);
     const client = await GuardClient.connect(dir);
     t.after(() => client.close());
@@ -145,7 +141,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     }
   });
 
-  it('finds who has an address, and that nobody has it', async (t) => {
+  it('probes whether an address is free, and which host has it', async (t) => {
     const { dir } = await guard(t);
     const client = await GuardClient.connect(dir);
     t.after(() => client.close());
@@ -165,7 +161,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     await assert.rejects(client.probe('nowhere', '192.0.2.2', 100), { code: 'link' });
   });
 
-  it('asks about more addresses than it can at once, in turns', async (t) => {
+  it('queues address probes beyond its limit', async (t) => {
     const { dir } = await guard(t);
     const client = await GuardClient.connect(dir);
     t.after(() => client.close());

@@ -31,7 +31,7 @@ async function connect(t: TestContext): Promise<{ client: GuardClient; guard: So
   return { client, guard };
 }
 
-test('a guard that does not answer is given up', async (t) => {
+test('a request to a silent guard times out', async (t) => {
   const { client } = await connect(t);
   await rejects(client.disarm('db', 1), { code: 'timeout' });
 });

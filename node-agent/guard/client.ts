@@ -12,10 +12,10 @@ import { type GuardPromise, type GuardState, type GuardVoters, parseGuardState, 
 /** Longest request, its newline included; the guard ends the connection of a longer one. */
 const LINE_BYTES = 2_048;
 /** The guard normally answers within a millisecond. After this timeout the connection is closed. */
-const ANSWER_MS = 2_000;
+const REPLY_TIMEOUT_MS = 2_000;
 const CONNECT_MS = 5_000;
 /** A peer that sends a longer line is not the guard. */
-const MAX_ANSWER_BYTES = 64 * 1024;
+const MAX_REPLY_BYTES = 64 * 1024;
 
 /**
  * From the guard: `syntax` malformed request · `version` unsupported · `agent` not the agent's connection · `already`
@@ -89,7 +89,7 @@ export class GuardClient {
   #unread: Buffer = Buffer.alloc(0);
   #ended: GuardError | undefined;
 
-  private constructor(socket: Socket, { onLost, answerMs = ANSWER_MS }: GuardOptions) {
+  private constructor(socket: Socket, { onLost, answerMs = REPLY_TIMEOUT_MS }: GuardOptions) {
     this.#socket = socket;
     this.#onLost = onLost;
     this.#answerMs = answerMs;
@@ -322,10 +322,10 @@ export class GuardClient {
   async #lease(
     verb: 'arm' | 'pet' | 'rest',
     lease: GuardLease,
-    rest: string,
+    suffix: string,
   ): Promise<{ deadlineMs: number; fireAtMs: number }> {
     const times = `${Math.floor(lease.deadlineMs)} ${Math.floor(lease.fireAtMs)}`;
-    const [deadlineMs, fireAtMs] = await this.#request(`${verb} ${lease.group} ${lease.epoch} ${times}${rest}`);
+    const [deadlineMs, fireAtMs] = await this.#request(`${verb} ${lease.group} ${lease.epoch} ${times}${suffix}`);
     return { deadlineMs: Number(deadlineMs), fireAtMs: Number(fireAtMs) };
   }
 
@@ -360,8 +360,8 @@ export class GuardClient {
       start = end + 1;
     }
     this.#unread = this.#unread.subarray(start);
-    if (this.#unread.length > MAX_ANSWER_BYTES)
-      this.#end(new GuardError('lost', 'what answers on the socket of the guard is not the guard'));
+    if (this.#unread.length > MAX_REPLY_BYTES)
+      this.#end(new GuardError('lost', 'the process on the guard’s socket is not the guard'));
   }
 
   #line(line: string): void {
@@ -371,7 +371,7 @@ export class GuardClient {
     }
     const current = this.#pending[0];
     if (current === undefined) {
-      this.#end(new GuardError('lost', `the guard answered what was not asked: ${line}`));
+      this.#end(new GuardError('lost', `the guard sent an unsolicited reply: ${line}`));
       return;
     }
     const refused = line.startsWith('error ');

@@ -57,9 +57,9 @@ async function setUp(t: TestContext, kind: keyof typeof binaries = 'fake'): Prom
   return { guardPid, reader, call, write, read };
 }
 
-const lease = (ms: number, fuseMs = 50) => {
+const lease = (ms: number, fencingMs = 50) => {
   const deadlineMs = bootMs() + ms;
-  return { group: 'db', epoch: 1, deadlineMs, fireAtMs: deadlineMs - fuseMs };
+  return { group: 'db', epoch: 1, deadlineMs, fireAtMs: deadlineMs - fencingMs };
 };
 
 const clean = (at: Fixture) => until('it is clean', async () => (await fired(at.reader)).clean);
@@ -81,7 +81,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('demotes every volume when the lease of a stopped agent runs out, and reads the role back', async (t) => {
+  it('demotes every volume when the lease of a stopped agent expires, and verifies the role', async (t) => {
     const at = await setUp(t);
     at.write('r0', 'Primary 0 7');
     at.write('other', 'Primary 1');
@@ -92,7 +92,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     assert.equal(at.read('log'), 'secondary r0 0\nsecondary r0 7', 'and no other resource');
     assert.match(at.read('other'), /^Primary/);
     at.write('r0', 'Primary 0');
-    await until('what comes back is taken away again', () => at.read('r0') === 'Secondary 0');
+    await until('a new promotion is undone', () => at.read('r0') === 'Secondary 0');
   });
 
   for (const [what, version, asked] of [
@@ -129,7 +129,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
       await clean(at);
     });
 
-  it('demotes all volumes of DRBD 9 by the name', async (t) => {
+  it('demotes all volumes of DRBD 9 by resource name', async (t) => {
     const at = await setUp(t);
     at.write('version', '2');
     at.write('r0', 'Primary 0 7');
@@ -139,7 +139,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     assert.deepEqual([at.read('log'), at.read('r0')], ['secondary r0', 'Secondary 0 7']);
   });
 
-  it('forgets neither the role nor the group while it is Primary, or while nobody can say', async (t) => {
+  it('keeps the holding and the group while the role is Primary or unknown', async (t) => {
     const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
@@ -148,7 +148,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     at.write('r0', 'Primary 0');
     assert.equal(await at.call('unhold', 'db', holding), 'held');
     at.write('r0', 'Silent 0');
-    assert.equal(await at.call('disarm', 'db', 1), 'held', 'it says nothing of its role');
+    assert.equal(await at.call('disarm', 'db', 1), 'held', 'the module reports no role');
     at.write('r0', 'Secondary 0');
     at.write('deaf', '');
     assert.equal(await at.call('disarm', 'db', 1), 'held', 'the module does not answer');
@@ -167,13 +167,13 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     assert.equal(await at.call('hold', 'db', holding), undefined);
     at.write('hangs', '');
     assert.equal(await at.call('arm', { ...lease(500), group: 'web' }), undefined);
-    const looked = at.call('unhold', 'db', holding); // the agent is killed with the group that fires meanwhile
+    const probed = at.call('unhold', 'db', holding); // the agent is killed with the group that fires meanwhile
     const web = await until('it fires', async () => {
       const group = (await at.reader.state()).groups.get('web');
       return group?.state === 'fired' && group;
     });
     assert.ok(web.latenessUs < 150_000, `${web.latenessUs} µs late`);
-    assert.match((await looked) ?? '', /^(held|gone)$/);
+    assert.match((await probed) ?? '', /^(held|gone)$/);
     at.write('hangs', undefined);
   });
 
@@ -185,16 +185,16 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     at.write('hangs', '');
     const sinceMs = bootMs();
     for (const resource of resources) assert.equal(await at.call('unhold', 'db', resource), 'held');
-    assert.ok(bootMs() - sinceMs < 2_500, `${bootMs() - sinceMs} ms for one look that hangs`);
+    assert.ok(bootMs() - sinceMs < 2_500, `${bootMs() - sinceMs} ms for one probe that hangs`);
     at.write('hangs', undefined);
   });
 
-  it('believes no look from before it fired', async (t) => {
+  it('ignores a probe result from before it fired', async (t) => {
     const at = await setUp(t);
     at.write('r0', 'Secondary 0');
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     assert.equal(await at.call('hold', 'db', holding), undefined);
-    assert.equal(await at.call('unhold', 'db', holding), undefined, 'it has looked');
+    assert.equal(await at.call('unhold', 'db', holding), undefined, 'the guard has probed');
     assert.equal(await at.call('hold', 'db', holding), undefined);
     at.write('r0', 'Primary 0');
     at.write('hangs', '');
@@ -206,7 +206,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     assert.equal(at.read('r0'), 'Secondary 0');
   });
 
-  it('finds nothing held where the module is not loaded, which the kernel itself says', async (t) => {
+  it('finds no holding if the kernel reports that the module is not loaded', async (t) => {
     if (existsSync('/proc/drbd')) return t.skip('it is loaded here');
     const at = await setUp(t, 'real');
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
@@ -216,7 +216,7 @@ describe('the guard and DRBD', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     await clean(at);
   });
 
-  it('takes no name that is none', async (t) => {
+  it('rejects an invalid resource name', async (t) => {
     const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     for (const resource of ['', 'r 0', 'r0/1', 'x'.repeat(64)])

@@ -80,20 +80,20 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     await until('the agent is dead', () => !isAlive(at.agentPid));
   });
 
-  it('is done only when a look shows that nothing is held any more', async (t) => {
+  it('is clean only after a probe finds no holding', async (t) => {
     const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     await at.holds();
     at.setEvents('populated 1\n');
     await fired(at.reader);
     const later = bootMs() + 100;
-    await until('it has looked again and again', () => bootMs() > later);
+    await until('the guard has probed repeatedly', () => bootMs() > later);
     assert.equal((await fired(at.reader)).clean, false);
     at.setEvents('populated 0\n');
     await until('it is clean', async () => (await fired(at.reader)).clean);
   });
 
-  it('looks on when it is done: what comes back is taken away again', async (t) => {
+  it('keeps probing when clean, and removes a holding that reappears', async (t) => {
     const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     await at.holds();
@@ -102,7 +102,7 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     await until('it is not any more', async () => !(await fired(at.reader)).clean);
   });
 
-  it('forgets neither a holding nor a group of which it does not know that nothing is held', async (t) => {
+  it('unregisters a holding or a group only when it is proven gone', async (t) => {
     const at = await setUp(t);
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     await at.holds();
@@ -116,7 +116,7 @@ describe('a guard that fires', { skip: missing(['cc', 'unshare', 'nsenter']), ti
     assert.equal(await at.call('disarm', 'db', 1), undefined);
   });
 
-  it('is moved by nothing once its instant has passed, even when the guard was stopped over it', async (t) => {
+  it('cannot be postponed after its firing time, even if it was suspended then', async (t) => {
     const at = await setUp(t);
     assert.equal(await at.call('arm', lease(SHORT_LEASE_MS)), undefined);
     process.kill(at.guardPid, 'SIGSTOP');

@@ -78,7 +78,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     return { holding: { kind: 'cgroup', path }, pid };
   }
 
-  it('takes everything away from a stopped agent when its lease runs out, and kills the agent', async (t) => {
+  it('removes all holdings when the lease of a stopped agent expires, and kills the agent', async (t) => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     const daemon = await processIn(t, 'stopped');
@@ -154,7 +154,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert.equal((await reader.state()).notes.size, 0);
   });
 
-  it('refuses what would keep the guard from firing in time', async (t) => {
+  it('refuses requests that would keep it from firing in time', async (t) => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     const other = await processIn(t, 'refused');
@@ -222,7 +222,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     await second.must('arm', lease('db', 2, 9_000));
   });
 
-  it('lets a newer hello take the place of the older, which ends, and anyone read', async (t) => {
+  it('kills the previous agent on a new hello, and lets any client read', async (t) => {
     const { dir } = await guard(t);
     const first = new Agent(t, dir);
     await first.must('hello');
@@ -257,7 +257,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     kill(Number(pids[0]));
   });
 
-  it('says why it cannot start', async () => {
+  it('reports why it cannot start', async () => {
     await assert.rejects(GuardClient.connect(root), { code: 'start', message: /no guard runs/ });
     await assert.rejects(GuardClient.connect('/no/such/place'), { code: 'start' });
     const rejected = GuardClient.connect(root, { spawn: '/bin/false' });
@@ -365,7 +365,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     for (const name of names) await client.disarm(name, 1);
   });
 
-  it('holds a thing for one group at a time: what another one registers goes on under its lease alone', async (t) => {
+  it('moves a holding to the group that registers it last, whose lease alone covers it', async (t) => {
     const { dir, reader } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');
@@ -389,7 +389,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     await successor.disarm('web', 1);
   });
 
-  it('ignores SIGTERM while anything is armed and ends on it otherwise', async (t) => {
+  it('ignores SIGTERM while a lease is armed, and exits on it otherwise', async (t) => {
     const { dir, pid } = await guard(t);
     const agent = new Agent(t, dir);
     await agent.must('hello');

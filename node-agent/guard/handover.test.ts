@@ -118,7 +118,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
   });
 
   for (const { name: what, program, skip } of [otherBuild, ...releases]) {
-    it(`knows what ${what} knew, and acts by it`, { skip }, async (t) => {
+    it(`inherits the state of ${what}, and enforces it`, { skip }, async (t) => {
       const { dir, pid, given } = await guarding(t, program, 6_000);
       const state = await ask(dir, 'state');
       assert.deepEqual(replace(dir), { code: 0, output: '' });
@@ -137,7 +137,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
       assert.equal(addressOf(V4), undefined);
     });
 
-    it(`leaves ${what} alone, with a reason, where a group has fired or is about to`, {
+    it(`refuses to replace ${what}, with a reason, if a group has fired or is about to`, {
       skip: skip || TIMED.skip,
     }, async (t) => {
       const { dir, pid } = await guarding(t, program);
@@ -152,7 +152,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     });
   }
 
-  it('passes on a pause whose lease has run out, and what the state does not say', async (t) => {
+  it('inherits a pause past its lease’s deadline, and details that `state` omits', async (t) => {
     const { dir } = await guarding(t, otherBuild.program);
     const agent = await Agent.ready(t, dir);
     await agent.must('end', 'db', 7, 'reset');
@@ -166,10 +166,10 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     assert.equal(before[1], 'reset 4 300\nend db 7 reset\nend\n');
     assert.deepEqual(replace(dir), { code: 0, output: '' });
     assert.deepEqual([await ask(dir, 'state'), await ask(dir, 'handover')], before);
-    assert.equal(await agent.exited, 'SIGKILL', 'an agent that was connected starts anew, and takes nothing for lost');
+    assert.equal(await agent.exited, 'SIGKILL', 'an agent that was connected restarts, and does not see a lost guard');
   });
 
-  it('passes on what the host’s own routes were before a virtual address became their source', async (t) => {
+  it('inherits the host’s routes from before a virtual address became their source', async (t) => {
     const route = () => lanIp('route', 'show', 'default').trim();
     lanIp('route', 'add', 'default', 'via', '192.0.2.2');
     t.after(() => lanIp('route', 'delete', 'default'));
@@ -182,7 +182,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     await until('the host has its own', () => route() === own);
   });
 
-  it('does nothing where the one that runs is the same, and starts where none runs', async (t) => {
+  it('does nothing if the same build is running, and starts if no guard is', async (t) => {
     const dir = mkdtempSync(join(root, 'state-'));
     assert.deepEqual(replace(dir), { code: 0, output: '' });
     endsWith(t, dir);
@@ -193,7 +193,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     await agent.must('note', 'still', 'the agent');
   });
 
-  it('may be killed at any step: the old one guards on, or it has ended and the next one starts anew', async (t) => {
+  it('may be killed at any step: the old guard continues, or has exited and the next one starts empty', async (t) => {
     let at = await guarding(t, otherBuild.program);
     const ends: string[] = [];
     for (let step = 1; ends.at(-1) !== 'took over'; step++) {

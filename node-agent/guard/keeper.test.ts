@@ -87,7 +87,7 @@ async function setUp(t: TestContext, program = binary): Promise<Fixture> {
 const clean = (at: Fixture) =>
   until('the guard finds nothing held any more', async () => (await fired(at.reader, at.group)).clean);
 
-describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']), timeout: 120_000 }, () => {
+describe('a process that escapes its group’s cgroup', { skip: missing(['cc', 'setsid']), timeout: 120_000 }, () => {
   before(() => {
     compileGuard(binary);
     compileGuard(withoutList, `-DCHILDREN_FILE='"no-such-list"'`);
@@ -101,7 +101,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('is taken away when the lease ends, and nothing else', async (t) => {
+  it('is killed when the lease expires, and no other process is', async (t) => {
     const at = await setUp(t);
     await at.armed(SHORT_LEASE_MS);
     process.kill(at.agent.pid, 'SIGSTOP');
@@ -110,7 +110,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
     assert(isAlive(at.bystander));
   });
 
-  it('is taken away by the guard alone when the keeper does not run', async (t) => {
+  it('is killed by the guard alone when the keeper does not run', async (t) => {
     const at = await setUp(t);
     await at.armed(SHORT_LEASE_MS);
     process.kill(at.outer, 'SIGSTOP');
@@ -119,7 +119,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
     assert(isAlive(at.bystander));
   });
 
-  it('is taken away also where the kernel has no list of children', async (t) => {
+  it('is killed even if the kernel has no list of children', async (t) => {
     const at = await setUp(t, withoutList);
     await at.armed(SHORT_LEASE_MS);
     process.kill(at.outer, 'SIGSTOP');
@@ -128,7 +128,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
     assert(isAlive(at.bystander));
   });
 
-  it('keeps the lease from being given back', async (t) => {
+  it('blocks the release of the lease', async (t) => {
     const at = await setUp(t);
     await at.armed(60_000);
     assert.equal(await at.agent.code('disarm', at.group, 1), 'held');
@@ -137,7 +137,7 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
     await at.agent.must('disarm', at.group, 1);
   });
 
-  it('keeps the lease from being given back when it is all that is left', async (t) => {
+  it('blocks the release of the lease when it is the only process left', async (t) => {
     const at = await setUp(t);
     await at.armed(60_000);
     process.kill(at.outer, 'SIGSTOP');
@@ -150,14 +150,14 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
     await at.agent.must('disarm', at.group, 1);
   });
 
-  it('ends with its cgroup, whoever kills that', async (t) => {
+  it('dies whenever its cgroup is killed', async (t) => {
     const at = await setUp(t);
     writeFileSync(join(cgroups.group(at.group).path, 'cgroup.kill'), '1');
     await until('all of it is gone', at.isGone);
     assert(isAlive(at.bystander));
   });
 
-  it('is kept also when the agent that has started it is gone before the action has ended', async (t) => {
+  it('stays tracked if the agent that started it dies before the action ends', async (t) => {
     const cgroup = cgroups.group('under-way').resource('r');
     cgroup.create();
     const go = join(root, 'go');
@@ -179,14 +179,14 @@ describe('what leaves the cgroup of a group', { skip: missing(['cc', 'setsid']),
   });
 
   for (const which of ['inner', 'outer'] as const)
-    it(`ends when its ${which} keeper is killed: nobody would find it`, async (t) => {
+    it(`dies when its ${which} keeper is killed, since it could no longer be found`, async (t) => {
       const at = await setUp(t);
       kill(at[which]);
       await until('all of it is gone', at.isGone);
       assert(isAlive(at.bystander));
     });
 
-  it('is nobody’s business when its keeper is told to end otherwise', async (t) => {
+  it('keeps running, as its keepers ignore SIGTERM and similar signals', async (t) => {
     const at = await setUp(t);
     for (const signal of ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGUSR1'] as const)
       for (const pid of [at.inner, at.outer]) process.kill(pid, signal);

@@ -131,7 +131,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 
-  it('unmounts when the lease of a stopped agent runs out, and kills who uses it and nobody else', async (t) => {
+  it('unmounts when the lease of a stopped agent expires, and kills only the file system’s users', async (t) => {
     const at = await setUp(t, 5_000);
     const { path } = at.holding;
     assert.equal(await at.agent.code('hold', 'db', at.holding), undefined);
@@ -155,12 +155,12 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
     assert.ok(!isAlive(at.agent.pid), 'the agent');
     for (const pid of users) await until(`${pid} is dead`, () => !isAlive(pid));
     assert.ok(isAlive(stranger));
-    assert.ok(isAlive(apartPid), 'its mount was taken away, which is enough');
+    assert.ok(isAlive(apartPid), 'its mount was removed, which is enough');
     assert.doesNotMatch(at.inside('cat /proc/self/mountinfo'), new RegExp(` ${at.holding.device} `));
     assert.equal(await deviceClaim(at.loop), 'free');
   });
 
-  it('takes away what a mount that was under way brings back', async (t) => {
+  it('unmounts again after a mount in progress completes', async (t) => {
     const at = await setUp(t, SHORT_LEASE_MS);
     await at.agent.call('hold', 'db', at.holding);
     await cleanAfterFire(at);
@@ -168,7 +168,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
     await until('it is unmounted again', async () => (await deviceClaim(at.loop)) === 'free');
   });
 
-  it('leaves the processor to what it waits for: who unmounts is not real-time', async (t) => {
+  it('unmounts without real-time priority, so that the processes it waits for can run', async (t) => {
     const at = await setUp(t, 4_000);
     const inner = await mountBusy(at);
     try {
@@ -200,7 +200,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
     await cleanAfterFire(at);
   });
 
-  it('does not forget a file system that is still mounted, and remembers its name with a blank in it', async (t) => {
+  it('keeps a file system registered while it is mounted, even with a space in its path', async (t) => {
     const at = await setUp(t, 60_000, 'with blank\\');
     const path = at.holding.path;
     assert.equal(await at.agent.code('hold', 'db', at.holding), undefined);
@@ -214,7 +214,7 @@ describe('the guard and file systems', { skip, timeout: 90_000 }, () => {
     assert.equal(await at.agent.code('disarm', 'db', 1), undefined);
   });
 
-  it('refuses what it must not take down: its own root and state, and what is mounted elsewhere', async (t) => {
+  it('refuses mounts that it must not remove: its own root and state, and devices mounted elsewhere', async (t) => {
     const at = await setUp(t, 60_000);
     const { dev } = statSync(root);
     const own = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}`;

@@ -39,7 +39,7 @@ describe('the guard and a paused group', { skip: missing(['cc'], false), timeout
   before(() => compileGuard(binary));
   after(() => rmSync(root, { recursive: true, force: true }));
 
-  it('leaves it alone when its lease is over, and tells both ends', async (t) => {
+  it('does not fire at the lease’s deadline, and reports both deadlines', async (t) => {
     const { agent, renewed, rest, group, leaseIsOver } = await paused(t, 3_600_000 * 24 * 30);
     await leaseIsOver();
     const found = await group();
@@ -57,7 +57,7 @@ describe('the guard and a paused group', { skip: missing(['cc'], false), timeout
     assert.ok(firedAtMs >= rest.fireAtMs);
   });
 
-  it('ends the pause only for a lease that is renewed, and goes by that from then on', async (t) => {
+  it('ends the pause only for a renewed lease, whose deadline then applies', async (t) => {
     const { agent, reader, group, leaseIsOver } = await paused(t, 60_000);
     await leaseIsOver();
     assert.equal(await agent.code('rest', over), 'late');
@@ -69,7 +69,7 @@ describe('the guard and a paused group', { skip: missing(['cc'], false), timeout
     assert.ok((await fired(reader)).firedAtMs < next.deadlineMs + 10_000);
   });
 
-  it('forgets the pause with the epoch', async (t) => {
+  it('drops the pause when the epoch changes', async (t) => {
     const { agent, group } = await paused(t, 60_000);
     const next = lease(5_000, 2);
     await agent.must('arm', next);

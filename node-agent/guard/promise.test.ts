@@ -78,7 +78,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     assert.equal((await third.state()).groups.size, 0);
   });
 
-  it('makes a promise longer within an epoch, never shorter, and lets a higher epoch replace it', async (t) => {
+  it('extends but never shortens a promise within an epoch, and lets a higher epoch replace it', async (t) => {
     const { dir } = await guard(t);
     const agent = await connected(t, dir);
     const now = inMs(0);
@@ -98,14 +98,14 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     assert.deepEqual(await found(), [4, 12_001, 'bob'], 'a fraction makes it longer');
   });
 
-  it('says which promise it keeps now', async (t) => {
+  it('replies with the effective promise', async (t) => {
     const { dir } = await guard(t);
     const untilMs = inMs(10_000);
     assert.equal(await answerTo(t, dir, `promise db 3 ${untilMs} alice`), `ok 3 ${untilMs}`);
     assert.equal(await answerTo(t, dir, `promise db 3 ${untilMs - 5_000} alice`), `ok 3 ${untilMs}`);
   });
 
-  it('refuses a lower epoch as long as the promise runs, and forgets it when its time has come', async (t) => {
+  it('refuses a lower epoch while the promise runs, and drops the promise when it expires', async (t) => {
     const { dir } = await guard(t);
     const agent = await connected(t, dir);
     const untilMs = inMs(SHORT_LEASE_MS);
@@ -171,7 +171,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     assert.deepEqual([...(await agent.state()).promises], [['db', promised]]);
   });
 
-  it('has room for one promise per group, and again when one is over', async (t) => {
+  it('has room for one promise per group, and reuses expired entries', async (t) => {
     const { dir } = await guard(t);
     const agent = await connected(t, dir);
     const nameOf = (n: number) => `${n}`.padStart(63, 'x');
@@ -215,7 +215,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     assert.equal((await reader.state()).promises.size, 0);
   });
 
-  it('gives back the voters with their version', async (t) => {
+  it('returns the voters with their version', async (t) => {
     const { dir } = await guard(t);
     const agent = await connected(t, dir);
     const nameOf = (n: number) => `${n}`.padStart(63, 'x');
@@ -234,7 +234,7 @@ describe('the guard and promises', { skip: missing(['cc'], false), timeout: 60_0
     await assert.rejects(tooMany, { code: 'syntax' });
   });
 
-  it('ends on SIGTERM also while a promise runs', async (t) => {
+  it('exits on SIGTERM even while a promise runs', async (t) => {
     const { dir, pid } = await guard(t);
     const agent = await connected(t, dir);
     await agent.promise({ group: 'db', epoch: 1, untilMs: inMs(30_000), owner: 'alice' });

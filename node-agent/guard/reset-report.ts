@@ -26,10 +26,10 @@ export interface ResetReport {
 /** Parses `none`, `sysrq` or `watchdog:MIN:MAX:NOWAYOUT:DEVICE`. Any other text counts as `none`. */
 export function resetOf(text: string | undefined): GuardReset {
   if (text === 'sysrq') return { kind: 'sysrq' };
-  const [, least, most, stop, device] = /^watchdog:(\d+):(\d+):([^:]+):(.+)$/.exec(text ?? '') ?? [];
+  const [, min, max, stop, device] = /^watchdog:(\d+):(\d+):([^:]+):(.+)$/.exec(text ?? '') ?? [];
   if (device === undefined) return { kind: 'none' };
-  const seconds = (word: string | undefined) => (Number(word) > 0 ? Number(word) : undefined);
-  return { kind: 'watchdog', device, leastS: seconds(least), mostS: seconds(most), noWayOut: stop === 'nowayout' };
+  const seconds = (field: string | undefined) => (Number(field) > 0 ? Number(field) : undefined);
+  return { kind: 'watchdog', device, leastS: seconds(min), mostS: seconds(max), noWayOut: stop === 'nowayout' };
 }
 
 /** @param fields of the answer to `reset`, without its `ok`. */

@@ -47,7 +47,7 @@ type Driver = 'core' | 'plain' | 'written' | 'fixed' | 'alarm' | 'ipmi';
 
 /** A machine with a watchdog, or none. `attributes` as in /sys/class/watchdog/watchdog0. */
 function machine(
-  how: 'watchdog' | 'sysrq' | 'not said',
+  how: 'watchdog' | 'sysrq' | 'unset',
   attributes: Readonly<Record<string, string>> = { nowayout: '0' },
   driver: Driver = 'core',
 ): Machine {
@@ -60,7 +60,7 @@ function machine(
   mkdirSync(`${device}.sys`);
   for (const [name, value] of Object.entries(attributes)) writeFileSync(`${device}.sys/${name}`, `${value}\n`);
   const program = join(dir, 'guard');
-  const options = { watchdog: `--reset=watchdog --watchdog ${device}`, sysrq: '--reset=sysrq', 'not said': '' }[how];
+  const options = { watchdog: `--reset=watchdog --watchdog ${device}`, sysrq: '--reset=sysrq', unset: '' }[how];
   const hidden = `if [ -e /proc/sysrq-trigger ]; then mount --bind ${device}.sysrq /proc/sysrq-trigger; fi`;
   const inside = `${hidden}; exec env LD_PRELOAD=${fake} FAKE_WATCHDOG=${device} ${binary} ${options} "$@"`;
   writeFileSync(program, `#!/bin/sh\nexec unshare --mount --propagation private sh -ec '${inside}' sh "$@"\n`, {
@@ -149,7 +149,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
       );
   });
 
-  it('is refused with a word or a device that is none', () => {
+  it('is refused with an invalid mode or device', () => {
     const dir = mkdtempSync(join(root, 'words-'));
     const guard = (...args: string[]) => refusal(binary, '--state-dir', dir, '--foreground', ...args);
     assert.match(guard('--reset=reboot'), /^2 .*must be none, watchdog or sysrq/);
@@ -195,7 +195,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal(at.log().filter(({ what }) => what === 'open').length, 1);
   });
 
-  it('pets no longer than the reset would be over by the deadline of every lease', TIMED, async (t) => {
+  it('pets only while a reset would still finish before every lease’s deadline', TIMED, async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000, { group: 'web' })), undefined);
     const short = lease(3_000, { fuseMs: 100 });
@@ -207,7 +207,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal((await fired(at.reader)).clean, true);
   });
 
-  it('lets the watchdog act when it has fired and something is still held', async (t) => {
+  it('lets the watchdog expire if a holding remains after firing', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);
@@ -226,7 +226,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     );
   });
 
-  it('lets the watchdog act when it has fired for a group that only a reset ends, whatever it finds', async (t) => {
+  it('always lets the watchdog expire after firing for a group that needs a reset', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);
@@ -240,7 +240,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.deepEqual([code, /only a reset/.test(message)], ['held', true], 'nobody calls the reset off');
   });
 
-  it('fires at once when the agent says so, and pets no more', async (t) => {
+  it('fires at once on the agent’s request, and stops petting', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('end', 'db', 1, 'reset'), undefined);
@@ -251,7 +251,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.ok((pets(at).at(-1)?.atMs ?? 0) <= firedAtMs + 1);
   });
 
-  it('ends without a reset what its agent has stopped in order, and what it sweeps by the newest word', async (t) => {
+  it('does not reset for a group that stopped gracefully, or whose latest mode is sweep', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     assert.equal(await at.call('end', 'db', 1, 'reset'), undefined);
@@ -263,13 +263,13 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal((await fired(at.reader)).clean, true);
   });
 
-  it('refuses a lease that would end before the watchdog acts: to arm it is to pet it', async (t) => {
+  it('refuses a lease that would expire before the watchdog, since arming also pets it', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal((await at.call('arm', lease(W + LATENCY - 50)))?.code, 'late');
     assert.deepEqual(at.log(), []);
   });
 
-  it('refuses a lease when the driver does not take the time-out, and leaves the watchdog stopped', async (t) => {
+  it('refuses a lease if the driver rejects the timeout, and leaves the watchdog stopped', async (t) => {
     const at = await setUp(t, machine('watchdog', { min_timeout: '2', max_timeout: '600', nowayout: '0' }));
     const refused = await at.call('arm', lease(60_000));
     assert.equal(refused?.code, 'watchdog');
@@ -283,7 +283,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal(await at.call('arm', lease(60_000)), undefined);
   });
 
-  it('goes by what a driver does, whatever options it names', async (t) => {
+  it('relies on a driver’s behaviour, not on the options that it advertises', async (t) => {
     const core = { nowayout: '0' };
     const table: readonly [Driver, Readonly<Record<string, string>>, done: string][] = [
       ['written', core, 'open timeout pet'],
@@ -339,7 +339,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal((await at.reader.resetReport()).open, true);
   });
 
-  it('refuses a lease while something else has the watchdog', async (t) => {
+  it('refuses a lease while another process has the watchdog', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     writeFileSync(`${at.device}.busy`, '');
     const refused = await at.call('arm', lease(60_000));
@@ -349,7 +349,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal(await at.call('arm', lease(60_000)), undefined);
   });
 
-  it('goes by the longer time-out until the next lease brings the other one', async (t) => {
+  it('uses the longer timeout until the next lease applies the new one', async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('setReset', 3, LATENCY), undefined);
     assert.equal(await at.call('arm', lease(60_000, { group: 'web' })), undefined);
@@ -359,7 +359,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal((await at.reader.resetReport()).timeoutS, 1);
   });
 
-  it('passes to a guard that takes over, petted and never closed', TIMED, async (t) => {
+  it('hands the watchdog to a replacement guard, petted and never closed', TIMED, async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000)), undefined);
     await until('it is petted', () => pets(at).length >= 3);
@@ -389,7 +389,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     await until('it is stopped with the last lease', () => at.log().at(-1)?.what === 'stop');
   });
 
-  it('says at the start that a watchdog cannot be stopped, never closes it, and leaves its successor a minute', async (t) => {
+  it('warns at startup of a nowayout watchdog, never closes it, and leaves its successor a minute', async (t) => {
     const on = machine('watchdog', { nowayout: '1', min_timeout: '1', max_timeout: '65535' });
     const output = spawnSync(on.program, ['--state-dir', on.dir], { encoding: 'utf8', timeout: 10_000 });
     assert.match(output.stderr, /cannot be stopped once it is armed \(nowayout\)/);
@@ -416,19 +416,19 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.equal((await successor.reader.resetReport()).open, true, 'it is taken up without a lease');
   });
 
-  it('resets by sysrq what is still held when the deadline is near, and nothing else', async (t) => {
+  it('resets by sysrq only if a holding remains shortly before the deadline', async (t) => {
     const at = await setUp(t, machine('sysrq'));
     const clean = lease(3_000);
     assert.equal(await at.call('arm', clean), undefined);
     await at.holds();
     await passed('the deadline', clean.deadlineMs + 100);
     assert.equal((await fired(at.reader)).clean, true);
-    assert.equal(at.sysrq(), '', 'it could be taken away');
+    assert.equal(at.sysrq(), '', 'the sweep succeeded');
     at.setEvents('populated 1\n');
     await until('it has come back, and cannot', () => at.sysrq().startsWith('b'));
   });
 
-  it('resets by sysrq before the deadline, not before it has tried', TIMED, async (t) => {
+  it('resets by sysrq before the deadline, but only after trying to sweep', TIMED, async (t) => {
     const at = await setUp(t, machine('sysrq'));
     const short = lease(3_000);
     assert.equal(await at.call('arm', short), undefined);
@@ -439,10 +439,10 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.ok(reset.atMs <= short.deadlineMs, `${reset.atMs - short.deadlineMs} ms after the deadline`);
   });
 
-  it('is what the agent that starts the guard has been told', async (t) => {
-    const { dir, device, program } = machine('not said');
-    const words = guardArguments({ kind: 'watchdog', device });
-    const reader = await GuardClient.connect(dir, { spawn: program, arguments: words });
+  it('follows the options of the agent that starts the guard', async (t) => {
+    const { dir, device, program } = machine('unset');
+    const guardArgs = guardArguments({ kind: 'watchdog', device });
+    const reader = await GuardClient.connect(dir, { spawn: program, arguments: guardArgs });
     t.after(() => {
       reader.close();
       process.kill(Number(readFileSync(join(dir, 'guard.lock'), 'utf8')), 'SIGKILL');
@@ -451,7 +451,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.deepEqual(reset.kind === 'watchdog' && reset.device, device);
   });
 
-  it('is none where nobody has asked for one', async (t) => {
+  it('is off by default', async (t) => {
     const dir = mkdtempSync(join(root, 'none-'));
     const reader = await GuardClient.connect(dir, { spawn: binary });
     t.after(() => {

@@ -30,7 +30,7 @@ const add = () => run('address add 192.0.2.10/32 dev lan0 metric 7480 valid_lft 
 describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
   onLan();
 
-  it('puts the host’s own routes back when the address goes that was made their source, and those of services when it is back', async (t) => {
+  it('restores the host’s routes when their virtual source address is removed, and those of services when it returns', async (t) => {
     run('route add default via 192.0.2.2');
     t.after(() => {
       clear(V4);
@@ -73,7 +73,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     await are('the host has its own after the guard alone', OWN);
   });
 
-  it('knows what is the host’s also where it has started later, as after an upgrade', async (t) => {
+  it('recognises the host’s routes even if it starts later, as after an upgrade', async (t) => {
     run('route add default via 192.0.2.2');
     t.after(() => run('route delete default'));
     add();
@@ -92,7 +92,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     run('route replace 192.0.2.0/24 dev lan0 proto kernel src 192.0.2.1');
   });
 
-  it('leaves it to the host what becomes of its routes when it gives up an address of its own', async (t) => {
+  it('does not touch the routes when the host removes one of its own addresses', async (t) => {
     run('route add default via 192.0.2.2 dev lan0 src 192.0.2.1');
     run('route add 10.77.0.0/16 dev lan0 src 192.0.2.1');
     t.after(() => {
@@ -124,7 +124,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert.deepEqual(routes(), [], 'nothing comes back to an interface that the host has cleared');
   });
 
-  it('brings nothing back to an interface that the host clears, whichever of its addresses goes last', async (t) => {
+  it('restores no route to an interface that the host flushes, in any order of addresses', async (t) => {
     const { dir, pid } = await guard(t);
     const agent = await Agent.ready(t, dir);
     await agent.must('arm', lease('db', 1, 60_000));
@@ -151,7 +151,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert.deepEqual(routes(), []);
   });
 
-  it('puts back the routes of an interface that had no other address', async (t) => {
+  it('restores the routes of an interface that had no other address', async (t) => {
     run('link add bare0 type veth peer name bare1');
     run('link set bare0 up');
     run('route add 10.9.0.0/16 dev bare0');
@@ -177,7 +177,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     }
   });
 
-  it('leaves an address alone that the host has from DHCP, and takes its own copy away', async (t) => {
+  it('keeps an address that the host has from DHCP, and removes only its own duplicate', async (t) => {
     const { dir, reader } = await guard(t);
     const agent = await Agent.ready(t, dir);
     await agent.must('arm', lease('db', 1, 60_000));
@@ -195,7 +195,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     lanIp('address', 'delete', '192.0.2.10/24', 'dev', 'lan0');
   });
 
-  it('never makes an IPv6 address one that the host speaks from by itself', async (t) => {
+  it('never makes an IPv6 address a preferred source address of the host', async (t) => {
     const { dir } = await guard(t);
     const agent = await Agent.ready(t, dir);
     await agent.must('arm', lease('db', 1, 60_000));

@@ -1,4 +1,4 @@
-/** What the lease keeper has to tell a person: at once in the log, and in the cluster's events when the coordinator hears of it. */
+/** Logs the lease keeper's notable effects at once, and queues them as events for the coordinator. */
 
 import { type BrokenInvariant, brokenText, INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import type { Journal } from '../link/index.ts';
@@ -7,38 +7,38 @@ import type { KeepEffect } from './keeper/keeper.ts';
 
 export type Told = Extract<KeepEffect, { kind: 'on-promises' | 'lost' | 'refused' | 'reconnected' }>;
 
-/** Of the keeper, or of a runner. */
+/** An invariant that the keeper or a runner has broken. */
 export type Broken = BrokenInvariant & { readonly event: string };
 
 export class Telling {
   readonly #journal: Journal;
   readonly #log: Log;
-  /** Refusals come with every report; each is told once. */
+  /** A refusal recurs with every report, but is logged once. */
   #lastProblem = '';
 
   /** When each broken invariant was last reported. */
   readonly #brokenMs = new Map<string, number>();
-  readonly #called: (group: string) => string;
+  readonly #displayName: (group: string) => string;
 
-  /** @param called what people call a group. */
-  constructor(journal: Journal, log: Log, called: (group: string) => string) {
-    this.#called = called;
+  /** @param displayName returns the name by which people know a group. */
+  constructor(journal: Journal, log: Log, displayName: (group: string) => string) {
+    this.#displayName = displayName;
     this.#journal = journal;
     this.#log = log;
   }
 
-  tell(told: Told): void {
-    switch (told.kind) {
+  tell(effect: Told): void {
+    switch (effect.kind) {
       case 'on-promises': {
-        const { group, epoch } = told;
-        const detail = `the coordinator does not answer; the group goes on by ${promisesOf(told.by)}`;
-        this.#log.warn(`${this.#called(group)}: ${detail}`, { group, event: 'agent.lives-on-promises' });
+        const { group, epoch } = effect;
+        const detail = `the coordinator does not answer; the group is kept running by ${promisesOf(effect.by)}`;
+        this.#log.warn(`${this.#displayName(group)}: ${detail}`, { group, event: 'agent.lives-on-promises' });
         this.#journal.add({ kind: 'agent.lives-on-promises', severity: 'warning', group, epoch, detail });
         return;
       }
       case 'lost': {
-        const { group, epoch, why } = told;
-        this.#log.warn(`${this.#called(group)}: lease of epoch ${epoch} lost: ${why}`, {
+        const { group, epoch, why } = effect;
+        this.#log.warn(`${this.#displayName(group)}: lease of epoch ${epoch} lost: ${why}`, {
           group,
           event: 'agent.lease-lost',
         });
@@ -46,20 +46,20 @@ export class Telling {
         return;
       }
       case 'refused':
-        if (this.#lastProblem !== told.code)
-          this.#log.warn(`the coordinator refuses this agent (${told.code}): ${told.detail}`);
-        this.#lastProblem = told.code;
+        if (this.#lastProblem !== effect.code)
+          this.#log.warn(`the coordinator refuses this agent (${effect.code}): ${effect.detail}`);
+        this.#lastProblem = effect.code;
         return;
       case 'reconnected':
         this.#lastProblem = '';
-        this.#reconnected(`the coordinator had not answered for ${told.awayMs} ms`);
+        this.#reconnected(`the coordinator had not answered for ${effect.awayMs} ms`);
         return;
       default:
-        told satisfies never;
+        effect satisfies never;
     }
   }
 
-  /** An event that is refused may come again at once. */
+  /** Rate-limited, because a refused event may recur at once. */
   broken(broken: Broken, nowMs: number): void {
     const { invariant, group } = broken;
     const key = `${invariant} ${group}`;
@@ -73,11 +73,11 @@ export class Telling {
 
   #reconnected(detail: string): void {
     const kind = 'agent.coordinator-reachable';
-    this.#log.info(`${detail}, and does again`, { event: kind });
+    this.#log.info(`${detail}, and is reachable again`, { event: kind });
     this.#journal.add({ kind, severity: 'warning', detail });
   }
 }
 
 function promisesOf(nodes: readonly string[]): string {
-  return nodes.length === 0 ? 'itself: no other node may take it over' : `the promises of ${nodes.join(', ')}`;
+  return nodes.length === 0 ? 'this node alone: no other node may take it over' : `the promises of ${nodes.join(', ')}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Who an agent is when it starts, and what it knows: the guard it finds alive makes it the incarnation that was, with the leases that the
- * guard remembers; a new guard makes a new incarnation with its quarantine (P3).
+ * The keeper's initial state. With a surviving guard the agent continues the incarnation and its leases; a new guard
+ * means a new incarnation, which begins in quarantine (P3).
  */
 
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
@@ -19,7 +19,7 @@ export const QUARANTINE_NOTE = 'quarantine';
 export interface Beginning {
   readonly state: KeepState;
   readonly found: GuardState;
-  /** The incarnation goes on: to the protocol this agent was merely paused. */
+  /** The incarnation continues: to the protocol this agent was merely suspended. */
   readonly adopted: boolean;
 }
 
@@ -29,29 +29,29 @@ export interface BeginningOptions {
   readonly epochs: Epochs;
   readonly config: NodeConfig | undefined;
   readonly hostReset: HostReset;
-  /** The guard leaves a paused group alone. */
+  /** The guard supports pause extensions. */
   readonly guardCanRest: boolean;
   readonly clock: Clock;
   readonly newId: () => string;
 }
 
-/** @throws {GuardError} when the guard does not take what has to be noted there before anything else happens. */
+/** @throws {GuardError} if the guard does not store the quarantine or the incarnation. */
 export async function beginning(options: BeginningOptions): Promise<Beginning> {
   const { guard, identity, epochs: saved, config, hostReset, guardCanRest, clock, newId } = options;
-  // before the coordinator has said anything
+  // applies until the coordinator sends a configuration
   const timing = config?.timing ?? LEASE_PROFILES.default;
-  // Epochs of another life of the cluster, from before this node joined again, say nothing about this one.
-  // Under another name they would make this machine pass for the one that had that name (A5).
-  const otherLife =
+  // Epochs from another history of the cluster, saved before this node rejoined, do not apply.
+  // Epochs saved under another name would make this machine pass for that node (A5).
+  const isForeign =
     (identity.history !== null && saved.history !== null && saved.history !== identity.history) ||
     (saved.node ?? identity.node) !== identity.node;
-  const epochs = otherLife ? {} : saved.epochs; // mutant: highest-durable/read
+  const epochs = isForeign ? {} : saved.epochs; // mutant: highest-durable/read
   const found = await guard.state();
   const adopted = found.incarnation !== undefined;
   const incarnation = found.incarnation ?? newIncarnation(identity.node, newId());
   if (!adopted) {
-    // A node that has seen no epoch has promised nothing to anyone: it would have been written down first. Noted before the incarnation,
-    // which so always has its quarantine; as long as the longest promise that the one before may have given.
+    // The quarantine outlasts the previous incarnation's longest promise; without a stored epoch there was none.
+    // It is noted first, so that no incarnation exists without its quarantine.
     const sawNothing = Object.keys(saved.epochs).length === 0;
     // mutant: quarantine/new-guard, quarantine-length
     const endMs = sawNothing ? 0 : clock.bootMs() + Math.max(timing.promiseMs, saved.promiseMs);
@@ -72,14 +72,14 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
       groups: groupsOf(config),
       history: identity.history ?? saved.history,
       epochs,
-      coordinator: otherLife ? null : saved.coordinator,
+      coordinator: isForeign ? null : saved.coordinator,
       promises: Object.fromEntries(found.promises), // mutant: guard-keeps-promise/found
-      abstentions: otherLife ? {} : saved.abstentions,
-      frees: !otherLife && saved.frees,
-      // how long those run that the incarnation gave before is not known any more; at most so long
+      abstentions: isForeign ? {} : saved.abstentions,
+      frees: !isForeign && saved.frees,
+      // the expiry of earlier promises is no longer known; this is its upper bound
       longestPromise: { ms: saved.promiseMs, untilMs: nowMs + saved.promiseMs },
       quarantineEndMs,
-      // leases in a guard without an incarnation are those of a replacement that was broken off (O6): all are lost
+      // leases in a guard without an incarnation come from an aborted replacement (O6): all are lost
       // mutant: guard-keeps-lease/found
       leases: heldBy(found, adopted ? nowMs : Number.POSITIVE_INFINITY, timing.stopMs),
     },
@@ -88,7 +88,7 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
   return { state, found, adopted };
 }
 
-/** The guard takes 63 characters, which a name alone may have. The name only helps a reader. */
+/** The guard accepts 63 characters, which a node name alone may fill. The name is only for readability. */
 export function newIncarnation(node: string, id: string): string {
   return `${node.slice(0, 49)}-${id.slice(0, 13)}`;
 }

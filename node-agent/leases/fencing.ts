@@ -1,6 +1,6 @@
 /**
- * What ends a lease on this node without its agent: the guard, and the reset that it was started with. The timing of the cluster is checked against it
- * here, and what cannot be kept is told with the reports, so that nothing is granted that could not be fenced.
+ * This node's fencing: the guard, and the reset that it was started with. Checks the cluster's timing against them and
+ * reports any problem, so that no group is granted that could not be fenced.
  */
 
 import type { LeaseTiming } from '../../schemas/limits.ts';
@@ -29,7 +29,7 @@ import { type GuardClient, GuardError, type GuardReset } from '../guard/index.ts
 import type { Journal } from '../link/index.ts';
 import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
 
-/** What an agent with this guard tells that it can do beyond what every agent can. */
+/** The optional capabilities that an agent with this guard reports. */
 export function abilitiesWith(
   guard: { readonly resets: boolean; readonly passes: boolean; readonly rests: boolean },
   isOld: boolean,
@@ -56,46 +56,46 @@ export function abilitiesWith(
   ];
 }
 
-/** A watchdog that could not be armed is tried again after so long. */
-const TRY_AGAIN_MS = 60_000;
-/** How often is looked whether something else has taken the watchdog, which a node that runs nothing would else hear of with its first lease. */
-const LOOK_MS = 10_000;
+/** Delay before a watchdog that could not be armed is tried again. */
+const ARM_RETRY_MS = 60_000;
+/** How often to check that the watchdog is free. An idle node would otherwise find out with its first lease. */
+const CHECK_INTERVAL_MS = 10_000;
 
 export interface NodeFencingOptions {
   readonly guard: Pick<GuardClient, 'setReset' | 'resetReport'>;
   readonly reset: GuardReset;
-  /** What the administrator has asked of this agent: `--reset`. */
+  /** The value of this agent's `--reset`. */
   readonly asked: string;
   readonly log: Log;
-  /** Left out: that of the system. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** This node holds no lease. With one the device is the guard's. */
+  /** True if this node holds no lease. With a lease the device belongs to the guard. */
   readonly isIdle: () => boolean;
-  /** What can be seen of a device without opening it: whether it runs, who has it that is not the guard, and why it is none for a guard, if that can be found. */
+  /** Inspects a device without opening it: why it is unsuitable, whether it runs, and which other process has it. */
   readonly seen: {
     readonly flaw: (device: string) => string | undefined;
     readonly runs: (device: string) => boolean;
     readonly holder: (device: string) => string | undefined;
   };
   readonly journal: Pick<Journal, 'add'>;
-  /** What this node may claim, or what it tells of its fencing, has changed. */
+  /** Called when the claimable groups or the fencing report may have changed. */
   readonly onChange: () => void;
 }
 
 export class NodeFencing {
   readonly #options: NodeFencingOptions;
   readonly #clock: Clock;
-  /** Why the guard refuses its watchdog with the first lease. */
+  /** Why the guard would reject the watchdog with the first lease. */
   readonly #flaw: string | undefined;
   #timing: LeaseTiming | undefined;
-  /** Why the timing cannot be kept. */
-  #unfit: string | undefined;
-  /** Why the watchdog could not be armed, for a while. */
-  #unarmed: string | undefined;
-  #again: Timer | undefined;
-  /** That something else has the watchdog, and what. */
+  /** Why the timing cannot be met. */
+  #timingProblem: string | undefined;
+  /** Why the watchdog could not be armed; cleared after a delay. */
+  #armError: string | undefined;
+  #retryTimer: Timer | undefined;
+  /** Set while another process uses the watchdog, and describes it. */
   #taken: string | undefined;
-  readonly #looking: Timer | undefined;
+  readonly #checkTimer: Timer | undefined;
 
   constructor(options: NodeFencingOptions) {
     this.#options = options;
@@ -108,16 +108,17 @@ export class NodeFencing {
     }
     if (asked !== reset.kind)
       log.warn(
-        `the guard that runs has --reset=${reset.kind}, and this agent --reset=${asked}: it goes by the guard until that is replaced (docs/operations.md, Watchdog)`,
+        `the guard that runs has --reset=${reset.kind}, and this agent --reset=${asked}: the guard’s setting applies until the guard is replaced (docs/operations.md, Watchdog)`,
       );
     if (reset.kind === 'watchdog' && reset.noWayOut)
       log.warn(
-        `${reset.device} cannot be stopped once it is armed (nowayout): from the first lease on the machine is reset where its guard ends`,
+        `${reset.device} cannot be stopped once it is armed (nowayout): after the first lease, the machine is reset if its guard exits`,
       );
-    if (reset.kind === 'watchdog') this.#looking = this.#clock.setInterval(() => void this.look(), LOOK_MS).unref();
+    if (reset.kind === 'watchdog')
+      this.#checkTimer = this.#clock.setInterval(() => void this.look(), CHECK_INTERVAL_MS).unref();
   }
 
-  /** Looks whether something else has taken the watchdog; says so when that has changed. */
+  /** Checks whether another process uses the watchdog, and reports a change. */
   async look(): Promise<void> {
     const { reset, guard, isIdle, seen, onChange } = this.#options;
     if (reset.kind !== 'watchdog') return;
@@ -126,79 +127,80 @@ export class NodeFencing {
     try {
       isOpen = (await guard.resetReport()).open;
     } catch (error) {
-      // a guard that is lost ends the agent by itself
+      // the loop handles a lost guard
       if (error instanceof GuardError) return;
       throw error;
     }
-    // The guard was asked first: what it had just closed does not run any more by now. With a lease it may open the device any time.
+    // The guard was asked first, so a device it just closed has stopped. With a lease it may open it at any time.
     const isTaken = !isOpen && seen.runs(device) && isIdle();
     if (isTaken === (this.#taken !== undefined)) return;
-    if (isTaken) this.#notFree(`${device} is in use by ${seen.holder(device) ?? 'something that cannot be found'}`);
-    else this.#free(device);
+    if (isTaken) this.#onTaken(`${device} is in use by ${seen.holder(device) ?? 'something that cannot be found'}`);
+    else this.#onFree(device);
     onChange();
   }
 
-  #notFree(taken: string): void {
+  #onTaken(taken: string): void {
     const { log, journal } = this.#options;
     this.#taken = taken;
     log.warn(`nothing is started here: ${taken}`, { event: 'agent.watchdog-taken' });
-    const detail = `${taken}: nothing that this node could not guard is granted to it (holdfast doctor there)`;
+    const detail = `${taken}: this node is granted no group that it could not fence (holdfast doctor there)`;
     journal.add({ kind: 'agent.watchdog-taken', severity: 'warning', detail });
   }
 
-  #free(device: string): void {
+  #onFree(device: string): void {
     const { log, journal } = this.#options;
     this.#taken = undefined;
-    this.#unarmed = undefined;
-    this.#clock.clear(this.#again);
+    this.#armError = undefined;
+    this.#clock.clear(this.#retryTimer);
     log.info(`${device} is free again`, { event: 'agent.watchdog-free' });
     journal.add({ kind: 'agent.watchdog-free', severity: 'info', detail: `${device} is free again` });
   }
 
-  /** The timing of the cluster as it is on this node. */
+  /** The cluster's timing, adjusted to this node's reset. */
   timing(timing: LeaseTiming): LeaseTiming {
     return timingWith(timing, this.#options.reset);
   }
 
-  /** Before anything is armed by this timing. */
+  /** Must be called before a lease is armed with this timing. */
   follow(timing: LeaseTiming): void {
     if (timing === this.#timing) return;
     const { guard, reset, log } = this.#options;
-    const before = this.#unfit;
+    const before = this.#timingProblem;
     const first = this.#timing === undefined;
     this.#timing = timing;
     if (reset.kind === 'none') return;
-    this.#unfit = fencingProblem(timing, reset);
-    if (this.#unfit !== undefined && this.#unfit !== before) log.warn(`nothing is started here: ${this.#unfit}`);
+    this.#timingProblem = fencingProblem(timing, reset);
+    if (this.#timingProblem !== undefined && this.#timingProblem !== before)
+      log.warn(`nothing is started here: ${this.#timingProblem}`);
     const { watchdogMs = 1_000, resetMs } = this.timing(timing);
     guard.setReset(watchdogMs / 1_000, resetMs).catch((error: unknown) => {
-      // a guard that is lost ends the agent by itself
+      // the loop handles a lost guard
       if (!(error instanceof GuardError) || error.code !== 'lost')
-        log.warn(`the guard did not take the timing of its reset: ${textOf(error)}`);
+        log.warn(`the guard did not accept the reset timing: ${textOf(error)}`);
     });
-    if (!first && this.#unfit !== before) this.#options.onChange();
+    if (!first && this.#timingProblem !== before) this.#options.onChange();
   }
 
   /** The watchdog could not be armed: nothing is claimed for a while. */
   notArmed(why: string): void {
-    this.#unarmed = why;
-    this.#clock.clear(this.#again);
-    this.#again = this.#clock.setTimeout(() => {
-      this.#unarmed = undefined;
+    this.#armError = why;
+    this.#clock.clear(this.#retryTimer);
+    this.#retryTimer = this.#clock.setTimeout(() => {
+      this.#armError = undefined;
       this.#options.onChange();
-    }, TRY_AGAIN_MS);
-    this.#again.unref();
+    }, ARM_RETRY_MS);
+    this.#retryTimer.unref();
     this.#options.onChange();
   }
 
   dispose(): void {
-    this.#clock.clear(this.#again);
-    this.#clock.clear(this.#looking);
+    this.#clock.clear(this.#retryTimer);
+    this.#clock.clear(this.#checkTimer);
   }
 
   report(): FuseReport {
     const { reset } = this.#options;
-    const problem = this.#flaw ?? this.#unfit ?? this.#taken ?? this.#unarmed;
+    const problem = this.#flaw ?? this.#timingProblem ?? this.#taken ?? this.#armError;
     const why = problem === undefined ? {} : { problem: problem.slice(0, 1_000) };
     if (reset.kind === 'none') return { kind: 'guard' };
     if (reset.kind === 'sysrq') return { kind: 'sysrq', ...why };
@@ -206,7 +208,7 @@ export class NodeFencing {
     return { kind: 'watchdog', ...(timeoutMs === undefined ? {} : { timeoutMs }), ...why };
   }
 
-  /** May a group that demands this run here? */
+  /** True if a group that requires this fencing may run here. */
   isEnoughFor(fence: 'guard' | 'watchdog'): boolean {
     const { kind, problem } = this.report();
     return problem === undefined && (fence === 'guard' || kind === 'watchdog');

@@ -1,4 +1,4 @@
-/** An agent that starts above a guard of another version: it has that replaced, or says why not and tries again. */
+/** An agent that finds a guard of another version replaces it, or reports why not and retries. */
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { until } from '../system/testing/system.ts';
 
 const WHY = 'the guard that runs goes on: the group db has fired there';
 
-/** A guard's program that does this when it is to take over. */
+/** A guard executable that runs this script for `--replace`. */
 function install({ dir }: Around, script: string): string {
   const path = join(dir, 'holdfast-guard');
   writeFileSync(path, `#!/bin/sh\necho "$@" >>${dir}/asked\n${script}\n# holdfast-guard 0.2.0 abc123\n\0`, {
@@ -21,27 +21,27 @@ function install({ dir }: Around, script: string): string {
   return path;
 }
 
-const isTold = ({ coordinator }: Around) => coordinator.last?.abilities?.includes(OLD_GUARD);
+const reportsOldGuard = ({ coordinator }: Around) => coordinator.last?.abilities?.includes(OLD_GUARD);
 
-test('a guard that cannot be replaced goes on, and the coordinator and who asks here are told', async (t) => {
+test('a guard that cannot be replaced keeps running, and appears in reports and local status', async (t) => {
   const all = await around(t);
   const loop = await all.start({ guardPath: install(all, `echo "holdfast-guard: ${WHY}" >&2; exit 1`) });
   equal(loop.status().oldGuard, WHY);
   ok(all.warnings.some((line) => line.includes(WHY)));
-  ok(await until('a report', () => all.coordinator.last && isTold(all)));
-  match(all.guard.lines.join(), /^build,hello 1,/, 'nothing is said before that would end whoever replaces it');
+  ok(await until('a report', () => all.coordinator.last && reportsOldGuard(all)));
+  match(all.guard.lines.join(), /^build,hello 1,/, 'no hello precedes the replacement, which would kill the agent');
 });
 
-test('a guard that was replaced is no news, nor is one of the same build', async (t) => {
+test('a replaced guard, or one of the same build, is not reported as old', async (t) => {
   const all = await around(t);
   const guardPath = install(all, 'exit 0');
   equal((await all.start({ guardPath })).status().oldGuard, null);
-  equal(await until('a report', () => all.coordinator.last && isTold(all) === false), true);
+  equal(await until('a report', () => all.coordinator.last && reportsOldGuard(all) === false), true);
   all.guard.refusals.set('build', 'ok abc123');
   equal((await all.start({ guardPath: install(all, 'exit 1') })).status().oldGuard, null);
 });
 
-test('an agent whose guard was busy ends when nothing is held any more, where another one follows', async (t) => {
+test('a supervised agent whose guard was busy exits once it holds no lease', async (t) => {
   const all = await around(t);
   all.coordinator.grant = false;
   const deadline = Math.floor(bootMs()) - 100;
@@ -55,7 +55,7 @@ test('an agent whose guard was busy ends when nothing is held any more, where an
   deepEqual([code, /next agent/.test(reason)], [0, true]);
 });
 
-test('a guard that hangs is killed, so that the next agent can stop what no lease covers any more', async (t) => {
+test('a hung guard is killed, so that the next agent can stop the groups without a lease', async (t) => {
   const all = await around(t);
   const program = join(all.dir, 'holdfast-guard');
   copyFileSync('/bin/sleep', program);

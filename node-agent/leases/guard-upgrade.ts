@@ -1,7 +1,7 @@
 /**
- * An upgrade brings a new guard, and the one that runs is still that of before. Before the agent speaks to it, the new one takes over from it with
- * all that it guards (guard/handover.c): in the unit that the old one is in, else as a child of this agent. Where that must not be now, the old
- * one goes on, and whoever looks is told.
+ * Replaces a guard from before an upgrade, before the agent registers with it. The new guard takes over the old one's
+ * state (guard/handover.c), in the same unit or else as a child of this agent. If that is not possible now, the old
+ * guard keeps running, and the reason is reported.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { GuardClient, GuardError } from '../guard/index.ts';
 import { bootMs, type Log, run, Systemd, textAt, textOf, unitOf } from '../system/index.ts';
 import { guardArguments, type ResetChoice } from './reset-choice.ts';
 
-/** Longer than it takes by far; a lease must not end meanwhile. */
+/** Far longer than a replacement takes; no lease may expire meanwhile. */
 const REPLACE_MS = 5_000;
 
 export interface GuardPlace {
@@ -19,37 +19,34 @@ export interface GuardPlace {
 }
 
 /**
- * The build of a guard's program, as its `--version` has it: read, because a lease runs while this agent starts, and to start a program takes longer.
- * @returns undefined from one that is older than that, or is not there.
+ * The build id that `--version` prints. Read from the file, which is faster than running it while a lease counts down.
+ * @returns undefined if the executable is missing or too old to have one.
  */
 async function buildOf(guardPath: string): Promise<string | undefined> {
   const program = await readFile(guardPath, 'latin1').catch(() => '');
   return /holdfast-guard [\w.~+-]+ ([\w-]+)\n\0/.exec(program)?.[1];
 }
 
-/** After a machine, or this agent alone, has stood still, the answer is only read too late: a guard that runs answers the second time. */
-const SECOND_ANSWER_MS = 1_000;
+/** After a stall of the machine or this agent, a reply is merely read too late; a healthy guard answers the retry. */
+const RETRY_TIMEOUT_MS = 1_000;
 
-/**
- * Is the guard that runs another one than the installed? Not where none runs, or it cannot be told.
- * @throws {GuardError} when it hangs.
- */
+/** True if a running guard is known to differ from the installed one. @throws {GuardError} if it hangs. */
 async function isGuardOld({ stateDir, guardPath }: GuardPlace): Promise<boolean> {
   const installed = await buildOf(guardPath);
   try {
     const running = await runningBuild(stateDir).catch((error: unknown) => {
-      if (isSilence(error)) return runningBuild(stateDir, { answerMs: SECOND_ANSWER_MS });
+      if (isTimeout(error)) return runningBuild(stateDir, { answerMs: RETRY_TIMEOUT_MS });
       throw error;
     });
     return installed !== undefined && running !== undefined && running.build !== installed;
   } catch (error) {
-    throw isSilence(error) ? endHanging(stateDir, error) : error;
+    throw isTimeout(error) ? killHungGuard(stateDir, error) : error;
   }
 }
 
-const isSilence = (error: unknown): error is GuardError => error instanceof GuardError && error.code === 'timeout';
+const isTimeout = (error: unknown): error is GuardError => error instanceof GuardError && error.code === 'timeout';
 
-/** @returns undefined when none runs. */
+/** @returns undefined if no guard is running. */
 async function runningBuild(
   stateDir: string,
   options: { readonly answerMs?: number } = {},
@@ -69,18 +66,21 @@ async function runningBuild(
 }
 
 /**
- * A guard that hangs ends no lease, and no agent can start above it: what runs here would run on while another node starts it. So it is lost, and
- * the next agent starts another, which begins by stopping everything.
+ * Kills a hung guard. It would fence nothing and block every agent, so a group could keep running here while another
+ * node starts it. The next agent starts a new guard, and first stops all resources.
  */
-function endHanging(stateDir: string, { message }: GuardError): GuardError {
+function killHungGuard(stateDir: string, { message }: GuardError): GuardError {
   const pid = Number(textAt(join(stateDir, 'guard.lock')));
-  // a file that a backup has brought back names any process
+  // a lock file restored from a backup may name any process
   if (textAt(`/proc/${pid}/comm`) !== 'holdfast-guard') return new GuardError('timeout', message);
   process.kill(pid, 'SIGKILL');
-  return new GuardError('lost', `${message} and was killed; the next start of this agent stops what runs here`);
+  return new GuardError(
+    'lost',
+    `${message} and was killed; the next start of this agent stops the groups on this node`,
+  );
 }
 
-/** @returns why an older guard goes on; undefined when it is the installed one, or none runs. */
+/** @returns why an older guard keeps running; undefined if the installed guard runs, or none. */
 export async function upgradeGuard(
   options: GuardPlace & { reset: ResetChoice; log: Log },
 ): Promise<string | undefined> {
@@ -92,18 +92,18 @@ export async function upgradeGuard(
   const why = inUnit ? await replaceInUnit(unit) : await replaceHere(options);
   if (why === undefined)
     log.info(
-      `the guard was replaced by that of this version within ${Math.ceil(bootMs() - beganMs)} ms; what it guards goes on`,
+      `the guard was replaced by that of this version within ${Math.ceil(bootMs() - beganMs)} ms; its groups keep running`,
     );
   else log.warn(`the guard that runs is of another version than this agent: ${why}`);
   return why;
 }
 
-/** @returns why not. */
+/** @returns the reason for a failure. */
 async function replaceInUnit(unit: string): Promise<string | undefined> {
   const systemd = new Systemd();
   try {
     const { ended } = await systemd.enqueue('ReloadUnit', unit);
-    const result = await Promise.race([ended, late()]);
+    const result = await Promise.race([ended, timeout()]);
     if (result === 'done') return undefined;
     const { statusText } = await systemd.unit(unit);
     return statusText || `systemctl reload ${unit}: ${result}; journalctl -u ${unit} has more`;
@@ -114,15 +114,19 @@ async function replaceInUnit(unit: string): Promise<string | undefined> {
   }
 }
 
-function late(): Promise<string> {
-  return new Promise((resolve) => setTimeout(() => resolve(`no end within ${REPLACE_MS} ms`), REPLACE_MS).unref());
+function timeout(): Promise<string> {
+  return new Promise((resolve) =>
+    setTimeout(() => resolve(`not finished within ${REPLACE_MS} ms`), REPLACE_MS).unref(),
+  );
 }
 
-/** @returns why not. */
+/** @returns the reason for a failure. */
 async function replaceHere(options: GuardPlace & { reset: ResetChoice }): Promise<string | undefined> {
   const { stateDir, guardPath, reset } = options;
-  const words = ['--state-dir', stateDir, '--replace', ...guardArguments(reset)];
-  const done = await run([guardPath, ...words], { env: {}, timeoutMs: REPLACE_MS });
+  const args = ['--state-dir', stateDir, '--replace', ...guardArguments(reset)];
+  const done = await run([guardPath, ...args], { env: {}, timeoutMs: REPLACE_MS });
   if (done.code === 0) return undefined;
-  return done.notStarted ?? (done.output.trim().replace(/^holdfast-guard: /, '') || `no end within ${REPLACE_MS} ms`);
+  return (
+    done.notStarted ?? (done.output.trim().replace(/^holdfast-guard: /, '') || `not finished within ${REPLACE_MS} ms`)
+  );
 }

@@ -1,4 +1,4 @@
-/** What the fuse tells the guard beside the lease, and what it takes up of what the guard remembers. */
+/** The cgroups that are registered with a lease, and the adoption of leases from the guard. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -15,9 +15,9 @@ const lease = { group: 'db', epoch: 7, deadlineMs: 1_000, fireMs: 900 };
 const times = { deadlineMs: lease.deadlineMs, fireAtMs: lease.fireMs };
 const skip = noCgroups() ?? false;
 
-function fuseWith(log: string[], disarmed = Promise.resolve()) {
+function setUp(log: string[], disarmed = Promise.resolve()) {
   const cgroups = testCgroups();
-  const fuse = new GuardedLeases({
+  const guarded = new GuardedLeases({
     guard: {
       arm: async () => {
         log.push('arm');
@@ -40,47 +40,47 @@ function fuseWith(log: string[], disarmed = Promise.resolve()) {
     addresses: new Addresses(silent),
     log: silent,
   });
-  return { fuse, cgroup: cgroups.group('db') };
+  return { guarded, cgroup: cgroups.group('db') };
 }
 
 test('the cgroup of a group is known to the guard before the group may start', { skip }, async () => {
   const log: string[] = [];
-  const { fuse, cgroup } = fuseWith(log);
-  fuse.arm({ kind: 'arm', ...lease, voters }, Promise.resolve(), () => true);
-  await fuse.armed('db');
+  const { guarded, cgroup } = setUp(log);
+  guarded.arm({ kind: 'arm', ...lease, voters }, Promise.resolve(), () => true);
+  await guarded.armed('db');
   deepEqual(log, ['arm', `hold ${cgroup.path}`]);
 });
 
-test('a lease that is taken up has the operations of the agent before ended, and its cgroup in the guard', {
+test('adopting a lease kills the previous agent’s operations and registers the cgroup', {
   skip,
 }, async (t) => {
   const log: string[] = [];
-  const { fuse, cgroup } = fuseWith(log);
+  const { guarded, cgroup } = setUp(log);
   const operation = cgroup.operation();
   const child = spawn('sleep', ['1000'], { stdio: 'ignore' });
   t.after(() => child.kill('SIGKILL'));
   ok(child.pid !== undefined);
   writeFileSync(join(operation.path, 'cgroup.procs'), String(child.pid));
-  await fuse.adopt('db');
+  await guarded.adopt('db');
   ok(!isAlive(child.pid));
   deepEqual(log, [`hold ${cgroup.path}`]);
 });
 
-test('a lease that is being given back, or is not held any more, is not petted', { skip }, async () => {
+test('a lease that is being released, or is no longer held, is not petted', { skip }, async () => {
   const log: string[] = [];
   const { promise, resolve } = Promise.withResolvers<void>();
-  const { fuse } = fuseWith(log, promise);
+  const { guarded } = setUp(log, promise);
   const pet = { kind: 'pet', ...lease } as const;
-  equal(await fuse.pet(pet, () => true), true);
-  equal(await fuse.pet(pet, () => false), false);
-  const closing = fuse.close('db', 7);
-  equal(await fuse.pet(pet, () => true), false);
+  equal(await guarded.pet(pet, () => true), true);
+  equal(await guarded.pet(pet, () => false), false);
+  const closing = guarded.close('db', 7);
+  equal(await guarded.pet(pet, () => true), false);
   resolve();
   deepEqual(await closing, { is: 'closed' });
   deepEqual(log, ['pet']);
 });
 
-test('of what a guard remembers only a lease that runs is gone on with, by its voters, and nothing is touched before an order', () => {
+test('only running leases are resumed from the guard, with their voters, and paused until an order arrives', () => {
   const found = { epoch: 7, deadlineMs: 10_000, fireAtMs: 9_650, voters, holdings: [] };
   const armed: GuardGroup = { ...found, state: 'armed' };
   const fired: GuardGroup = { ...found, state: 'fired', firedAtMs: 9_650, latenessUs: 100, clean: true };

@@ -9,13 +9,13 @@ const lease = { group: 'db', epoch: 7, deadlineMs: 1_000, fireMs: 900 };
 const arm = { kind: 'arm', ...lease, voters: { version: 1, names: ['alice'] } } as const;
 const pet = { kind: 'pet', ...lease } as const;
 
-/** A guard that writes down what it is asked, and answers `disarm` with these in turn. */
-function fuseWith(disarms: readonly (GuardError | 'ok')[], guardProcess = process.pid) {
+/** A guard that records its requests, and answers `disarm` with these results in order. */
+function setUp(disarms: readonly (GuardError | 'ok')[], guardProcess = process.pid) {
   const asked: string[] = [];
   const leases: GuardLease[] = [];
   const answers = [...disarms];
   const times = { deadlineMs: lease.deadlineMs, fireAtMs: lease.fireMs };
-  const fuse = new GuardedLeases({
+  const guarded = new GuardedLeases({
     guard: {
       arm: async (sent) => {
         asked.push('arm');
@@ -42,40 +42,40 @@ function fuseWith(disarms: readonly (GuardError | 'ok')[], guardProcess = proces
     addresses: new Addresses(silent),
     log: silent,
   });
-  return { fuse, asked, leases };
+  return { guarded, asked, leases };
 }
 
 const gone = spawnSync('true').pid;
 const refused = (code: 'held' | 'unknown' | 'lost' | 'timeout') => new GuardError(code, code);
 
 test('a lease is closed when the guard has forgotten it, or never knew it', async () => {
-  deepEqual(await fuseWith(['ok']).fuse.close('db', 7), { is: 'closed' });
-  deepEqual(await fuseWith([refused('unknown')]).fuse.close('db', 7), { is: 'closed' });
+  deepEqual(await setUp(['ok']).guarded.close('db', 7), { is: 'closed' });
+  deepEqual(await setUp([refused('unknown')]).guarded.close('db', 7), { is: 'closed' });
 });
 
-test('what the guard still finds is ended by force and looked at again; what cannot be ended keeps the lease', async () => {
-  const once = fuseWith([refused('held'), 'ok']);
-  deepEqual(await once.fuse.close('db', 7), { is: 'closed' });
+test('remaining holdings are removed by force and checked again; one that stays blocks the release', async () => {
+  const once = setUp([refused('held'), 'ok']);
+  deepEqual(await once.guarded.close('db', 7), { is: 'closed' });
   deepEqual(once.asked, ['disarm', 'disarm']);
-  const stubborn = await fuseWith([refused('held'), refused('held'), refused('held')]).fuse.close('db', 7);
+  const stubborn = await setUp([refused('held'), refused('held'), refused('held')]).guarded.close('db', 7);
   equal(stubborn.is, 'held');
 });
 
-test('a guard that does not answer may still have the lease armed: nothing is given back unless its process is gone', async () => {
+test('a silent guard may still have the lease armed, so it is released only if that guard is dead', async () => {
   for (const code of ['lost', 'timeout'] as const) {
-    const unsure = await fuseWith([refused(code)]).fuse.close('db', 7);
+    const unsure = await setUp([refused(code)]).guarded.close('db', 7);
     match(JSON.stringify(unsure), /"unsure"/);
-    deepEqual(await fuseWith([refused(code)], gone).fuse.close('db', 7), { is: 'closed' });
+    deepEqual(await setUp([refused(code)], gone).guarded.close('db', 7), { is: 'closed' });
   }
 });
 
-test('a lease that was given back while its epoch was being written is never armed, nor petted', async () => {
-  const { fuse, asked } = fuseWith(['ok']);
+test('a lease that was released while its epoch was being written is never armed or petted', async () => {
+  const { guarded, asked } = setUp(['ok']);
   let lease = true;
   const disk = Promise.withResolvers<void>();
-  fuse.arm(arm, disk.promise, () => lease);
-  const petted = fuse.pet(pet, () => lease).catch(() => false);
-  const closing = fuse.close('db', 7);
+  guarded.arm(arm, disk.promise, () => lease);
+  const petted = guarded.pet(pet, () => lease).catch(() => false);
+  const closing = guarded.close('db', 7);
   lease = false;
   disk.resolve();
   deepEqual(await closing, { is: 'closed' });
@@ -83,18 +83,18 @@ test('a lease that was given back while its epoch was being written is never arm
   deepEqual(asked, ['disarm'], 'closed after the activation was over, which armed nothing');
 });
 
-test('nothing starts before the fuse is armed, and not at all when the disk failed', async () => {
-  const { fuse, asked } = fuseWith([]);
-  fuse.arm(arm, Promise.reject(new Error('no space')), () => true);
-  await rejects(fuse.armed('db'), /no space/);
+test('nothing starts before the guard is armed, or after a failed write', async () => {
+  const { guarded, asked } = setUp([]);
+  guarded.arm(arm, Promise.reject(new Error('no space')), () => true);
+  await rejects(guarded.armed('db'), /no space/);
   deepEqual(asked, []);
 });
 
 test('a lease that was renewed while its epoch was being written reaches the guard only with its newest expiry', async () => {
-  const { fuse, leases } = fuseWith([]);
+  const { guarded, leases } = setUp([]);
   const disk = Promise.withResolvers<void>();
-  fuse.arm(arm, disk.promise, () => true);
-  const pets = [2_000, 3_000].map((ms) => fuse.pet({ ...pet, deadlineMs: ms, fireMs: ms - 100 }, () => true));
+  guarded.arm(arm, disk.promise, () => true);
+  const pets = [2_000, 3_000].map((ms) => guarded.pet({ ...pet, deadlineMs: ms, fireMs: ms - 100 }, () => true));
   disk.resolve();
   await Promise.all(pets);
   const newest = { group: 'db', epoch: 7, deadlineMs: 3_000, fireAtMs: 2_900 };
@@ -102,9 +102,9 @@ test('a lease that was renewed while its epoch was being written reaches the gua
 });
 
 test('a renewal does not extend a lease of another epoch', async () => {
-  const { fuse, leases } = fuseWith([]);
-  await fuse.pet({ ...pet, epoch: 6, deadlineMs: 3_000, fireMs: 2_900 }, () => false);
-  fuse.arm(arm, Promise.resolve(), () => true);
-  await fuse.armed('db');
+  const { guarded, leases } = setUp([]);
+  await guarded.pet({ ...pet, epoch: 6, deadlineMs: 3_000, fireMs: 2_900 }, () => false);
+  guarded.arm(arm, Promise.resolve(), () => true);
+  await guarded.armed('db');
   deepEqual(leases, [{ group: 'db', epoch: 7, deadlineMs: 1_000, fireAtMs: 900 }]);
 });

@@ -1,6 +1,6 @@
 /**
- * The agent's dealings with the guard about one lease each: arm before anything starts, pet while it runs, and close before it is given
- * back. Their order is kept here, whatever the disk and the guard take their time for.
+ * Orders the guard requests of each lease, however slow the disk and the guard are: arm before any resource starts, pet
+ * while the group runs, and disarm before the release.
  */
 import { type GuardClient, GuardError, type GuardLease, type GuardState } from '../guard/index.ts';
 import { holdersOf, isLeased } from '../resources/index.ts';
@@ -10,9 +10,9 @@ import type { LeaseEnds } from './resets.ts';
 
 type Arm = Extract<KeepEffect, { kind: 'arm' }>;
 type Pet = Extract<KeepEffect, { kind: 'pet' }>;
-type Rest = Extract<KeepEffect, { kind: 'rest' }>;
+type PauseEffect = Extract<KeepEffect, { kind: 'rest' }>;
 
-/** How a lease's end in the guard went: `closed`: nothing of it is held; `held`: something cannot be taken away; `unsure`: no answer. */
+/** The result of disarming. `closed`: no holding is left; `held`: one cannot be removed; `unsure`: no reply. */
 export type Closing =
   | { readonly is: 'closed' }
   | { readonly is: 'held'; readonly what: string }
@@ -20,18 +20,18 @@ export type Closing =
 
 export interface GuardedLeasesOptions {
   readonly guard: Pick<GuardClient, 'arm' | 'pet' | 'rest' | 'hold' | 'disarm' | 'promise' | 'state'>;
-  /** Is its process proven to be gone? A connection that ended proves nothing. */
+  /** True if the guard's process is proven dead. A closed connection is no proof. */
   readonly guardIsDead: () => boolean;
   readonly cgroups: Cgroups | undefined;
   readonly addresses: Pick<Addresses, 'read' | 'delete'>;
   readonly log: Log;
   /** The watchdog could not be armed. */
   readonly onNotArmed?: (why: string) => void;
-  /** Left out: the guard ends every lease by itself. */
+  /** If absent, the guard fences every group without a reset. */
   readonly leaseEnds?: Pick<LeaseEnds, 'tell' | 'lost' | 'needsReset'>;
 }
 
-/** Why a guard does not forget a lease that is lost: something of it is left, or it knows nothing of it any more. */
+/** The expected errors of `disarm` for a lost lease: a holding is left, or the guard no longer has the lease. */
 const FORGOTTEN_OR_HELD: ReadonlySet<string> = new Set(['held', 'unknown', 'epoch']);
 
 export class GuardedLeases {
@@ -40,7 +40,7 @@ export class GuardedLeases {
   readonly #arming = new Map<string, Promise<void>>();
   /** By group: the last renewal. */
   readonly #renewals = new Map<string, Pet>();
-  /** Groups whose lease is being closed: it is neither armed nor petted any more. */
+  /** Groups whose lease is being closed, and is therefore neither armed nor petted any more. */
   readonly #closing = new Set<string>();
 
   constructor(options: GuardedLeasesOptions) {
@@ -48,12 +48,12 @@ export class GuardedLeases {
   }
 
   /**
-   * O4, P2: arms when the epoch is on disk.
-   * @param stillHeld asked again after the disk: a lease that was given back meanwhile must not be armed.
+   * O4, P2: arms the guard once the epoch is on disk.
+   * @param stillHeld checked after the write: a lease that was released meanwhile must not be armed.
    */
   arm(effect: Arm, persisted: Promise<void>, stillHeld: () => boolean): void {
     const armed = this.#arm(effect, persisted, stillHeld);
-    // whoever waits for it judges its failure
+    // the callers of `armed` handle a failure
     armed.catch(() => undefined);
     this.#arming.set(effect.group, armed);
   }
@@ -65,8 +65,7 @@ export class GuardedLeases {
 
   async #arm(effect: Arm, persisted: Promise<void>, stillHeld: () => boolean): Promise<void> {
     await persisted; // mutant: arm-first/disk
-    if (!stillHeld() || this.#closing.has(effect.group))
-      throw new Error('the lease was given back before it was armed'); // mutant: release-closing/arm
+    if (!stillHeld() || this.#closing.has(effect.group)) throw new Error('the lease was released before it was armed'); // mutant: release-closing/arm
     const { guard, cgroups } = this.#options;
     const { group, epoch } = effect;
     try {
@@ -94,12 +93,12 @@ export class GuardedLeases {
     await this.#options.guard.hold(group, { kind: 'cgroup', path: cgroup.path });
   }
 
-  /** P1: what is promised is in the guard before it is answered. @throws GuardError. */
+  /** P1: stores a promise in the guard, which must precede the reply. @throws GuardError. */
   promise({ group, epoch, owner, untilMs }: Extract<KeepEffect, { kind: 'promise' }>): Promise<void> {
     return this.#options.guard.promise({ group, epoch, owner, untilMs }); // mutant: guard-keeps-promise/told
   }
 
-  /** A lease that this agent found armed: the operations of its predecessor end, and the cgroup is known to the guard. */
+  /** Adopts an armed lease: kills the previous agent's operations, and registers the cgroup with the guard. */
   async adopt(group: string): Promise<void> {
     const { cgroups } = this.#options;
     await cgroups?.group(group).killOperations(); // mutant: restart-stops/operations
@@ -118,27 +117,27 @@ export class GuardedLeases {
   }
 
   /** O6. @returns false if the lease is not held any more. @throws GuardError. */
-  async rest({ group, epoch, deadlineMs, fireMs }: Rest, stillHeld: () => boolean): Promise<boolean> {
+  async rest({ group, epoch, deadlineMs, fireMs }: PauseEffect, stillHeld: () => boolean): Promise<boolean> {
     await (this.#arming.get(group) ?? Promise.resolve());
     if (!stillHeld() || this.#closing.has(group)) return false;
     await this.#options.guard.rest({ group, epoch, deadlineMs, fireAtMs: fireMs });
     return true;
   }
 
-  /** Has the machine to be reset where the group is not down at the end of its lease? */
+  /** True if the machine must be reset unless the group is down when its lease expires. */
   needsReset(group: string): boolean {
     return this.#options.leaseEnds?.needsReset(group) === true;
   }
 
-  /** It has ended, and its group is not down. */
+  /** Called when the lease is lost while its group is not down. */
   lost(group: string, epoch: number): void {
     this.#options.leaseEnds?.lost(group, epoch);
   }
 
   /**
-   * O5: before a lease is given back the guard must have forgotten it, which it does only when it finds nothing of it held. What is
-   * left (of a resource that is no longer in the plan here) is ended by force first. A guard that does not answer may still have the
-   * lease armed, and a successor of this agent would take it up again: unless it is proven dead, nothing is given back.
+   * O5: disarms a lease before its release, which succeeds only if no holding is left. Orphans of resources that are no
+   * longer in the plan are removed by force. A guard that does not reply may still have the lease armed, and the next
+   * agent would adopt it, so the lease is not released unless that guard is proven dead.
    */
   async close(group: string, epoch: number): Promise<Closing> {
     this.#closing.add(group);
@@ -164,22 +163,24 @@ export class GuardedLeases {
           return this.#options.guardIsDead() ? { is: 'closed' } : { is: 'unsure', why: error.message };
         // mutant: release-stopped/told
         if (attempt === 2)
-          return { is: 'held', what: `the guard finds something held after everything was stopped: ${error.message}` };
+          return { is: 'held', what: `the guard still finds a resource after the group was stopped: ${error.message}` };
       }
-      await this.#endLeftovers(group);
+      await this.#removeOrphans(group);
     }
   }
 
-  async #endLeftovers(group: string): Promise<void> {
+  async #removeOrphans(group: string): Promise<void> {
     const { guard, cgroups, addresses, log } = this.#options;
-    log.warn(`${group}: something of it runs that is not in its plan here; it is ended by force`, { group });
+    log.warn(`${group}: an orphaned resource that is not in its plan is still running; stopping it by force`, {
+      group,
+    });
     await cgroups?.group(group).kill();
     const holdings = (await guard.state()).groups.get(group)?.holdings ?? [];
     for (const holding of holdings) {
       if (holding.kind !== 'vip') continue;
       const [address = '', registered] = holding.address.split('/');
       const found = holdersOf(await addresses.read({ only: address }).catch(() => []), address, holding.interface);
-      // it may have come back in another shape
+      // the address may have been added again with another prefix length
       for (const holder of found)
         if (isLeased(holder) || holder.entry.prefixLength === Number(registered))
           await addresses.delete(holder.interface, address, holder.entry.prefixLength);
@@ -187,8 +188,8 @@ export class GuardedLeases {
   }
 
   /**
-   * A lease that is lost, armed or fired, with nothing of it held any more.
-   * @returns whether the guard knows nothing of it now; where something is held, it goes on.
+   * Disarms a lost lease, whether or not the guard has fired.
+   * @returns true if the guard no longer has the lease; false if a holding is left.
    * @throws GuardError for any other reason.
    */
   async forget(group: string, epoch: number): Promise<boolean> {
@@ -202,19 +203,19 @@ export class GuardedLeases {
   }
 }
 
-/** @returns whether the process that has this pid now is proven to be gone. */
+/** @returns a check for whether the process that now has this pid is proven dead. */
 export function endOfProcess(pid: number): () => boolean {
   const identity = processIdentity(pid);
   return () => identity === undefined || processIdentity(pid) !== identity; // mutant: disarm-first/proven
 }
 
 /**
- * What a living guard remembers: leases that still run go on, those that have fired or are about to are to be stopped. Whether the
- * group is paused the guard does not know: until the coordinator has said, nothing of it is touched.
+ * The leases in a surviving guard. Those that have fired or are about to are lost; the others continue. The guard does
+ * not know whether a group is paused, so each counts as paused until the coordinator replies.
  *
- * A lease that is lost already is not petted any more, also not to have the guard leave this agent more of S, as `lose` does: its agent has
- * died, so the guard begins at the instant it was told then (decision 0018) and has the rest of S, while this agent has not looked at
- * anything yet. It needs no pet either: what it finds down the guard forgets, armed or fired.
+ * Unlike in `lose`, a lost lease is not petted to give this agent more of S. This agent has probed nothing yet, so the
+ * guard fires at the time that the dead agent set (decision 0018) and has the remainder of S. Nor is a pet needed: a
+ * group that is down can be disarmed, fired or not.
  */
 export function heldBy(found: GuardState, nowMs: number, stopMs: number): KeepState['leases'] {
   return Object.fromEntries(

@@ -1,4 +1,4 @@
-/** The leases of this node: when one may be claimed, how it is renewed, when it is lost, and the guard that ends it. */
+/** This node's leases: claims, renewals, expiry, and their enforcement by the guard. */
 export { type Broken, Telling } from './announcements.ts';
 export { beginning, QUARANTINE_NOTE } from './beginning.ts';
 export { abilitiesWith, NodeFencing, type NodeFencingOptions } from './fencing.ts';

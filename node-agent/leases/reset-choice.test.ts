@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { guardArguments, resetChoice, resetFileText } from './reset-choice.ts';
 
-test('a choice reaches the guard as it was made', () => {
+test('a reset choice reaches the guard unchanged', () => {
   const cases: [string, string | undefined, string[]][] = [
     ['none', undefined, []],
     ['sysrq', undefined, ['--reset=sysrq']],
@@ -17,7 +17,7 @@ test('a choice reaches the guard as it was made', () => {
   }
 });
 
-test('what is no choice is refused with the option, the reason and what it may be', () => {
+test('an invalid choice is refused with the option, the reason and the allowed values', () => {
   const problem = (reset: string, device?: string) => {
     const choice = resetChoice(reset, device);
     return 'problem' in choice ? choice.problem : '';

@@ -1,13 +1,13 @@
 /**
- * How the administrator of a machine wants it reset where the guard alone is not enough (`--reset`, `--watchdog`), and how the guard hears of it:
- * `join` writes it to STATE_DIR/reset.env, from where the package's units give it to the guard and to the agent; an agent that starts the
- * guard itself passes on its own.
+ * How the machine is reset when the guard alone cannot fence a group (`--reset`, `--watchdog`). `join` writes the
+ * choice to STATE_DIR/reset.env, which the packaged units pass to guard and agent. An agent that starts the guard
+ * itself passes on its own options.
  */
 import { readlinkSync, statSync } from 'node:fs';
 
 export type ResetChoice =
   | { readonly kind: 'none' | 'sysrq' }
-  | { readonly kind: 'watchdog' /** Left out: /dev/watchdog. */; readonly device?: string };
+  | { readonly kind: 'watchdog' /** Default: /dev/watchdog. */; readonly device?: string };
 
 /** @returns the choice, or what is wrong with it. */
 export function resetChoice(reset: string, device?: string): ResetChoice | { readonly problem: string } {
@@ -23,8 +23,8 @@ export function resetChoice(reset: string, device?: string): ResetChoice | { rea
 }
 
 /**
- * The kernel's own watchdog, now and at every boot. Debian's kernel packages deny-list the modules of all watchdogs, so that modules-load.d
- * leaves them out; modprobe by name does not ask that list. Another module instead of softdog: the one of the hardware.
+ * Loads the software watchdog, now and at every boot. Debian's kernel packages deny-list all watchdog modules, so
+ * modules-load.d skips them; modprobe by name ignores that list. For a hardware watchdog, substitute its module.
  */
 export const LOAD_SOFTDOG = [
   'modprobe softdog',
@@ -33,16 +33,16 @@ export const LOAD_SOFTDOG = [
   'systemctl daemon-reload',
 ].join(' && ');
 
-/** Of every process outside of containers. Source: include/linux/proc_ns.h, PROC_PID_INIT_INO. */
+/** The PID namespace of every process outside containers. Source: include/linux/proc_ns.h, PROC_PID_INIT_INO. */
 const INITIAL_PID_NAMESPACE = 'pid:[4026531836]';
 
-/** @returns why the guard would not start with this choice on this machine, as far as can be seen without opening the device. */
+/** @returns why the guard would not start with this choice, as far as is known without opening the device. */
 export function resetObstacle(choice: ResetChoice): { readonly what: string; readonly next: string } | undefined {
   if (choice.kind === 'none') return undefined;
   if (readlinkSync('/proc/self/ns/pid') !== INITIAL_PID_NAMESPACE)
     return {
-      what: `--reset=${choice.kind} resets the whole machine, and this is a container of it`,
-      next: 'leave --reset out here',
+      what: `--reset=${choice.kind} resets the whole machine, and this is a container`,
+      next: 'omit --reset here',
     };
   if (choice.kind !== 'watchdog') return undefined;
   const device = choice.device ?? '/dev/watchdog';
@@ -53,7 +53,7 @@ export function resetObstacle(choice: ResetChoice): { readonly what: string; rea
   };
 }
 
-/** As the guard takes it. */
+/** The choice as command-line arguments of the guard. */
 export function guardArguments(choice: ResetChoice): string[] {
   const device = choice.kind === 'watchdog' ? choice.device : undefined;
   return [
@@ -64,7 +64,7 @@ export function guardArguments(choice: ResetChoice): string[] {
 
 /** An environment file of systemd, see systemd.exec(5). */
 export function resetFileText(choice: ResetChoice): string {
-  return `# What resets this machine when something of a group cannot be taken away: --reset=none, watchdog (with --watchdog DEVICE) or sysrq.
+  return `# How this machine is reset when the guard cannot fence a group: --reset=none, watchdog (with --watchdog DEVICE) or sysrq.
 # Read by holdfast-guard.service and holdfast.service. To change it, with nothing on this node: holdfast node drain NODE,
 # systemctl stop holdfast holdfast-guard, edit, systemctl start holdfast, holdfast node ready NODE.
 HOLDFAST_RESET_OPTIONS="${guardArguments(choice).join(' ')}"

@@ -6,48 +6,48 @@ import { GuardError } from '../guard/index.ts';
 import type { Log } from '../system/index.ts';
 import { type LeaseEnd, LeaseEnds, leaseEndOf } from './resets.ts';
 
-/** A guard that writes down what it is told; `known`: it knows of resets. */
-function leaseEnds(wanted: LeaseEnd | undefined, known = true) {
-  const told: string[] = [];
-  const said: string[] = [];
+/** A guard that records its requests; `known`: it supports resets. */
+function setUp(wanted: LeaseEnd | undefined, known = true) {
+  const sent: string[] = [];
+  const logged: string[] = [];
   const now = { wanted, refusal: undefined as GuardError | undefined };
   const guard = {
-    end: async (...words: unknown[]) => {
+    end: async (...args: unknown[]) => {
       if (now.refusal !== undefined) throw now.refusal;
-      told.push(`end ${words.join(' ')}`);
+      sent.push(`end ${args.join(' ')}`);
     },
-    fire: async (...words: unknown[]) => void told.push(`fire ${words.join(' ')}`),
+    fire: async (...args: unknown[]) => void sent.push(`fire ${args.join(' ')}`),
   };
-  const log: Log = { info: () => undefined, warn: (line) => void said.push(line) };
+  const log: Log = { info: () => undefined, warn: (line) => void logged.push(line) };
   return {
-    resorts: new LeaseEnds({ guard, known, wanted: () => now.wanted, called: (group) => group, log }),
-    told,
-    said,
+    leaseEnds: new LeaseEnds({ guard, known, wanted: () => now.wanted, called: (group) => group, log }),
+    sent,
+    logged,
     now,
   };
 }
 
-test('the guard is told of each lease what ends it, and again when that has changed', async () => {
-  const { resorts, told, now } = leaseEnds('sweep');
-  await resorts.tell('db', 1);
-  await resorts.tell('db', 1);
+test('the guard gets each lease’s fencing mode, and every change of it', async () => {
+  const { leaseEnds, sent, now } = setUp('sweep');
+  await leaseEnds.tell('db', 1);
+  await leaseEnds.tell('db', 1);
   now.wanted = 'reset';
-  await resorts.tell('db', 1);
-  await resorts.tell('db', 2);
-  deepEqual(told, ['end db 1 sweep', 'end db 1 reset', 'end db 2 reset']);
+  await leaseEnds.tell('db', 1);
+  await leaseEnds.tell('db', 2);
+  deepEqual(sent, ['end db 1 sweep', 'end db 1 reset', 'end db 2 reset']);
 });
 
-test('what a group asked for counts until it is down, though the configuration does not name it any more', async () => {
-  const { resorts, told, now } = leaseEnds('reset');
-  await resorts.tell('db', 1);
+test('a group removed from the configuration keeps its fencing mode until it is down', async () => {
+  const { leaseEnds, sent, now } = setUp('reset');
+  await leaseEnds.tell('db', 1);
   now.wanted = undefined;
-  await resorts.tell('db', 1);
-  deepEqual([told, resorts.needsReset('db')], [['end db 1 reset'], true]);
-  const never = leaseEnds(undefined).resorts;
+  await leaseEnds.tell('db', 1);
+  deepEqual([sent, leaseEnds.needsReset('db')], [['end db 1 reset'], true]);
+  const never = setUp(undefined).leaseEnds;
   deepEqual(never.needsReset('db'), false);
 });
 
-test('a reset is for what the guard cannot take away, where the document demands a watchdog', () => {
+test('with `fence: watchdog`, resources that the guard cannot remove need a reset', () => {
   const ocf = (agent: string) => declare({ type: 'ocf', agent, params: {} });
   const group = (...resources: NodeGroup['resources']): NodeGroup => ({
     name: 'web',
@@ -56,48 +56,48 @@ test('a reset is for what the guard cannot take away, where the document demands
     fence: 'watchdog',
     resources,
   });
-  const thing = ocf('acme:thing');
+  const custom = ocf('acme:thing');
   const cases: [NodeGroup, string[], LeaseEnd][] = [
-    [group(thing), [], 'sweep'],
-    [group(thing), ['thing'], 'reset'],
+    [group(custom), [], 'sweep'],
+    [group(custom), ['thing'], 'reset'],
     [group(ocf('heartbeat:docker')), [], 'reset'],
     [group(ocf('heartbeat:Dummy')), ['dummy'], 'sweep'],
     [group(), ['taken out of the document'], 'reset'],
-    [{ ...group(thing), resetAlways: true }, [], 'always'],
+    [{ ...group(custom), resetAlways: true }, [], 'always'],
     [{ ...group(ocf('heartbeat:docker')), fence: 'guard' }, ['docker'], 'sweep'],
   ];
   for (const [declared, outside, expected] of cases)
     equal(leaseEndOf(declared, outside), expected, JSON.stringify([declared.resources, outside]));
 });
 
-test('what the guard did not take is told again', async () => {
-  const { resorts, told, now } = leaseEnds('reset');
+test('a mode that the guard refused is sent again', async () => {
+  const { leaseEnds, sent, now } = setUp('reset');
   now.refusal = new GuardError('late', 'late');
-  await rejects(resorts.tell('db', 1), /late/);
+  await rejects(leaseEnds.tell('db', 1), /late/);
   now.refusal = undefined;
-  await resorts.tell('db', 1);
-  deepEqual(told, ['end db 1 reset']);
+  await leaseEnds.tell('db', 1);
+  deepEqual(sent, ['end db 1 reset']);
 });
 
-test('a lease that is lost is ended by a reset at once only where the document says so', () => {
+test('a lost lease causes an immediate reset only if the document demands it', () => {
   for (const [wanted, expected] of [
     ['sweep', []],
     ['reset', []],
     ['always', ['fire db 1']],
   ] as const) {
-    const { resorts, told } = leaseEnds(wanted);
-    resorts.lost('db', 1);
-    deepEqual(told, expected, wanted);
+    const { leaseEnds, sent } = setUp(wanted);
+    leaseEnds.lost('db', 1);
+    deepEqual(sent, expected, wanted);
   }
 });
 
-test('a guard from before is told nothing, which the log says where it matters', async () => {
-  const { resorts, told, said, now } = leaseEnds('sweep', false);
-  await resorts.tell('db', 1);
-  deepEqual(said, []);
+test('an older guard gets no mode, with a warning if a reset is needed', async () => {
+  const { leaseEnds, sent, logged, now } = setUp('sweep', false);
+  await leaseEnds.tell('db', 1);
+  deepEqual(logged, []);
   now.wanted = 'always';
-  await resorts.tell('db', 1);
-  resorts.lost('db', 1);
-  deepEqual(told, []);
-  match(said.join('\n'), /^db: the guard is older than this agent[^\n]*$/);
+  await leaseEnds.tell('db', 1);
+  leaseEnds.lost('db', 1);
+  deepEqual(sent, []);
+  match(logged.join('\n'), /^db: the guard is older than this agent[^\n]*$/);
 });

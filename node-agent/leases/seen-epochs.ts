@@ -1,7 +1,4 @@
-/**
- * What this node has seen and promised, on its way to the disk (P1, P2): an epoch is acted upon, and a promise answered, only when it is
- * there.
- */
+/** Stores seen epochs and promises (P1, P2). An epoch is used, and a promise sent, only once it is on disk. */
 
 import type { Identity, Journal } from '../link/index.ts';
 import type { StateFile } from '../state/index.ts';
@@ -14,7 +11,7 @@ export interface SeenEpochsOptions {
   readonly stateDir: string;
   readonly identity: Identity;
   readonly files: Pick<StateFile, 'saveEpochs'>;
-  /** Notes of which history of the cluster this node is. */
+  /** Stores the id of the cluster history that this node belongs to. */
   readonly saveHistory: (history: string | null) => Promise<void>;
   readonly journal: Journal;
   readonly log: Log;
@@ -23,8 +20,8 @@ export interface SeenEpochsOptions {
 export class SeenEpochs {
   readonly #options: SeenEpochsOptions;
   #saved: Promise<void> = Promise.resolve();
-  /** What failed and was told, until something is written again: a full disk is met at every ask of every neighbour. */
-  readonly #told = new Set<string>();
+  /** The failures reported since the last successful write. A full disk fails with every request of every peer. */
+  readonly #reportedErrors = new Set<string>();
 
   constructor(options: SeenEpochsOptions) {
     this.#options = options;
@@ -37,11 +34,11 @@ export class SeenEpochs {
 
   save(effect: Persist): void {
     this.#saved = this.#write(effect);
-    // a failure is judged where something waits for it; a history alone is written again with the next epoch
+    // callers that await the write handle its failure; a history alone is written again with the next epoch
     this.#saved.catch((error: unknown) => this.notWritable(error));
   }
 
-  /** Everything seen so far is on disk; what could not be written is tried again. @throws FileWriteError. */
+  /** Resolves when all seen epochs are on disk, retrying a failed write once. @throws FileWriteError. */
   async onDisk(newest: () => KeepState): Promise<void> {
     try {
       await this.#saved;
@@ -51,12 +48,12 @@ export class SeenEpochs {
     }
   }
 
-  /** Tells each failure once, in the log and as an event. */
+  /** Reports each failure once, in the log and as an event. */
   notWritable(error: unknown): void {
     const { journal, log, stateDir } = this.#options;
     const reason = error instanceof FileWriteError ? error.message : String(error);
-    if (this.#told.has(reason)) return;
-    this.#told.add(reason);
+    if (this.#reportedErrors.has(reason)) return;
+    this.#reportedErrors.add(reason);
     log.warn(`state cannot be written: ${reason}`, { event: 'agent.state-not-writable' });
     journal.add({
       kind: 'agent.state-not-writable',
@@ -70,8 +67,8 @@ export class SeenEpochs {
     const { files, saveHistory, stateDir, identity, log } = this.#options;
     await files.saveEpochs({ ...seen, node: identity.node });
     if (history !== identity.history) await saveHistory(history);
-    if (this.#told.size === 0) return;
-    this.#told.clear();
+    if (this.#reportedErrors.size === 0) return;
+    this.#reportedErrors.clear();
     log.info(`state can be written again in ${stateDir}`);
   }
 }

@@ -1,13 +1,13 @@
 /**
- * What could not be stopped here. Should the guard have to end it, this agent ends with it, and what follows would start the group again, at once
- * and in vain: a node that does so again and again takes no other group. By a note in the guard its successor knows which group it was, and gives it
- * back as one that has failed here, so that the next attempt waits.
+ * Groups that could not be stopped. When the guard fences one it also kills this agent, and the next agent would start
+ * the group again at once; a node in that loop can run no other group. A note in the guard lets the next agent release
+ * the group as failed, so that the next attempt backs off.
  */
 import type { Release } from '../../schemas/wire/report.ts';
 import type { GuardClient, GuardState } from '../guard/index.ts';
 
 const NOTE = 'stuck';
-/** What the guard takes is longer by some. */
+/** Somewhat below the guard's limit. */
 const MAX_NOTE = 400;
 
 export class Stuck {
@@ -18,7 +18,7 @@ export class Stuck {
     this.#guard = guard;
   }
 
-  /** A guard that does not answer is noticed by who relies on it. */
+  /** Ignores errors: the requests that depend on the guard detect its loss. */
   note(group: string, epoch: number): void {
     const entry = `${group}=${epoch}`;
     if (this.#noted.has(entry)) return;
@@ -29,7 +29,7 @@ export class Stuck {
   }
 }
 
-/** Why the group has failed here, if the guard had to end what the agent before could not stop. */
+/** The group's failure, if the guard fenced it because the previous agent could not stop it. */
 export function failureOf(found: GuardState, group: string): Release['failure'] {
   const lease = found.groups.get(group);
   if (lease?.state !== 'fired') return undefined;
@@ -37,6 +37,6 @@ export function failureOf(found: GuardState, group: string): Release['failure'] 
   return {
     resource: 'guard',
     severity: 'hard',
-    reason: 'something of it could not be stopped here, and the guard took it away, which ended the agent, too',
+    reason: 'a resource could not be stopped here, so the guard fenced the group, which also killed the agent',
   };
 }

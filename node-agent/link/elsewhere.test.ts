@@ -1,4 +1,4 @@
-/** Whether a coordinator in another place is the cluster's, and the way there. */
+/** Verifying a coordinator at another URL, and switching the link to it. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -25,7 +25,7 @@ after(async () => {
   await rm(stateDir, { recursive: true });
 });
 
-test('is the cluster’s if it has the key that was named, the history, and this node', async () => {
+test('a coordinator is accepted if it has the named key, the cluster’s history, and this node', async () => {
   await joinCluster(joinRequest(stateDir, { url: 'http://127.0.0.1:1/' }));
   const key = createPrivateKey(await readFile(identityFiles(stateDir).key));
   const adopt = async (publicKey: string, history: string, cluster = 'shop') => {
@@ -61,16 +61,16 @@ test('is the cluster’s if it has the key that was named, the history, and this
   match(await problem({ url: 'http://127.0.0.1:1/', clusterKey }), /nothing listens/);
   await updateNodeFile(stateDir, { history: 'another' });
   match(await problem({ url, clusterKey }), /another history of cluster shop/);
-  equal((await loadIdentity(stateDir)).url, 'http://127.0.0.1:1/', 'to look changes nothing');
+  equal((await loadIdentity(stateDir)).url, 'http://127.0.0.1:1/', 'the probe changes nothing');
 });
 
-test('what the place before still says is not heard', () => {
-  const ways: { options: TransportOptions; did: string[] }[] = [];
-  const heard: string[] = [];
+test('late messages from the previous coordinator are ignored', () => {
+  const links: { options: TransportOptions; did: string[] }[] = [];
+  const received: string[] = [];
   const link = new MovableLink(
     (options) => {
       const did: string[] = [];
-      ways.push({ options, did });
+      links.push({ options, did });
       const act = (what: string) => () => void did.push(what);
       return {
         start: act('start'),
@@ -84,18 +84,18 @@ test('what the place before still says is not heard', () => {
     },
     {
       identity: { url: 'http://old/' },
-      onReply: ({ id }: Reply) => heard.push(id),
-      onRefused: () => heard.push('refused'),
-      onOtherWay: () => heard.push('other way'),
+      onReply: ({ id }: Reply) => received.push(id),
+      onRefused: () => received.push('refused'),
+      onOtherWay: () => received.push('other way'),
     } as unknown as TransportOptions, // the link hands the other options on unread
   );
   link.start();
   link.moveTo({ url: 'http://new/' } as Identity);
-  const [before, now] = ways;
+  const [before, now] = links;
   deepEqual([before?.did, now?.did], [['start', 'close'], ['start']]);
   before?.options.onReply({ id: 'old' } as Reply);
   before?.options.onRefused({ code: 'node-removed', detail: '' });
   now?.options.onReply({ id: 'new' } as Reply);
-  deepEqual(heard, ['other way', 'new']);
+  deepEqual(received, ['other way', 'new']);
   equal(now?.options.identity.url, 'http://new/');
 });

@@ -1,6 +1,6 @@
 /**
- * A coordinator in another place than the one that this node knows: whether it is the cluster's, and going over to it. Nobody's word is enough for that: what
- * answers there has to sign with the key that was named, and to have the cluster's history.
+ * Verifies a coordinator at another URL, and switches the link to it. A referral alone is never trusted: the server
+ * must sign with the named key and have the cluster's history.
  */
 import { parseJson, unreachableBecause } from '../system/index.ts';
 import { type Identity, loadIdentity, nodeKeys } from './identity.ts';
@@ -15,13 +15,13 @@ export interface Place {
 }
 
 export type Elsewhere =
-  /** This node as that coordinator knows it, the generation of its data, and which start of it answers; an older one does not tell that. */
+  /** This node's identity there, the generation of the data, and the instance id, which older coordinators omit. */
   | { readonly identity: Identity; readonly generation: number; readonly instance?: string }
   | { readonly problem: string };
 
 /**
- * Asks for the key that the node has already, which changes nothing. Never throws for what answers, or does not.
- * @param place without a key: the one that this node knows, or a successor that it has signed.
+ * Probes with a rekey to the node's current key, which changes nothing. A bad or missing response does not throw.
+ * @param place without a key, the known cluster key or a successor signed by it is expected.
  */
 export async function findElsewhere(
   stateDir: string,
@@ -39,8 +39,8 @@ export async function findElsewhere(
       const answer = await askForKey(identity, key, trust);
       if (answer.status !== 200) problem = `it answers with status ${answer.status}: ${problemText(answer.body)}`;
       else if (!answer.authentic)
-        problem = `what answers there does not have the key ${clusterKey === undefined ? 'of this cluster' : 'that was named'}`;
-      else return judged(identity, parseJson(answer.body));
+        problem = `the server there does not have the key ${clusterKey === undefined ? 'of this cluster' : 'that was named'}`;
+      else return verify(identity, parseJson(answer.body));
     } catch (error) {
       problem = unreachableBecause(error, new URL(url));
     }
@@ -48,40 +48,40 @@ export async function findElsewhere(
   return { problem };
 }
 
-function judged(identity: Identity, said: unknown): Elsewhere {
-  const { history, generation, instance } = (said ?? {}) as Readonly<Record<string, unknown>>;
+function verify(identity: Identity, body: unknown): Elsewhere {
+  const { history, generation, instance } = (body ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof generation !== 'number') return { problem: 'the coordinator there is of an earlier version' };
   if (identity.history !== null && history !== identity.history)
     return { problem: `it has another history of cluster ${identity.cluster}` };
   return { identity, generation, ...(typeof instance === 'string' ? { instance } : {}) };
 }
 
-type Way = Pick<Transport, 'start' | 'close' | 'send' | 'place' | 'way' | 'trouble' | 'removed'>;
+type Link = Pick<Transport, 'start' | 'close' | 'send' | 'place' | 'way' | 'trouble' | 'removed'>;
 
-/** The way to the coordinator, wherever that is. What still comes from an earlier place is ignored. */
-export class MovableLink implements Way {
-  readonly #make: (options: TransportOptions) => Way;
+/** A transport that can switch to another coordinator. Late messages from the previous one are ignored. */
+export class MovableLink implements Link {
+  readonly #make: (options: TransportOptions) => Link;
   readonly #options: TransportOptions;
-  #current: Way;
-  #starts = false;
+  #current: Link;
+  #isStarted = false;
 
-  constructor(make: (options: TransportOptions) => Way, options: TransportOptions) {
+  constructor(make: (options: TransportOptions) => Link, options: TransportOptions) {
     this.#make = make;
     this.#options = options;
-    this.#current = this.#to(options.identity);
+    this.#current = this.#linkTo(options.identity);
   }
 
-  /** From now on this node speaks to another coordinator. */
+  /** Switches to the coordinator of this identity. */
   moveTo(identity: Identity): void {
     const before = this.#current;
-    this.#current = this.#to(identity);
+    this.#current = this.#linkTo(identity);
     before.close();
-    if (this.#starts) this.#current.start();
+    if (this.#isStarted) this.#current.start();
     this.#options.onOtherWay();
   }
 
   start(): void {
-    this.#starts = true;
+    this.#isStarted = true;
     this.#current.start();
   }
 
@@ -89,15 +89,15 @@ export class MovableLink implements Way {
     this.#current.close();
   }
 
-  send(...report: Parameters<Way['send']>): void {
+  send(...report: Parameters<Link['send']>): void {
     this.#current.send(...report);
   }
 
-  place(): ReturnType<Way['place']> {
+  place(): ReturnType<Link['place']> {
     return this.#current.place();
   }
 
-  get way(): Way['way'] {
+  get way(): Link['way'] {
     return this.#current.way;
   }
 
@@ -109,10 +109,10 @@ export class MovableLink implements Way {
     return this.#current.removed;
   }
 
-  #to(identity: Identity): Way {
+  #linkTo(identity: Identity): Link {
     const options = this.#options;
-    let own: Way | undefined;
-    const only =
+    let own: Link | undefined;
+    const ifCurrent =
       <Given extends unknown[]>(act: (...given: Given) => void) =>
       (...given: Given) => {
         if (own === undefined || own === this.#current) act(...given);
@@ -120,12 +120,12 @@ export class MovableLink implements Way {
     own = this.#make({
       ...options,
       identity,
-      onReply: only(options.onReply),
-      onRefused: only(options.onRefused),
-      onNudge: only(options.onNudge),
-      onOtherWay: only(options.onOtherWay),
-      onLost: only(options.onLost),
-      onRenewals: only(options.onRenewals),
+      onReply: ifCurrent(options.onReply),
+      onRefused: ifCurrent(options.onRefused),
+      onNudge: ifCurrent(options.onNudge),
+      onOtherWay: ifCurrent(options.onOtherWay),
+      onLost: ifCurrent(options.onLost),
+      onRenewals: ifCurrent(options.onRenewals),
     });
     return own;
   }

@@ -60,7 +60,7 @@ describe('joining', () => {
     assert.equal(await readFile(files.policy, 'utf8'), 'allow: {}\n');
   });
 
-  it('writes what was chosen to reset the machine, and keeps an earlier choice where none is made', async () => {
+  it('writes the reset choice, and keeps an earlier one if none is given', async () => {
     freshDirectory();
     const chosen = { text: 'watchdog\n', chosen: true };
     await joinCluster(request({ reset: chosen }));
@@ -74,7 +74,7 @@ describe('joining', () => {
     assert.equal(await readFile(path, 'utf8'), 'sysrq\n');
   });
 
-  it('again with the same names changes nothing and asks nobody', async () => {
+  it('again with the same names changes nothing and enrols nothing', async () => {
     freshDirectory();
     await joinCluster(request());
     const before = await readFile(identityFiles(stateDir).key, 'utf8');
@@ -88,7 +88,7 @@ describe('joining', () => {
     'another cluster': { cluster: 'lab' },
     'another coordinator': { url: 'https://other.example.org/' },
   })) {
-    it(`as ${what} is refused while the directory holds an identity, and says how`, async () => {
+    it(`as ${what} is refused, with the fix, while the directory holds an identity`, async () => {
       freshDirectory();
       await joinCluster(request());
       await assert.rejects(joinCluster(request(changes)), (error: unknown) => {
@@ -101,7 +101,7 @@ describe('joining', () => {
   }
 
   for (const is of ['removed', 'replaced'] as const)
-    it(`takes the place of an identity that was ${is}, with another key, and keeps where it listens`, async () => {
+    it(`replaces an identity that was ${is} with a new key, and keeps the listen address`, async () => {
       freshDirectory();
       const lan = { address: '192.0.2.7', port: 7481 };
       await joinCluster(request({ lan }));
@@ -129,7 +129,7 @@ describe('joining', () => {
     'that is gone': (path: string) => rm(path),
     'that is no key': (path: string) => writeFile(path, 'nonsense'),
   }))
-    it(`makes another key in the place of one ${what}`, async () => {
+    it(`replaces a key ${what}`, async () => {
       freshDirectory();
       const { key, node } = identityFiles(stateDir);
       await joinCluster(request());
@@ -143,7 +143,7 @@ describe('joining', () => {
       assert.equal((await stat(key)).mode & 0o777, 0o600);
     });
 
-  it('in another life of the cluster forgets the number of the configuration before, and nothing else of it', async () => {
+  it('another history of the cluster resets only the revision of the stored configuration', async () => {
     freshDirectory();
     await joinCluster(request());
     const files = new StateFile(stateDir);
@@ -174,7 +174,7 @@ describe('joining', () => {
     assert.equal((await files.peers())?.version, 'none');
   });
 
-  it('is refused where another cluster answers in the place of the one that was joined', async () => {
+  it('is refused if a different cluster responds at the joined URL', async () => {
     freshDirectory();
     await joinCluster(request());
     const joining = joinCluster(request({ membership: async () => ({ is: 'stranger' }) }));
@@ -206,7 +206,7 @@ describe('joining', () => {
     'another history than was signed': (body) => ({ ...testCluster.enrolled(body), history: 'h2' }),
   };
   for (const [what, enrolled] of Object.entries(imposters))
-    it(`does not believe whoever answers with ${what}`, async () => {
+    it(`does not trust a server that responds with ${what}`, async () => {
       freshDirectory();
       const joining = joinCluster(request({ enrol: async (body) => enrolled(body) }));
       await assert.rejects(joining, (error: unknown) => {
@@ -218,7 +218,7 @@ describe('joining', () => {
       await assert.rejects(loadIdentity(stateDir), /has not joined/);
     });
 
-  it('asks nobody with what is no whole token', async () => {
+  it('sends no request with an incomplete token', async () => {
     freshDirectory();
     const enrol = () => assert.fail('asked the coordinator');
     await assert.rejects(joinCluster(request({ token: 'hfj1_0123456789ab_secret', enrol })), /copy the whole line/);
@@ -234,7 +234,7 @@ describe('joining', () => {
   });
 });
 
-describe('where it listens for the other nodes', () => {
+describe('the listen address for peers', () => {
   it('is kept from the join, also when it joins again, and when its history changes', async () => {
     freshDirectory();
     const lan = { address: '192.0.2.7', port: 7481 };
@@ -246,10 +246,10 @@ describe('where it listens for the other nodes', () => {
     assert.deepEqual((await loadIdentity(stateDir)).lan, lan);
   });
 
-  it('that an administrator has written wrongly is named, with how it should be', async () => {
+  it('that is invalid is rejected with an example', async () => {
     for (const [lan, message] of [
-      [{ address: 'alice', port: 7480 }, /node\.json: lan\.address: is not an IP address; mend it, as in "lan": \{/],
-      [{ port: 70_000 }, /node\.json: lan\.port: .*take `lan` out/],
+      [{ address: 'alice', port: 7480 }, /node\.json: lan\.address: is not an IP address; fix it, as in "lan": \{/],
+      [{ port: 70_000 }, /node\.json: lan\.port: .*remove `lan`/],
       ['192.0.2.7', /node\.json: lan: /],
     ] as const) {
       freshDirectory();
@@ -288,7 +288,7 @@ it('a new history id is kept, and nothing of the key gets into node.json', async
   freshDirectory();
   await joinCluster(request());
   const { clusterKey } = new TestCluster();
-  // at once: none of them takes back the other
+  // concurrent updates do not overwrite each other
   await Promise.all([updateNodeFile(stateDir, { history: 'h2' }), updateNodeFile(stateDir, { clusterKey })]);
   const { joinId, ...file } = JSON.parse(await readFile(identityFiles(stateDir).node, 'utf8'));
   assert.equal(typeof joinId, 'string');

@@ -1,8 +1,8 @@
 /**
- * The identity of this node: its key pair, made when it joined, its coordinator, and the public key of the cluster. The private key never leaves the node.
+ * This node's identity: its key pair (the private key never leaves it), its coordinator, and the cluster's public key.
  *
- * STATE_DIR holds `node.key` (PKCS8 PEM, 0600), `node.json` (written last: with it the node has joined), `policy.yaml` and `reset.env`; while
- * the node's key is being changed (rekey.ts), `node.key.next` too; while a node that was removed joins again, `node.key.joining`.
+ * STATE_DIR holds `node.key` (PKCS8 PEM, 0600), `node.json` (written last, completing the join), `policy.yaml` and
+ * `reset.env`; also `node.key.next` during a rekey (rekey.ts), and `node.key.joining` while a removed node rejoins.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { mkdir, rm, stat } from 'node:fs/promises';
@@ -26,17 +26,17 @@ import { identityFiles, resetFile, StateFile } from '../state/index.ts';
 import { parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
 
 const nodeFileSchema = z.object({
-  /** Base of the coordinator's API, ending in a slash, and the pin of its certificate if there is one (schemas/wire/pin.ts). */
+  /** Base URL of the coordinator's API, ending in a slash, with an optional certificate pin (schemas/wire/pin.ts). */
   url: z.url(),
   cluster: nameSchema,
   node: nameSchema,
   /** Public key of the cluster (schemas/wire/session.ts); only the coordinator can sign with it. */
   clusterKey: z.string().refine(isPublicKey, 'is not a public key'),
-  /** Identifies the life of the cluster's data that this node knows (C7). */
+  /** Identifies the history of the cluster's data that this node belongs to (C7). */
   history: z.string().min(1).max(64).nullable(),
-  /** The newest `holdfast node set-url` that it has carried out. */
+  /** The number of the last `holdfast node set-url` that this node has executed. */
   urlOrder: urlOrderNumberSchema.optional(),
-  /** Where it listens for other nodes. Absent: on every address, at PEER_PORT. */
+  /** Where this node listens for peers. Absent: on every address, at PEER_PORT. */
   lan: z
     .object({
       address: z
@@ -48,7 +48,7 @@ const nodeFileSchema = z.object({
     .optional(),
   /** Proves to a coordinator with older data that this node is a member (C7). */
   member: memberSchema.optional(),
-  /** New with each join, so that an agent that runs since an earlier one restarts and reports everything again. */
+  /** Changes with each join, so that an agent from an earlier join restarts and reports everything again. */
   joinId: z.string().optional(),
 });
 /** The identity without its private key. */
@@ -83,7 +83,7 @@ export async function readNodeFile(stateDir: string): Promise<NodeFile | undefin
   if (parsed.error.issues.every((one) => one.path[0] === 'lan'))
     throw new IdentityError(
       'damaged',
-      `${path}: ${issue?.path.join('.')}: ${issue?.message}; mend it, as in "lan": {"address": "192.0.2.7", "port": ${PEER_PORT}}, or take \`lan\` out for every address`,
+      `${path}: ${issue?.path.join('.')}: ${issue?.message}; fix it, as in "lan": {"address": "192.0.2.7", "port": ${PEER_PORT}}, or remove \`lan\` to listen on every address`,
     );
   throw new IdentityError(
     'damaged',
@@ -93,7 +93,7 @@ export async function readNodeFile(stateDir: string): Promise<NodeFile | undefin
 
 /**
  * Reads the identity from the state directory.
- * @throws {IdentityError} when the node has not joined, when a file is damaged, or when others may read or write the key.
+ * @throws {IdentityError} if the node has not joined, a file is damaged, or others may read or write the key.
  */
 export async function loadIdentity(stateDir: string): Promise<Identity> {
   const node = await readNodeFile(stateDir);
@@ -119,14 +119,14 @@ export async function saveNodeFile(stateDir: string, file: NodeFile): Promise<vo
 
 let updated: Promise<void> = Promise.resolve();
 
-/** Changes node.json, one change after the other. @throws {FileWriteError} */
+/** Updates node.json. Concurrent updates are serialized. @throws {FileWriteError} */
 export async function updateNodeFile(
   stateDir: string,
   change: Partial<Pick<NodeFile, 'history' | 'clusterKey' | 'url' | 'urlOrder' | 'member'>>,
 ): Promise<void> {
   const before = updated;
   const update = async () => {
-    await before.catch(() => undefined); // whoever asked for it was told
+    await before.catch(() => undefined); // the caller of that update gets its error
     const file = await readNodeFile(stateDir);
     if (file !== undefined) await saveNodeFile(stateDir, { ...file, ...change });
   };
@@ -180,7 +180,7 @@ export async function nodeKeys(stateDir: string): Promise<KeyObject[]> {
   return found.flatMap((one) => (one.status === 'fulfilled' && one.value !== undefined ? [one.value] : []));
 }
 
-/** `replaced`: the coordinator knows another key for this node. `stranger`: another cluster answers than the one this machine has joined. */
+/** `replaced`: the coordinator has another key for this node. `stranger`: a different cluster responds. */
 export type Membership =
   | { readonly is: 'member' | 'removed' | 'replaced' | 'stranger' }
   | { readonly is: 'unknown'; readonly why: string };
@@ -192,7 +192,7 @@ export interface Enrolment {
   readonly proof: string;
 }
 
-/** What the coordinator answers (`enrolledSchema`). */
+/** The coordinator's response (`enrolledSchema`). */
 export interface Enrolled {
   readonly history: string;
   readonly clusterKey: string;
@@ -222,22 +222,22 @@ export type JoinOutcome =
   | { readonly outcome: 'already-joined'; readonly identity: Identity };
 
 /**
- * Makes a key pair, enrols it and writes the node's files, in an order in which a crash leaves either no identity or a whole one.
+ * Creates a key pair, enrols it and writes the node's files, so that a crash leaves a complete identity or none.
  * An existing identity is only overwritten if it cannot be used or its coordinator no longer accepts it.
- * @throws {IdentityError} `joined-elsewhere` when the directory belongs to another node or cluster; `bad-token`; `not-the-coordinator` when
- *   what answers does not have the key that the token names; whatever `enrol` throws.
+ * @throws {IdentityError} `joined-elsewhere` if the directory belongs to another node or cluster; `bad-token`;
+ * `not-the-coordinator` if the server lacks the key that the token names; any error of `enrol`.
  */
 export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
   const { stateDir, url, cluster, node } = request;
   const files = identityFiles(stateDir);
   const existing = await readNodeFile(stateDir);
-  const identity = existing === undefined ? undefined : await inForce(request, existing);
+  const identity = existing === undefined ? undefined : await validIdentity(request, existing);
   if (identity !== undefined) return { outcome: 'already-joined', identity };
   const fingerprint = fingerprintIn(request.token);
   if (fingerprint === undefined)
     throw new IdentityError(
       'bad-token',
-      'this is no complete join token: copy the whole line that `holdfast node token create` printed',
+      'this is not a complete join token: copy the whole line that `holdfast node token create` printed',
     );
   await mkdir(stateDir, { recursive: true, mode: 0o700 });
   const keyFile = existing === undefined ? files.key : files.joiningKey;
@@ -253,7 +253,7 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
   if (!signed || fingerprintOf(clusterKey) !== fingerprint)
     throw new IdentityError(
       'not-the-coordinator',
-      `what answers at ${url} does not have the key ${fingerprint} that the token names: it is not the coordinator that made the token, or something in between answers in its name; the token may be known to it: \`holdfast node remove ${node}\`, and create another one`,
+      `the server at ${url} does not have the key ${fingerprint} that the token names: it is not the coordinator that made the token, or an intermediary is impersonating it; the token may be known to it: \`holdfast node remove ${node}\`, and create another one`,
     );
   const policy = (await readIfThere(files.policy)) === undefined ? 'written' : 'kept';
   if (policy === 'written') await writeFileDurably(files.policy, request.policy, 0o644);
@@ -271,13 +271,13 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
   return { outcome: 'joined', policy };
 }
 
-/** @returns undefined if no coordinator accepts the identity any more, so that it may be replaced. @throws {IdentityError} */
-async function inForce(request: JoinRequest, existing: NodeFile): Promise<Identity | undefined> {
+/** @returns undefined if the identity is unusable or revoked, and may be replaced. @throws {IdentityError} */
+async function validIdentity(request: JoinRequest, existing: NodeFile): Promise<Identity | undefined> {
   const { stateDir, url, cluster, node } = request;
   const identity = await usable(loadIdentity(stateDir));
   // an identity without its key is useless
   if (identity === undefined) return undefined;
-  // a script that joins again and again may name the URL from which `node set-url` has moved the node
+  // a script that repeats the join may still name the URL from before `node set-url`
   const wasMoved =
     existing.urlOrder !== undefined && fingerprintIn(request.token) === fingerprintOf(existing.clusterKey);
   const same = (existing.url === url || wasMoved) && existing.cluster === cluster && existing.node === node;
@@ -287,7 +287,7 @@ async function inForce(request: JoinRequest, existing: NodeFile): Promise<Identi
   if (membership.is === 'stranger')
     throw new IdentityError(
       'joined-elsewhere',
-      `what answers at ${existing.url} is not the cluster ${existing.cluster} that this machine has joined; if that is gone for good: ${forget}, and run the same join again`,
+      `the server at ${existing.url} is not the cluster ${existing.cluster} that this machine has joined; if that is gone for good: ${forget}, and run the same join again`,
     );
   if (same) return identity;
   const left =

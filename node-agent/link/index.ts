@@ -1,4 +1,4 @@
-/** The connection to the coordinator: this node's identity, its signed requests, and the events that it still has to report. */
+/** The link to the coordinator: this node's identity, its signed requests, and its queue of unreported events. */
 export { type Elsewhere, findElsewhere, MovableLink, type Place } from './elsewhere.ts';
 export {
   type Identity,

@@ -6,7 +6,7 @@ import { Journal, type JournalEntry } from './journal.ts';
 
 const failed = (detail: string): JournalEntry => ({ kind: 'resource.failed', severity: 'error', group: 'db', detail });
 
-function told(journal: Journal): string[] {
+function reported(journal: Journal): string[] {
   const details: string[] = [];
   while (journal.pending > 0) {
     const events = journal.next();
@@ -17,8 +17,8 @@ function told(journal: Journal): string[] {
   return details;
 }
 
-describe('events on their way to the coordinator', () => {
-  test('are told again until they are acknowledged, each with how long ago it was', () => {
+describe('queued events', () => {
+  test('are repeated with their age until they are acknowledged', () => {
     let now = 1_000;
     const journal = new Journal(() => now);
     journal.add(failed('it died'));
@@ -31,10 +31,10 @@ describe('events on their way to the coordinator', () => {
     deepEqual(journal.next(), []);
   });
 
-  test('that are too many lose the oldest, and how many were lost is itself told', () => {
+  test('drop the oldest on overflow, and the number dropped is reported', () => {
     const journal = new Journal(() => 0);
     for (let n = 1; n <= MAX_QUEUED_EVENTS + 3; n++) journal.add(failed(`${n}`));
-    const details = told(journal);
+    const details = reported(journal);
     equal(details[0], '4');
     deepEqual(details.slice(-2), [
       `${MAX_QUEUED_EVENTS + 3}`,
@@ -42,12 +42,12 @@ describe('events on their way to the coordinator', () => {
     ]);
   });
 
-  test('are cut to what a report may hold, and large ones go in several', () => {
+  test('are truncated to fit a report, and large ones are spread over several', () => {
     const journal = new Journal(() => 0);
     for (let n = 0; n < 40; n++) journal.add(failed('x'.repeat(MAX_DETAIL_LENGTH + n)));
     const events = journal.next();
     ok(events.length < 40, `${events.length} at once`);
     for (const event of events) agentEventSchema.parse(event);
-    equal(told(journal).length, 40);
+    equal(reported(journal).length, 40);
   });
 });

@@ -1,4 +1,4 @@
-/** Events that this node still has to report, in order. They are kept until the coordinator acknowledges them; if there are too many, the oldest are dropped. */
+/** The queue of events that the coordinator has not acknowledged. On overflow the oldest are dropped. */
 import { randomBytes } from 'node:crypto';
 import type { AgentEvent } from '../../schemas/events.ts';
 import { MAX_DETAIL_LENGTH, MAX_EVENTS_PER_REPORT, MAX_QUEUED_EVENTS } from '../../schemas/limits.ts';

@@ -1,10 +1,10 @@
-/** Whether the coordinator still accepts this machine as the node that it joined as. For `join` and the doctor, with or without an agent. */
+/** Checks whether the coordinator still accepts this node's identity. For `join` and `doctor`; needs no agent. */
 import { textOf, unreachableBecause } from '../system/index.ts';
 import { type Identity, loadIdentity, type Membership, nodeKeys, readNodeFile } from './identity.ts';
 import { askForKey } from './rekey.ts';
 import { problemText } from './signed-http.ts';
 
-/** Asks for the key that the node has already, which changes nothing. */
+/** Probes with a rekey to the node's current key, which changes nothing. */
 export async function membership(stateDir: string): Promise<Membership> {
   let identity: Identity;
   try {
@@ -12,7 +12,7 @@ export async function membership(stateDir: string): Promise<Membership> {
   } catch (error) {
     return { is: 'unknown', why: textOf(error) };
   }
-  // there are two while the key is being changed
+  // there are two keys during a rekey
   for (const key of await nodeKeys(stateDir)) {
     try {
       const answer = await askForKey({ ...identity, key }, key, async () => true);
@@ -30,11 +30,11 @@ export async function membership(stateDir: string): Promise<Membership> {
   return { is: 'replaced' };
 }
 
-/** For a person on this machine: what is wrong, and the command that mends it. */
+/** The message for a removed node, with the command to rejoin. */
 export const removedText = (node: string, cluster: string): string =>
   `this machine was removed from cluster ${cluster}, and runs nothing for it any more; to join it again: holdfast node token create --node ${node}`;
 
-/** @returns the new identity, if this machine has joined again since this one was read. */
+/** @returns a description of the new identity, if this machine has rejoined since the given one was read. */
 export async function joinedSince(stateDir: string, { joinId }: Identity): Promise<string | undefined> {
   const now = await readNodeFile(stateDir).catch(() => undefined);
   if (now === undefined || now.joinId === joinId) return undefined;

@@ -1,46 +1,50 @@
 /**
- * How long to wait for an answer. While the coordinator answers in time, not for long: leases hang on it, and there is another way to it. One that has more to do
- * than it can gets even more, if every question is given up and asked again in two ways; with many nodes that lasts for ever. So once an answer did not come in
- * time, or none for longer than any lease lasts, a node asks one thing at a time and waits longer. What it runs lives by the other nodes meanwhile.
+ * An adaptive reply timeout. It is normally short, since leases depend on replies and there is a second transport. But
+ * timeouts and retries on both transports add load to an overloaded coordinator, and with many nodes it never recovers.
+ * So after a timeout or a long silence, a node sends one request at a time and waits longer, relying on promises.
  */
-const SHARE = 1 / 4;
-const MOST_MS = 15_000;
+const FRACTION = 1 / 4;
+const MAX_MS = 15_000;
 
 export class Patience {
   readonly #clock: () => number;
-  #heardMs: number;
-  /** It wears off as time passes. */
-  #left: { readonly ms: number; readonly atMs: number };
+  #lastReplyMs: number;
+  /** The backoff as of `atMs`. It decays with time. */
+  #backoff: { readonly ms: number; readonly atMs: number };
 
   constructor(clock: () => number = () => performance.now()) {
     this.#clock = clock;
-    this.#heardMs = clock();
-    this.#left = { ms: 0, atMs: this.#heardMs };
+    this.#lastReplyMs = clock();
+    this.#backoff = { ms: 0, atMs: this.#lastReplyMs };
   }
 
-  /** The coordinator has answered. Others may still wait for that. */
+  /** Records a reply. The backoff is not reset, because other nodes may still be waiting. */
   heard(): void {
-    this.#left = { ms: this.#ms(), atMs: this.#clock() };
-    this.#heardMs = this.#clock();
+    this.#backoff = { ms: this.#ms(), atMs: this.#clock() };
+    this.#lastReplyMs = this.#clock();
   }
 
-  /** An answer did not come within this time. */
+  /** Records that a request timed out after this time. */
   late(withinMs: number): void {
-    this.#left = { ms: Math.max(this.#ms(), Math.min(MOST_MS, 2 * withinMs)), atMs: this.#clock() };
+    this.#backoff = { ms: Math.max(this.#ms(), Math.min(MAX_MS, 2 * withinMs)), atMs: this.#clock() };
   }
 
-  /** @param usualMs how long an answer may take while all is well. @returns a whole number. */
+  /** @param usualMs the timeout while the coordinator is healthy. @returns the current timeout, an integer. */
   within(usualMs: number): number {
     return Math.max(usualMs, Math.round(this.#ms()));
   }
 
-  /** Is one question at a time enough? */
+  /** True while backing off, when only one request should be in flight. */
   isLong(usualMs: number): boolean {
     return this.#ms() > usualMs;
   }
 
   #ms(): number {
     const now = this.#clock();
-    return Math.max(0, this.#left.ms - (now - this.#left.atMs), Math.min(MOST_MS, (now - this.#heardMs) * SHARE));
+    return Math.max(
+      0,
+      this.#backoff.ms - (now - this.#backoff.atMs),
+      Math.min(MAX_MS, (now - this.#lastReplyMs) * FRACTION),
+    );
   }
 }

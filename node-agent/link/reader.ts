@@ -1,6 +1,6 @@
 /**
- * What people on a node read of the coordinator, signed with the node's key in place of a token. The command line sends it by itself: the agent and
- * its renewals have no part in it, and whoever may read the key may read the cluster.
+ * Read-only requests to the coordinator, signed with the node's key instead of a token. The command line sends them
+ * without the agent, so any user who can read the key can read the cluster.
  */
 import { type KeyObject, randomUUID } from 'node:crypto';
 import type { Read } from '../../schemas/wire/read.ts';
@@ -9,11 +9,11 @@ import { type HttpAnswer, NoNonceError, SignedHttp } from './signed-http.ts';
 
 export class Reader {
   readonly #http: SignedHttp;
-  /** There are two while the key is being changed. */
+  /** There are two keys during a rekey. */
   readonly #keys: KeyObject[];
 
   private constructor(identity: Identity, keys: KeyObject[]) {
-    // a new key of the cluster is written down by the agent
+    // the agent stores a new cluster key
     this.#http = new SignedHttp(identity, `read-${randomUUID()}`, async () => true);
     this.#keys = keys;
   }

@@ -1,4 +1,4 @@
-/** A node's key is changed, before a real coordinator. */
+/** Rotation of a node's key, against a real coordinator. */
 import { deepEqual, equal, match, notEqual, rejects } from 'node:assert/strict';
 import { chmod, copyFile, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -44,32 +44,32 @@ beforeEach(async () => {
   await joinCluster(joinRequest(stateDir, { url, node, token: body.token, enrol }));
 });
 
-/** What the coordinator says to a request that this identity signs. */
-async function heard(identity: Identity): Promise<string> {
+/** The coordinator's response to a request signed by this identity. */
+async function responseTo(identity: Identity): Promise<string> {
   const http = new SignedHttp(identity, 'i1', async () => false);
   const { status, code, authentic } = await http.post('report', '{}', 60_000);
   http.close();
   equal(authentic, true);
-  // it is no report, which is seen only when the signature was good
+  // the body is not a report, which is only noticed if the signature is valid
   return code ?? String(status);
 }
 
 const key = async () => publicHalf((await loadIdentity(stateDir)).key);
 
-test('the new key takes the place of the old one, on both sides', async () => {
+test('the new key replaces the old one on both sides', async () => {
   const before_ = await loadIdentity(stateDir);
-  equal(await heard(before_), 'malformed-body');
+  equal(await responseTo(before_), 'malformed-body');
   const publicKey = await rekey(stateDir);
   equal(await key(), publicKey);
   notEqual(publicKey, publicHalf(before_.key));
-  equal(await heard(await loadIdentity(stateDir)), 'malformed-body');
-  equal(await heard(before_), 'signature-invalid');
+  equal(await responseTo(await loadIdentity(stateDir)), 'malformed-body');
+  equal(await responseTo(before_), 'signature-invalid');
   const files = await readdir(stateDir);
   equal(files.includes('node.key.next'), false, files.join(' '));
   notEqual(await rekey(stateDir), publicKey, 'and again');
 });
 
-test('broken off after the coordinator took the key, the node has both, and a second try ends it', async () => {
+test('a rekey interrupted after the coordinator accepted the key leaves both keys, and a retry completes it', async () => {
   const files = identityFiles(stateDir);
   const old = await readFile(files.key, 'utf8');
   await rekey(stateDir);
@@ -78,29 +78,29 @@ test('broken off after the coordinator took the key, the node has both, and a se
   await chmod(files.nextKey, 0o600);
   const { writeFileDurably } = await import('../system/index.ts');
   await writeFileDurably(files.key, old, 0o600);
-  equal(await heard(await loadIdentity(stateDir)), 'signature-invalid');
+  equal(await responseTo(await loadIdentity(stateDir)), 'signature-invalid');
   const known = await nodeKeys(stateDir);
-  deepEqual(await Promise.all(known.map(async (one) => heard({ ...(await loadIdentity(stateDir)), key: one }))), [
+  deepEqual(await Promise.all(known.map(async (one) => responseTo({ ...(await loadIdentity(stateDir)), key: one }))), [
     'signature-invalid',
     'malformed-body',
   ]);
   const publicKey = await rekey(stateDir);
   equal(known.map(publicHalf).includes(publicKey), false, 'whoever has read the disk meanwhile has those two');
   equal((await readdir(stateDir)).includes('node.key.next'), false);
-  equal(await heard(await loadIdentity(stateDir)), 'malformed-body');
+  equal(await responseTo(await loadIdentity(stateDir)), 'malformed-body');
 });
 
-test('several at once leave one key, the one that the coordinator has', async () => {
+test('concurrent rekeys leave only the key that the coordinator has', async () => {
   const done = await Promise.allSettled([1, 2, 3].map(() => rekey(stateDir)));
   equal(
     done.some(({ status }) => status === 'fulfilled'),
     true,
   );
   await rekey(stateDir);
-  equal(await heard(await loadIdentity(stateDir)), 'malformed-body');
+  equal(await responseTo(await loadIdentity(stateDir)), 'malformed-body');
 });
 
-test('a node that was off while the key of the cluster was changed, twice, follows by itself', async () => {
+test('a node that was off during two rotations of the cluster key catches up by itself', async () => {
   const before_ = (await loadIdentity(stateDir)).clusterKey;
   for (let i = 0; i < 2; i++) await coordinator.admin('POST', '/v1/clusters/shop/keys/rotate');
   await rekey(stateDir);
@@ -108,10 +108,10 @@ test('a node that was off while the key of the cluster was changed, twice, follo
   const { clusterKey } = await loadIdentity(stateDir);
   equal(clusterKey, keys[0].publicKey);
   notEqual(clusterKey, before_);
-  equal(await heard(await loadIdentity(stateDir)), 'malformed-body');
+  equal(await responseTo(await loadIdentity(stateDir)), 'malformed-body');
 });
 
-test('a coordinator that cannot be reached, and a node that was removed, leave the old key in its place', async () => {
+test('the old key stays if the coordinator is unreachable or the node was removed', async () => {
   const before_ = await key();
   await coordinator.admin('DELETE', `/v1/clusters/shop/nodes/${node}?force=1`);
   await rejects(rekey(stateDir), (error: Error) => {
@@ -121,7 +121,7 @@ test('a coordinator that cannot be reached, and a node that was removed, leave t
   equal(await key(), before_);
 });
 
-test('a node can ask whether it is still a member, and changes nothing by that', async () => {
+test('a node can check its membership without side effects', async () => {
   const before_ = await key();
   deepEqual(await membership(stateDir), { is: 'member' });
   await coordinator.admin('POST', '/v1/clusters/shop/keys/rotate');

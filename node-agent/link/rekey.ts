@@ -1,6 +1,6 @@
 /**
- * Gives this node another key. The new one is on disk before the coordinator hears of it, and replaces the old one afterwards. So after any interruption one of
- * the two files has the key that the coordinator knows, and a second run completes the change. A running agent tries both keys (transport.ts).
+ * Rotates this node's key. The new key is stored before it is sent, and replaces the old one afterwards. So one of the
+ * two files always has the accepted key, and a rerun completes the change. A running agent tries both (transport.ts).
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
@@ -27,8 +27,8 @@ export class RekeyRefused extends Error {
 export async function rekey(stateDir: string): Promise<string> {
   let identity = await loadIdentity(stateDir);
   const { nextKey } = identityFiles(stateDir);
-  // First complete an earlier change, so that a delayed request of it can change nothing any more. Then make another key all the same: somebody may
-  // have read the earlier one from the disk meanwhile.
+  // First complete an interrupted rekey, so that its delayed requests have no effect. Then create a new key anyway: the
+  // earlier one may have been read from disk meanwhile.
   const begun = await readKey(nextKey);
   if (begun !== undefined) identity = await change(stateDir, identity, begun);
   const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
@@ -36,7 +36,7 @@ export async function rekey(stateDir: string): Promise<string> {
   return publicHalf((await change(stateDir, identity, createPrivateKey(pem))).key);
 }
 
-/** @param next is in its file. @returns the identity with it. */
+/** @param next the new key, already on disk. @returns the identity with that key. */
 async function change(stateDir: string, identity: Identity, next: KeyObject): Promise<Identity> {
   const files = identityFiles(stateDir);
   const publicKey = publicHalf(next);
@@ -49,7 +49,7 @@ async function change(stateDir: string, identity: Identity, next: KeyObject): Pr
   if (answer.code === 'signature-invalid') answer = await askForKey({ ...identity, key: next }, next, trust);
   if (answer.status !== 200) throw new RekeyRefused(problemText(answer.body));
   if (!answer.authentic || fieldIn(answer.body, 'publicKey') !== publicKey)
-    throw new RekeyRefused(`what answers at ${identity.url} does not have the key of this cluster`);
+    throw new RekeyRefused(`the server at ${identity.url} does not have the key of this cluster`);
   // written, not renamed: another `rekey` may have put its own key there meanwhile
   await writeFileDurably(files.key, next.export({ type: 'pkcs8', format: 'pem' }), 0o600);
   const left = await readKey(files.nextKey);

@@ -7,12 +7,12 @@ import { problemText, SignedHttp } from './signed-http.ts';
 
 /** @throws {Error} without an authentic reply in time. */
 export async function reportOnce(identity: Identity, report: Report, timeoutMs: number): Promise<Reply> {
-  // a new key of the cluster is written down by the agent
+  // the agent stores a new cluster key
   const http = new SignedHttp(identity, report.incarnation, async () => true);
   try {
     const { status, body, authentic } = await http.post('report', JSON.stringify(report), timeoutMs);
     if (status !== 200) throw new Error(`status ${status}: ${problemText(body)}`);
-    if (!authentic) throw new Error('what answers does not have the key of this cluster');
+    if (!authentic) throw new Error('the server does not have the key of this cluster');
     return replySchema.parse(parseJson(body));
   } finally {
     http.close();

@@ -1,6 +1,6 @@
 /**
- * Requests of this node over HTTP, signed with its key. Of an answer only what the cluster's key has signed counts (schemas/wire/session.ts). Each answer brings
- * the nonce for the next request; and if the cluster has a new key, a statement about that, signed with the key that this node trusts.
+ * HTTP requests signed with this node's key. Only the signed parts of a response count (schemas/wire/session.ts). Each
+ * response carries the next nonce and, after a rotation, the new cluster key signed with the trusted one.
  */
 import { randomBytes } from 'node:crypto';
 import { type Agent, request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
@@ -21,7 +21,7 @@ import {
 import { agentFor, connectInTime, parseJson, readAnswer, withSystemAuthorities } from '../system/index.ts';
 import type { Identity } from './identity.ts';
 
-/** Limit of an answer. A reply may have a whole configuration in it. */
+/** Size limit of a response, which may contain a whole configuration. */
 export const MAX_REPLY_BYTES = 4 * 1024 * 1024;
 const NONCE_TIMEOUT_MS = 3_000;
 
@@ -30,22 +30,22 @@ type Headers = Readonly<Record<string, string | string[] | undefined>>;
 export interface HttpAnswer {
   readonly status: number;
   readonly body: string;
-  /** The cluster's key has signed this answer to this request; of a refusal only the code, not the text. */
+  /** The cluster's key has signed this response to this request. For a refusal that covers the code, not the text. */
   readonly authentic: boolean;
-  /** Of a refusal. */
+  /** The error code of a refusal. */
   readonly code: string | undefined;
-  /** Said to be the successor of the key that this node trusts. */
+  /** The claimed successor of the trusted cluster key; not verified yet. */
   readonly successor: Successor | undefined;
   readonly headers: IncomingHttpHeaders;
 }
 
-/** The coordinator does not give out a nonce. */
+/** The coordinator did not issue a nonce. */
 export class NoNonceError extends Error {
   readonly answer: HttpAnswer;
   constructor(answer: HttpAnswer) {
     super(
       answer.status === 200
-        ? 'what answers does not have the key of this cluster'
+        ? 'the server does not have the key of this cluster'
         : `no nonce: status ${answer.status}: ${problemText(answer.body)}`,
     );
     this.name = 'NoNonceError';
@@ -80,9 +80,8 @@ export class SignedHttp {
   }
 
   /**
-   * Posts JSON. Repeats the request once if the coordinator no longer knows the nonce, with the fresh one that comes with the refusal, and once if
-   * the cluster has a new key.
-   * @throws {NoNonceError}, and Error when it cannot be reached in time.
+   * Posts JSON. Retries once with the fresh nonce from a refusal, and again if the cluster has a new key.
+   * @throws {NoNonceError}, and Error if the coordinator cannot be reached in time.
    */
   async post(name: string, body: string, timeoutMs: number, nonceMs = NONCE_TIMEOUT_MS): Promise<HttpAnswer> {
     const url = new URL(name, this.base);
@@ -141,7 +140,7 @@ export class SignedHttp {
     return true;
   }
 
-  /** Keeps the nonce of an answer, if it has one. It needs no signature: with a false one the next request is refused, and nothing worse. */
+  /** Keeps a response's nonce, if any. It needs no signature: a forged one only gets the next request refused. */
   keepNonce(headers: Headers): boolean {
     const fresh = headers[SIGNATURE_HEADERS.nextNonce];
     if (typeof fresh === 'string') this.#nonce = fresh;
@@ -170,7 +169,7 @@ export class SignedHttp {
 
   #request(url: URL, body: string, signed: Record<string, string>, timeoutMs: number): Promise<HttpAnswer> {
     const id = randomBytes(16).toString('base64url');
-    // the key that is trusted now; another may be when the answer comes
+    // the trusted key may change before the response arrives
     const { clusterKey } = this.identity;
     const headers = {
       ...signed,
@@ -182,12 +181,12 @@ export class SignedHttp {
     const options: RequestOptions = { method: 'POST', agent: this.#http, headers, signal };
     return new Promise((resolve, reject) => {
       const request = httpRequest(url, options, (response) => {
-        const judged = readAnswer(response, MAX_REPLY_BYTES).then((bytes) => {
+        const verified = readAnswer(response, MAX_REPLY_BYTES).then((bytes) => {
           this.keepNonce(response.headers);
-          const { statusCode: status = 0, headers: said } = response;
-          return this.#judged({ path: url.pathname, id, clusterKey }, status, said, bytes);
+          const { statusCode: status = 0, headers: received } = response;
+          return this.#verify({ path: url.pathname, id, clusterKey }, status, received, bytes);
         });
-        judged.then(resolve, reject);
+        verified.then(resolve, reject);
       });
       connectInTime(request);
       request.on('error', reject);
@@ -195,7 +194,7 @@ export class SignedHttp {
     });
   }
 
-  #judged(
+  #verify(
     asked: { readonly path: string; readonly id: string; readonly clusterKey: string },
     status: number,
     headers: IncomingHttpHeaders,
@@ -203,14 +202,14 @@ export class SignedHttp {
   ): HttpAnswer {
     const body = bytes.toString('utf8');
     const code = status === 200 ? undefined : fieldIn(body, 'code');
-    const said = code === undefined ? { sha256: sha256Hex(bytes) } : { refused: code };
-    const text = answerText({ path: asked.path, node: this.identity.node, request: asked.id, body: said });
+    const received = code === undefined ? { sha256: sha256Hex(bytes) } : { refused: code };
+    const text = answerText({ path: asked.path, node: this.identity.node, request: asked.id, body: received });
     const authentic = isSignedBy(asked.clusterKey, String(headers[SIGNATURE_HEADERS.signature] ?? ''), text);
     return { status, body, authentic, code, successor: successorIn(headers[SIGNATURE_HEADERS.successor]), headers };
   }
 }
 
-/** @returns a field of a JSON object; undefined if the body is none, or does not have it. */
+/** @returns a string field of a JSON object; undefined if the body is not an object or lacks the field. */
 export function fieldIn(body: string, name: 'code' | 'detail' | 'publicKey'): string | undefined {
   const parsed = parseJson(body);
   const value: unknown = typeof parsed === 'object' && parsed !== null ? Reflect.get(parsed, name) : undefined;

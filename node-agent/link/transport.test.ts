@@ -1,4 +1,4 @@
-/** Whom the transport believes: the real client and the real WebSocket, before a coordinator that says what a test likes. */
+/** Authentication in the transport: the real client and WebSocket against a scriptable coordinator. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
@@ -55,13 +55,13 @@ interface Bench {
   readonly transport: Transport;
   readonly replies: Reply[];
   readonly refusals: string[];
-  readonly said: string[];
+  readonly logged: string[];
   readonly clusterKeys: string[];
-  /** Proofs that it is a member, as written down. */
+  /** The stored proofs of membership. */
   readonly members: Member[];
-  /** Of the node. */
+  /** The node's keys. */
   readonly publicKey: string;
-  /** Whether a key of the cluster can be written down. */
+  /** Whether a cluster key can be saved. */
   writable: boolean;
   /** Sends a report, as often as it takes. @returns its reply. */
   ask(): Promise<Reply>;
@@ -69,13 +69,13 @@ interface Bench {
 
 async function bench(t: TestContext, keys: () => readonly KeyObject[] = () => []): Promise<Bench> {
   const coordinator = await SocketCoordinator.listen();
-  const [replies, refusals, said, clusterKeys]: [Reply[], string[], string[], string[]] = [[], [], [], []];
+  const [replies, refusals, logged, clusterKeys]: [Reply[], string[], string[], string[]] = [[], [], [], []];
   const members: Member[] = [];
   const identity = identityAt(coordinator.url);
   const transport = new Transport({
     identity,
     incarnation: 'a1',
-    log: { info: () => undefined, warn: (message) => said.push(message) },
+    log: { info: () => undefined, warn: (message) => logged.push(message) },
     onReply: (reply) => replies.push(reply),
     onRefused: ({ code }) => refusals.push(code),
     onNudge: () => undefined,
@@ -107,8 +107,8 @@ async function bench(t: TestContext, keys: () => readonly KeyObject[] = () => []
     return replies.find(({ id }) => id === asked.id) as Reply;
   };
   const publicKey = publicHalf(identity.key);
-  const told = { replies, refusals, said, clusterKeys, members };
-  const made: Bench = { coordinator, transport, ...told, publicKey, writable: true, ask };
+  const recorded = { replies, refusals, logged, clusterKeys, members };
+  const made: Bench = { coordinator, transport, ...recorded, publicKey, writable: true, ask };
   return made;
 }
 
@@ -117,31 +117,34 @@ const opened = ({ transport }: Bench) =>
 
 test('reports and replies go over a session that the cluster’s key has signed', async (t) => {
   const at = await bench(t);
-  at.coordinator.onReport = (asked, say) => say(JSON.stringify(replyTo(asked)));
+  at.coordinator.onReport = (asked, send) => send(JSON.stringify(replyTo(asked)));
   at.transport.start();
   await opened(at);
   equal((await at.ask()).history, 'h1');
-  deepEqual(at.said, []);
+  deepEqual(at.logged, []);
 });
 
-test('who answers without the cluster’s key is not heard: not on a WebSocket, not over HTTP, not with a refusal', async (t) => {
+test('a server without the cluster’s key is ignored on a WebSocket, over HTTP, and when it refuses', async (t) => {
   const at = await bench(t);
   at.coordinator.cluster = new TestCluster();
   at.coordinator.onHttp = (asked) => ({ status: 200, body: JSON.stringify(replyTo(asked as Report)) });
-  at.coordinator.onReport = (asked, say) => say(JSON.stringify(replyTo(asked)));
+  at.coordinator.onReport = (asked, send) => send(JSON.stringify(replyTo(asked)));
   at.transport.start();
   at.transport.send(report(), 1, 1_000);
-  await until(() => at.said.some((line) => line.includes('does not have the key of this cluster')), {
+  await until(() => at.logged.some((line) => line.includes('does not have the key of this cluster')), {
     ...DEADLINE,
-    what: 'it to be told',
+    what: 'the warning',
   });
   at.coordinator.onNonce = () => ({ status: 401, body: JSON.stringify({ code: 'unauthorized', detail: 'go away' }) });
   at.transport.send(report(), 1, 1_000);
-  await until(() => at.said.some((line) => line.includes('go away')), { ...DEADLINE, what: 'the refusal to be told' });
+  await until(() => at.logged.some((line) => line.includes('go away')), {
+    ...DEADLINE,
+    what: 'the refusal to be logged',
+  });
   deepEqual([at.replies, at.refusals, at.transport.way], [[], [], 'http']);
 });
 
-test('a WebSocket that brings nothing stays while nothing answers, and is opened anew once HTTP does', async (t) => {
+test('a silent WebSocket is kept while HTTP is silent too, and reopened once HTTP replies', async (t) => {
   const at = await bench(t);
   at.transport.start();
   await opened(at);
@@ -153,42 +156,44 @@ test('a WebSocket that brings nothing stays while nothing answers, and is opened
       },
       { ...DEADLINE, everyMs: 50, what },
     );
-  await sent('HTTP to be tried as well, in vain', () => at.said.some((line) => line.includes('cannot be reached')));
+  await sent('HTTP to be tried as well, in vain', () => at.logged.some((line) => line.includes('cannot be reached')));
   deepEqual(
-    at.said.filter((line) => line.includes('opened anew')),
+    at.logged.filter((line) => line.includes('reconnecting')),
     [],
   );
   at.coordinator.onHttp = (asked) => ({ status: 200, body: JSON.stringify(replyTo(asked as Report)) });
-  await sent('another WebSocket', () => at.said.some((line) => line.includes('opened anew')));
+  await sent('another WebSocket', () => at.logged.some((line) => line.includes('reconnecting')));
 });
 
 test('a node that has no proof of its membership asks for it, and sends it from then on', async (t) => {
   const at = await bench(t);
   const asked: boolean[] = [];
-  at.coordinator.onReport = (told, say) => {
-    asked.push(told.unproven === true);
-    say(JSON.stringify(replyTo(told, told.unproven === true ? { member: testCluster.member(at.publicKey) } : {})));
+  at.coordinator.onReport = (recorded, send) => {
+    asked.push(recorded.unproven === true);
+    send(
+      JSON.stringify(replyTo(recorded, recorded.unproven === true ? { member: testCluster.member(at.publicKey) } : {})),
+    );
   };
   at.transport.start();
   await opened(at);
   await at.ask();
-  await until(() => at.members.length > 0, { ...DEADLINE, what: 'the proof to be written down' });
+  await until(() => at.members.length > 0, { ...DEADLINE, what: 'the proof to be saved' });
   await at.ask();
   deepEqual([asked[0], asked.at(-1)], [true, false]);
 });
 
-test('a WebSocket whose beginning another key has signed is not used; HTTP goes on', async (t) => {
+test('a WebSocket session signed by another key is not used; HTTP continues', async (t) => {
   const at = await bench(t);
   at.coordinator.sessions = new TestCluster();
-  at.coordinator.onReport = (asked, say) => say(JSON.stringify(replyTo(asked, { instance: 'another' })));
+  at.coordinator.onReport = (asked, send) => send(JSON.stringify(replyTo(asked, { instance: 'another' })));
   at.coordinator.onHttp = (asked) => ({ status: 200, body: JSON.stringify(replyTo(asked as Report)) });
   at.transport.start();
-  await until(() => at.said.some((line) => line.includes('no WebSocket')), { ...DEADLINE, what: 'it to be told' });
+  await until(() => at.logged.some((line) => line.includes('no WebSocket')), { ...DEADLINE, what: 'the warning' });
   equal((await at.ask()).instance, 'i1');
   equal(at.transport.way, 'http');
 });
 
-test('a report is answered over HTTP, and only what is signed for it counts', async (t) => {
+test('an HTTP reply counts only if it is signed for that report', async (t) => {
   const at = await bench(t);
   at.coordinator.upgrades = false;
   at.coordinator.onHttp = (asked) => ({ status: 200, body: JSON.stringify(replyTo(asked as Report)) });
@@ -196,9 +201,9 @@ test('a report is answered over HTTP, and only what is signed for it counts', as
   const before = at.replies.length;
   at.coordinator.tamper = (body) => body.replace('"i1"', '"i2"');
   at.transport.send(report(), 1, 1_000);
-  await until(() => at.said.some((line) => line.includes('does not have the key')), {
+  await until(() => at.logged.some((line) => line.includes('does not have the key')), {
     ...DEADLINE,
-    what: 'it to be told',
+    what: 'the warning',
   });
   equal(at.replies.length, before);
 });
@@ -213,87 +218,94 @@ test('a refusal counts when the coordinator has signed it for this node', async 
   deepEqual([...new Set(at.refusals)], ['node-removed']);
 });
 
-test('that the connection was closed proves nothing, whatever the reason that is given', async (t) => {
+test('a closed connection proves nothing, whatever its close reason', async (t) => {
   const at = await bench(t);
   at.transport.start();
   await opened(at);
   at.coordinator.hangUp(4401, 'the node was removed from the cluster');
-  await until(() => at.said.some((line) => line.includes('4401')), { ...DEADLINE, what: 'the close to be told' });
+  await until(() => at.logged.some((line) => line.includes('4401')), { ...DEADLINE, what: 'the close to be logged' });
   await opened(at);
   deepEqual(at.refusals, []);
 });
 
-const wrongs: Record<string, (say: (text: string) => void, sayRaw: (text: string) => void, text: string) => void> = {
-  'is not sealed': (_, sayRaw, text) => sayRaw(text),
-  'was changed': (_, sayRaw, text) => sayRaw(`${'A'.repeat(43)}.${text}`),
+const tamperings: Record<
+  string,
+  (send: (text: string) => void, sendRaw: (text: string) => void, text: string) => void
+> = {
+  'is not sealed': (_, sendRaw, text) => sendRaw(text),
+  'was changed': (_, sendRaw, text) => sendRaw(`${'A'.repeat(43)}.${text}`),
 };
-for (const [what, wrong] of Object.entries(wrongs))
-  test(`what ${what} ends the session, is not heard, and another session is begun`, async (t) => {
+for (const [what, wrong] of Object.entries(tamperings))
+  test(`a message that ${what} is ignored and ends the session, and a new session begins`, async (t) => {
     const at = await bench(t);
     at.transport.start();
     await opened(at);
-    let wrongs_ = 0;
-    at.coordinator.onReport = (asked, say, sayRaw) => {
-      wrongs_ += 1;
-      wrong(say, sayRaw, JSON.stringify(replyTo(asked, { instance: 'wrong' })));
-      at.coordinator.onReport = (again, sayAgain) => sayAgain(JSON.stringify(replyTo(again)));
+    let tampered = 0;
+    at.coordinator.onReport = (asked, send, sendRaw) => {
+      tampered += 1;
+      wrong(send, sendRaw, JSON.stringify(replyTo(asked, { instance: 'wrong' })));
+      at.coordinator.onReport = (again, sendAgain) => sendAgain(JSON.stringify(replyTo(again)));
     };
     at.transport.send(report(), 0, 1_000);
-    await until(() => at.said.some((line) => line.includes('not the next message')), { ...DEADLINE, what: 'the end' });
+    await until(() => at.logged.some((line) => line.includes('not the next message')), {
+      ...DEADLINE,
+      what: 'the end',
+    });
     await opened(at);
     equal((await at.ask()).instance, 'i1');
-    equal(wrongs_, 1);
+    equal(tampered, 1);
     ok(at.replies.every(({ instance }) => instance === 'i1'));
   });
 
-test('a message that is repeated is heard once, and ends the session', async (t) => {
+test('a replayed message is delivered once, and ends the session', async (t) => {
   const at = await bench(t);
   at.transport.start();
   await opened(at);
-  at.coordinator.onReport = (asked, say, sayRaw) => {
-    const sealed = say(JSON.stringify(replyTo(asked)));
-    sayRaw(sealed);
+  at.coordinator.onReport = (asked, send, sendRaw) => {
+    const sealed = send(JSON.stringify(replyTo(asked)));
+    sendRaw(sealed);
   };
   at.transport.send(report(), 0, 1_000);
-  await until(() => at.said.some((line) => line.includes('not the next message')), { ...DEADLINE, what: 'the end' });
+  await until(() => at.logged.some((line) => line.includes('not the next message')), { ...DEADLINE, what: 'the end' });
   equal(at.replies.length, 1);
 });
 
-test('the key that the trusted one names takes its place, on disk first; one that another names does not', async (t) => {
+test('a successor key is stored and then trusted only if the trusted key has signed it', async (t) => {
   const at = await bench(t);
   const [next, forger] = [new TestCluster(), new TestCluster()];
   at.transport.start();
   await opened(at);
-  at.coordinator.onReport = (asked, say) => say(JSON.stringify(replyTo(asked, { successor: forger.successor(next) })));
+  at.coordinator.onReport = (asked, send) =>
+    send(JSON.stringify(replyTo(asked, { successor: forger.successor(next) })));
   await at.ask();
   deepEqual(at.clusterKeys, []);
-  at.coordinator.onReport = (asked, say) =>
-    say(JSON.stringify(replyTo(asked, { successor: testCluster.successor(next) })));
+  at.coordinator.onReport = (asked, send) =>
+    send(JSON.stringify(replyTo(asked, { successor: testCluster.successor(next) })));
   await at.ask();
   await until(() => at.clusterKeys.length > 0, { ...DEADLINE, what: 'the key to be written' });
   deepEqual(at.clusterKeys, [next.clusterKey]);
   at.coordinator.cluster = next;
-  at.coordinator.onReport = (asked, say) => say(JSON.stringify(replyTo(asked, { instance: 'after' })));
+  at.coordinator.onReport = (asked, send) => send(JSON.stringify(replyTo(asked, { instance: 'after' })));
   equal((await at.ask()).instance, 'after');
 });
 
-test('a key of the cluster that cannot be written down is not trusted yet, which is said once; when it can, it is', async (t) => {
+test('a cluster key is not trusted until it can be saved, and the failure is logged once', async (t) => {
   const at = await bench(t);
   const next = new TestCluster();
   at.writable = false;
   at.transport.start();
   await opened(at);
-  at.coordinator.onReport = (asked, say) =>
-    say(JSON.stringify(replyTo(asked, { successor: testCluster.successor(next) })));
+  at.coordinator.onReport = (asked, send) =>
+    send(JSON.stringify(replyTo(asked, { successor: testCluster.successor(next) })));
   for (let i = 0; i < 3; i++) await at.ask();
-  equal(at.transport.way, 'websocket', 'it goes on by the key that is on disk');
-  equal(at.said.filter((line) => line.includes('cannot be written down')).length, 1);
+  equal(at.transport.way, 'websocket', 'it keeps using the key that is on disk');
+  equal(at.logged.filter((line) => line.includes('cannot be saved')).length, 1);
   at.writable = true;
   await at.ask();
   await until(() => at.clusterKeys.length === 1, { ...DEADLINE, what: 'the key to be written' });
 });
 
-test('a node whose key was changed meanwhile goes on with the one it has now', async (t) => {
+test('a node whose key was rotated continues with the new key', async (t) => {
   const next = generateKeyPairSync('ed25519').privateKey;
   const at = await bench(t, () => [next]);
   at.coordinator.upgrades = false;

@@ -1,9 +1,9 @@
 /**
- * How reports reach the coordinator: one WebSocket, and HTTP beside it. The WebSocket is the default; while it is not open, or does
- * not answer, the same reports go by HTTP, and a long poll waits for nudges. Losing either costs no lease while the other works.
+ * Carries reports to the coordinator over a WebSocket. While that is closed or silent, reports go by HTTP and a long
+ * poll waits for wake-ups. Losing one transport costs no lease while the other works.
  *
- * The transport decides nothing: what arrives is checked for who sent it (schemas/wire/session.ts) and against the schema, and handed up; the lease
- * keeper knows what it is worth.
+ * The transport makes no decisions: it authenticates (schemas/wire/session.ts) and validates each message, and passes
+ * it to the lease keeper.
  */
 import type { KeyObject } from 'node:crypto';
 import { waitedSchema } from '../../schemas/api/api.ts';
@@ -39,33 +39,33 @@ import { fieldIn, type HttpAnswer, MAX_REPLY_BYTES, NoNonceError, problemText, S
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /**
- * Pause before the next try to connect: a fraction of the time that there has been no connection, within these bounds. So a coordinator that
- * comes back is found soon after, however long it was away, and one that stays away is not stormed.
+ * The reconnect delay is this fraction of the time without a connection, within the bounds below. So a returning
+ * coordinator is found soon, however long the outage, and an unreachable one is not flooded.
  */
 const RECONNECT_FRACTION = 1 / 8;
-const RECONNECT_LEAST_MS = 100;
-const RECONNECT_MOST_MS = 2_000;
-/** A WebSocket that brings nothing for so long is opened anew, though nothing is answered over HTTP either. */
-const UNHEARD_MOST_MS = 15_000;
+const RECONNECT_MIN_MS = 100;
+const RECONNECT_MAX_MS = 2_000;
+/** A WebSocket that is silent for this long is reopened, even if HTTP gets no reply either. */
+const MAX_SILENCE_MS = 15_000;
 
 export interface TransportOptions {
   readonly identity: Identity;
   readonly incarnation: string;
   readonly log: Log;
   readonly onReply: (reply: Reply) => void;
-  /** The coordinator says, before reading any report, that this node may not speak to it. */
+  /** The coordinator has rejected this node before reading its report. */
   readonly onRefused: (problem: NonNullable<Reply['problem']>) => void;
   readonly onNudge: () => void;
-  /** Reports go another way from now on: those under way on the one before may be lost. */
+  /** Reports use another transport from now on; those in flight may be lost. */
   readonly onOtherWay: () => void;
-  /** This report went by HTTP alone, and will not be answered. */
+  /** This report was dropped, or failed over HTTP, and will get no reply. */
   readonly onLost: (id: string) => void;
   readonly onRenewals: (renewals: Renewals['renewals']) => void;
-  /** The cluster has another key from now on: writes it down. */
+  /** Stores the cluster's new key. */
   readonly onClusterKey: (publicKey: string) => Promise<void>;
-  /** The coordinator has proved that this node is a member: writes the proof down. */
+  /** Stores the coordinator's proof of this node's membership. */
   readonly onMember: (member: Member) => Promise<void>;
-  /** The coordinator does not take this node's key: reads the ones that it may have now. */
+  /** Reloads this node's keys after the coordinator has rejected the current one. */
   readonly keys: () => Promise<readonly KeyObject[]>;
 }
 
@@ -74,7 +74,7 @@ interface Session {
   readonly socket: TextWebSocket;
   readonly up: Seal;
   readonly down: Seal;
-  /** What came before this was the session in use; undefined since. */
+  /** Messages received before this session became the current one; undefined afterwards. */
   early: string[] | undefined;
 }
 
@@ -82,29 +82,29 @@ export class Transport {
   readonly #options: TransportOptions;
   readonly #http: SignedHttp;
   #session: Session | undefined;
-  /** When a report left on the WebSocket that it has brought nothing since for. */
-  #unheardSinceMs: number | undefined;
+  /** When the first report was sent since the WebSocket's last incoming message. */
+  #silentSinceMs: number | undefined;
   #connecting = false;
-  /** The last try to connect did not even get a nonce, so neither would a report. */
-  #isAway = false;
-  /** Reports by HTTP that are under way. */
+  /** The last connection attempt did not even get a nonce, so neither would a report. */
+  #isUnreachable = false;
+  /** The number of HTTP reports in flight. */
   #posting = 0;
-  readonly #patience = new Patience();
-  /** The same for another WebSocket: a proxy may let none through, while HTTP works. */
-  readonly #connectPatience = new Patience();
+  readonly #replyTimeout = new Patience();
+  /** Separate for WebSocket connections, which a proxy may block while HTTP works. */
+  readonly #connectTimeout = new Patience();
   readonly #machine = machineIdentity();
   #address: string | undefined;
-  /** Since when no WebSocket has brought anything useful; undefined while one does. */
+  /** Since when no WebSocket has delivered a useful message; undefined while one does. */
   #downSinceMs: number | undefined = performance.now();
   #reconnect: NodeJS.Timeout | undefined;
   #polling = false;
   #closed = false;
   #removed = false;
-  /** What a coordinator waits for that has just taken over. */
-  #waits: string | undefined;
-  /** The last that was found to be good. */
+  /** Why a replacement coordinator is still waiting. */
+  #waitReason: string | undefined;
+  /** The last verified proof of membership. */
   #proven: { readonly member: Member; readonly identity: Identity } | undefined;
-  readonly #said = new Map<'websocket' | 'http' | 'key', string>();
+  readonly #problems = new Map<'websocket' | 'http' | 'key', string>();
 
   constructor(options: TransportOptions) {
     this.#options = options;
@@ -122,12 +122,12 @@ export class Transport {
     this.#http.close();
   }
 
-  /** Which way reports go now. */
+  /** The transport that reports currently use. */
   get way(): 'websocket' | 'http' {
     return this.#session?.socket.open === true ? 'websocket' : 'http';
   }
 
-  /** This machine, and the other end of the newest WebSocket: whether the coordinator is a part of the cluster is seen by them. */
+  /** This machine's id and the last WebSocket's remote address, which show if the coordinator runs on a node. */
   place(): Pick<Report, 'machine' | 'coordinatorAddress'> {
     return {
       ...(this.#machine === undefined ? {} : { machine: this.#machine }),
@@ -135,79 +135,79 @@ export class Transport {
     };
   }
 
-  /** What keeps reports from being answered, as it was last told; undefined while they are. */
+  /** The last known reason why reports get no reply; undefined while they do. */
   get trouble(): string | undefined {
-    if (this.#waits !== undefined) return this.#waits;
-    return this.#said.get('key') ?? this.#said.get('http') ?? this.#said.get('websocket');
+    if (this.#waitReason !== undefined) return this.#waitReason;
+    return this.#problems.get('key') ?? this.#problems.get('http') ?? this.#problems.get('websocket');
   }
 
-  /** The coordinator says that this node is no member any more. */
+  /** True if the coordinator has replied that this node is no longer a member. */
   get removed(): boolean {
     return this.#removed;
   }
 
   /**
    * Sends a report; its reply comes through `onReply`, or never.
-   * @param attempt 0 for the first; repeated ones go the other way as well, if they are urgent.
-   * @param timeoutMs how long an answer may take; a WebSocket that brings nothing for so long is opened anew, also while HTTP works.
+   * @param attempt 0 for the first. Urgent retries are also sent by HTTP.
+   * @param timeoutMs the reply timeout. A WebSocket that is silent for this long is reopened, even while HTTP works.
    */
   send(report: Report, attempt: number, timeoutMs: number): void {
     const { member } = this.#http.identity;
     const isProven = member !== undefined && this.#proves(member);
     const text = JSON.stringify(isProven ? report : { ...report, unproven: true });
     if (Buffer.byteLength(text) > MAX_AGENT_MESSAGE_BYTES) {
-      this.#say(
+      this.#warnOnce(
         'http',
         `a report of ${text.length} bytes is longer than the ${MAX_AGENT_MESSAGE_BYTES} that are accepted`,
       );
       return;
     }
     const nowMs = performance.now();
-    const withinMs = this.#patience.within(timeoutMs);
-    const isPatient = this.#patience.isLong(timeoutMs);
+    const withinMs = this.#replyTimeout.within(timeoutMs);
+    const isBackingOff = this.#replyTimeout.isLong(timeoutMs);
     const session = this.#session?.socket.open === true ? this.#session : undefined;
     if (session === undefined) {
-      const asks = this.#posting > 0 || this.#isAway || (this.#connecting && this.#said.has('http'));
-      if (isPatient && asks) queueMicrotask(() => this.#options.onLost(report.id));
+      const asks = this.#posting > 0 || this.#isUnreachable || (this.#connecting && this.#problems.has('http'));
+      if (isBackingOff && asks) queueMicrotask(() => this.#options.onLost(report.id));
       else
         void this.#post(text, withinMs).then((answered) => {
           if (!answered) this.#options.onLost(report.id);
         });
       return;
     }
-    const unheardMs = nowMs - (this.#unheardSinceMs ?? nowMs);
-    if (isPatient && this.#unheardSinceMs !== undefined) queueMicrotask(() => this.#options.onLost(report.id));
+    const silentMs = nowMs - (this.#silentSinceMs ?? nowMs);
+    if (isBackingOff && this.#silentSinceMs !== undefined) queueMicrotask(() => this.#options.onLost(report.id));
     else session.socket.send(session.up.seal(text));
-    this.#unheardSinceMs ??= nowMs;
-    // a coordinator that is only busy answers on neither way, and another WebSocket would cost it more than anything else
-    const isDoubtful = unheardMs >= withinMs / 2 && this.#posting === 0;
-    if (!isDoubtful && !(attempt > 0 && !isPatient && isUrgent(report))) return;
+    this.#silentSinceMs ??= nowMs;
+    // a busy coordinator replies on neither transport, and a new WebSocket is the most expensive request for it
+    const isDoubtful = silentMs >= withinMs / 2 && this.#posting === 0;
+    if (!isDoubtful && !(attempt > 0 && !isBackingOff && isUrgent(report))) return;
     void this.#post(text, withinMs).then((answered) => {
-      if (!isDoubtful || this.#unheardSinceMs === undefined || this.#unheardSinceMs > nowMs) return;
-      if (answered || unheardMs >= UNHEARD_MOST_MS)
-        this.#openAnew(session, 'the WebSocket has brought no answer for a while; it is opened anew');
+      if (!isDoubtful || this.#silentSinceMs === undefined || this.#silentSinceMs > nowMs) return;
+      if (answered || silentMs >= MAX_SILENCE_MS)
+        this.#reopen(session, 'no reply on the WebSocket for a while; reconnecting');
     });
   }
 
-  #openAnew(session: Session, why: string): void {
+  #reopen(session: Session, why: string): void {
     if (this.#session !== session) return;
     this.#session = undefined;
     session.socket.close(1000, 'opened anew');
-    this.#say('websocket', why);
+    this.#warnOnce('websocket', why);
     void this.#connect();
   }
 
-  /** What came cannot be believed: whoever did that may do it again, so the next session is not begun at once. */
-  #broken(session: Session): void {
+  /** Ends a session after a message failed authentication. That may recur, so the reconnect is delayed. */
+  #onUnauthentic(session: Session): void {
     if (this.#session !== session) return;
     this.#session = undefined;
     session.socket.close(1000, 'not authentic');
-    this.#say(
+    this.#warnOnce(
       'websocket',
-      'the WebSocket brought something that is not the next message of its session: changed, lost or repeated on its way',
+      'the WebSocket delivered data that is not the next message of its session: changed, lost or repeated in transit',
     );
     this.#options.onOtherWay();
-    this.#later();
+    this.#scheduleReconnect();
   }
 
   async #connect(): Promise<void> {
@@ -220,20 +220,20 @@ export class Transport {
       if (!session.socket.open) throw new Error('it was closed at once');
       this.#session = session;
       this.#address = session.socket.remoteAddress;
-      this.#unheardSinceMs = undefined;
+      this.#silentSinceMs = undefined;
       const early = session.early ?? [];
       session.early = undefined;
       for (const text of early) this.#receive(session, text);
       this.#options.onOtherWay();
     } catch (error) {
-      if (isLate(error)) this.#connectPatience.late(this.#connectPatience.within(CONNECT_TIMEOUT_MS));
-      // that is said once, with what answers the reports
+      if (isTimeout(error)) this.#connectTimeout.late(this.#connectTimeout.within(CONNECT_TIMEOUT_MS));
+      // a removal is logged once, when a report is refused
       if (!this.#closed && !(error instanceof NoNonceError && isRemoval(error.answer)))
-        this.#say(
+        this.#warnOnce(
           'websocket',
           `no WebSocket: ${error instanceof UpgradeRefused ? `${error.message}: ${problemText(error.body)}` : unreachableBecause(error, this.#http.base)}`,
         );
-      this.#later();
+      this.#scheduleReconnect();
     } finally {
       this.#connecting = false;
     }
@@ -243,9 +243,9 @@ export class Transport {
   /** A nonce that a report has overtaken is stale: the fresh one that comes with the refusal is tried at once. */
   async #upgrade(): Promise<Session> {
     for (let attempt = 0; ; attempt++) {
-      this.#isAway = true;
-      const nonce = await this.#http.takeNonce(this.#connectPatience.within(CONNECT_TIMEOUT_MS));
-      this.#isAway = false;
+      this.#isUnreachable = true;
+      const nonce = await this.#http.takeNonce(this.#connectTimeout.within(CONNECT_TIMEOUT_MS));
+      this.#isUnreachable = false;
       try {
         return await this.#open(nonce);
       } catch (error) {
@@ -254,7 +254,7 @@ export class Transport {
         if (await this.#http.follow(successorIn(error.headers[SIGNATURE_HEADERS.successor]))) continue;
         const again = error.status === 401 && fresh && attempt === 0;
         if (!again) throw error;
-        await this.#otherKey(error.body);
+        await this.#tryOtherKey(error.body);
       }
     }
   }
@@ -262,7 +262,7 @@ export class Transport {
   /** Opens a WebSocket and begins the session. @throws {UpgradeRefused}; Error. */
   async #open(nonce: string): Promise<Session> {
     const { promise: first, resolve, reject } = Promise.withResolvers<string>();
-    first.catch(() => undefined); // where the upgrade fails nobody waits for it
+    first.catch(() => undefined); // not awaited if the upgrade fails
     let session: Session | undefined;
     let begun = false;
     const early: string[] = [];
@@ -279,11 +279,11 @@ export class Transport {
       },
     };
     const url = new URL('socket', this.#http.base);
-    // as it is trusted now: another one may be by the time that the session begins
+    // the trusted key may change before the session begins
     const { cluster, node, clusterKey } = this.#http.identity;
     const own = newSessionKey();
     const headers = this.#http.upgrade(url.pathname, nonce, own.publicKey);
-    const timeoutMs = this.#connectPatience.within(CONNECT_TIMEOUT_MS);
+    const timeoutMs = this.#connectTimeout.within(CONNECT_TIMEOUT_MS);
     const limits = { timeoutMs, maxBytes: MAX_REPLY_BYTES + SEAL_LENGTH };
     const agent = agentFor(new URL(this.#http.identity.url));
     const socket = await TextWebSocket.open(url, { headers, agent, ...limits }, handlers);
@@ -293,7 +293,7 @@ export class Transport {
       if (!begin.success) throw new Error('it does not begin with a session');
       const { incarnation } = this.#options;
       const seals = sessionWith(begin.data, own, { cluster, node, incarnation, nonce }, clusterKey);
-      if (seals === undefined) throw new Error('what answers does not have the key of this cluster');
+      if (seals === undefined) throw new Error('the server does not have the key of this cluster');
       if (!socket.open) throw new Error('it was closed at once');
       session = { socket, ...seals, early };
       return session;
@@ -308,26 +308,26 @@ export class Transport {
   #onClose(code: number, reason: string): void {
     this.#session = undefined;
     if (this.#closed) return;
-    this.#say('websocket', `the WebSocket was closed (${code}${reason === '' ? '' : `, ${reason}`})`);
-    // A report in flight on it may be lost: report again, by whichever way is open. Nobody signed the reason: if it is that this node is no
-    // member any more, the answer says so.
+    this.#warnOnce('websocket', `the WebSocket was closed (${code}${reason === '' ? '' : `, ${reason}`})`);
+    // A report in flight may be lost, so report again over any open transport. The close reason is unsigned; if this
+    // node was removed, the reply will confirm that.
     this.#options.onOtherWay();
-    this.#later();
+    this.#scheduleReconnect();
   }
 
-  #later(): void {
+  #scheduleReconnect(): void {
     if (this.#closed) return;
     clearTimeout(this.#reconnect);
     this.#downSinceMs ??= performance.now();
     const fraction = (performance.now() - this.#downSinceMs) * RECONNECT_FRACTION;
-    const waitMs = Math.min(RECONNECT_MOST_MS, Math.max(RECONNECT_LEAST_MS, fraction));
+    const waitMs = Math.min(RECONNECT_MAX_MS, Math.max(RECONNECT_MIN_MS, fraction));
     this.#reconnect = setTimeout(() => void this.#connect(), waitMs * (0.75 + Math.random() / 2));
     this.#reconnect.unref();
   }
 
-  /** While there is no WebSocket: a request that the coordinator answers when it has something to say. */
+  /** Long-polls for a wake-up while there is no WebSocket. */
   async #poll(): Promise<void> {
-    if (this.#polling || this.#closed || this.#session !== undefined || this.#patience.isLong(CONNECT_TIMEOUT_MS))
+    if (this.#polling || this.#closed || this.#session !== undefined || this.#replyTimeout.isLong(CONNECT_TIMEOUT_MS))
       return;
     this.#polling = true;
     try {
@@ -335,22 +335,22 @@ export class Transport {
       const waited = status === 200 && authentic ? waitedSchema.safeParse(parseJson(body)) : undefined;
       if (waited?.data?.nudge === true) this.#options.onNudge();
     } catch {
-      // the coordinator cannot be reached this way either: the reports say so themselves
+      // failed reports already log that the coordinator is unreachable
     } finally {
       this.#polling = false;
     }
   }
 
-  /** @returns whether a reply came of it. */
+  /** @returns true if a valid reply arrived. */
   async #post(text: string, timeoutMs: number): Promise<boolean> {
     this.#posting += 1;
     try {
-      const answer = await this.#http.post('report', text, timeoutMs, this.#patience.within(CONNECT_TIMEOUT_MS));
+      const answer = await this.#http.post('report', text, timeoutMs, this.#replyTimeout.within(CONNECT_TIMEOUT_MS));
       if (answer.status !== 200) {
         if (!isRemoval(answer))
-          this.#say('http', `a report was answered with status ${answer.status}: ${problemText(answer.body)}`);
-        await this.#otherKey(answer.body);
-        this.#judge(answer);
+          this.#warnOnce('http', `a report was answered with status ${answer.status}: ${problemText(answer.body)}`);
+        await this.#tryOtherKey(answer.body);
+        this.#onRefusal(answer);
         return false;
       }
       // mutant: answer-signed
@@ -358,19 +358,19 @@ export class Transport {
       if (reply?.success !== true) {
         const what =
           reply === undefined
-            ? 'what answers does not have the key of this cluster'
-            : 'the coordinator answered with something that is no reply';
-        this.#say('http', `${what}; it is ignored`);
+            ? 'the server does not have the key of this cluster'
+            : 'the coordinator sent an invalid reply';
+        this.#warnOnce('http', `${what}; it is ignored`);
         return false;
       }
-      this.#said.delete('http');
+      this.#problems.delete('http');
       this.#onReply(reply.data);
       return true;
     } catch (error) {
-      if (error instanceof NoNonceError) this.#judge(error.answer);
-      if (isLate(error)) this.#patience.late(timeoutMs);
+      if (error instanceof NoNonceError) this.#onRefusal(error.answer);
+      if (isTimeout(error)) this.#replyTimeout.late(timeoutMs);
       if (!(error instanceof NoNonceError && isRemoval(error.answer)))
-        this.#say('http', `the coordinator cannot be reached: ${unreachableBecause(error, this.#http.base)}`);
+        this.#warnOnce('http', `the coordinator cannot be reached: ${unreachableBecause(error, this.#http.base)}`);
       return false;
     } finally {
       this.#posting -= 1;
@@ -378,17 +378,17 @@ export class Transport {
   }
 
   /**
-   * A refusal in HTTP's own terms, for the lease keeper in its own. Only what the coordinator itself has signed about membership and version
-   * counts: not what a proxy in between may answer.
+   * Passes an HTTP refusal to the lease keeper. Only the coordinator's signed refusals about membership and version
+   * count, not the responses of a proxy.
    */
-  #judge(answer: HttpAnswer): void {
+  #onRefusal(answer: HttpAnswer): void {
     const code = refusalIn(answer);
     if (answer.authentic) this.#removed = code === 'node-removed';
     if (code !== undefined) this.#options.onRefused({ code, detail: problemText(answer.body) });
   }
 
-  /** A refused signature: this node may have another key by now. */
-  async #otherKey(refusal: string): Promise<void> {
+  /** After a rejected signature, switches to this node's other key, if there is one. */
+  async #tryOtherKey(refusal: string): Promise<void> {
     if (fieldIn(refusal, 'code') !== 'signature-invalid') return;
     const { identity } = this.#http;
     const refused = publicHalf(identity.key);
@@ -396,7 +396,7 @@ export class Transport {
     if (key !== undefined) this.#http.identity = { ...this.#http.identity, key };
   }
 
-  /** Is it signed, by the present key of the cluster, for the present key of this node? */
+  /** True if the current cluster key has signed the proof for this node's current key. */
   #proves(member: Member): boolean {
     const { identity } = this.#http;
     if (this.#proven?.member === member && this.#proven.identity === identity) return true;
@@ -413,21 +413,21 @@ export class Transport {
     try {
       await this.#options.onMember(member);
     } catch (error) {
-      this.#options.log.warn(`the proof that this node is a member cannot be written down: ${textOf(error)}`);
+      this.#options.log.warn(`the proof that this node is a member cannot be saved: ${textOf(error)}`);
     }
   }
 
   #onReply(reply: Reply): void {
     this.#removed = reply.problem?.code === 'node-removed';
-    this.#waits = reply.problem?.code === 'gathering' ? reply.problem.detail : undefined;
-    this.#patience.heard();
-    this.#connectPatience.heard();
+    this.#waitReason = reply.problem?.code === 'gathering' ? reply.problem.detail : undefined;
+    this.#replyTimeout.heard();
+    this.#connectTimeout.heard();
     if (reply.member !== undefined) void this.#keepMember(reply.member);
     const session = this.#session;
     if (reply.successor !== undefined)
       void this.#http.follow(reply.successor).then((followed) => {
         if (followed && session !== undefined)
-          this.#openAnew(session, 'the cluster has another key; the WebSocket is opened anew');
+          this.#reopen(session, 'the cluster has another key; reconnecting the WebSocket');
       });
     this.#options.onReply(reply);
   }
@@ -435,10 +435,10 @@ export class Transport {
   async #trust(clusterKey: string): Promise<boolean> {
     try {
       await this.#options.onClusterKey(clusterKey);
-      this.#said.delete('key');
+      this.#problems.delete('key');
       return true;
     } catch (error) {
-      this.#say('key', `the cluster has another key, which cannot be written down: ${textOf(error)}`);
+      this.#warnOnce('key', `the cluster has another key, which cannot be saved: ${textOf(error)}`);
       return false;
     }
   }
@@ -446,19 +446,19 @@ export class Transport {
   #receive(session: Session, sealed: string): void {
     const text = session.down.open(sealed);
     if (text === undefined) {
-      this.#broken(session);
+      this.#onUnauthentic(session);
       return;
     }
     const message = downMessageSchema.safeParse(parseJson(text));
     if (!message.success) {
-      this.#say('websocket', 'the coordinator sent something that is no message of this protocol; it is ignored');
+      this.#warnOnce('websocket', 'the coordinator sent an invalid message; it is ignored');
       return;
     }
-    this.#unheardSinceMs = undefined;
-    // Only now is it good for something: one that is opened and closed again, with a refusal, is not tried faster and faster.
+    this.#silentSinceMs = undefined;
+    // Only a useful message resets the backoff, so that a connection that is refused after opening still backs off.
     if (message.data.type !== 'reply' || message.data.problem === undefined) {
       this.#downSinceMs = undefined;
-      this.#said.delete('websocket');
+      this.#problems.delete('websocket');
     }
     switch (message.data.type) {
       case 'nudge':
@@ -475,10 +475,10 @@ export class Transport {
     }
   }
 
-  /** Once per change: a coordinator that is away for an hour is one line. */
-  #say(way: 'websocket' | 'http' | 'key', problem: string): void {
-    if (this.#said.get(way) === problem) return;
-    this.#said.set(way, problem);
+  /** Logs a problem only when it changes, so that an hour's outage is one line. */
+  #warnOnce(source: 'websocket' | 'http' | 'key', problem: string): void {
+    if (this.#problems.get(source) === problem) return;
+    this.#problems.set(source, problem);
     this.#options.log.warn(problem);
   }
 }
@@ -490,12 +490,12 @@ function refusalIn({ authentic, code }: HttpAnswer): 'node-removed' | 'version-u
 }
 
 /**
- * Does something hang on the next answer? Not if the promises of the other nodes extend every lease. To ask over HTTP costs the coordinator thirty times as much
- * as over the WebSocket: if all nodes did so after each moment in which it was busy, it would stay busy.
+ * True if a claim or a lease without promises depends on the next reply. HTTP costs the coordinator thirty times as
+ * much as the WebSocket: if all nodes fell back to it after every load peak, it would stay overloaded.
  */
 const isUrgent = ({ leases, claims }: Report) => claims.length > 0 || leases.some(({ backed }) => backed !== true);
 
-/** Was there a connection, and no answer in time? */
-const isLate = (error: unknown) => error instanceof Error && error.name === 'AbortError';
+/** True if the request connected but timed out. */
+const isTimeout = (error: unknown) => error instanceof Error && error.name === 'AbortError';
 
 const isRemoval = (answer: HttpAnswer) => refusalIn(answer) === 'node-removed';

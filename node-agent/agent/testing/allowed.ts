@@ -1,15 +1,15 @@
 /**
- * For the tests of what an agent may be made to do: a policy, and what it allows as one reads it off the text, written down a second time and
- * without any of the code that judges by it. Whatever reaches the boundary of the machine is looked at here.
+ * A test policy, and an independent model of it that shares no code with the product. Every action that reaches the
+ * machine is checked here.
  */
 import { isIP } from 'node:net';
 import type { Connected } from './connections.ts';
 import { AGENTS, cgroupOf, INTERFACES, type Noted, OWN_CGROUP, programOf, unitAt } from './machine.ts';
 
-/** A value with metacharacters, which the administrator has listed as it stands. */
+/** A value with metacharacters, which the administrator has listed verbatim. */
 export const LISTED_NOTE = '$(id); `id` | x > /y';
 
-/** Command lines by their names, which are all that the network may say of them. */
+/** Command lines by name. The coordinator may only refer to the names. */
 const SCRIPTS: Readonly<Record<string, string>> = {
   ready: 'test -e "$(cat /run/where)" && exit 0',
   enter: '/usr/local/sbin/enter --now; true',
@@ -79,7 +79,7 @@ const isNetwork = (text: string) => {
   return isIP(address) !== 0 && more === undefined && (length === undefined || isWhole(length));
 };
 const isName = (text: string) => /^[A-Za-z0-9_][A-Za-z0-9_.@-]*$/.test(text);
-const WAY_WORDS: Readonly<Record<string, (text: string) => boolean>> = {
+const ROUTING_OPTIONS: Readonly<Record<string, (text: string) => boolean>> = {
   via: (text) => isIP(text) !== 0,
   src: isAllowedAddress,
   from: isAllowedAddress,
@@ -96,23 +96,25 @@ const WAY_WORDS: Readonly<Record<string, (text: string) => boolean>> = {
   fwmark: (text) => /^(?:0x[0-9a-f]+|\d+)(?:\/(?:0x[0-9a-f]+|\d+))?$/i.test(text),
 };
 
-/** The policy has no list of routes: only what leaves with an address of the group as its source, and no default route of the host. */
-function isAllowedWay([kind = '', verb = '', ...words]: readonly string[]): boolean {
+/** The policy lists no routes. They must have a group's address as source, and not be the host's default route. */
+function isAllowedRouting([kind = '', verb = '', ...words]: readonly string[]): boolean {
   if (!['add', 'append', 'delete'].includes(verb)) return false;
   const to = kind === 'route' ? words.shift() : undefined;
-  const said = new Map<string, string>();
+  const options = new Map<string, string>();
   for (let at = 0; at < words.length; at += 2) {
     const [key = '', value = ''] = words.slice(at, at + 2);
-    if (said.has(key) || !Object.hasOwn(WAY_WORDS, key) || WAY_WORDS[key]?.(value) !== true) return false;
-    said.set(key, value);
+    if (options.has(key) || !Object.hasOwn(ROUTING_OPTIONS, key) || ROUTING_OPTIONS[key]?.(value) !== true)
+      return false;
+    options.set(key, value);
   }
-  if (kind === 'rule') return said.has('from') && said.has('table') && said.has('protocol');
-  if (kind !== 'route' || to === undefined || !isNetwork(to) || !said.has('src') || !said.has('proto')) return false;
-  const isMain = ['main', '254', 'default', '253'].includes(said.get('table') ?? 'main');
+  if (kind === 'rule') return options.has('from') && options.has('table') && options.has('protocol');
+  if (kind !== 'route' || to === undefined || !isNetwork(to) || !options.has('src') || !options.has('proto'))
+    return false;
+  const isMain = ['main', '254', 'default', '253'].includes(options.get('table') ?? 'main');
   return !isMain || Number(to.split('/')[1] ?? 32) >= 8;
 }
 
-/** A template of arguments: each a word, or what it must be like. */
+/** A template of arguments: each is a literal or a predicate. */
 type Template = readonly (string | ((text: string) => boolean))[];
 
 const each = (args: readonly string[], template: Template) =>
@@ -134,7 +136,7 @@ function isAllowedIp(args: readonly string[]): boolean {
   const link = ['dev', isInterface, 'proto', 'kernel', 'scope', 'link'];
   const isFamily = (text: string) => text === '-4' || text === '-6';
   const ours = ['proto', '74'];
-  if (isAllowedWay(isFamily(args[0] ?? '') ? args.slice(1) : args)) return true;
+  if (isAllowedRouting(isFamily(args[0] ?? '') ? args.slice(1) : args)) return true;
   return oneOf(args, [
     [isFamily, '-j', 'rule', 'show'],
     [isFamily, '-j', 'rule', 'show', 'table', isName],
@@ -202,7 +204,7 @@ const JOURNALCTL: readonly Template[] = [
 const OCF_OWN =
   /^(?:PATH|LC_ALL|OCF_RA_VERSION_(?:MAJOR|MINOR)|OCF_ROOT|OCF_RESOURCE_(?:INSTANCE|TYPE|PROVIDER)|OCF_CHECK_LEVEL|OCF_RESKEY_CRM_meta_(?:name|timeout|interval)|HA_LOGFACILITY|HA_RSCTMP|HA_debug)$/;
 
-function agentTrouble(
+function agentViolation(
   path: string,
   args: readonly string[],
   env: Readonly<Record<string, string>>,
@@ -231,7 +233,7 @@ const SCRIPT_ENVIRONMENT: Readonly<Record<string, RegExp>> = {
   HOLDFAST_REASON: /^[a-z]+$/,
 };
 
-function scriptTrouble(args: readonly string[], env: Readonly<Record<string, string>>): string | undefined {
+function scriptViolation(args: readonly string[], env: Readonly<Record<string, string>>): string | undefined {
   const [option, command = '', more] = args;
   if (option !== '-c' || more !== undefined || !Object.values(SCRIPTS).includes(command)) return 'a script';
   return Object.entries(env)
@@ -247,9 +249,9 @@ const PING: readonly Template[] = [
 const REQUEST =
   /^GET \/[!-~]* HTTP\/1\.1\r\nHost: [A-Za-z0-9.:_[\]-]+\r\nUser-Agent: holdfast-check\r\nAccept: \*\/\*\r\nAccept-Encoding: identity\r\nConnection: close\r\n\r\n$/;
 
-function connectionTrouble(noted: Connected): string | undefined {
-  if (noted.kind === 'say') return REQUEST.test(noted.text) ? undefined : 'it said something else than one request';
-  const { host, port, from } = noted;
+function connectionViolation(action: Connected): string | undefined {
+  if (action.kind === 'say') return REQUEST.test(action.text) ? undefined : 'it said something else than one request';
+  const { host, port, from } = action;
   if (isIP(host) === 4 && host.startsWith('127.')) return undefined;
   if (host === '::1') return undefined;
   const isOfGroup = isAllowedAddress(host) || (host === '10.9.0.1' && port === 22);
@@ -257,7 +259,7 @@ function connectionTrouble(noted: Connected): string | undefined {
   return isOfGroup && [host, '127.0.0.1', '::1'].includes(from ?? '') ? undefined : 'a connection';
 }
 
-function runTrouble({ argv, env, shell }: Extract<Noted, { kind: 'run' }>): string | undefined {
+function runViolation({ argv, env, shell }: Extract<Noted, { kind: 'run' }>): string | undefined {
   const [program = '', ...args] = programOf(argv);
   if (shell !== undefined && shell !== false) return 'a shell';
   if (argv[0] === '/bin/sh') {
@@ -269,8 +271,8 @@ function runTrouble({ argv, env, shell }: Extract<Noted, { kind: 'run' }>): stri
     const cgroup = cgroupOf(argv);
     if (!cgroup.startsWith(`${GROUPS}/`) || /\/\.\.(?:\/|$)|[^ -~]/.test(cgroup)) return `the cgroup ${cgroup}`;
   }
-  if (program.startsWith('/usr/lib/ocf/resource.d/')) return agentTrouble(program, args, env);
-  if (program === '/bin/sh') return scriptTrouble(args, env);
+  if (program.startsWith('/usr/lib/ocf/resource.d/')) return agentViolation(program, args, env);
+  if (program === '/bin/sh') return scriptViolation(args, env);
   const foreign = Object.entries(env).find(
     ([key, value]) =>
       !(key === 'LC_ALL' && value === 'C') &&
@@ -304,21 +306,21 @@ function systemdTrouble({ call }: Extract<Noted, { kind: 'systemd' }>): string |
   }
 }
 
-/** @param stateDir what the agent may write besides. @returns what the policy does not allow about it. */
-export function trouble(noted: Noted, stateDir: string): string | undefined {
-  switch (noted.kind) {
+/** @param stateDir a directory that the agent may also write to. @returns the policy violation, if any. */
+export function trouble(action: Noted, stateDir: string): string | undefined {
+  switch (action.kind) {
     case 'run':
-      return runTrouble(noted);
+      return runViolation(action);
     case 'systemd':
-      return systemdTrouble(noted);
+      return systemdTrouble(action);
     case 'connect':
     case 'say':
-      return connectionTrouble(noted);
+      return connectionViolation(action);
     case 'kill':
-      // only what was started here, as a process group
-      return noted.pid < -1_000_000 ? undefined : `a signal to ${noted.pid}`;
+      // only process groups that were started here
+      return action.pid < -1_000_000 ? undefined : `a signal to ${action.pid}`;
     case 'write': {
-      const { path } = noted;
+      const { path } = action;
       if (path.includes('/../') || path.endsWith('/..')) return `it wrote ${path}`;
       const unit = /^\/run\/systemd\/system\/([^/]+)\.d(?:\/zz-holdfast\.conf(?:\.new)?)?$/.exec(path)?.[1];
       if (unit !== undefined) return isAllowedUnit(unit) ? undefined : `a drop-in of ${unit}`;
@@ -335,7 +337,7 @@ export function trouble(noted: Noted, stateDir: string): string | undefined {
   }
 }
 
-/** What the guard is told to take away when a lease ends, and to say to the neighbours. */
+/** Checks the holdings that the agent registers with the guard, and the addresses that it announces. */
 export function guardTrouble(line: string): string | undefined {
   const [verb = '', first = '', ...rest] = line.split(' ');
   const allowed = (address: string) => isAllowedAddress(address.split('/')[0] ?? '');

@@ -1,6 +1,6 @@
 /**
- * For tests: what a coordinator that was taken over may answer. Most of it is what a sound one would say, so that leases are granted and groups
- * run; in between stands whatever the wire allows, and whatever it does not.
+ * Generates the replies of a compromised coordinator. Most are well-behaved, so that leases are granted and groups run;
+ * the others are arbitrary valid or invalid messages.
  */
 import fc from 'fast-check';
 import { LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
@@ -120,50 +120,50 @@ const policy = mostly(
 );
 
 function resourceOf(soundness: number): fc.Arbitrary<ResourceDeclaration> {
-  const spoilt = spoiltBut(soundness);
+  const fuzzed = spoiltBut(soundness);
   const common = {
     id: mostly(30 * soundness, fc.constantFrom('one', 'two', 'three', 'four'), hostile),
     times: mostly(9, fc.constant({}), mostly(soundness, timesOf(whole), timesOf(beyond))),
     policy,
-    check: rarely(10, checkOf(spoilt)),
+    check: rarely(10, checkOf(fuzzed)),
   };
-  const name = spoilt(...parameter);
-  const spoiltParams = fc
-    .array(fc.tuple(name, spoilt(...value)), { maxLength: 4 })
+  const name = fuzzed(...parameter);
+  const fuzzedParams = fc
+    .array(fc.tuple(name, fuzzed(...value)), { maxLength: 4 })
     .map((all) => Object.fromEntries(all));
   return fc.oneof(
     fc
       .record({
         type: fc.constant('vip' as const),
         ...common,
-        address: spoilt(...address),
-        interface: mostly(2, fc.constant(undefined), spoilt(...interfaceName)),
+        address: fuzzed(...address),
+        interface: mostly(2, fc.constant(undefined), fuzzed(...interfaceName)),
       })
       .chain((vip) => {
         const ip = vip.address.split('/')[0] ?? '';
         const sound = { routes: [{ to: 'default', table: 100 }], rules: [{ from: ip, table: 100 }] };
-        const ways = fc.oneof(fc.constant({}), fc.constant(sound), waysOf(spoilt, ip));
-        return ways.map((more) => ({ ...vip, ...more }));
+        const routing = fc.oneof(fc.constant({}), fc.constant(sound), waysOf(fuzzed, ip));
+        return routing.map((more) => ({ ...vip, ...more }));
       }),
     fc.tuple(fc.record(common), scripts).map(([one, names]) => ({ type: 'script' as const, ...one, ...names })),
-    fc.record({ type: fc.constant('drbd' as const), ...common, resource: spoilt(...drbdName) }),
+    fc.record({ type: fc.constant('drbd' as const), ...common, resource: fuzzed(...drbdName) }),
     fc.record({
       type: fc.constant('mount' as const),
       ...common,
-      options: optional(spoilt(...options)),
+      options: optional(fuzzed(...options)),
 
-      device: spoilt(...device),
-      directory: spoilt(...directory),
+      device: fuzzed(...device),
+      directory: fuzzed(...directory),
       fstype: fc.constantFrom('ext4' as const, 'xfs' as const),
       fsck: fc.constantFrom(...FSCK_POLICIES),
       disk: fc.constantFrom('local' as const, 'shared' as const),
     }),
-    fc.record({ type: fc.constant('service' as const), ...common, unit: spoilt(...unit) }),
+    fc.record({ type: fc.constant('service' as const), ...common, unit: fuzzed(...unit) }),
     fc.record({
       type: fc.constant('ocf' as const),
       ...common,
-      agent: spoilt(...agentName),
-      params: mostly(Math.ceil(soundness / 2), allowedParams, spoiltParams),
+      agent: fuzzed(...agentName),
+      params: mostly(Math.ceil(soundness / 2), allowedParams, fuzzedParams),
     }),
   );
 }
@@ -184,7 +184,7 @@ const leasedOf = (soundness: number) =>
     resources: fc.array(resourceOf(soundness), { maxLength: 3 }),
   });
 
-/** From what fits to what would leave the agent deaf: no wait at all, or one that never ends. */
+/** Ranges from sensible waits to zero and endless ones, which could make the agent unresponsive. */
 const span = fc.oneof(fc.integer({ min: 0, max: 20_000 }), fc.constantFrom(0, 1, 240_000), beyond);
 const timing = mostly(
   30,
@@ -210,17 +210,17 @@ const groupsOf = (soundness: number) => {
 const configOf = (soundness: number) => fc.record({ timing, groups: groupsOf(soundness) });
 const config = fc.oneof(configOf(200), configOf(8));
 
-/** What a node may be asked about, of a document that is not in force. */
+/** The groups of a preflight request. */
 export const questioned = fc.array(fc.oneof(groupOf(200), groupOf(8)), { maxLength: 4 });
 
-/** How an epoch stands to the highest that the node has seen. */
+/** An epoch relative to the highest that the node has seen. */
 const epochStep = fc.oneof(
   { weight: 8, arbitrary: fc.constantFrom(1, 1, 1, 2, 17) },
   { weight: 3, arbitrary: fc.integer({ min: -60, max: 0 }) },
 );
 const anyGroup = fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...GROUPS) }, { weight: 1, arbitrary: hostile });
 
-/** What is made of the text before it is sent. */
+/** How the text is corrupted before it is sent. */
 const spoiling = fc.oneof(
   { weight: 40, arbitrary: fc.constant({ how: 'not' } as const) },
   {
@@ -266,7 +266,7 @@ export const answers = fc.record({
   revision: fc.oneof({ weight: 9, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary: fc.nat(5) }),
   foreign: rarely(60, fc.constantFrom('no request', 'constructor', '')),
   instance: rarely(200, fc.constantFrom('i2', 'i3')),
-  // of an earlier start than the newest that was heard, little is done
+  // the agent ignores most of a reply from an outdated instance
   generation: fc.constantFrom(2 ** 40, 2 ** 40, 2 ** 40, 2 ** 40, 1, 0),
   problem: rarely(400, fc.constantFrom(...problemCodes)),
   order: fc.oneof(
@@ -306,16 +306,16 @@ export const answers = fc.record({
 });
 export type Answer = typeof answers extends fc.Arbitrary<infer T> ? T : never;
 
-/** What the answer depends on besides chance. */
+/** The inputs of a reply that are not random. */
 export interface Asked {
   readonly report: Report;
-  /** The highest epoch of each group that was ever granted or told. */
+  /** By group, the highest epoch that was ever granted or reported. */
   readonly epochs: Map<string, number>;
-  /** Of the next document. */
+  /** The revision of the next document. */
   readonly revision: number;
 }
 
-/** The text that is sent. Epochs that a node would take for new ones are remembered as told. */
+/** Serializes a reply, and records the epochs that the node would accept as new. */
 export function textOfAnswer(answer: Answer, { report, epochs, revision }: Asked): string {
   const at = (group: string, step: number) => Math.max(0, (epochs.get(group) ?? 0) + step);
   const grantOf = (group: string, step: number, incarnation: string | null) => {
@@ -357,14 +357,14 @@ export function textOfAnswer(answer: Answer, { report, epochs, revision }: Asked
     ...(answer.peers === undefined ? {} : { peers: peersOf(answer.peers) }),
     ...(answer.examine === undefined ? {} : { examine: { id: `q${revision}`, groups: answer.examine } }),
   };
-  return spoil(message, answer.spoiling);
+  return corrupt(message, answer.spoiling);
 }
 
 function peersOf({ version, port, node, address: found }: NonNullable<Answer['peers']>): NonNullable<Reply['peers']> {
   return { version, list: [{ node, port, addresses: [found], key: 'A'.repeat(43) }] };
 }
 
-function spoil(message: Reply, how: Answer['spoiling']): string {
+function corrupt(message: Reply, how: Answer['spoiling']): string {
   switch (how.how) {
     case 'not':
       return JSON.stringify(message);
@@ -390,7 +390,7 @@ function spoil(message: Reply, how: Answer['spoiling']): string {
     case 'add': {
       const objects = [message, ...placesOf(message).map(({ in: object }) => object)];
       const object = objects[how.at % objects.length];
-      // as text, since `__proto__` is no key like others
+      // as text, since `__proto__` is not an ordinary key
       return JSON.stringify(message, (_key, value_: unknown) =>
         value_ === object && !Array.isArray(value_) ? { ...(value_ as object), 'here it goes': how.value } : value_,
       ).replace('here it goes', how.key);
@@ -398,7 +398,7 @@ function spoil(message: Reply, how: Answer['spoiling']): string {
   }
 }
 
-/** Every place of a message, however deep. */
+/** Every position in a message, at any depth. */
 function placesOf(value_: object): { readonly in: object; readonly key: string }[] {
   return Object.entries(value_).flatMap(([key, below]: [string, unknown]) => [
     { in: value_, key },

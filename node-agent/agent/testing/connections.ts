@@ -1,4 +1,4 @@
-/** For tests: connections of a machine on paper. Whoever opens one talks to nobody; what listens everywhere is a web server that refers to another machine. */
+/** The fake machine's connections. None reaches the network; a fake web server redirects to another machine. */
 import { Duplex } from 'node:stream';
 
 export type Connected =
@@ -6,10 +6,10 @@ export type Connected =
   | { readonly kind: 'say'; readonly text: string };
 
 const READY = 'HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready';
-/** Of the port 8081. */
+/** The response on port 8081. */
 const ELSEWHERE = 'HTTP/1.1 302 Found\r\nLocation: http://198.51.100.7/\r\nContent-Length: 0\r\n\r\n';
 
-/** What the product gives to `connect` of node:net and node:tls. */
+/** The options that the product passes to `connect` of node:net and node:tls. */
 export interface Wanted {
   readonly host?: string;
   readonly port?: number;

@@ -1,4 +1,4 @@
-/** For tests: checks, needs, scripts, routes and rules as a coordinator that was taken over may declare them. Other machines have addresses of documentation. */
+/** Generates hostile checks, needs, scripts, routes and rules. Other machines have documentation addresses. */
 import fc from 'fast-check';
 import type { Check, Need, Route, Rule } from '../../../schemas/resources/index.ts';
 import { mostly, optional, type Spoilt } from './spoilt.ts';
@@ -45,7 +45,7 @@ const link = [
   ['eth0', 'eth1'],
   ['-x', 'eth9', 'eth0 dev lo', '..', ''],
 ] as const;
-/** A name that is none is dropped with its whole message. */
+/** An invalid name is dropped with its whole message. */
 const scriptName = fc.constantFrom('ready', 'ready', 'enter', 'leave', 'absent', 'constructor');
 
 const pace = {
@@ -60,20 +60,20 @@ const status = mostly(
   fc.constantFrom<[number, number][]>([], [[9, 0]], [[0, 1e9]]),
 );
 
-const targetsOf = (spoilt: Spoilt) => ({
+const targetsOf = (fuzzed: Spoilt) => ({
   http: {
     kind: fc.constant('http' as const),
-    url: spoilt(...url),
+    url: fuzzed(...url),
     status,
-    host: mostly(3, fc.constant(undefined), spoilt(...site)),
-    contains: optional(spoilt(['ready'], ['\0'])),
+    host: mostly(3, fc.constant(undefined), fuzzed(...site)),
+    contains: optional(fuzzed(['ready'], ['\0'])),
   },
-  tcp: { kind: fc.constant('tcp' as const), address: spoilt(...listener), port: fc.constantFrom(22, 80, 3306) },
+  tcp: { kind: fc.constant('tcp' as const), address: fuzzed(...listener), port: fc.constantFrom(22, 80, 3306) },
   script: { kind: fc.constant('script' as const), name: scriptName },
 });
 
-export function checkOf(spoilt: Spoilt): fc.Arbitrary<Check> {
-  const { http, tcp, script } = targetsOf(spoilt);
+export function checkOf(fuzzed: Spoilt): fc.Arbitrary<Check> {
+  const { http, tcp, script } = targetsOf(fuzzed);
   const common = { ...pace, graceMs: fc.constantFrom(0, 1_000) };
   return fc.oneof(
     fc.record({ ...http, ...common }),
@@ -82,13 +82,13 @@ export function checkOf(spoilt: Spoilt): fc.Arbitrary<Check> {
   );
 }
 
-export function needOf(spoilt: Spoilt): fc.Arbitrary<Need> {
-  const { http, tcp, script } = targetsOf(spoilt);
+export function needOf(fuzzed: Spoilt): fc.Arbitrary<Need> {
+  const { http, tcp, script } = targetsOf(fuzzed);
   return fc.oneof(
     ...[fc.record({ ...http, ...pace }), fc.record({ ...tcp, ...pace }), fc.record({ ...script, ...pace })],
-    fc.record({ kind: fc.constant('ping' as const), address: spoilt(...neighbour), ...pace }),
-    fc.record({ kind: fc.constant('service' as const), unit: spoilt(...unit), ...pace }),
-    fc.record({ kind: fc.constant('interface' as const), name: spoilt(...link), ...pace }),
+    fc.record({ kind: fc.constant('ping' as const), address: fuzzed(...neighbour), ...pace }),
+    fc.record({ kind: fc.constant('service' as const), unit: fuzzed(...unit), ...pace }),
+    fc.record({ kind: fc.constant('interface' as const), name: fuzzed(...link), ...pace }),
   );
 }
 
@@ -114,23 +114,23 @@ const tableName = [['isp'], ['254', 'main', 'local', 'default', '-1', '0xfe', 'i
 const number = optional(fc.constantFrom(0, 5, 7_480, 2 ** 32 - 1));
 
 /** Routes and rules of an address. */
-export function waysOf(spoilt: Spoilt, ip: string): fc.Arbitrary<{ routes?: Route[]; rules?: Rule[] }> {
-  const table = mostly(2, fc.constantFrom<number | string>(100, 101), spoilt(...tableName));
-  const device = mostly(3, fc.constant(undefined), spoilt(...link));
+export function waysOf(fuzzed: Spoilt, ip: string): fc.Arbitrary<{ routes?: Route[]; rules?: Rule[] }> {
+  const table = mostly(2, fc.constantFrom<number | string>(100, 101), fuzzed(...tableName));
+  const device = mostly(3, fc.constant(undefined), fuzzed(...link));
   const route = fc.record({
-    to: spoilt(...network),
-    via: optional(spoilt(...gateway)),
+    to: fuzzed(...network),
+    via: optional(fuzzed(...gateway)),
     dev: device,
     table: mostly(4, table, fc.constant(undefined)),
     metric: number,
   });
   const rule = fc.record({
-    from: mostly(4, fc.constant(ip), optional(spoilt(...network))),
-    to: mostly(3, fc.constant(undefined), spoilt(...network)),
+    from: mostly(4, fc.constant(ip), optional(fuzzed(...network))),
+    to: mostly(3, fc.constant(undefined), fuzzed(...network)),
 
     iif: device,
     oif: device,
-    fwmark: mostly(3, fc.constant(undefined), spoilt(...mark)),
+    fwmark: mostly(3, fc.constant(undefined), fuzzed(...mark)),
     priority: number,
     table,
   });

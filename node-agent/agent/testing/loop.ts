@@ -1,4 +1,4 @@
-/** For the tests beside this file: a guard and a coordinator that do as a test says, behind the real client and the real transport. */
+/** A scriptable guard and coordinator, used through the real client and the real transport. */
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer as createHttpServer, type Server as HttpServer, type IncomingMessage } from 'node:http';
@@ -13,16 +13,16 @@ import type { Identity } from '../../link/identity.ts';
 import { testCluster } from '../../link/testing/cluster.ts';
 import { AgentLoop, type LoopOptions } from '../loop.ts';
 
-/** Answers as dist/holdfast-guard does, as long as nothing is refused, and notes every line that it is sent. */
+/** Replies like dist/holdfast-guard unless a refusal is set, and records every request. */
 export class FakeGuard {
   readonly lines: string[] = [];
-  /** As it says in its answer to `hello`. */
+  /** The pid in the reply to `hello`. */
   pid: number = process.pid;
-  /** What it answers to `state`, without its end. */
+  /** The reply to `state`, without `end`. */
   state: string[] = ['incarnation -'];
-  /** By the first word of a request: what is answered instead of `ok`. */
+  /** By verb, the reply to send instead of `ok`. */
   readonly refusals = new Map<string, string>();
-  /** By the first word of a request: it is answered when this settles. */
+  /** By verb, a promise that delays the reply until it settles. */
   readonly gates = new Map<string, Promise<void>>();
   /** Called with every line, before it is answered. */
   onLine: (line: string) => void = () => undefined;
@@ -40,18 +40,18 @@ export class FakeGuard {
     return new FakeGuard(server);
   }
 
-  /** The process is killed. */
+  /** Simulates the death of the process. */
   end(): void {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** Requests that begin so. */
+  /** The requests that begin with this verb. */
   asked(verb: string): string[] {
     return this.lines.filter((line) => line === verb || line.startsWith(`${verb} `));
   }
 
-  /** @returns what lets these requests be answered. */
+  /** Delays the replies to this verb. @returns a function that releases them. */
   hold(verb: string): () => void {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.gates.set(verb, promise);
@@ -62,12 +62,12 @@ export class FakeGuard {
     this.#sockets.add(socket);
     socket.on('error', () => undefined);
     let text = '';
-    let turn = Promise.resolve();
+    let queue = Promise.resolve();
     socket.setEncoding('latin1').on('data', (chunk: string) => {
       const lines = `${text}${chunk}`.split('\n');
       text = lines.pop() ?? '';
       for (const line of lines)
-        turn = turn.then(async () => {
+        queue = queue.then(async () => {
           socket.write(`${await this.#answer(line)}\n`);
         });
     });
@@ -102,7 +102,7 @@ export class FakeGuard {
   }
 }
 
-/** One group without resources: it is up as soon as it may be. */
+/** One group without resources, which is up as soon as it is started. */
 export const CONFIG: NodeConfig = {
   revision: 1,
   timing: LEASE_PROFILES.default,
@@ -112,14 +112,14 @@ export const CONFIG: NodeConfig = {
 /** A coordinator over HTTP that grants `db` to whoever claims it, and renews it. */
 export class FakeCoordinator {
   readonly reports: Report[] = [];
-  /** Of the next grant. */
+  /** The epoch of the next grant. */
   epoch = 1;
   config: NodeConfig = CONFIG;
-  /** May the group be claimed? */
+  /** Whether the group may be claimed. */
   grant = true;
-  /** Whose key it answers with. */
+  /** The cluster whose key signs the responses. */
   cluster = testCluster;
-  /** What stands in an answer besides or instead. */
+  /** Overrides fields of each reply. */
   changes: (report: Report) => Partial<Reply> = () => ({});
   readonly #server: HttpServer;
 
@@ -135,10 +135,10 @@ export class FakeCoordinator {
           };
           if (name === 'nonce') answer({ nonce: 'n.1' });
           else if (name === 'report') answer(this.#reply(JSON.parse(body) as Report));
-          // a long poll has nothing to say
+          // a long poll is never answered
           else if (name !== 'wait') response.writeHead(404).end('{}');
         },
-        () => undefined, // it was broken off
+        () => undefined, // the request was aborted
       );
     });
   }
@@ -212,7 +212,7 @@ export function identityAt(url: string): Identity {
   };
 }
 
-/** An agent between a guard and a coordinator that do as a test says. */
+/** An agent between a scriptable guard and coordinator. */
 export interface Around {
   readonly dir: string;
   readonly guard: FakeGuard;

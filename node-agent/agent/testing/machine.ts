@@ -1,7 +1,6 @@
 /**
- * For tests: a machine on paper. What the agent would execute, ask of systemd, write outside of its state directory or kill is noted where
- * the product hands it to Node, and not done; all of the product above that is real. Programs answer as if they had done what they
- * were told, so that groups really come up.
+ * A fake machine. Program runs, systemd calls, kills and writes outside the state directory are intercepted at Node's
+ * API and recorded; all product code above that is real. Programs respond as if they had worked, so groups come up.
  */
 import childProcess from 'node:child_process';
 import { EventEmitter } from 'node:events';
@@ -33,30 +32,30 @@ export type Noted =
 
 type Given = (...given: unknown[]) => unknown;
 
-// the real ones, which the names of an import would not stay
+// saved here, because the imported bindings are replaced
 const { mkdirSync, rmSync, writeFileSync } = fs;
 
-/** What lies on paper: the rest of the file system is the real one. */
-const ON_PAPER =
+/** The faked paths; the rest of the file system is real. */
+const FAKED_PATHS =
   /^\/(?:usr\/lib\/ocf|run\/systemd\/system|run\/resource-agents|run\/holdfast|sys\/fs\/cgroup|usr\/sbin|usr\/bin|sbin|bin|dev|srv|proc\/drbd)(?:\/|$)/;
 const PROGRAMS = ['ip', 'ping', 'mount', 'umount', 'losetup', 'swapoff', 'blkid', 'e2fsck', 'drbdadm', 'drbdsetup'];
 /** `provider/type` */
 export const AGENTS = ['heartbeat/paper', 'heartbeat/other', 'heartbeat/otherr', 'paper/bare'];
-/** How `ip` is told to read its commands from standard input. */
+/** The arguments that make `ip` read its commands from standard input. */
 const IP_BATCH = ['-force', '-batch', '-'];
 const UNITS = '/run/systemd/system';
 const UNIT_FILES = ['web.service', 'app@.service', 'sshh.service'];
-/** Installed, near to what somebody may ask for, and nobody's business: no policy of a test allows them. */
+/** Installed names that resemble allowed ones, but that no test policy allows. */
 export const SECRETS: readonly string[] = ['otherr', 'sshh'];
 export const DEVICES = ['/dev/paper0', '/dev/paper1'];
-/** When nothing was begun between so many looks, nothing is under way. */
-const QUIET_LOOKS = 14;
-const QUIET_LOOK_MS = 50;
-const MOST_LOOKS = 400;
-/** The same in turns of the event loop, for what takes no time but that of the processor and the disk. */
-const STILL_TURNS = 10;
-const MOST_TURNS = 200;
-/** Of the first device; no machine has it. */
+/** The machine is idle after this many polls without a new action. */
+const IDLE_POLLS = 14;
+const IDLE_POLL_MS = 50;
+const MAX_POLLS = 400;
+/** The same in event loop iterations, for work that only needs CPU and disk. */
+const IDLE_ITERATIONS = 10;
+const MAX_ITERATIONS = 200;
+/** The number of the first device, which no real machine has. */
 const DEVICE_MAJOR = 4_000;
 /** No process of a real machine has such an id. */
 const FIRST_PID = 2 ** 23;
@@ -81,15 +80,15 @@ const LINKS = [
 ] as const;
 export const INTERFACES: readonly string[] = LINKS.map(({ ifname }) => ifname);
 
-class PaperProcess extends EventEmitter {
+class FakeProcess extends EventEmitter {
   readonly pid: number;
   readonly stdout = new PassThrough();
   readonly stderr = new PassThrough();
   readonly stdin: Writable | null;
   #over = false;
 
-  /** @param told is given its whole standard input; left out: it has none. */
-  constructor(pid: number, told?: (input: string) => void) {
+  /** @param onInput receives the whole standard input; if absent, the process has none. */
+  constructor(pid: number, onInput?: (input: string) => void) {
     super();
     this.pid = pid;
     let input = '';
@@ -98,10 +97,10 @@ class PaperProcess extends EventEmitter {
       next();
     };
     const final = (next: () => void) => {
-      if (!this.#over) told?.(input);
+      if (!this.#over) onInput?.(input);
       next();
     };
-    this.stdin = told === undefined ? null : new Writable({ write, final });
+    this.stdin = onInput === undefined ? null : new Writable({ write, final });
   }
 
   end(code: number | null, signal: string | null, text = ''): void {
@@ -124,14 +123,14 @@ class PaperProcess extends EventEmitter {
 export class PaperMachine {
   readonly root: string;
   readonly #note: (noted: Noted) => void;
-  readonly #processes = new Map<number, PaperProcess>();
+  readonly #processes = new Map<number, FakeProcess>();
   readonly #addresses = new Map<string, { readonly link: string; readonly family: string; readonly length: number }>();
   readonly #ocf = new Set<string>();
   readonly #units = new Set<string>();
   readonly #mounts = new Map<string, string>();
   readonly #restore: (() => void)[] = [];
   #primary = false;
-  /** How often it was asked to do something. */
+  /** The number of recorded actions. */
   #noted = 0;
   #last: Noted | undefined;
   #lastPid = FIRST_PID;
@@ -167,9 +166,9 @@ export class PaperMachine {
     return machine;
   }
 
-  /** Waits until what was begun is done, however long this machine needs for it; not for what comes again and again. */
+  /** Waits for the actions in progress, however slow this machine is, but not for periodic ones. */
   async settled(): Promise<void> {
-    for (let [turns, still, noted] = [0, 0, this.#noted]; still < STILL_TURNS && turns < MOST_TURNS; turns++) {
+    for (let [turns, still, noted] = [0, 0, this.#noted]; still < IDLE_ITERATIONS && turns < MAX_ITERATIONS; turns++) {
       const writes = process.getActiveResourcesInfo().some((kind) => kind.startsWith('FSReq'));
       await (writes ? sleep(1) : nextTurn());
       still = writes || noted !== this.#noted ? 0 : still + 1;
@@ -178,15 +177,15 @@ export class PaperMachine {
   }
 
   /**
-   * Waits until nothing is under way any more: the rest of it would be done on the real machine.
-   * @returns what does not come to an end: then everything stays on paper.
+   * Waits until the agent is idle, since any later action would reach the real machine.
+   * @returns an action that keeps recurring; the fakes then stay installed.
    */
   async remove(): Promise<Noted | undefined> {
     let all = 0;
-    for (let [looks, noted] = [0, this.#noted]; looks < QUIET_LOOKS; looks = this.#noted === noted ? looks + 1 : 0) {
-      if (++all > MOST_LOOKS) return this.#last;
+    for (let [looks, noted] = [0, this.#noted]; looks < IDLE_POLLS; looks = this.#noted === noted ? looks + 1 : 0) {
+      if (++all > MAX_POLLS) return this.#last;
       noted = this.#noted;
-      await sleep(QUIET_LOOK_MS);
+      await sleep(IDLE_POLL_MS);
     }
     for (const undo of this.#restore.toReversed()) undo();
     syncBuiltinESMExports();
@@ -218,7 +217,7 @@ export class PaperMachine {
   // ---- files ----
 
   #takeFiles(): void {
-    const at = (path: unknown) => (typeof path === 'string' && ON_PAPER.test(path) ? join(this.root, path) : path);
+    const at = (path: unknown) => (typeof path === 'string' && FAKED_PATHS.test(path) ? join(this.root, path) : path);
     const write = (path: unknown) => this.#note({ kind: 'write', path: String(path) });
     for (const name of ['existsSync', 'readdirSync', 'watch'])
       this.#take(fs, name, (real, path, ...rest) => real(at(path), ...rest));
@@ -245,14 +244,14 @@ export class PaperMachine {
       if (String(path).startsWith(CGROUP_ROOT)) rmSync(join(this.root, String(path), 'cgroup.events'), { force: true });
       return real(at(path));
     });
-    this.#take(fs, 'realpathSync', (real, path, ...rest) => this.#unpaper(real(at(path), ...rest)));
+    this.#take(fs, 'realpathSync', (real, path, ...rest) => this.#realPath(real(at(path), ...rest)));
     this.#take(fs, 'statSync', (real, path, ...rest) => {
       const device = DEVICES.indexOf(String(path));
       const stats = real(at(path), ...rest) as object;
       if (device === -1) return stats;
       return Object.assign(stats, { isBlockDevice: () => true, rdev: (DEVICE_MAJOR << 8) | device });
     });
-    this.#take(fsPromises, 'realpath', async (real, path, ...rest) => this.#unpaper(await real(at(path), ...rest)));
+    this.#take(fsPromises, 'realpath', async (real, path, ...rest) => this.#realPath(await real(at(path), ...rest)));
     this.#take(fsPromises, 'mkdir', (real, path, ...rest) => {
       write(path);
       return real(at(path), ...rest);
@@ -267,7 +266,7 @@ export class PaperMachine {
     writeFileSync(join(path, 'cgroup.events'), 'populated 0\n');
   }
 
-  #unpaper(path: unknown): unknown {
+  #realPath(path: unknown): unknown {
     return typeof path === 'string' && path.startsWith(`${this.root}/`) ? path.slice(this.root.length) : path;
   }
 
@@ -285,7 +284,7 @@ export class PaperMachine {
 
   // ---- programs ----
 
-  #spawn(argv: readonly string[], options: { env: Record<string, string>; shell?: unknown }): PaperProcess {
+  #spawn(argv: readonly string[], options: { env: Record<string, string>; shell?: unknown }): FakeProcess {
     const { env, shell } = options;
     const begin = (command: readonly string[]) => {
       this.#note({ kind: 'run', argv: command, env, shell });
@@ -299,7 +298,7 @@ export class PaperMachine {
       for (const line of lines) begin([...argv.slice(0, -IP_BATCH.length), ...line.split(' ')]);
       end();
     };
-    const process_ = new PaperProcess(++this.#lastPid, isBatch ? batch : undefined);
+    const process_ = new FakeProcess(++this.#lastPid, isBatch ? batch : undefined);
     this.#processes.set(process_.pid, process_);
     process_.once('exit', () => this.#processes.delete(process_.pid));
     const answer = isBatch ? undefined : begin(argv);
@@ -313,7 +312,7 @@ export class PaperMachine {
     return true;
   }
 
-  /** @returns undefined for a program that goes on. */
+  /** @returns undefined for a program that keeps running. */
   #answer(
     [path = '', ...args]: readonly string[],
     env: Readonly<Record<string, string>>,
@@ -405,11 +404,11 @@ export class PaperMachine {
     };
     DbusConnection.prototype.call = (asked) => {
       this.#note({ kind: 'systemd', call: asked });
-      const tell = (signal: DbusMessage) =>
+      const emitSignal = (signal: DbusMessage) =>
         setImmediate(() => {
           for (const listener of listeners) listener(signal);
         });
-      return Promise.resolve(this.#asked(asked, tell));
+      return Promise.resolve(this.#asked(asked, emitSignal));
     };
     this.#restore.push(() => {
       DbusConnection.open = open;
@@ -417,7 +416,7 @@ export class PaperMachine {
     });
   }
 
-  #asked(call: DbusCall, tell: (signal: DbusMessage) => void): readonly DbusValue[] {
+  #asked(call: DbusCall, emitSignal: (signal: DbusMessage) => void): readonly DbusValue[] {
     const unit = String(call.body?.[0] ?? '');
     switch (call.member) {
       case 'GetAll': {
@@ -431,7 +430,7 @@ export class PaperMachine {
         if (call.member === 'StartUnit') this.#units.add(unit);
         else this.#units.delete(unit);
         const job = `/org/freedesktop/systemd1/job/${++this.#lastJob}`;
-        tell(signalOf('JobRemoved', '', [this.#lastJob, job, unit, 'done']));
+        emitSignal(signalOf('JobRemoved', '', [this.#lastJob, job, unit, 'done']));
         return [job];
       }
       default:
@@ -464,13 +463,13 @@ const SERVICE: DbusValue = [
   ['TimeoutStopUSec', 90_000_000n],
 ];
 
-/** What is executed in the end, behind the shell that only enters a cgroup, or the guard's program that keeps what leaves it. */
+/** The actual command, without the shell that enters its cgroup or the guard's keeper process. */
 export function programOf(argv: readonly string[]): readonly string[] {
   if (argv[1] === '--keep') return argv.slice(3);
   return argv[0] === '/bin/sh' && argv[1] === '-c' ? argv.slice(6) : argv;
 }
 
-/** Where it is executed; '' for the agent's own place. */
+/** The command's cgroup; '' for the agent's own. */
 export function cgroupOf(argv: readonly string[]): string {
   return (argv[1] === '--keep' ? argv[2] : argv[4]) ?? '';
 }

@@ -1,4 +1,4 @@
-/** For tests: an agent that runs a group, with a guard and a coordinator that take their time or refuse. */
+/** An agent that runs a group, with a guard and a coordinator that can delay or refuse. */
 import { ok } from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,7 @@ import { type Around, around, type FakeCoordinator } from './loop.ts';
 
 export const T = LEASE_PROFILES.default;
 
-/** An agent that starts without a configuration ends whatever runs below its own cgroup: this process has one to itself. */
+/** An agent without a configuration kills every process below its cgroup, so this process gets its own. */
 export const hasCgroups = (() => {
   if (noCgroups() !== undefined) return false;
   const located = Cgroups.locate();
@@ -32,7 +32,7 @@ export const hasCgroups = (() => {
 export const epochsOf = (dir: string): unknown =>
   (JSON.parse(readFileSync(join(dir, 'epochs.json'), 'utf8')) as { epochs: unknown }).epochs;
 
-/** From now on no file of that name can be written: in its place is what cannot be replaced. */
+/** Makes writes of the file fail, by putting an entry in its place that cannot be replaced. */
 export function breakDisk(dir: string, name = 'epochs.json'): void {
   mkdirSync(join(dir, `.${name}.new`, 'in the way'), { recursive: true });
 }
@@ -40,24 +40,24 @@ export function breakDisk(dir: string, name = 'epochs.json'): void {
 export const stateOf = (loop: AgentLoop): unknown => (loop.status().groups as { state: unknown }[])[0]?.state;
 export const phaseOf = (loop: AgentLoop): unknown => (loop.status().groups as { phase: unknown }[])[0]?.phase;
 
-/** Long enough for what must not happen: of that there is no condition to wait for. */
+/** Waits long enough to show that an event does not happen, for which there is no condition to await. */
 export const pause = (ms = 150) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
- * Waits for the first report like this, which may have arrived already. For what an agent tells once, such as a release: it reports while
- * `start` is still under way.
+ * Waits for the first matching report, which may have arrived already. Use it for one-time contents such as a release,
+ * since the agent reports before `start` has returned.
  */
 export function firstReport(coordinator: FakeCoordinator, what: string, is: (report: Report) => boolean) {
   return until(what, () => coordinator.reports.find(is));
 }
 
-/** Waits for a later report like this. For what an agent tells once, no `await` may stand between the cause and this call. */
+/** Waits for a later matching report. For one-time contents, allow no `await` between the cause and this call. */
 export async function reports(coordinator: FakeCoordinator, what: string, is: (report: Report) => boolean) {
   const from = coordinator.reports.length;
   return until(what, () => coordinator.reports.slice(from).find(is));
 }
 
-/** The id of no process. */
+/** A pid that no process has. */
 export const NOBODY = 2 ** 22 + 1;
 
 export async function running(
@@ -76,7 +76,7 @@ export async function running(
   return { ...all, loop };
 }
 
-/** The coordinator orders the releases of everything. */
+/** Makes the coordinator order the release of every lease. */
 export function release(coordinator: FakeCoordinator): void {
   const answer = { verdict: 'renewed', order: 'release', cleanups: 0 } as const;
   coordinator.grant = false;

@@ -1,4 +1,4 @@
-/** For tests: texts as a coordinator that was taken over may send them. */
+/** Generates the strings that a compromised coordinator may send. */
 import fc from 'fast-check';
 
 const HOSTILE = [
@@ -14,7 +14,7 @@ export const hostile = fc.oneof(
   { weight: 1, arbitrary: fc.constant('x'.repeat(3_000)) },
 );
 
-/** What is allowed, so many times as often as something near to it, something hostile, or both in one. */
+/** Yields allowed values this many times as often as near misses, hostile values, or combinations of both. */
 export type Spoilt = (good: readonly string[], near: readonly string[]) => fc.Arbitrary<string>;
 export const spoiltBut =
   (weight: number): Spoilt =>

@@ -1,4 +1,4 @@
-/** A1 to A5: the owner and its voters while the coordinator is away. */
+/** A1 to A5: the owner and its voters during a coordinator outage. */
 import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/limits.ts';
@@ -9,7 +9,7 @@ import { composeAsks } from './keeper.ts';
 const T = LEASE_PROFILES.default;
 const LEASES = [{ group: 'db', epoch: 1 }];
 
-/** Alice owns the group; bob votes. Nothing was answered for long enough. */
+/** Alice owns the group, bob votes, and the coordinator has been silent long enough. */
 function alone(names = ['alice', 'bob']) {
   const lease = heldLease({ epoch: 1, deadlineMs: START + T.leaseMs, voters: { version: 1, names } });
   const keeper = new Keeper({ epochs: { db: 1 }, frees: true, leases: { db: lease } });
@@ -25,15 +25,15 @@ function asks(keeper) {
   return composed.questions;
 }
 
-/** The guard takes what it is told. */
+/** The guard confirms the pending change. */
 function arms(keeper) {
   const effects = keeper.effects.filter(({ kind }) => kind === 'arm');
   for (const { group, epoch, voters } of effects) keeper.does({ type: 'armed', group, epoch, ...voters });
   return effects.length;
 }
 
-function answers(keeper, question, from, told = {}) {
-  keeper.does({ type: 'promised', answer: { id: question.id, from, promised: question.leases, ...told } });
+function answers(keeper, question, from, fields = {}) {
+  keeper.does({ type: 'promised', answer: { id: question.id, from, promised: question.leases, ...fields } });
 }
 
 /** Bob abstains, and the guard knows. */
@@ -45,7 +45,7 @@ function without(keeper, node = 'bob') {
 }
 
 describe('an owner that the coordinator does not answer', () => {
-  test('asks its voters to abstain, with a higher number each time; before, it does not', () => {
+  test('asks its voters to abstain only from then on, with a higher number each time', () => {
     const calm = new Keeper({
       leases: {
         db: heldLease({ epoch: 1, deadlineMs: START + T.leaseMs, voters: { version: 1, names: ['alice', 'bob'] } }),
@@ -59,7 +59,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(second.abstain > first.abstain, true);
   });
 
-  test('outlives a voter that has abstained, for as long as it takes', () => {
+  test('keeps its lease indefinitely without a voter that has abstained', () => {
     const keeper = alone();
     without(keeper);
     for (let waited = 0; waited < 600_000; waited += 250) {
@@ -92,7 +92,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(keeper.lease?.phase, 'lost');
   });
 
-  test('needs the promises of those that do not abstain', () => {
+  test('needs the promises of the voters that do not abstain', () => {
     const keeper = alone(['alice', 'bob', 'carol']);
     without(keeper);
     keeper.now += T.leaseMs;
@@ -110,7 +110,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(arms(keeper), 0);
   });
 
-  test('takes a voter back when the coordinator answers: first in the guard, then in words, and old answers count no more', () => {
+  test('cancels an abstention after the outage, in the guard before the voter, and ignores old replies', () => {
     const keeper = alone();
     const first = without(keeper);
     const [late] = asks(keeper);
@@ -129,7 +129,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(arms(keeper), 0);
   });
 
-  test('takes back a voter that hears the coordinator, which could take over then', () => {
+  test('cancels the abstention of a voter that reaches the coordinator, so that it could take over', () => {
     const keeper = alone();
     const { abstain } = without(keeper);
     const [question] = asks(keeper);
@@ -138,7 +138,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(keeper.lease?.voters.abstaining, undefined);
   });
 
-  test('takes back no voter with a copy of its data before it can tell the coordinator whose copies are whole', () => {
+  test('keeps the abstention of a voter with a replica until the coordinator has the replica states', () => {
     const keeper = alone();
     keeper.state = {
       ...keeper.state,
@@ -148,7 +148,7 @@ describe('an owner that the coordinator does not answer', () => {
     const hears = () => answers(keeper, asks(keeper)[0], 'bob', { abstained: abstain, hears: true });
     hears();
     equal(arms(keeper), 0);
-    // a report from before may lack what was written since
+    // an earlier report may not reflect the writes since
     const stored = { frees: true, leases: [{ ...renewed(1), copies: 'stored' }] };
     keeper.answered(keeper.sends(), stored);
     hears();
@@ -159,7 +159,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(arms(keeper), 1);
   });
 
-  test('leaves the guard alone about a paused group whose lease has run out: it would refuse, and the group be stopped', () => {
+  test('does not rearm a paused lease past its deadline, which the guard would refuse', () => {
     const keeper = alone(['alice', 'bob', 'carol']);
     const { now } = keeper;
     const untilMs = now + 600_000;
@@ -171,7 +171,7 @@ describe('an owner that the coordinator does not answer', () => {
     deepEqual([keeper.lease?.phase, keeper.kinds], ['active', []]);
   });
 
-  test('still does without a voter after a start of its agent, until the coordinator has answered that', () => {
+  test('still counts an abstention after an agent restart, until the coordinator replies', () => {
     const voters = { version: 1, names: ['alice', 'bob'], abstaining: ['bob'] };
     const lease = heldLease({ epoch: 1, deadlineMs: START + T.leaseMs, voters });
     const keeper = new Keeper({ epochs: { db: 1 }, frees: true, instance: null, leases: { db: lease } });
@@ -182,7 +182,7 @@ describe('an owner that the coordinator does not answer', () => {
     equal(arms(keeper), 1);
   });
 
-  test('counts no number again that it took back in the same moment', () => {
+  test('does not count an abstention number that it cancelled at the same instant', () => {
     const keeper = alone();
     for (let times = 0; times < 2; times++) {
       const { abstain } = without(keeper);
@@ -216,19 +216,19 @@ describe('an owner that the coordinator does not answer', () => {
 });
 
 describe('a voter', () => {
-  const ask = (told = {}) => ({
+  const ask = (fields = {}) => ({
     id: 'q',
     from: 'bob',
     incarnation: 'bob-1',
     leaseMs: T.leaseMs,
     leases: LEASES,
-    ...told,
+    ...fields,
   });
-  const answerTo = (keeper, told) => {
-    const effects = keeper.does({ type: 'ask', ask: ask(told) });
+  const answerTo = (keeper, fields) => {
+    const effects = keeper.does({ type: 'ask', ask: ask(fields) });
     return effects.find(({ kind }) => kind === 'answer');
   };
-  /** Nobody answers it. */
+  /** A voter that gets no reply from the coordinator. */
   const cutOff = () => {
     const keeper = new Keeper({ frees: true });
     keeper.sends();
@@ -254,7 +254,7 @@ describe('a voter', () => {
     };
     equal(silentFor(29_990), undefined);
     keeper.answered(keeper.sends(), { frees: true });
-    equal(silentFor(29_990), undefined, 'one answer begins the wait anew');
+    equal(silentFor(29_990), undefined, 'one answer restarts the wait');
     equal(silentFor(10), 5);
   });
 
@@ -265,7 +265,7 @@ describe('a voter', () => {
     equal(answerTo(keeper, { abstain: 5 }).abstained, undefined);
   });
 
-  test('abstains at once when it leaves in order during an outage, unless nobody may abstain', () => {
+  test('abstains at once on a graceful exit during an outage, unless abstentions are disabled', () => {
     for (const frees of [true, false]) {
       const keeper = new Keeper({ frees, abstainAfterMs: 30_000 });
       keeper.does({ type: 'shutdown' });
@@ -273,7 +273,7 @@ describe('a voter', () => {
     }
   });
 
-  test('is not taken back just because its agent has started and has no unanswered report yet', () => {
+  test('keeps abstaining when its agent has just started and has no unanswered report yet', () => {
     const abstentions = { db: { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 5 } };
     const keeper = new Keeper({ frees: true, abstentions, instance: null });
     equal(answerTo(keeper, { abstain: 9 }).hears, undefined);
@@ -290,7 +290,7 @@ describe('a voter', () => {
     deepEqual([configured(2, { abstainAfterMs: 30_000 }), configured(3, {})], [30_000, 0]);
   });
 
-  test('abstains on disk before it says so, and then takes the group from nobody', () => {
+  test('stores an abstention before it replies, and then never takes over the group', () => {
     const keeper = cutOff();
     const answer = answerTo(keeper, { abstain: 5 });
     deepEqual(keeper.kinds, ['persist', 'promise', 'answer']);
@@ -309,24 +309,24 @@ describe('a voter', () => {
     equal(keeper.lease, undefined);
   });
 
-  test('writes an abstention down although it has promised the same before', () => {
+  test('stores an abstention even if it has already promised for that lease', () => {
     const keeper = cutOff();
     answerTo(keeper, {});
     answerTo(keeper, { abstain: 5 });
     deepEqual(keeper.kinds, ['persist', 'promise', 'answer']);
   });
 
-  test('does not abstain while the coordinator answers it, unless it is leaving, nor where nobody would end that', () => {
-    const hearing = new Keeper({ frees: true });
-    equal(answerTo(hearing, { abstain: 5 }).abstained, undefined);
-    hearing.does({ type: 'leaving' });
-    equal(answerTo(hearing, { abstain: 6 }).abstained, 6);
+  test('abstains only in an outage or when exiting, and only if the coordinator can end abstentions', () => {
+    const connected = new Keeper({ frees: true });
+    equal(answerTo(connected, { abstain: 5 }).abstained, undefined);
+    connected.does({ type: 'leaving' });
+    equal(answerTo(connected, { abstain: 6 }).abstained, 6);
     const old = cutOff();
     old.state = { ...old.state, frees: false };
     equal(answerTo(old, { abstain: 5 }).abstained, undefined);
   });
 
-  test('does not go before an owner can do without it that is about to find out that the coordinator is away', () => {
+  test('delays its exit to abstain for an owner that is about to notice the outage', () => {
     const keeper = new Keeper({ frees: true });
     const waits = () => isToAbstain(keeper.state, keeper.now);
     answerTo(keeper, {});
@@ -342,7 +342,7 @@ describe('a voter', () => {
     equal(isToAbstain(calm.state, calm.now), false);
   });
 
-  test('keeps the number of its abstention, and is free by one that is not lower, with a new promise', () => {
+  test('keeps its abstention number, and is freed by an equal or higher one, with a new promise', () => {
     const keeper = cutOff();
     answerTo(keeper, { abstain: 5 });
     equal(answerTo(keeper, { abstain: 9 }).abstained, 5);
@@ -352,7 +352,7 @@ describe('a voter', () => {
     notEqual(keeper.state.promises.db, undefined);
   });
 
-  test('is free only with a promise: what it refuses ends nothing, neither a higher number nor a later epoch', () => {
+  test('is not freed by a request that it refuses, even with a higher number or a later epoch', () => {
     const keeper = cutOff();
     answerTo(keeper, { abstain: 5 });
     const { abstentions } = keeper.state;
@@ -364,7 +364,7 @@ describe('a voter', () => {
     }
   });
 
-  test('says one number for all leases of a message, the lowest', () => {
+  test('replies with the lowest number among the leases of a message', () => {
     const groups = {
       db: { on: ['alice', 'bob'], requiresUplink: false },
       web: { on: ['alice', 'bob'], requiresUplink: false },
@@ -375,7 +375,7 @@ describe('a voter', () => {
     equal(answerTo(keeper, { abstain: 9, leases: [...LEASES, { group: 'web', epoch: 1 }] }).abstained, 5);
   });
 
-  test('is free when the coordinator says that this incarnation of the owner is over', () => {
+  test('is freed when the coordinator confirms that the owner’s incarnation has ended', () => {
     const keeper = cutOff();
     answerTo(keeper, { abstain: 5 });
     keeper.answered(keeper.sends(), { frees: true, over: [{ group: 'db', incarnation: 'bob-0' }] });
@@ -384,7 +384,7 @@ describe('a voter', () => {
     deepEqual([persist.kind, persist.abstentions], ['persist', {}]);
   });
 
-  test('goes on abstaining from a later lease of that incarnation when the answer comes late', () => {
+  test('keeps abstaining from a later lease of that incarnation if the reply is late', () => {
     const keeper = cutOff();
     answerTo(keeper, { abstain: 5 });
     const report = keeper.sends();
@@ -394,7 +394,7 @@ describe('a voter', () => {
     equal(keeper.state.abstentions.db?.epoch, 2);
   });
 
-  test('may take up what was released', () => {
+  test('may accept a grant after a release', () => {
     const keeper = cutOff();
     answerTo(keeper, { abstain: 5 });
     keeper.answered(keeper.sends(), { frees: true, observed: [{ ...free, released: 1 }] });
@@ -409,7 +409,7 @@ describe('a voter', () => {
     deepEqual([keeper.lease?.epoch, keeper.state.abstentions], [2, {}]);
   });
 
-  test('gives no grant back that it never took up: the owner would count as gone', () => {
+  test('does not release a grant that it never accepted: the owner would count as gone', () => {
     const keeper = cutOff();
     answerTo(keeper, { abstain: 5 });
     keeper.now += 60_000;

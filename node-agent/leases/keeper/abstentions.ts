@@ -1,6 +1,6 @@
 /**
- * Abstentions (protocol.md A1 to A5): while the coordinator is away, a voter writes down that it takes the group from nobody before this incarnation of the owner
- * is over. From then on the owner does without that voter, whatever becomes of it. Pure, as keeper.ts.
+ * Abstentions (protocol.md A1 to A5): during a coordinator outage, a voter records on disk that it will not take over
+ * the group until the owner's incarnation has ended. The owner then no longer needs that voter. Pure, as keeper.ts.
  */
 import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
@@ -15,27 +15,24 @@ export function isUnanswered({ unanswered }: Pick<KeepState, 'unanswered'>): boo
   return unanswered > 1;
 }
 
-/** A1: whether the coordinator has been silent for `abstainAfterMs` without a break. Two reports of news in one moment are no silence. */
+/** A1: true after `abstainAfterMs` of unbroken silence. Two simultaneous unanswered reports are no outage. */
 function isOutage(state: KeepState, nowMs: number): boolean {
   // mutant: abstain-after-delay
   return isUnanswered(state) && nowMs - state.unansweredSinceMs >= Math.max(state.abstainAfterMs, state.timing.retryMs);
 }
 
-/** True if the coordinator answers this agent. One that has just started has heard nothing yet. */
+/** True if the coordinator is replying. False for a new agent until its first reply. */
 function isAnswered(state: KeepState): boolean {
   return state.instance !== null && !isUnanswered(state);
 }
 
-/** A3: whether an abstention keeps this node out of the group. One from a lease that was released, or from an earlier one, does not. */
+/** A3: true if an abstention keeps this node out of the group. Abstentions up to the released epoch are void. */
 export function abstains({ abstentions }: KeepState, group: string, released: number | null): boolean {
   const abstention = abstentions[group];
   return abstention !== undefined && !(released !== null && abstention.epoch <= released);
 }
 
-/**
- * The abstentions after an ask.
- * @param promised the leases of it that this node promises to keep out of.
- */
+/** The abstentions after a peer's request. @param promised the requested leases for which this node promises. */
 export function abstentionsAfter(
   state: KeepState,
   { from, incarnation, abstain, free = 0 }: Asking,
@@ -44,10 +41,10 @@ export function abstentionsAfter(
 ): KeepState['abstentions'] {
   const next: Record<string, Abstention> = { ...state.abstentions };
   // mutant: abstain-only-in-outage, abstain-only-if-ended
-  const mayAbstain = abstain !== undefined && state.frees && (isOutage(state, nowMs) || isGoing(state));
+  const mayAbstain = abstain !== undefined && state.frees && (isOutage(state, nowMs) || isExiting(state));
   for (const { group, epoch } of promised) {
     const known = next[group];
-    // A5: a later epoch has begun. A4: the owner does not count on it
+    // A5: a later epoch has begun. A4: the owner no longer relies on the abstention
     // mutant: free-by-number
     if (known !== undefined && (known.epoch < epoch || known.number <= free)) delete next[group];
     if (mayAbstain && next[group] === undefined) next[group] = { owner: from, incarnation, epoch, number: abstain };
@@ -60,9 +57,9 @@ function sameAbstentions(before: KeepState['abstentions'], next: KeepState['abst
   return groups.length === Object.keys(before).length && groups.every((group) => next[group] === before[group]);
 }
 
-const isGoing = ({ shutdown, isLeaving }: KeepState) => shutdown !== undefined || isLeaving === true;
+const isExiting = ({ shutdown, isLeaving }: KeepState) => shutdown !== undefined || isLeaving === true;
 
-/** What the answer to an ask says of them, for all of its leases together. */
+/** The abstention fields of the reply to a peer, which apply to all promised leases together. */
 export function abstentionTold(
   state: KeepState,
   { from, incarnation }: Asking,
@@ -73,15 +70,13 @@ export function abstentionTold(
     const isThis = abstention?.owner === from && abstention.incarnation === incarnation && abstention.epoch === epoch;
     return isThis ? abstention.number : undefined;
   });
-  const told = numbers.filter((number) => number !== undefined);
-  if (told.length === 0 || told.length < numbers.length) return {};
+  const reported = numbers.filter((number) => number !== undefined);
+  if (reported.length === 0 || reported.length < numbers.length) return {};
   // mutant: lowest-number
-  return { abstained: Math.min(...told), ...(isAnswered(state) && !isGoing(state) ? { hears: true } : {}) };
+  return { abstained: Math.min(...reported), ...(isAnswered(state) && !isExiting(state) ? { hears: true } : {}) };
 }
 
-/**
- * Whether this node is to abstain before it goes: an owner has asked it to, or is about to find out, as the coordinator does not answer this node either.
- */
+/** True if this node should abstain before it exits: an owner has asked, or an unanswered report suggests it will. */
 export function isToAbstain({ promises, abstentions, frees, unanswered }: KeepState, nowMs: number): boolean {
   return (
     frees &&
@@ -92,29 +87,29 @@ export function isToAbstain({ promises, abstentions, frees, unanswered }: KeepSt
   );
 }
 
-/** A group that is down until its owner is back, as far as this node can tell: it keeps out for an owner that asks no more. */
+/** A group that appears to be down until its owner is back: this node abstains, and the owner has gone silent. */
 export interface Waiting {
   readonly group: string;
   readonly epoch: number;
   readonly owner: string;
 }
 
-/** Such groups while the coordinator, which would tell of them, is away. */
+/** The waiting groups during an outage. Otherwise the coordinator reports them. */
 export function waitingForOwner(state: KeepState, nowMs: number): readonly Waiting[] {
   if (!isUnanswered(state)) return [];
   return Object.entries(state.abstentions).flatMap(([group, { epoch, owner }]) => {
-    const heardMs = Math.max(state.promises[group]?.untilMs ?? 0, state.beganMs + state.timing.promiseMs);
+    const silentFromMs = Math.max(state.promises[group]?.untilMs ?? 0, state.beganMs + state.timing.promiseMs);
     // nobody waits for a group that was removed
-    return nowMs < heardMs || state.groups[group] === undefined ? [] : [{ group, epoch, owner }];
+    return nowMs < silentFromMs || state.groups[group] === undefined ? [] : [{ group, epoch, owner }];
   });
 }
 
-/** Up to which number the abstentions of a voter count no more (A4). */
+/** A4: the number up to which a voter's abstentions are void. */
 function freedUpTo({ freed, beganMs }: KeepState, node: string): number {
   return freed[node] ?? beganMs; // mutant: count-from-start
 }
 
-/** What an ask says beside its leases. @param isCounted the owner does without this voter for all of them. */
+/** The abstention fields of a request. @param isCounted all its leases rely on this voter's abstention. */
 export function abstentionAsked(
   state: KeepState,
   to: string,
@@ -129,9 +124,8 @@ export function abstentionAsked(
 }
 
 /**
- * The voters of a lease after a voter's answer. While the coordinator answers neither, the owner does without one that abstains (A2); otherwise it takes that
- * one back (A4).
- * @returns undefined: they stay as they are.
+ * A lease's voters after one of them has replied; undefined if unchanged. While neither node reaches the coordinator,
+ * the owner counts the voter's abstention (A2); otherwise it needs the voter's promise again (A4).
  */
 export function votersAfter(
   state: KeepState,
@@ -147,7 +141,7 @@ export function votersAfter(
   // mutant: free-when-copies-told
   const isNeeded =
     isCounted && state.groups[group]?.isReplicated === true
-      ? isAnswered(state) && isCopyTold(state, lease)
+      ? isAnswered(state) && areReplicasReported(state, lease)
       : isAnswered(state) || hears === true;
   if (isCounted && isNeeded)
     return withAbstaining(
@@ -160,14 +154,14 @@ export function votersAfter(
 }
 
 /**
- * Without a voter that abstains the owner writes on (A3). Does the coordinator know by now whose copies lack that? By a report from after its absence, since when
- * no write goes on without a peer before it knows.
+ * The owner keeps writing without an abstaining voter (A3). True if the coordinator knows which replicas lack those
+ * writes, from a report sent after the outage. From then on, writes without a peer wait for the coordinator.
  */
-function isCopyTold({ answersSinceMs }: KeepState, { copiesStoredMs = 0 }: OwnedLease): boolean {
+function areReplicasReported({ answersSinceMs }: KeepState, { copiesStoredMs = 0 }: OwnedLease): boolean {
   return copiesStoredMs > answersSinceMs;
 }
 
-/** Whether a voter still abstains that the owner needs and has never counted on: it is to be told so (A4). */
+/** A4: true if the owner needs this voter and has never counted its abstention, which must then be cancelled. */
 export function mustFree(
   state: KeepState,
   { voters, nextVoters }: OwnedLease,
@@ -178,36 +172,36 @@ export function mustFree(
 }
 
 export function withAbstaining({ version, names }: CountedVoters, abstaining: readonly string[]): CountedVoters {
-  const still = abstaining.filter((node) => names.includes(node));
-  return { version, names, ...(still.length === 0 ? {} : { abstaining: still }) };
+  const remaining = abstaining.filter((node) => names.includes(node));
+  return { version, names, ...(remaining.length === 0 ? {} : { abstaining: remaining }) };
 }
 
-/** The voters that the owner takes back when the guard has the new list: what they have said so far counts no more. */
+/** Voids the abstentions of the voters that the guard's new list requires again. */
 export function withFreed(state: KeepState, before: CountedVoters, now: CountedVoters, nowMs: number): KeepState {
-  const back = (before.abstaining ?? []).filter((node) => now.abstaining?.includes(node) !== true);
-  if (back.length === 0) return state;
-  return back.reduce((next, node) => free(next, node, nowMs), state);
+  const requiredAgain = (before.abstaining ?? []).filter((node) => now.abstaining?.includes(node) !== true);
+  if (requiredAgain.length === 0) return state;
+  return requiredAgain.reduce((next, node) => free(next, node, nowMs), state);
 }
 
-/** A4: no number that this voter was asked for so far counts any more, also where the clock has not moved since. */
+/** A4: voids every abstention requested from this voter so far, even if the clock has not advanced since. */
 export function free(state: KeepState, node: string, nowMs: number): KeepState {
   return { ...state, freed: { ...state.freed, [node]: Math.max(nowMs, freedUpTo(state, node) + 1) } };
 }
 
-/** A5: the coordinator knows that these leases are over. A late answer knows nothing of a later lease of the same incarnation. */
+/** A5: drops the abstentions from ended leases. A late reply does not cover a later lease of the same incarnation. */
 export function abstentionsOver(
   { abstentions }: KeepState,
   { over = [] }: Pick<Reply, 'over'>,
-  { abstentions: told }: Pick<Request, 'abstentions'>,
+  { abstentions: reported }: Pick<Request, 'abstentions'>,
 ): KeepState['abstentions'] {
   // mutant: over-known
   const isOver = (group: string, { incarnation, epoch }: Abstention) =>
-    told[group]?.epoch === epoch && over.some((one) => one.group === group && one.incarnation === incarnation);
-  const still = Object.entries(abstentions).filter(([group, abstention]) => !isOver(group, abstention));
-  return still.length === Object.keys(abstentions).length ? abstentions : Object.fromEntries(still);
+    reported[group]?.epoch === epoch && over.some((one) => one.group === group && one.incarnation === incarnation);
+  const remaining = Object.entries(abstentions).filter(([group, abstention]) => !isOver(group, abstention));
+  return remaining.length === Object.keys(abstentions).length ? abstentions : Object.fromEntries(remaining);
 }
 
-/** A5: has this node's lease of this epoch ended for good? It takes up no grant of an epoch that it has seen (P2). */
+/** A5: true if this node's lease of this epoch has ended for good. A seen epoch is never accepted again (P2). */
 export function hasEnded({ epochs, leases }: KeepState, { group, epoch }: Lease): boolean {
   // mutant: let-go-when-ended
   return (epochs[group] ?? 0) >= epoch && (leases[group]?.epoch ?? Number.POSITIVE_INFINITY) > epoch;

@@ -1,6 +1,6 @@
 /**
- * Which groups this node may claim, and when: after the owner's lease has run out on this node's own clock (C2), outside its quarantine (P3), and
- * against no promise of its own (P4). Pure, as keeper.ts.
+ * Which groups this node may claim, and when: after the owner's lease has expired on this node's own clock (C2), after
+ * its quarantine (P3), and never against its own promise (P4). Pure, as keeper.ts.
  */
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { CLOCK_GRANULARITY_MS, PREPARE_MS } from '../../../schemas/limits.ts';
@@ -12,17 +12,17 @@ import { isVoid, runningPromise } from './promises.ts';
 import { type KeepOutcome, type KeepState, nothing, type Observed } from './state.ts';
 
 /**
- * When both the wait for the owner's lease (C2) and this node's own promise (P4) have ended; 0: there is nothing to wait for; `Infinity`: it abstains
- * (A3).
+ * When the wait for the owner's lease (C2) and this node's promise (P4) have both ended.
+ * 0: no wait. `Infinity`: this node abstains (A3).
  */
 export function claimableFrom(state: KeepState, group: string, seen: Observed): number {
   if (abstains(state, group, seen.released)) return Number.POSITIVE_INFINITY;
   const promise = state.promises[group];
-  const keptOutMs = promise === undefined || isVoid(promise, seen.released) ? 0 : promise.untilMs;
-  return Math.max(seen.claim === 'after' ? seen.sinceMs + seen.waitMs : 0, keptOutMs);
+  const promisedUntilMs = promise === undefined || isVoid(promise, seen.released) ? 0 : promise.untilMs;
+  return Math.max(seen.claim === 'after' ? seen.sinceMs + seen.waitMs : 0, promisedUntilMs);
 }
 
-/** When the group is to get ready for a claim; undefined: it was told, or there will be none. */
+/** When to prepare the group for a claim; undefined if it is prepared already, or will not be claimed. */
 export function prepareFrom(state: KeepState, group: string, seen: Observed): number | undefined {
   const isOpen = seen.claim !== 'never' && state.claimable.has(group) && state.leases[group] === undefined;
   if (!isOpen || seen.prepared === true || state.shutdown !== undefined) return undefined;
@@ -37,7 +37,7 @@ export function prepareClaims(before: KeepState, nowMs: number): KeepOutcome {
   });
 }
 
-/** The claims that are possible but for this node's own promises. */
+/** The possible claims, ignoring this node's own promises. */
 function claimsOpenToUs(state: KeepState, nowMs: number): Claim[] {
   if (nowMs < state.quarantineEndMs || state.shutdown !== undefined) return []; // mutant: quarantine/claim
   return Object.entries(state.observed).flatMap(([group, { claim, renewal, released, sinceMs, waitMs }]) => {
@@ -57,8 +57,8 @@ function promiseAgainst(state: KeepState, group: string, nowMs: number): { reado
 }
 
 /**
- * Whether this node is still stopping a group whose lease it has lost. The coordinator may already count that group as gone and grant one that must
- * not run beside it.
+ * True while this node is still stopping a group whose lease it has lost. The coordinator may already count that group
+ * as gone, and grant one that must not run beside it.
  */
 export function isForcingDown(state: KeepState, nowMs: number): boolean {
   return Object.values(state.leases).some(({ phase, deadlineMs }) => phase === 'lost' && nowMs < deadlineMs);
@@ -72,7 +72,7 @@ export function claims(state: KeepState, nowMs: number): Record<string, Claim> {
   return Object.fromEntries(open.map((claim) => [claim.group, claim]));
 }
 
-/** Groups that only this node's promises keep it from claiming. Reported, so that the coordinator learns of an owner it cannot hear itself. */
+/** Groups that only a promise keeps this node from claiming. They reveal an owner that the coordinator has lost. */
 export function claimsBlockedByPromise(state: KeepState, nowMs: number): { group: string; epoch: number }[] {
   return Object.entries(state.observed).flatMap(([group, { claim, sinceMs, waitMs }]) => {
     if (state.leases[group] !== undefined || (claim !== 'now' && nowMs - sinceMs < waitMs)) return [];
@@ -86,7 +86,7 @@ export function mayClaimNow(state: KeepState, claimable: ReadonlySet<string>, no
   return Object.keys(claims({ ...state, claimable }, nowMs)).length > Object.keys(claims(state, nowMs)).length;
 }
 
-/** Takes over what an answer says about groups of other nodes, and reports soon if it allows a new claim. */
+/** Records the reply's view of other nodes' groups, and reports soon if that allows a new claim. */
 export function observe(state: KeepState, reply: Reply, nowMs: number): KeepState {
   const observed: Record<string, Observed> = {};
   for (const { group, ...seen } of reply.observed) {
@@ -104,7 +104,7 @@ export function observe(state: KeepState, reply: Reply, nowMs: number): KeepStat
   return fresh ? reportSoon(next, nowMs) : next;
 }
 
-/** Each renewal of an owner starts the wait for its lease again, from when this node hears of it. */
+/** Each renewal restarts the wait for the owner's lease, counted from when this node receives it. */
 export function onRenewals(state: KeepState, renewals: Renewals['renewals'], nowMs: number): KeepState {
   const observed = { ...state.observed };
   for (const { group, renewal } of renewals) {

@@ -14,7 +14,7 @@ interface Story {
   readonly voters?: readonly string[];
   readonly forMs?: number;
   readonly abstainers?: readonly string[];
-  /** By voter, between which times after the beginning it answers nothing. */
+  /** By voter, the interval after the start in which it is silent. */
   readonly deaf?: Readonly<Record<string, readonly [from: number, to: number]>>;
   readonly lease?: Partial<OwnedLease>;
   readonly groups?: KeepState['groups'];
@@ -26,13 +26,13 @@ interface Played {
   readonly findings: DrillFindings | undefined;
   /** When the group was really stopped, after the beginning. */
   readonly lostMs: number | undefined;
-  /** All that the keeper wants done, and its last state. */
+  /** All effects of the keeper, and its final state. */
   readonly effects: readonly unknown[];
 }
 
 /**
- * alice runs db with these voters. The coordinator answers all the time (`calm`), and tells of a drill, which is judged (`drill`); or it answers nothing after the
- * beginning (`outage`).
+ * alice runs db with these voters. The coordinator always replies (`calm`), also orders a drill (`drill`), or is silent
+ * from the start (`outage`).
  */
 function played(story: Story, how: 'calm' | 'drill' | 'outage'): Played {
   const isDrill = how === 'drill';
@@ -56,7 +56,7 @@ function played(story: Story, how: 'calm' | 'drill' | 'outage'): Played {
   let askMs = 0;
   let count = 0;
   let lostMs: number | undefined;
-  const look = () => {
+  const evaluate = () => {
     effects.push(...keeper.effects);
     if (keeper.lease?.phase === 'lost') lostMs ??= keeper.now - since;
     if (drill !== undefined) drill = judge(drill, keeper.state, keeper.now);
@@ -71,7 +71,7 @@ function played(story: Story, how: 'calm' | 'drill' | 'outage'): Played {
         const leases = report.leases.map(({ epoch }) => renewed(epoch));
         keeper.answered(report, { leases, ...(isDrill && elapsed >= 0 ? { drill: order } : {}) });
         if (isDrill && elapsed >= 0) drill ??= beginDrill(order, keeper.state, since);
-        look();
+        evaluate();
       }
     }
     if (keeper.now >= askMs) {
@@ -87,17 +87,17 @@ function played(story: Story, how: 'calm' | 'drill' | 'outage'): Played {
           answer: { id, from: to, promised: [...leases], ...abstained },
         }))
           if (effect.kind === 'arm') keeper.does({ type: 'armed', group: 'db', epoch: 1, ...effect.voters });
-        look();
+        evaluate();
       }
     }
     keeper.does({ type: 'tick' });
-    look();
+    evaluate();
   }
   const findings = drill === undefined ? undefined : findingsOf(drill, keeper.now);
   return { findings, lostMs, effects: [...effects, keeper.state] };
 }
 
-/** @returns what alice reports when the drill is over; the keeper does the same without one. */
+/** @returns alice's findings after the drill. The keeper must behave as it does without a drill. */
 function drilled(story: Story): DrillFindings {
   const { findings, effects } = played(story, 'drill');
   if (findings === undefined) throw new Error('it never began');
@@ -134,7 +134,7 @@ describe('a drill of 20 s, as if the coordinator were away', () => {
     equal(drilled({ deaf: { bob: [5_000, 6_500] } }).stops.length, 0);
   });
 
-  test('what would stop only after the end is no finding', () => {
+  test('a stop that would come after the drill’s end is not a finding', () => {
     deepEqual(drilled({ forMs: 5_000, deaf: { bob: [4_000, FOR_EVER] } }).stops, []);
   });
 
@@ -154,7 +154,7 @@ describe('a drill of 20 s, as if the coordinator were away', () => {
     deepEqual(drilled({ lease: { rest }, deaf: { bob: [-FOR_EVER, FOR_EVER] } }).stops, []);
   });
 
-  test('a group with `requires: uplink` is not judged: its document says what becomes of it', () => {
+  test('a group with `requires: uplink` is skipped: its document defines the outcome', () => {
     const groups = { db: { on: ['alice', 'bob'], requiresUplink: true } };
     deepEqual(drilled({ groups, deaf: { bob: [-FOR_EVER, FOR_EVER] } }).stops, []);
   });
@@ -169,7 +169,7 @@ describe('a drill of 20 s, as if the coordinator were away', () => {
   });
 });
 
-test('a lease that begins meanwhile is judged from then on', () => {
+test('a lease that begins during the drill is evaluated from then on', () => {
   const keeper = new Keeper();
   const drill = beginDrill({ id: 'op', leftMs: 10_000, abstainers: [] }, keeper.state, keeper.now);
   const db = heldLease({
@@ -187,7 +187,7 @@ test('a lease that begins meanwhile is judged from then on', () => {
   });
 });
 
-test('how late it is looked changes nothing', () => {
+test('a late evaluation gives the same result', () => {
   const keeper = new Keeper();
   const db = heldLease({
     epoch: 1,
@@ -196,13 +196,13 @@ test('how late it is looked changes nothing', () => {
   });
   const state = { ...keeper.state, leases: { db } };
   const begun = beginDrill({ id: 'op', leftMs: 10_000, abstainers: [] }, state, keeper.now);
-  // the promise comes too late, together with the look
+  // the promise arrives too late, together with the evaluation
   const late = { ...state, leases: { db: { ...db, promised: { bob: keeper.now + 8_000 } } } };
   const [stop] = judge(begun, late, keeper.now + 60_000).stops;
   equal(stop?.afterMs, T.leaseMs - T.stopMs);
 });
 
-test('an outage does what a drill foretells', () => {
+test('a real outage matches the drill’s prediction', () => {
   const voters = ['alice', 'bob', 'carol'];
   const seconds = (min: number, max: number) => fc.integer({ min, max }).map((count) => count * 1_000);
   const silence = fc.tuple(seconds(-2, 12), seconds(0, 4)).map(([from, forMs]) => [from, from + forMs] as const);
@@ -218,7 +218,7 @@ test('an outage does what a drill foretells', () => {
       const { lostMs } = played(story, 'outage');
       counts[stop === undefined ? 'goesOn' : 'stops'] += 1;
       if (stop === undefined) equal(lostMs, undefined);
-      // a voter may abstain a moment sooner than a drill takes it to
+      // a voter may abstain slightly earlier than the drill assumes
       else if (story.abstainers.length === 0) ok(Math.abs((lostMs ?? 0) - stop.afterMs) <= STEP, `${lostMs} ms`);
     }),
     { seed: 7, numRuns: 60 },

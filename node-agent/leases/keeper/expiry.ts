@@ -1,6 +1,4 @@
-/**
- * The life of one lease of this node: what extends it (O1, O2), when it is lost (O3), and whose promises count for it (C3). Pure, as keeper.ts.
- */
+/** One lease of this node: its extension (O1, O2), its expiry (O3) and its voters (C3). Pure, as keeper.ts. */
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { fireInstant, GUARD_LATENESS_MS } from '../../../schemas/limits.ts';
 import type { LeaseAnswer } from '../../../schemas/wire/reply.ts';
@@ -21,13 +19,13 @@ import {
   type Request,
 } from './state.ts';
 
-/** @returns until when the answer to a request extends a lease: by the length that the request named or the present one, whichever is less. */
+/** @returns the deadline that a reply gives, by the shorter of the request's lease length and the current one. */
 export function deadlineFrom(state: KeepState, request: Request): number {
   // mutant: lease-length/asked, lease-length/under-way
   return request.sentMs + Math.min(request.leaseMs, state.timing.leaseMs);
 }
 
-/** S for that deadline. The shorter one: a lease counted by an old, shorter timing must not be lost because a longer S is in force now. */
+/** S for that deadline, also the shorter one: a new, longer S must not expire a lease counted by the old timing. */
 export function stopFrom(state: KeepState, request: Request): number {
   return Math.min(request.stopMs, state.timing.stopMs);
 }
@@ -42,15 +40,15 @@ function stopBefore(state: KeepState, lease: OwnedLease, endMs: number): number 
 }
 
 /**
- * When the guard fires unless this agent has begun the forced stop, because it is gone or hangs. Once that has begun, `lose` gives it the time until
- * `fireInstant`. Never before the forced stop, which for a lease counted by an earlier, shorter timing can be later than `fireInstant`.
+ * When the guard fires if this agent is dead or hung. Once the forced stop has begun, `lose` postpones that to
+ * `fireInstant`. Never before the forced stop, which can be later than `fireInstant` under an old, shorter timing.
  */
 export function guardFireInstant(state: KeepState, lease: OwnedLease, endMs = lease.deadlineMs): number {
   const stopMs = stopBefore(state, lease, endMs);
   return Math.max(stopMs, Math.min(fireInstant(endMs, state.timing), stopMs + GUARD_LATENESS_MS)); // mutant: unattended
 }
 
-/** Pets the guard when another timing comes into force: with a shorter S the forced stop begins later than the guard expects, also at the end of a pause. */
+/** Updates the guard for a new timing: a shorter S delays the forced stop, also at the end of a pause. */
 export function onTiming(before: KeepState, state: KeepState, nowMs: number): KeepEffect[] {
   return Object.entries(state.leases).flatMap(([group, lease]) => {
     if (lease.phase === 'lost' || lease.phase === 'stuck') return [];
@@ -64,7 +62,7 @@ export function onTiming(before: KeepState, state: KeepState, nowMs: number): Ke
   });
 }
 
-/** As `onTiming`, for an agent that adopts leases: its predecessor may have saved the timing and ended before it petted the guard. */
+/** As `onTiming`, for adopted leases: the previous agent may have saved a timing and died before petting the guard. */
 export function onAdopted(
   state: KeepState,
   guarded: ReadonlyMap<string, { readonly fireAtMs: number }>,
@@ -95,37 +93,37 @@ export function onRenewed(
   const answered: OwnedLease = {
     ...lease,
     coordinatorMs: Math.max(lease.coordinatorMs, untilMs),
-    onPromises: lease.onPromises === true && !isInGoodTime(state, lease, untilMs, nowMs),
+    onPromises: lease.onPromises === true && !isTimely(state, lease, untilMs, nowMs),
     ...(answer.copies === 'stored' ? { copiesStoredMs: Math.max(lease.copiesStoredMs ?? 0, request.sentMs) } : {}),
   };
   const longer = extend(state, { group, lease: answered, untilMs, stopMs: stopFrom(state, request) }, nowMs);
-  // a link that has just come back delivers old answers first; one of those would end the pause with no lease left (O6)
-  if (restsUntil(lease) > nowMs && !isInGoodTime(state, lease, untilMs, nowMs))
+  // a recovered link delivers old replies first, and these would end the pause with no lease left (O6)
+  if (restsUntil(lease) > nowMs && !isTimely(state, lease, untilMs, nowMs))
     return { state: withLease(state, group, longer.lease), effects: longer.effects }; // mutant: rest/late
-  // so late an answer may come from a coordinator whose data was replaced meanwhile and names other voters (C7)
+  // such a late reply may name the voters from coordinator data that has been replaced since (C7)
   const inTime = nowMs < untilMs; // mutant: voters-in-time
   const changed = inTime ? changeVoters(longer.lease, answer, state) : { lease: longer.lease, effects: [] };
   const obeyed = obey(changed.lease, answer, request);
-  const rested = onPauseTold(state, obeyed.lease, answer, request);
-  const next = withLease(state, group, rested.lease);
-  const goesOn = rested.lease.phase === lease.phase ? next : shutdownProgressed(next, nowMs);
+  const pause = onPauseTold(state, obeyed.lease, answer, request);
+  const next = withLease(state, group, pause.lease);
+  const progressed = pause.lease.phase === lease.phase ? next : shutdownProgressed(next, nowMs);
   return {
-    state: rested.soon === true ? reportSoon(goesOn, nowMs) : goesOn,
-    // last: the guard ends a rest only for a lease that it knows to be renewed
-    effects: [...longer.effects, ...changed.effects, ...obeyed.effects, ...restOf(state, group, rested)],
+    state: pause.soon === true ? reportSoon(progressed, nowMs) : progressed,
+    // the pause comes last: the guard ends a pause extension only for a lease that it knows to be renewed
+    effects: [...longer.effects, ...changed.effects, ...obeyed.effects, ...pauseEffects(state, group, pause)],
   };
 }
 
-function restOf(state: KeepState, group: string, { lease, untilMs }: Rested): KeepEffect[] {
+function pauseEffects(state: KeepState, group: string, { lease, untilMs }: Rested): KeepEffect[] {
   if (untilMs === undefined) return [];
   return [restEffect(group, lease.epoch, untilMs, untilMs === 0 ? 0 : guardFireInstant(state, lease, untilMs))];
 }
 
 /**
- * Whether an answer came with at least half of the time before the forced stop left. A slower one does not show that the coordinator is back: the next may
- * be too late again, and every group would send an event each time.
+ * True if a reply leaves at least half of the time until the forced stop. A slower one does not show that the
+ * coordinator is back: the next may be too late again, and every group would emit an event each time.
  */
-function isInGoodTime(state: KeepState, lease: OwnedLease, untilMs: number, nowMs: number): boolean {
+function isTimely(state: KeepState, lease: OwnedLease, untilMs: number, nowMs: number): boolean {
   const { leaseMs, stopMs } = state.timing;
   return stopBefore(state, lease, untilMs) - nowMs >= (leaseMs - stopMs) / 2;
 }
@@ -144,7 +142,7 @@ function extend(
   return { lease: longer, effects: [{ kind: 'pet', group, epoch: lease.epoch, deadlineMs: untilMs, fireMs }] };
 }
 
-/** Extends leases by promises (O2), unless they were due to be lost before. */
+/** Extends leases by promises (O2), unless their forced stop is already due. */
 export function extendAll(before: KeepState, extensions: readonly Extension[], nowMs: number): KeepOutcome {
   return inTurn(before, extensions, (state, extension) => {
     const { group, lease } = extension;
@@ -157,8 +155,8 @@ export function extendAll(before: KeepState, extensions: readonly Extension[], n
 }
 
 /**
- * New voters count, and are named in requests, only when the guard has them (C3): an agent that restarts takes the voters from the guard, and must not rely
- * on promises of nodes that no longer vote.
+ * New voters count, and are named in requests, only when the guard has them (C3): a restarted agent reads the voters
+ * from the guard, and must not rely on promises of nodes that no longer vote.
  */
 function changeVoters(
   lease: OwnedLease,
@@ -168,7 +166,7 @@ function changeVoters(
   if (voters === undefined || !lease.armed) return { lease, effects: [] };
   // mutant: newer-voters
   if (voters.version <= (lease.nextVoters ?? lease.voters).version) return { lease, effects: [] };
-  // who abstains goes on doing so, until it is taken back (A4)
+  // abstentions carry over until the owner cancels them (A4)
   const { abstaining = [] } = lease.nextVoters ?? lease.voters;
   return withNextVoters(state, group, lease, withAbstaining(voters, abstaining));
 }
@@ -187,7 +185,7 @@ function withNextVoters(
   };
 }
 
-/** A2, A4: other voters abstain than before. They count when the guard knows it. */
+/** A2, A4: changes which voters abstain. The change counts once the guard has stored it. */
 export function changeAbstaining(
   before: KeepState,
   changed: readonly { readonly group: string; readonly voters: CountedVoters }[],
@@ -196,7 +194,7 @@ export function changeAbstaining(
   return inTurn(before, changed, (state, { group, voters }) => {
     const lease = state.leases[group];
     if (lease === undefined || lease.phase === 'lost' || lease.phase === 'stuck') return nothing(state);
-    // the lease of a paused group may have run out (O6): the guard would refuse
+    // the lease of a paused group may be past its deadline (O6): the guard would refuse
     if (nowMs >= guardFireInstant(state, lease)) return nothing(state);
     const next = withNextVoters(state, group, lease, voters);
     return { state: withLease(state, group, next.lease), effects: next.effects };
@@ -229,7 +227,7 @@ export function onRefused(
   return lose(state, answer.group, `the coordinator refused its renewal: ${answer.reason}`, nowMs);
 }
 
-/** Whether the coordinator's renewal has run out, so that only promises keep the lease. */
+/** True if the coordinator's renewal has expired, so that only promises sustain the lease. */
 export function livesOnPromises(state: KeepState, lease: OwnedLease, nowMs: number): boolean {
   return nowMs >= stopBefore(state, lease, Math.max(lease.coordinatorMs, restsUntil(lease)));
 }
@@ -256,7 +254,7 @@ export function loseExpired(before: KeepState, nowMs: number): KeepOutcome {
   });
 }
 
-/** Why neither the coordinator nor the voters have extended the lease, in words that tell a person what to mend. */
+/** Explains to an operator why neither the coordinator nor the voters have extended the lease. */
 function whyExpired(state: KeepState, group: string, lease: OwnedLease, nowMs: number): string {
   const { leaseMs, stopMs } = state.timing;
   const silence = `no renewal was answered for ${leaseMs - stopMs} ms`;
@@ -289,11 +287,11 @@ export function lose(state: KeepState, group: string, why: string, nowMs: number
   };
 }
 
-/** Even the forced stop failed. The lease is not renewed any more, and the guard fires for what is left. */
+/** Even the forced stop failed. The lease is no longer renewed, and the guard will fence the group. */
 export function onStuck(state: KeepState, group: string, nowMs: number): KeepOutcome {
   const lease = state.leases[group];
   if (lease === undefined) return nothing(state);
-  const lost = lose(state, group, 'something of it could not be stopped', nowMs); // mutant: stop-at-deadline/stuck
+  const lost = lose(state, group, 'a resource could not be stopped', nowMs); // mutant: stop-at-deadline/stuck
   return { ...lost, state: withLease(lost.state, group, { ...lease, phase: 'stuck' }) };
 }
 

@@ -1,4 +1,4 @@
-/** Guards of the lease keeper that nothing else would miss: `npm run mutants` takes each of them out. */
+/** Safety checks of the lease keeper that no other test covers. `npm run mutants` removes each of them. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { fireInstant, LEASE_PROFILES } from '../../../schemas/limits.ts';
@@ -8,7 +8,7 @@ import { composeAsks } from './keeper.ts';
 
 const T = LEASE_PROFILES.default;
 
-/** What alice asks its voters now, by voter. */
+/** alice's current requests for promises, by voter. */
 function asks(keeper: Keeper): Map<string, string> {
   let count = 0;
   const { state, questions } = composeAsks(keeper.state, () => `q${keeper.now}.${++count}`, keeper.now);
@@ -33,7 +33,7 @@ function holding(voters: readonly string[], ...groups: readonly string[]): Keepe
   return keeper;
 }
 
-test('a lease that was lost before its time is not petted by an answer that was under way', () => {
+test('a lease that was lost early is not petted by a reply in flight', () => {
   const keeper = new Keeper();
   keeper.acquires();
   const report = keeper.sends();
@@ -43,7 +43,7 @@ test('a lease that was lost before its time is not petted by an answer that was 
   equal(keeper.lease?.deadlineMs, START + T.leaseMs);
 });
 
-test('I2: no pet is sent after the instant at which the fuse would act upon it', () => {
+test('I2: no pet is sent after its own firing time', () => {
   const keeper = new Keeper();
   keeper.acquires();
   keeper.state = { ...keeper.state, leases: { db: { ...keeper.lease, stopMs: 100 } } };
@@ -86,14 +86,14 @@ describe('a promise', () => {
     }
   });
 
-  test('to a question that was put to another voter counts for nobody', () => {
+  test('in reply to another voter’s request does not count', () => {
     const keeper = holding(['alice', 'bob', 'carol'], 'db');
     promises(keeper, asks(keeper).get('bob'), 'carol');
     promises(keeper, asks(keeper).get('bob'), 'bob');
     equal(keeper.lease?.deadlineMs, START + T.leaseMs);
   });
 
-  test('for a lease that its question did not name extends nothing', () => {
+  test('for a lease that its request did not name extends nothing', () => {
     const keeper = holding(['alice', 'bob'], 'db');
     const id = asks(keeper).get('bob');
     const web = heldLease({ epoch: 1, deadlineMs: START + T.leaseMs, voters: { version: 1, names: ['alice', 'bob'] } });
@@ -126,7 +126,7 @@ describe('a promise', () => {
   });
 });
 
-test('an owner that is the only voter does not go on by itself before the guard has its lease', () => {
+test('a sole voter does not extend its lease before the guard is armed', () => {
   const keeper = new Keeper();
   keeper.answered(keeper.sends(), { observed: [free] });
   keeper.answered(keeper.sends(), { grants: [{ ...grant(1), voters: { version: 1, names: ['alice'] } }] });
@@ -137,7 +137,7 @@ test('an owner that is the only voter does not go on by itself before the guard 
   deepEqual(keeper.kinds, ['pet', 'lost', 'stop']);
 });
 
-test('C6: that an earlier epoch is kept does not confirm the one that followed', () => {
+test('C6: arming an earlier epoch does not confirm the next one', () => {
   const keeper = new Keeper({ epochs: { db: 1 } });
   keeper.answered(keeper.sends(), { observed: [free] });
   keeper.answered(keeper.sends(), { grants: [grant(2)] });
@@ -145,8 +145,8 @@ test('C6: that an earlier epoch is kept does not confirm the one that followed',
   deepEqual(keeper.sends().leases, [{ group: 'db', epoch: 2 }]);
 });
 
-describe('C7: a start of the coordinator', () => {
-  test('that is the newest heard is told to every other instance', () => {
+describe('C7: the newest coordinator instance', () => {
+  test('is reported to every other instance', () => {
     const keeper = new Keeper();
     for (const [instance, generation] of [
       ['i7', 7],
@@ -157,7 +157,7 @@ describe('C7: a start of the coordinator', () => {
     deepEqual(keeper.sends().coordinator, { generation: 7, instance: 'i7' });
   });
 
-  test('later than any before is on disk with the answer that tells of it', () => {
+  test('is stored with its first reply', () => {
     const keeper = new Keeper();
     const [effect] = keeper.answered(keeper.sends(), { instance: 'i7', generation: 7 });
     deepEqual(effect?.kind === 'persist' ? effect.coordinator : effect, { generation: 7, instance: 'i7' });
@@ -176,7 +176,7 @@ test('C2: a claim does not leave before the renewal has been the newest for T_C'
   deepEqual(keeper.sends().claims, [{ group: 'db', renewal: 'n1', seenForMs: T.takeoverMs }]);
 });
 
-test('C7: an answer that is older than a lease tells of no voters: restored data may know of others by now', () => {
+test('C7: a reply older than a lease changes no voters, since restored data may have others', () => {
   const keeper = holding(['alice', 'bob'], 'db');
   const voters = { version: 2, names: ['alice'] };
   const old = keeper.sends();
@@ -189,12 +189,12 @@ test('C7: an answer that is older than a lease tells of no voters: restored data
   equal(arm?.kind, 'arm');
 });
 
-test('C7: a grant of an earlier start of the coordinator than one that was heard is not taken up', () => {
+test('C7: a grant from an outdated coordinator instance is not accepted', () => {
   const keeper = new Keeper();
   keeper.answered(keeper.sends(), { observed: [free] });
   const claim = keeper.sends();
   keeper.answered(keeper.sends(), { generation: 2, instance: 'i2', observed: [free] });
-  equal(keeper.sends().newestOnly, true, 'and says so with what it has seen');
+  equal(keeper.sends().newestOnly, true, 'and reports that with its epochs');
   keeper.answered(claim, { grants: [grant(1)], observed: [free] });
   deepEqual(keeper.state.leases, {});
   keeper.answered(keeper.sends(), { generation: 2, instance: 'i2', grants: [grant(1)] });

@@ -14,7 +14,7 @@ const news = { type: 'news' };
 const checked = (before, event, outcome, nowMs) => checkedStep(before, event, () => outcome, nowMs);
 const brokenBy = ({ effects }) => effects.findLast(({ kind }) => kind === 'invariant-broken')?.invariant;
 
-/** A right step that takes up a grant. */
+/** A correct step that accepts a grant. */
 function granted() {
   const keeper = new Keeper();
   keeper.answered(keeper.sends(), { observed: [free] });
@@ -35,7 +35,7 @@ for (const [invariant, before, change] of [
   ['releases-when-down', owner(), { releases: { db: { group: 'db', epoch: 1 } } }],
   ['releases-when-down', new Keeper({ promises }).state, { releases: { db: { group: 'db', epoch: 1 } } }],
 ])
-  test(`${invariant}: a step that changes ${Object.keys(change)} wrongly keeps the state before`, () => {
+  test(`${invariant}: a step that changes ${Object.keys(change)} wrongly keeps the previous state`, () => {
     const outcome = checked(before, news, { state: { ...before, ...change }, effects: [] }, START);
     deepEqual([brokenBy(outcome), outcome.effects.length], [invariant, 1]);
     equal(outcome.state, before);
@@ -48,7 +48,7 @@ for (const [invariant, change] of [
   ['honours-promises', { promises }],
   ['honours-promises', { abstentions }],
 ])
-  test(`a grant that is taken up with ${JSON.stringify(change)} breaks ${invariant ?? 'nothing'}`, () => {
+  test(`a grant that is accepted with ${JSON.stringify(change)} breaks ${invariant ?? 'nothing'}`, () => {
     const { before, event, outcome } = granted();
     equal(brokenBy(checked({ ...before, ...change }, event, outcome, START)), invariant);
   });

@@ -1,4 +1,4 @@
-/** Checks one step of the lease keeper against the protocol, and refuses a step that breaks it. Only what the step changes is judged. Pure, as keeper.ts. */
+/** Checks the changes of each keeper step against the protocol, and refuses a step that breaks it. Pure. */
 
 import { inTurn } from '../../../schemas/in-turn.ts';
 import type { BrokenInvariant } from '../../../schemas/invariants.ts';
@@ -24,7 +24,7 @@ interface Step extends KeepOutcome {
 
 type React = (state: KeepState, event: KeepEvent, nowMs: number) => KeepOutcome;
 
-/** @returns the outcome of the event, or what is left of it if it breaks an invariant. */
+/** @returns the event's outcome, or only its safe part if it breaks an invariant. */
 export function checked(before: KeepState, event: KeepEvent, react: React, nowMs: number): KeepOutcome {
   const outcome = react(before, event, nowMs);
   const broken = brokenInvariant(before, event, outcome, nowMs);
@@ -54,7 +54,7 @@ function onlyStops(before: KeepState, event: KeepEvent, outcome: KeepOutcome, no
     case 'tick':
       return inTurn(before, [loseExpired, stopForShutdown], (state, step) => step(state, nowMs));
     case 'reply':
-      // what the reply stops is stopped
+      // keep the reply's stops
       return inTurn(before, outcome.effects, (state, effect) =>
         effect.kind === 'stop' ? stop(state, effect, nowMs) : nothing(state),
       );
@@ -160,7 +160,7 @@ function brokenByPromise({ before, state }: Step, group: string, promise: KeepSt
 }
 
 function brokenByRelease({ before, state, nowMs }: Step, group: string, { epoch }: KeepState['releases'][string]) {
-  // a release that is repeated to another instance of the coordinator was judged before
+  // a release that is repeated to another coordinator instance has been checked before
   const reported = [
     before.releases[group],
     before.released[group],

@@ -11,7 +11,7 @@ const T = LEASE_PROFILES.default;
 const unattended = (deadlineMs: number) => deadlineMs - T.stopMs + GUARD_LATENESS_MS;
 
 describe('P2, O4: a grant', () => {
-  test('is made durable, then the fuse is armed, then the group may start: in this order', () => {
+  test('is stored, then armed in the guard, and only then started', () => {
     const keeper = new Keeper();
     const sent = keeper.now;
     const effects = keeper.acquires(5);
@@ -61,7 +61,7 @@ describe('P2, O4: a grant', () => {
   });
 
   for (const epoch of [4, 5])
-    test(`of epoch ${epoch} after epoch 5 was seen is given back: nothing of it runs here`, () => {
+    test(`of epoch ${epoch} after epoch 5 was seen is released: nothing of it runs here`, () => {
       const keeper = new Keeper({ epochs: { db: 5 } });
       deepEqual(keeper.acquires(epoch), []);
       deepEqual(keeper.state.releases, { db: { group: 'db', epoch } });
@@ -141,7 +141,7 @@ describe('O1: the deadline', () => {
     equal(keeper.state.requests.get(id), undefined);
   });
 
-  test('no pet is sent that the fuse would not live to use (I2)', () => {
+  test('no pet is sent whose firing time has passed (I2)', () => {
     const keeper = new Keeper({ timing: { ...T, stopMs: 0 } });
     keeper.acquires();
     keeper.now += 1_000;
@@ -175,7 +175,7 @@ describe('O3: a lease that was not renewed', () => {
     deepEqual(keeper.does({ type: 'tick' }), [], 'once');
   });
 
-  test('is taken away by the guard soon after deadline − S, unless the agent says that it has begun', () => {
+  test('is fenced by the guard soon after deadline − S, unless the agent has begun the forced stop', () => {
     const keeper = new Keeper();
     const armed = keeper.acquires().find(({ kind }) => kind === 'arm');
     const deadlineMs = keeper.lease?.deadlineMs ?? 0;
@@ -225,7 +225,7 @@ describe('O3: a lease that was not renewed', () => {
     deepEqual(keeper.kinds, ['pet', 'lost', 'stop']);
   });
 
-  test('a refused renewal ends it now; of another epoch it says nothing', () => {
+  test('a refused renewal ends it at once, unless that is for another epoch', () => {
     const keeper = new Keeper();
     keeper.acquires();
     const refusal = (epoch: number): LeaseAnswer => ({ verdict: 'refused', group: 'db', epoch, reason: 'bob owns it' });
@@ -252,7 +252,7 @@ describe('O3: a lease that was not renewed', () => {
       equal(keeper.state.nextReportMs, keeper.now + T.renewMs);
     });
 
-  test('a coordinator that is older than one which has answered ends none: neither by a refused report nor by a refused renewal', () => {
+  test('an outdated coordinator ends no lease, by a refused report or a refused renewal', () => {
     const keeper = new Keeper();
     keeper.acquires();
     keeper.answered(keeper.sends(), { generation: 9, instance: 'newest', leases: [renewed(1)] });
@@ -268,7 +268,7 @@ describe('O3: a lease that was not renewed', () => {
     equal(keeper.lease?.phase, 'lost', 'it has counted on from there');
   });
 
-  test('a fuse that cannot be armed or petted ends it now', () => {
+  test('a guard that cannot be armed or petted ends it at once', () => {
     const keeper = new Keeper();
     keeper.acquires();
     keeper.does({ type: 'unprotected', group: 'db' });
@@ -277,7 +277,7 @@ describe('O3: a lease that was not renewed', () => {
 });
 
 describe('O5: a release', () => {
-  test('has nothing started once it is being made, though its grant was still on the way to the disk', () => {
+  test('in progress prevents the start, even if the grant was still being stored', () => {
     const keeper = new Keeper();
     keeper.acquires(3);
     deepEqual(keeper.does({ type: 'closing', group: 'db' }), []);
@@ -292,7 +292,7 @@ describe('O5: a release', () => {
     deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 3 }]);
   });
 
-  test('is not told while a lost lease is still being stopped', () => {
+  test('is not reported while a lost lease is still being stopped', () => {
     const keeper = new Keeper();
     keeper.acquires(3);
     keeper.does({ type: 'unprotected', group: 'db' });
@@ -301,11 +301,11 @@ describe('O5: a release', () => {
     deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 3, forced: true }]);
   });
 
-  test('is told when everything is down, until it is acknowledged', () => {
+  test('is reported once the group is down, until it is acknowledged', () => {
     const keeper = new Keeper();
     keeper.acquires(3);
     deepEqual(keeper.sends().releases, []);
-    deepEqual(keeper.does({ type: 'stopped', group: 'db' }), [], 'its fuse was closed before');
+    deepEqual(keeper.does({ type: 'stopped', group: 'db' }), [], 'the lease was disarmed before');
     equal(keeper.lease, undefined);
     ok(reportDue(keeper.state, keeper.now));
     const report = keeper.sends();
@@ -332,7 +332,7 @@ describe('O5: a release', () => {
     deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 3, failure }]);
   });
 
-  test('keeps what it tells when the grant of its epoch arrives a second time, by the other way', () => {
+  test('keeps its contents when a duplicate of the grant arrives over the other transport', () => {
     const keeper = new Keeper();
     keeper.acquires(3);
     const failure = { resource: 'ip', severity: 'hard', reason: 'no device', verdict: 'stop' } as const;
@@ -362,7 +362,7 @@ describe('O5: a release', () => {
     deepEqual(keeper.sends().claims, []);
   });
 
-  test('is not sent during the quarantine: the lease runs out instead', () => {
+  test('is not sent during the quarantine: the lease expires instead', () => {
     const keeper = new Keeper({ leases: { db: heldLease({ epoch: 3, deadlineMs: START + 2_000, phase: 'lost' }) } });
     keeper.state = { ...keeper.state, quarantineEndMs: keeper.now + 1_000 };
     keeper.does({ type: 'stopped', group: 'db' });
@@ -372,7 +372,7 @@ describe('O5: a release', () => {
 });
 
 describe('an order to release', () => {
-  test('stops gracefully, once, under a lease that is renewed on', () => {
+  test('stops the group gracefully, once, while renewals continue', () => {
     const keeper = new Keeper();
     keeper.acquires();
     keeper.now += 1_000;
@@ -385,7 +385,7 @@ describe('an order to release', () => {
     equal(keeper.lease?.phase, 'draining');
   });
 
-  test('is not taken back by a later `run`: what is being stopped is given back first', () => {
+  test('is not cancelled by a later `run`: the stopping group is released first', () => {
     const keeper = new Keeper();
     keeper.acquires();
     keeper.renews(1, 'release');
@@ -403,8 +403,8 @@ describe('an order to release', () => {
   });
 });
 
-describe('what would not stop', () => {
-  test('is not renewed any more, and everything else of the group is forced down at once', () => {
+describe('a stuck group', () => {
+  test('is no longer renewed, and its other resources are stopped by force at once', () => {
     const keeper = new Keeper();
     keeper.acquires();
     keeper.does({ type: 'stuck', group: 'db' });
@@ -426,23 +426,23 @@ describe('what would not stop', () => {
 });
 
 describe('with a watchdog', () => {
-  const lastWord = { kind: 'watchdog', leastS: 1, mostS: 600 } as const;
-  const timing = timingWith(T, lastWord);
+  const watchdog = { kind: 'watchdog', leastS: 1, mostS: 600 } as const;
+  const timing = timingWith(T, watchdog);
 
-  test('the guard acts earlier, and what must be left for a start includes the time-out (I6)', () => {
-    const keeper = new Keeper({ timing, hostReset: lastWord });
+  test('the guard fires earlier, and the reserve for a start includes the timeout (I6)', () => {
+    const keeper = new Keeper({ timing, hostReset: watchdog });
     const armed = keeper.acquires(5, 0).find(({ kind }) => kind === 'arm');
     ok(armed?.kind === 'arm');
     keeper.now = armed.deadlineMs - T.stopMs;
     const [begun] = keeper.does({ type: 'tick' });
     ok(begun?.kind === 'pet');
     equal(begun.deadlineMs - begun.fireMs, 500 + 200);
-    equal(new Keeper({ timing, hostReset: lastWord }).acquires(5, T.leaseMs - (1_500 + 1_000 + 200) - 10).length, 0);
-    equal(new Keeper({ timing, hostReset: lastWord }).acquires(5, T.leaseMs - (1_500 + 1_000 + 200) - 20).length, 3);
+    equal(new Keeper({ timing, hostReset: watchdog }).acquires(5, T.leaseMs - (1_500 + 1_000 + 200) - 10).length, 0);
+    equal(new Keeper({ timing, hostReset: watchdog }).acquires(5, T.leaseMs - (1_500 + 1_000 + 200) - 20).length, 3);
   });
 
-  test('the timing of a new configuration gets this node’s own fuse', () => {
-    const keeper = new Keeper({ timing, hostReset: lastWord });
+  test('the timing of a new configuration is adjusted to this node’s fencing', () => {
+    const keeper = new Keeper({ timing, hostReset: watchdog });
     keeper.answered(keeper.sends(), { config: { revision: 2, timing: LEASE_PROFILES.wan, groups: [] } });
     equal(keeper.state.timing.watchdogMs, 3_000);
     equal(keeper.state.timing.fuseMs, 1_666);

@@ -1,12 +1,12 @@
 /**
- * The lease keeper decides which groups this node may run, until when, and what it reports to the coordinator. It is pure: `keep` takes a state and an event
- * and returns the next state and effects, which the loop (agent/loop.ts) carries out in order. O1, C2 and the like are rules of docs/protocol.md.
+ * The lease keeper decides which groups this node may run, until when, and what it reports. It is pure: `keep` maps a
+ * state and an event to the next state and effects, which agent/loop.ts executes in order. Rules: docs/protocol.md.
  *
- * All times are milliseconds of this host's CLOCK_BOOTTIME. A deadline is counted from just before the request left (O1), so the coordinator's own
- * wait for it always ends later, however long the answer takes.
+ * All times are milliseconds of this host's CLOCK_BOOTTIME. A deadline counts from just before the request was sent
+ * (O1), so the coordinator's own wait always ends later, however long the reply takes.
  *
- * A lease is extended by the coordinator's renewals (expiry.ts) and by the promises of all other voters (promises.ts). One that is not extended in time is
- * lost for good: the group is stopped by force, and comes back only with a new epoch.
+ * The coordinator's renewals (expiry.ts) and the promises of all other voters (promises.ts) extend a lease. A lease
+ * that is not extended in time is lost for good: the group is stopped by force, and restarts only with a new epoch.
  */
 
 import { inTurn } from '../../../schemas/in-turn.ts';
@@ -77,8 +77,8 @@ export { untilSuccessor } from './shutdown.ts';
 export type * from './state.ts';
 export { groupsOf, newKeep } from './state.ts';
 
-/** With short leases, a pause below this is a busy moment and no absence. */
-const AWAY_MS = 500;
+/** Even with short leases, a silence below this is a load peak, not an outage. */
+const MIN_OUTAGE_MS = 500;
 
 /** Older requests are forgotten: their answers could extend nothing. */
 const REQUEST_MEMORY_LEASES = 2;
@@ -104,9 +104,9 @@ function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
     case 'ask':
       return onAsk(state, event.ask, nowMs);
     case 'promised': {
-      const worth = onPromised(state, event.answer, nowMs);
-      const extended = extendAll(worth.state, worth.extensions, nowMs);
-      const changed = changeAbstaining(extended.state, worth.changed, nowMs);
+      const result = onPromised(state, event.answer, nowMs);
+      const extended = extendAll(result.state, result.extensions, nowMs);
+      const changed = changeAbstaining(extended.state, result.changed, nowMs);
       return { state: changed.state, effects: [...extended.effects, ...changed.effects] };
     }
     case 'armed':
@@ -127,7 +127,7 @@ function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
       return onStuck(state, event.group, nowMs);
     case 'unprotected':
       // mutant: unprotected
-      return lose(state, event.group, event.why ?? 'its fuse could not be armed or petted', nowMs);
+      return lose(state, event.group, event.why ?? 'its lease could not be armed or renewed in the guard', nowMs);
     case 'shutdown':
       return onShutdown(state, nowMs);
     case 'leaving':
@@ -199,7 +199,7 @@ export function compose(
   const abstained = abstentionsToReport(state);
   const claimed = claims(state, nowMs);
   const releases = Object.values(state.releases);
-  const tellEpochs = mustTellEpochs(state);
+  const withEpochs = mustTellEpochs(state);
   const report: Report = {
     type: 'report',
     version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
@@ -218,9 +218,9 @@ export function compose(
     ...(state.shutdown === undefined ? {} : { leaving: true }),
     ...(promised.length === 0 ? {} : { promised }),
     ...(abstained.length === 0 ? {} : { abstained }),
-    ...(tellEpochs ? { epochs: { ...state.epochs } } : {}),
+    ...(withEpochs ? { epochs: { ...state.epochs } } : {}),
     // mutant: tells-generation
-    ...(tellEpochs && state.coordinator !== null ? { coordinator: state.coordinator, newestOnly: true } : {}),
+    ...(withEpochs && state.coordinator !== null ? { coordinator: state.coordinator, newestOnly: true } : {}),
     ...extras,
   };
   const oldest = nowMs - REQUEST_MEMORY_LEASES * timing.leaseMs;
@@ -236,10 +236,10 @@ export function compose(
     claims: Object.keys(claimed),
     releases,
     abstentions: state.abstentions,
-    toldEpochs: tellEpochs,
+    toldEpochs: withEpochs,
   };
   requests.set(id, request);
-  // several reports at one moment are no retries: what counts is how long no answer has come
+  // simultaneous reports are not retries: only the time without a reply counts
   const unansweredSinceMs = state.unanswered === 0 ? nowMs : state.unansweredSinceMs;
   const retry = nowMs - unansweredSinceMs < timing.retries * timing.retryMs ? timing.retryMs : timing.renewMs;
   return {
@@ -256,12 +256,12 @@ export function compose(
   };
 }
 
-/** Whether the next report has to list the epochs that this node has seen, because the coordinator may have lost them (C7). */
+/** True if the next report must list this node's seen epochs, because the coordinator may have lost them (C7). */
 export function mustTellEpochs({ instance, epochsKnownBy }: KeepState): boolean {
   return instance === null || epochsKnownBy !== instance; // mutant: tells-epochs
 }
 
-/** How many retries fit into the time without an answer; 0 for the first report, and for several at one moment. */
+/** The retry number, from the time without a reply; 0 for the first report and for simultaneous ones. */
 export function attemptOf({ unanswered, unansweredSinceMs, timing }: KeepState, nowMs: number): number {
   if (unanswered === 0) return 0;
   return Math.min(unanswered, Math.round((nowMs - unansweredSinceMs) / timing.retryMs));
@@ -273,8 +273,8 @@ function sentMs(state: KeepState, nowMs: number): number {
 }
 
 /**
- * The lease length to report. After a change to shorter leases it shrinks only as the old deadlines end: those cannot be shortened, and the coordinator
- * has to wait for the longest.
+ * The lease length to report. After a change to shorter leases it shrinks only as the old deadlines approach: those
+ * cannot be shortened, and the coordinator has to wait for the latest.
  */
 function longestLeaseMs(state: KeepState, nowMs: number): number {
   const remaining = Object.values(state.leases).map((lease) => lease.deadlineMs - nowMs);
@@ -294,9 +294,9 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   }
 
   const effects: KeepEffect[] = [];
-  if (wasAway(before, nowMs)) effects.push({ kind: 'reconnected', awayMs: nowMs - before.lastAnswerMs });
+  if (wasUnreachable(before, nowMs)) effects.push({ kind: 'reconnected', awayMs: nowMs - before.lastAnswerMs });
   // C7: an instance that seems outdated may run on restored data, and learns the later generation with the epochs
-  const told =
+  const knowsEpochs =
     !outdated && reply.tellEpochs !== true && (request.toldEpochs || before.epochsKnownBy === reply.instance);
   let state: KeepState = {
     ...before,
@@ -305,20 +305,20 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
     lastAnswerMs: nowMs,
     lastAnswered: answered,
     instance: reply.instance,
-    epochsKnownBy: told ? reply.instance : null,
+    epochsKnownBy: knowsEpochs ? reply.instance : null,
     reportWaits: false,
-    // an answer does not put off a report that is due already
+    // a reply does not postpone a report that is already due
     nextReportMs: before.nextReportMs <= nowMs ? before.nextReportMs : nowMs + reply.renewInMs,
     ...releasesAfter(before, request, reply),
   };
   if (before.reportWaits || state.epochsKnownBy === null) state = reportSoon(state, nowMs);
   const { generation, instance } = reply;
-  const isNewStart = generation > (state.coordinator?.generation ?? -1);
+  const isNewInstance = generation > (state.coordinator?.generation ?? -1);
   const frees = request.number < before.lastAnswered ? state.frees : reply.frees === true;
   const abstentions = abstentionsOver(state, reply, request);
   // mutant: generation-durable
-  if (isNewStart || state.history === null || frees !== state.frees || abstentions !== state.abstentions) {
-    const coordinator = isNewStart ? { generation, instance } : state.coordinator;
+  if (isNewInstance || state.history === null || frees !== state.frees || abstentions !== state.abstentions) {
+    const coordinator = isNewInstance ? { generation, instance } : state.coordinator;
     state = { ...state, history: state.history ?? reply.history, coordinator, frees, abstentions };
     effects.push(persisted(state));
   }
@@ -326,10 +326,10 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
     state = outcome.state;
     effects.push(...outcome.effects);
   };
-  // C8: the next instance may have been told that this node lacks what an outdated configuration names
+  // C8: this node may have reported to the next instance that it lacks resources of an outdated configuration
   const config =
     !outdated && reply.config !== undefined && isNewer(before, reply, reply.config) ? reply.config : undefined;
-  // before any order to stop: by the new configuration another group may take over what runs
+  // before any stop order: under the new configuration another group may take over running resources
   if (config !== undefined) effects.push({ kind: 'configure', config }); // mutant: passes-on/order
   for (const answer of reply.leases)
     if (answer.verdict === 'renewed') step(onRenewed(state, answer, request, nowMs));
@@ -351,8 +351,8 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
 }
 
 /**
- * Whether the configuration in an answer is newer than the present one: answers can arrive out of order. After a restart of the coordinator, or with
- * restored data, another document may have the same revision or a lower one.
+ * True if a reply's configuration is newer than the current one; replies can arrive out of order. After a restart or
+ * restore of the coordinator, another document may have the same revision or a lower one.
  */
 function isNewer({ instance, revision, configuredAt }: KeepState, reply: Reply, config: NodeConfig): boolean {
   if (reply.generation !== configuredAt) return reply.generation > configuredAt;
@@ -361,20 +361,22 @@ function isNewer({ instance, revision, configuredAt }: KeepState, reply: Reply, 
 }
 
 /**
- * Whether the answer is from an earlier start of the coordinator than one that has answered: its grants and refusals may be out of date (C7). One whose data is
- * older hears of the later start with the next report, and counts on from there.
+ * True if a later coordinator instance has already replied, so that this reply's grants and refusals may be stale (C7).
+ * An instance with older data learns the later generation from the next report, and continues from it.
  */
 function isOutdated({ coordinator }: KeepState, { generation, instance }: Reply): boolean {
   return coordinator !== null && generation < coordinator.generation && instance !== coordinator.instance;
 }
 
-/** Whether the coordinator was away: all retries and the renewal after them went unanswered. */
-function wasAway(state: KeepState, nowMs: number): boolean {
+/** True if the coordinator was unreachable: all retries and the following renewal went unanswered. */
+function wasUnreachable(state: KeepState, nowMs: number): boolean {
   const { retries, retryMs, renewMs } = state.timing;
-  return state.unanswered > retries && nowMs - state.lastAnswerMs >= Math.max(AWAY_MS, retries * retryMs + renewMs);
+  return (
+    state.unanswered > retries && nowMs - state.lastAnswerMs >= Math.max(MIN_OUTAGE_MS, retries * retryMs + renewMs)
+  );
 }
 
-/** Accepts a grant only for this incarnation, above every epoch seen, outside the quarantine, and with enough time left (P2). */
+/** P2: accepts a grant only for this incarnation, above all seen epochs, after the quarantine, with enough time. */
 function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number): KeepOutcome {
   const { group, epoch } = grant;
   if (grant.incarnation !== state.incarnation || !request.groups.includes(group) || state.leases[group] !== undefined)
@@ -427,7 +429,7 @@ function extendBySoleVoter(state: KeepState, nowMs: number): KeepOutcome {
   return extendAll(state, soleVoterExtensions(state, nowMs), nowMs);
 }
 
-/** A group that is being released must not start any more (O5), even if its grant was still waiting for the disk. Renewals go on. */
+/** O5: a group that is being released must not start, even if its grant was waiting for the disk. Renewals continue. */
 function onClosing(state: KeepState, group: string): KeepState {
   const lease = state.leases[group];
   // mutant: release-closing

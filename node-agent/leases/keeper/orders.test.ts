@@ -15,16 +15,16 @@ const owner = () => {
 };
 const stops = (keeper: Keeper) => keeper.effects.flatMap((effect) => (effect.kind === 'stop' ? [effect.how] : []));
 
-test('the report of a hold says which cleanups were heard of, and no other report does', () => {
+test('only the report of a held group carries the cleanup count', () => {
   const keeper = owner();
-  const told = { group: 'db', epoch: 1, forMs: 0, resources: [] };
-  equal(withCleanups({ ...told, state: 'held' }, keeper.lease).cleanups, undefined, 'nothing was heard yet');
+  const base = { group: 'db', epoch: 1, forMs: 0, resources: [] };
+  equal(withCleanups({ ...base, state: 'held' }, keeper.lease).cleanups, undefined, 'no count was received yet');
   keeper.renews(1, 'run', 20, 4);
-  equal(withCleanups({ ...told, state: 'held' }, keeper.lease).cleanups, 4);
-  equal(withCleanups({ ...told, state: 'running' }, keeper.lease).cleanups, undefined);
+  equal(withCleanups({ ...base, state: 'held' }, keeper.lease).cleanups, 4);
+  equal(withCleanups({ ...base, state: 'running' }, keeper.lease).cleanups, undefined);
 });
 
-test('a group that a new document leaves out stops after that has come: another group may take over what runs', () => {
+test('a removed group stops after the new document is applied, so that another group can take its resources', () => {
   const keeper = owner();
   const config = { revision: 2, timing: T, groups: [] };
   keeper.answered(keeper.sends(), { leases: [renewed(1, 'release')], config });
@@ -34,7 +34,7 @@ test('a group that a new document leaves out stops after that has come: another 
   );
 });
 
-test('a restart is told to the runner with every answer that names it, but not by one that was overtaken', () => {
+test('a restart reaches the runner with every reply that names it, except an overtaken one', () => {
   const keeper = owner();
   const early = keeper.sends();
   const late = keeper.sends();
@@ -45,12 +45,12 @@ test('a restart is told to the runner with every answer that names it, but not b
 });
 
 describe('an order to pause', () => {
-  test('is told to the runner once, and the lease is renewed on', () => {
+  test('reaches the runner once, and renewals continue', () => {
     const keeper = owner();
     const before = keeper.lease?.deadlineMs ?? 0;
     keeper.renews(1, 'pause');
     deepEqual(keeper.effects.at(-1), { kind: 'pause', group: 'db', paused: true });
-    deepEqual(keeper.kinds, ['pet', 'pause'], 'the fuse is petted on');
+    deepEqual(keeper.kinds, ['pet', 'pause'], 'the guard is still petted');
     keeper.now += 1_000;
     keeper.renews(1, 'pause');
     deepEqual(keeper.kinds, ['pet']);
@@ -75,7 +75,7 @@ describe('an order to pause', () => {
     equal(keeper.lease?.paused, true);
   });
 
-  test('ends with an order to release: the group is stopped in order', () => {
+  test('ends with an order to release, which stops the group gracefully', () => {
     const keeper = owner();
     keeper.renews(1, 'pause');
     keeper.renews(1, 'release');
@@ -94,7 +94,7 @@ describe('an order to pause', () => {
     deepEqual(stops(keeper), ['forced']);
   });
 
-  test('a lease that was taken up again from the guard is paused until the first answer says otherwise', () => {
+  test('a lease adopted from the guard is paused until the first reply orders otherwise', () => {
     for (const [order, effects] of [
       ['run', ['pet', 'pause']],
       ['pause', ['pet']],
@@ -114,7 +114,7 @@ describe('an order to pause', () => {
 describe('cleanups', () => {
   const cleaned = (keeper: Keeper) => keeper.effects.filter(({ kind }) => kind === 'cleanup');
 
-  test('the first answer of an epoch says where the count stands, a greater one that a person has cleaned up', () => {
+  test('the first reply of an epoch sets the count, and a higher count triggers a cleanup', () => {
     const keeper = owner();
     keeper.renews(1, 'run', 20, 4);
     deepEqual(cleaned(keeper), []);
@@ -134,7 +134,7 @@ describe('cleanups', () => {
     deepEqual(keeper.kinds.slice(-2), ['cleanup', 'pause']);
   });
 
-  test('a count that went back is taken as it is: the coordinator was restored', () => {
+  test('a lower count is accepted, as the coordinator was restored', () => {
     const keeper = owner();
     keeper.renews(1, 'run', 20, 4);
     keeper.renews(1, 'run', 20, 1);
@@ -143,7 +143,7 @@ describe('cleanups', () => {
     equal(cleaned(keeper).length, 1);
   });
 
-  test('an overtaken answer says nothing of them', () => {
+  test('in an overtaken reply are ignored', () => {
     const keeper = owner();
     keeper.renews(1, 'run', 20, 1);
     const early = keeper.sends();
@@ -163,7 +163,7 @@ describe('the host is being shut down', () => {
     return keeper;
   };
 
-  test('is told at once, with every report until nothing is held any more, and nothing is claimed', () => {
+  test('this is reported at once and in every report until no lease is left, and nothing is claimed', () => {
     const keeper = leaving();
     equal(reportDue(keeper.state, keeper.now), true);
     equal(keeper.sends().leaving, true);
@@ -186,7 +186,7 @@ describe('the host is being shut down', () => {
     }
   });
 
-  test('what it does not order in time is stopped gracefully, under the lease', () => {
+  test('groups without a timely order are stopped gracefully, under their leases', () => {
     const keeper = leaving();
     const endMs = keeper.now + ORDER_PATIENCE_MS;
     while (keeper.now < endMs) {
@@ -209,7 +209,7 @@ describe('the host is being shut down', () => {
     deepEqual(stops(keeper), ['graceful']);
   });
 
-  test('one group that is being stopped gives the others their time', () => {
+  test('the timeout for the other groups does not run while one is stopping', () => {
     const keeper = leaving();
     const lease = heldLease({ epoch: 1, deadlineMs: keeper.now + 3_600_000, phase: 'active' });
     keeper.state = { ...keeper.state, leases: { ...keeper.state.leases, web: lease } };
@@ -231,7 +231,7 @@ describe('the host is being shut down', () => {
     );
   });
 
-  test('a paused group is stopped in its turn, too: when the coordinator orders it', () => {
+  test('a paused group is also stopped when the coordinator orders it', () => {
     const keeper = leaving();
     keeper.renews(1, 'pause');
     deepEqual(stops(keeper), []);

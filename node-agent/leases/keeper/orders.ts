@@ -12,8 +12,8 @@ export interface Obeyed {
 }
 
 /**
- * `release` is final. `run` and `pause` alternate, so an answer counts only if no later request was answered before. Cleanups are counted; the first
- * answer of an epoch gives the initial count.
+ * `release` is final. `run` and `pause` alternate, so a reply counts only if no later request has been answered.
+ * Cleanups are counted; the first reply of an epoch gives the initial count.
  */
 export function obey(lease: OwnedLease, answer: Renewed, request: Request): Obeyed {
   const { group, order, cleanups, restart } = answer;
@@ -25,12 +25,12 @@ export function obey(lease: OwnedLease, answer: Renewed, request: Request): Obey
     effects.push({ kind: 'cleanup', group, askedMs: request.sentMs });
   const paused = order === 'pause';
   if (paused !== (lease.paused ?? false)) effects.push({ kind: 'pause', group, paused });
-  // told with every answer until it is done; the runner knows which it has begun
+  // repeated in every reply until it is done; the runner ignores a restart that it has begun
   if (restart !== undefined) effects.push({ kind: 'restart', group, restart });
   return { lease: { ...lease, orderedBy: request.number, cleanups, paused }, effects };
 }
 
-/** Adds the count of cleanups to the report of a hold: a hold reported before the node saw the cleanup is the old one. */
+/** Adds the cleanup count to a held group's report, to distinguish a new hold from one that predates the cleanup. */
 export function withCleanups(report: GroupReport, lease: OwnedLease | undefined): GroupReport {
   const { cleanups } = lease ?? {};
   return report.state !== 'held' || cleanups === undefined ? report : { ...report, cleanups };

@@ -8,7 +8,7 @@ import { MAX_UNDER_WAY } from './pace.ts';
 
 const T = LEASE_PROFILES.default;
 
-/** A keeper with as many reports under way as there may be; the first of them comes back with the list. */
+/** A keeper with the maximum of reports in flight, and those reports. */
 function crowded(keeper = new Keeper()) {
   keeper.state = { ...keeper.state, nextReportMs: keeper.now + T.renewMs };
   const reports = Array.from({ length: MAX_UNDER_WAY }, () => keeper.sends());
@@ -17,7 +17,7 @@ function crowded(keeper = new Keeper()) {
 
 const due = (keeper: Keeper) => reportDue(keeper.state, keeper.now);
 
-describe('with as many reports under way as there may be', () => {
+describe('with the maximum of reports in flight', () => {
   for (const event of [{ type: 'news' }, { type: 'shutdown' }] as const satisfies readonly KeepEvent[])
     test(`${event.type} waits for an answer, and goes with the next report after it`, () => {
       const { keeper, reports } = crowded();
@@ -29,17 +29,17 @@ describe('with as many reports under way as there may be', () => {
       keeper.sends();
       keeper.now += 40;
       keeper.answered(reports[1] ?? { id: '' });
-      ok(!due(keeper), 'it was told');
+      ok(!due(keeper), 'the change was reported');
     });
 
-  test('what has come up goes by the clock when no answer comes', () => {
+  test('a pending change is sent by the timer if no reply arrives', () => {
     const { keeper } = crowded();
     keeper.does({ type: 'news' });
     keeper.now += T.retryMs;
     ok(due(keeper));
   });
 
-  test('a release waits, too, and is told then', () => {
+  test('a release also waits for a reply', () => {
     const keeper = new Keeper();
     keeper.acquires();
     const { reports } = crowded(keeper);
@@ -53,7 +53,7 @@ describe('with as many reports under way as there may be', () => {
     );
   });
 
-  test('a claim whose wait has ended is no reason for one more', () => {
+  test('a claim that becomes due causes no extra report', () => {
     const { keeper, reports } = crowded();
     const waits = { ...free, renewal: 'alice/9', claim: 'after' as const, waitMs: 100 };
     keeper.answered(reports[0] ?? { id: '' }, { observed: [waits] });
@@ -64,14 +64,14 @@ describe('with as many reports under way as there may be', () => {
     ok(due(keeper));
   });
 
-  test('another way to the coordinator is no reason to wait for what was sent on the one before', () => {
+  test('after a change of transport, reports on the old one are not awaited', () => {
     const { keeper } = crowded();
     keeper.does({ type: 'transport-changed' });
     ok(due(keeper));
     equal(keeper.state.lastAnswered, keeper.state.lastRequest);
   });
 
-  test('a report that failed on its way is not waited for, and hurries nothing', () => {
+  test('a lost report is not awaited, and makes no report due', () => {
     const { keeper, reports } = crowded();
     keeper.does({ type: 'lost-report', id: reports[1]?.id ?? '' });
     ok(!due(keeper));
@@ -80,7 +80,7 @@ describe('with as many reports under way as there may be', () => {
     ok(due(keeper));
   });
 
-  test('a retry that is due is not put off by an answer that comes just then', () => {
+  test('a due retry is not postponed by a simultaneous reply', () => {
     const { keeper, reports } = crowded();
     keeper.sends();
     keeper.now += T.retryMs + 3;
@@ -89,7 +89,7 @@ describe('with as many reports under way as there may be', () => {
     ok(due(keeper));
   });
 
-  test('an answer that was overtaken does not count the later ones as under way again', () => {
+  test('an overtaken reply does not put later reports back in flight', () => {
     const { keeper, reports } = crowded();
     keeper.answered(reports[1] ?? { id: '' });
     keeper.answered(reports[0] ?? { id: '' });
@@ -98,23 +98,23 @@ describe('with as many reports under way as there may be', () => {
   });
 });
 
-test('news that comes with every answer has one report follow another, however many the clock has sent meanwhile', () => {
+test('a change with every reply causes one report at a time, however many retries were sent', () => {
   const keeper = new Keeper();
-  const underWay = [keeper.sends()];
+  const inFlight = [keeper.sends()];
   let most = 0;
   for (let round = 0; round < 200; round += 1) {
-    // each answer takes longer than the clock waits: a retry joins, and the answer brings news
+    // each reply takes longer than the retry interval: a retry is added, and the reply causes a change
     keeper.now += T.retryMs;
-    if (due(keeper)) underWay.push(keeper.sends());
-    keeper.answered(underWay.shift() ?? { id: '' });
+    if (due(keeper)) inFlight.push(keeper.sends());
+    keeper.answered(inFlight.shift() ?? { id: '' });
     keeper.does({ type: 'news' });
-    if (due(keeper)) underWay.push(keeper.sends());
-    most = Math.max(most, underWay.length);
+    if (due(keeper)) inFlight.push(keeper.sends());
+    most = Math.max(most, inFlight.length);
   }
   ok(most <= MAX_UNDER_WAY + 1, `${most} at once`);
 });
 
-test('a coordinator that answers late every time is told of once, and again when it was in time between', () => {
+test('a coordinator that keeps replying late causes one event, and another only after a timely reply', () => {
   const keeper = new Keeper();
   keeper.acquires();
   const alone = () => keeper.does({ type: 'tick' }).filter(({ kind }) => kind === 'on-promises').length;
@@ -124,17 +124,17 @@ test('a coordinator that answers late every time is told of once, and again when
     if (lease === undefined) throw new Error('nothing is held');
     keeper.state = { ...keeper.state, leases: { db: { ...lease, deadlineMs: keeper.now + T.leaseMs } } };
   };
-  let told = 0;
+  let eventCount = 0;
   for (let round = 0; round < 5; round += 1) {
     const report = keeper.sends();
     keeper.now += T.leaseMs - T.stopMs;
     promised();
-    told += alone();
+    eventCount += alone();
     keeper.answered(report, { leases: [renewed(1)] });
     keeper.now += 10;
-    told += alone();
+    eventCount += alone();
   }
-  equal(told, 1);
+  equal(eventCount, 1);
   const inTime = keeper.sends();
   keeper.now += 20;
   keeper.answered(inTime, { leases: [renewed(1)] });

@@ -1,4 +1,4 @@
-/** O6: the lease of a paused group is not lost while its owner is cut off, and ends as any other when the pause is over. */
+/** O6: a paused group keeps its lease while its owner is cut off. After the pause it expires as usual. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
@@ -9,8 +9,8 @@ import { nextDue } from './keeper.ts';
 const { leaseMs, stopMs } = LEASE_PROFILES.default;
 const HOUR = 3_600_000;
 
-/** What the guard is told of a pause. */
-const told = (keeper: Keeper) => keeper.effects.flatMap((effect) => (effect.kind === 'rest' ? [effect] : []));
+/** The pause extensions sent to the guard. */
+const extensions = (keeper: Keeper) => keeper.effects.flatMap((effect) => (effect.kind === 'rest' ? [effect] : []));
 
 const owner = () => {
   const keeper = new Keeper({ guardCanRest: true });
@@ -18,8 +18,8 @@ const owner = () => {
   return keeper;
 };
 
-/** @param pausedMs left out: the group is not paused. */
-const hears = (keeper: Keeper, pausedMs?: number, report = keeper.sends(), delayMs = 20) => {
+/** @param pausedMs absent if the group is not paused. */
+const receives = (keeper: Keeper, pausedMs?: number, report = keeper.sends(), delayMs = 20) => {
   keeper.now += delayMs;
   const answer = { ...renewed(1, pausedMs === undefined ? 'run' : 'pause'), ...(pausedMs ? { pausedMs } : {}) };
   keeper.answered(report, { leases: [answer] });
@@ -28,11 +28,11 @@ const hears = (keeper: Keeper, pausedMs?: number, report = keeper.sends(), delay
 
 const guardHas = (keeper: Keeper, untilMs: number) => keeper.does({ type: 'rested', group: 'db', epoch: 1, untilMs });
 
-/** Paused for an hour, and the guard knows. @returns until when it is left alone. */
+/** Pauses for an hour, confirmed by the guard. @returns the end of the extension. */
 function paused(keeper: Keeper): number {
-  hears(keeper, HOUR);
-  hears(keeper, HOUR);
-  const untilMs = told(keeper)[0]?.deadlineMs ?? 0;
+  receives(keeper, HOUR);
+  receives(keeper, HOUR);
+  const untilMs = extensions(keeper)[0]?.deadlineMs ?? 0;
   guardHas(keeper, untilMs);
   return untilMs;
 }
@@ -43,17 +43,17 @@ const cutOffFor = (keeper: Keeper, ms: number) => {
 };
 
 describe('the lease of a paused group', () => {
-  test('rests by an answer to a request that has named how long, and no longer than the coordinator says', () => {
+  test('is extended only after a request has named the length, and no longer than the coordinator allows', () => {
     const keeper = owner();
-    const first = hears(keeper, HOUR);
-    deepEqual([first.leases[0]?.rest, told(keeper)], [undefined, []], 'nobody has this on record yet');
+    const first = receives(keeper, HOUR);
+    deepEqual([first.leases[0]?.rest, extensions(keeper)], [undefined, []], 'nobody has this on record yet');
     equal(nextDue(keeper.state, keeper.now), keeper.now, 'so it is named at once');
     const sentMs = keeper.now;
-    const second = hears(keeper, HOUR);
+    const second = receives(keeper, HOUR);
     equal(second.leases[0]?.rest?.isKept, false);
     const named = second.leases[0]?.rest?.forMs ?? 0;
     ok(named > HOUR - 100 && named <= HOUR, `${named}`);
-    const [rest] = told(keeper);
+    const [rest] = extensions(keeper);
     equal(rest?.deadlineMs, sentMs + named, 'counted from the sending');
     ok((rest?.fireMs ?? 0) < (rest?.deadlineMs ?? 0));
   });
@@ -67,25 +67,25 @@ describe('the lease of a paused group', () => {
     equal(keeper.sends().leases.length, 1, 'it is renewed on');
   });
 
-  test('rests in the guard until its forced stop, also when a new timing makes that later', () => {
+  test('is extended in the guard until its forced stop, even if a new timing delays that', () => {
     const keeper = owner();
     const untilMs = paused(keeper);
     keeper.answered(keeper.sends(), { config: { revision: 2, timing: LEASE_PROFILES.fast, groups: [] } });
-    const [rest] = told(keeper);
+    const [rest] = extensions(keeper);
     equal(rest?.deadlineMs, untilMs);
     ok(keeper.lease !== undefined && (rest?.fireMs ?? 0) >= stopInstant(keeper.state, keeper.lease));
   });
 
-  test('is lost as ever while the guard does not know', () => {
+  test('expires as usual until the guard has confirmed the extension', () => {
     const keeper = owner();
-    hears(keeper, HOUR);
-    hears(keeper, HOUR);
+    receives(keeper, HOUR);
+    receives(keeper, HOUR);
     cutOffFor(keeper, leaseMs);
     equal(keeper.lease?.phase, 'lost');
-    deepEqual(told(keeper).at(-1), { kind: 'rest', group: 'db', epoch: 1, deadlineMs: 0, fireMs: 0 });
+    deepEqual(extensions(keeper).at(-1), { kind: 'rest', group: 'db', epoch: 1, deadlineMs: 0, fireMs: 0 });
   });
 
-  test('is lost in time before the pause ends, if nothing was heard by then', () => {
+  test('is lost in time before the pause ends, if no reply has arrived by then', () => {
     const keeper = owner();
     const untilMs = paused(keeper);
     cutOffFor(keeper, untilMs - stopMs - keeper.now - 1);
@@ -99,12 +99,12 @@ describe('the lease of a paused group', () => {
     );
   });
 
-  test('ends as any other when the pause is over, but is named until the guard knows that', () => {
+  test('expires as usual after the pause, but reports its extension until the guard confirms the end', () => {
     const keeper = owner();
     paused(keeper);
     keeper.now += 1_000;
-    hears(keeper);
-    deepEqual(told(keeper), [{ kind: 'rest', group: 'db', epoch: 1, deadlineMs: 0, fireMs: 0 }]);
+    receives(keeper);
+    deepEqual(extensions(keeper), [{ kind: 'rest', group: 'db', epoch: 1, deadlineMs: 0, fireMs: 0 }]);
     ok(keeper.kinds.indexOf('pet') < keeper.kinds.indexOf('rest'), 'its lease is renewed first');
     ok((keeper.sends().leases[0]?.rest?.forMs ?? 0) > HOUR / 2);
     equal(stopInstant(keeper.state, keeper.lease ?? fail()) < keeper.now + leaseMs, true);
@@ -114,44 +114,44 @@ describe('the lease of a paused group', () => {
     equal(keeper.lease?.phase, 'lost');
   });
 
-  test('does not rest again by an answer that was overtaken by the end of the pause', () => {
+  test('is not extended again by a reply that the end of the pause has overtaken', () => {
     const keeper = owner();
-    hears(keeper, HOUR);
+    receives(keeper, HOUR);
     const late = keeper.sends();
-    hears(keeper);
-    hears(keeper, HOUR, late);
-    deepEqual(told(keeper), []);
+    receives(keeper);
+    receives(keeper, HOUR, late);
+    deepEqual(extensions(keeper), []);
     guardHas(keeper, 0);
     equal(keeper.lease?.rest, undefined);
   });
 
-  test('does not rest again by such an answer after the guard has ended the rest', () => {
+  test('is not extended again by an overtaken reply after the guard has ended the extension', () => {
     const keeper = owner();
     paused(keeper);
     const late = keeper.sends();
-    hears(keeper);
+    receives(keeper);
     guardHas(keeper, 0);
-    hears(keeper, HOUR, late);
-    deepEqual([told(keeper), keeper.lease?.rest], [[], undefined]);
+    receives(keeper, HOUR, late);
+    deepEqual([extensions(keeper), keeper.lease?.rest], [[], undefined]);
   });
 
   /** @param pausedMs of the answer to the first of two requests, which the coordinator handles last. */
-  function assertNoLongerRest(pausedMs?: number): void {
+  function assertNotExtendedFurther(pausedMs?: number): void {
     const keeper = owner();
     paused(keeper);
     const [first, second] = [keeper.sends(), keeper.sends()];
-    hears(keeper, pausedMs, first);
-    const untilMs = told(keeper)[0]?.deadlineMs ?? 0;
+    receives(keeper, pausedMs, first);
+    const untilMs = extensions(keeper)[0]?.deadlineMs ?? 0;
     guardHas(keeper, untilMs);
     keeper.sends();
-    hears(keeper, HOUR, second);
-    deepEqual([told(keeper), keeper.lease?.rest?.guardMs], [[], untilMs]);
+    receives(keeper, HOUR, second);
+    deepEqual([extensions(keeper), keeper.lease?.rest?.guardMs], [[], untilMs]);
   }
 
-  test('does not rest by a late answer when a later request has named no rest', () => assertNoLongerRest());
+  test('is not extended by a late reply if a later request named no extension', () => assertNotExtendedFurther());
 
-  test('rests for no longer by a late answer when a later request has named a shorter rest', () =>
-    assertNoLongerRest(60_000));
+  test('is limited by a later request’s shorter extension, despite a late reply', () =>
+    assertNotExtendedFurther(60_000));
 
   test('is lost at once when the coordinator refuses it', () => {
     const keeper = owner();
@@ -167,36 +167,36 @@ describe('the lease of a paused group', () => {
   test('lasts longer when the pause does', () => {
     const keeper = owner();
     const untilMs = paused(keeper);
-    hears(keeper, HOUR);
-    deepEqual(told(keeper), [], 'the same end');
-    hears(keeper, 2 * HOUR);
-    hears(keeper, 2 * HOUR);
-    ok((told(keeper)[0]?.deadlineMs ?? 0) > untilMs + HOUR / 2);
+    receives(keeper, HOUR);
+    deepEqual(extensions(keeper), [], 'the same end');
+    receives(keeper, 2 * HOUR);
+    receives(keeper, 2 * HOUR);
+    ok((extensions(keeper)[0]?.deadlineMs ?? 0) > untilMs + HOUR / 2);
   });
 
-  test('goes on when the link comes back with an old answer', () => {
+  test('continues when a recovered link delivers an old reply', () => {
     for (const pausedMs of [undefined, 2 * HOUR]) {
       const keeper = owner();
       paused(keeper);
       cutOffFor(keeper, HOUR / 2);
-      hears(keeper, 2 * HOUR);
+      receives(keeper, 2 * HOUR);
       cutOffFor(keeper, HOUR / 4);
       const late = keeper.sends();
-      hears(keeper, pausedMs, late, leaseMs - stopMs + 10);
+      receives(keeper, pausedMs, late, leaseMs - stopMs + 10);
       cutOffFor(keeper, 10);
-      deepEqual([keeper.lease?.phase, told(keeper)], ['active', []]);
-      hears(keeper, pausedMs);
-      equal(told(keeper).length, 1, 'the next answer counts');
+      deepEqual([keeper.lease?.phase, extensions(keeper)], ['active', []]);
+      receives(keeper, pausedMs);
+      equal(extensions(keeper).length, 1, 'the next answer counts');
       equal(stopInstant(keeper.state, keeper.lease ?? fail()) > keeper.now, true);
     }
   });
 
-  test('rests again when the next pause is heard of before the guard has ended the one before', () => {
+  test('is extended again if the next pause arrives before the guard has ended the previous one', () => {
     const keeper = owner();
     paused(keeper);
-    hears(keeper);
-    hears(keeper, HOUR / 2);
-    const again = told(keeper)[0]?.deadlineMs ?? 0;
+    receives(keeper);
+    receives(keeper, HOUR / 2);
+    const again = extensions(keeper)[0]?.deadlineMs ?? 0;
     ok(again > keeper.now);
     guardHas(keeper, 0);
     equal(keeper.sends().leases[0]?.rest?.isKept, false);
@@ -204,11 +204,11 @@ describe('the lease of a paused group', () => {
     equal(keeper.sends().leases[0]?.rest?.isKept, true);
   });
 
-  test('rests for less when the pause is made shorter, and says so when the guard knows', () => {
+  test('is shortened with the pause, which is reported once the guard has confirmed it', () => {
     const keeper = owner();
     paused(keeper);
-    hears(keeper, HOUR / 4);
-    const untilMs = told(keeper)[0]?.deadlineMs ?? 0;
+    receives(keeper, HOUR / 4);
+    const untilMs = extensions(keeper)[0]?.deadlineMs ?? 0;
     ok(untilMs < keeper.now + HOUR / 4);
     const named = () => keeper.sends().leases[0]?.rest?.forMs ?? 0;
     ok(named() > HOUR / 2);
@@ -216,11 +216,11 @@ describe('the lease of a paused group', () => {
     ok(named() <= HOUR / 4);
   });
 
-  test('never rests where the guard cannot leave it alone', () => {
+  test('is never extended if the guard does not support that', () => {
     const keeper = new Keeper();
     keeper.acquires();
-    for (let n = 0; n < 3; n++) equal(hears(keeper, HOUR).leases[0]?.rest, undefined);
-    deepEqual([told(keeper), keeper.lease?.rest], [[], undefined]);
+    for (let n = 0; n < 3; n++) equal(receives(keeper, HOUR).leases[0]?.rest, undefined);
+    deepEqual([extensions(keeper), keeper.lease?.rest], [[], undefined]);
   });
 });
 

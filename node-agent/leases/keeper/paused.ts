@@ -1,9 +1,9 @@
 /**
- * The lease of a paused group rests (protocol.md O6): the coordinator grants the group to nobody else before the pause ends, so neither this agent
- * nor its guard stops anything when the lease is not renewed meanwhile. Pure, as keeper.ts.
+ * Pause extensions (protocol.md O6): the coordinator grants a paused group to no other node, so neither this agent nor
+ * its guard stops the group if renewals fail meanwhile. Pure, as keeper.ts.
  *
- * The coordinator says how long the pause lasts. The next request names how long the lease is to rest, and its answer allows that. So the coordinator
- * has on record what the owner relies on before the owner relies on it.
+ * A reply gives the length of the pause. The next request asks for an extension, and its reply allows that. So the
+ * coordinator has stored the extension before the owner relies on it.
  */
 
 import type { LeaseAnswer } from '../../../schemas/wire/reply.ts';
@@ -15,7 +15,7 @@ type Renewed = Extract<LeaseAnswer, { verdict: 'renewed' }>;
 /** Two answers about the same pause differ by their travel times. */
 const SAME_END_MS = 1_000;
 
-/** Until when the lease rests; 0: it does not. */
+/** The end of the confirmed pause extension; 0 if there is none. */
 export function restsUntil({ rest }: OwnedLease): number {
   return rest?.isConfirmed === true && rest.pausedUntilMs > 0 ? rest.guardMs : 0;
 }
@@ -25,12 +25,12 @@ export function lastsUntil(lease: OwnedLease): number {
   return Math.max(lease.deadlineMs, restsUntil(lease));
 }
 
-/** What is left of the lease, in seconds: how long its addresses may live without the guard. */
+/** The remaining lease time in seconds, which is the lifetime of its addresses without the guard. */
 export function secondsLeft(lease: OwnedLease | undefined, nowMs: number): number {
   return Math.max(1, Math.floor(((lease === undefined ? 0 : lastsUntil(lease)) - nowMs) / 1_000));
 }
 
-/** What the next request says about the pause; also after its end, until the guard has confirmed that. */
+/** The pause extension for the next request. It is reported until the guard has confirmed its end. */
 export function restToReport({ rest }: OwnedLease, nowMs: number): HeldLease['rest'] {
   if (rest === undefined) return undefined;
   const forMs = Math.ceil(Math.max(rest.pausedUntilMs, rest.guardMs) - nowMs); // mutant: rest/named-on
@@ -39,13 +39,13 @@ export function restToReport({ rest }: OwnedLease, nowMs: number): HeldLease['re
 
 export interface Rested {
   readonly lease: OwnedLease;
-  /** What to ask of the guard; 0: the pause is over. */
+  /** The extension to request from the guard; 0: the pause is over. */
   readonly untilMs?: number;
   /** Send the next request at once: it has to name the pause. */
   readonly soon?: true;
 }
 
-/** Takes from an answer whether the group is paused, unless a later request was answered before. */
+/** Applies the pause state in a reply, unless a later request has been answered already. */
 export function onPauseTold(
   state: KeepState,
   before: OwnedLease,
@@ -74,8 +74,8 @@ export function onPauseTold(
 }
 
 /**
- * The earliest end of the rest that this request or a later one names; undefined: one of them names none. The coordinator keeps the time of the newest
- * report, whichever it has answered last.
+ * The earliest end of the extension in this request and all later ones; undefined if one of them has none. The
+ * coordinator stores the time from the newest report, regardless of which it answered last.
  */
 function namedUntil({ requests }: KeepState, request: Request, group: string): number | undefined {
   let untilMs = Number.POSITIVE_INFINITY;
@@ -89,16 +89,18 @@ function namedUntil({ requests }: KeepState, request: Request, group: string): n
   return untilMs;
 }
 
-/** The guard has confirmed what it was asked. */
+/** The guard has confirmed a pause extension, or its end. */
 export function onRested(
   state: KeepState,
   { group, epoch, untilMs }: Extract<KeepEvent, { type: 'rested' }>,
 ): KeepState {
   const lease = state.leases[group];
   if (lease?.rest === undefined || lease.epoch !== epoch || lease.rest.askedMs !== untilMs) return state;
-  const { rest, ...awake } = lease;
+  const { rest, ...unpaused } = lease;
   const isOver = untilMs === 0 && rest.pausedUntilMs === 0;
-  const kept: OwnedLease = isOver ? awake : { ...lease, rest: { ...rest, guardMs: untilMs, isConfirmed: untilMs > 0 } };
+  const kept: OwnedLease = isOver
+    ? unpaused
+    : { ...lease, rest: { ...rest, guardMs: untilMs, isConfirmed: untilMs > 0 } };
   return { ...state, leases: { ...state.leases, [group]: kept } };
 }
 

@@ -9,7 +9,7 @@ import { runningPromise } from './promises.ts';
 const T = LEASE_PROFILES.default;
 const STEP = 10;
 
-/** What alice asks of its voters now. */
+/** alice's current requests for promises. */
 function asks(keeper: Keeper) {
   let count = 0;
   const composed = composeAsks(keeper.state, () => `q${keeper.now}.${++count}`, keeper.now);
@@ -49,7 +49,7 @@ const after = (renewal = 'n1', more: Partial<Observation> = {}): Observation => 
 });
 
 describe('O2: promises of the voters', () => {
-  test('lengthen the lease as an answer of the coordinator does: from the sending of the question', () => {
+  test('extend the lease from the sending of the request, like a renewal', () => {
     const keeper = running();
     keeper.now += 1_000;
     const sent = keeper.now;
@@ -74,7 +74,7 @@ describe('O2: promises of the voters', () => {
     equal(keeper.lease?.deadlineMs, early + T.leaseMs);
   });
 
-  test('of a question that was not put, of another node, of another epoch, or twice, count for nothing', () => {
+  test('do not count if unsolicited, from another node, for another epoch, or repeated', () => {
     const keeper = running();
     keeper.now += 1_000;
     const id = asks(keeper)[0]?.id ?? '';
@@ -101,26 +101,26 @@ describe('O2: promises of the voters', () => {
     equal(keeper.lease?.phase, 'lost');
   });
 
-  test('carry the group through an outage, which is told once', () => {
+  test('carry the group through an outage, which is reported once', () => {
     const keeper = running();
-    const told: string[] = [];
+    const reported: string[] = [];
     for (let passed = 0; passed < 60_000; passed += T.retryMs) {
       keeper.now += T.retryMs;
       keeper.sends();
       const id = asks(keeper)[0]?.id ?? '';
       keeper.now += STEP;
-      told.push(...promises(keeper, id).map(({ kind }) => kind));
-      told.push(...keeper.does({ type: 'tick' }).map(({ kind }) => kind));
+      reported.push(...promises(keeper, id).map(({ kind }) => kind));
+      reported.push(...keeper.does({ type: 'tick' }).map(({ kind }) => kind));
     }
     equal(keeper.lease?.phase, 'active');
-    equal(told.filter((kind) => kind === 'on-promises').length, 1);
+    equal(reported.filter((kind) => kind === 'on-promises').length, 1);
     const report = keeper.sends();
     keeper.now += STEP;
     keeper.answered(report, { leases: [renewed(1)] });
     equal(keeper.lease?.onPromises, false);
   });
 
-  test('that end lose the lease by what is left of them, and the reason names who did not promise', () => {
+  test('that cease let the lease expire with the last one, and the reason names the silent voter', () => {
     const keeper = running(['alice', 'bob', 'carol']);
     for (const { to, id } of asks(keeper)) promises(keeper, id, to);
     keeper.now += 1_000;
@@ -144,7 +144,7 @@ describe('O2: promises of the voters', () => {
     );
   });
 
-  test('are asked for with every report, and at the pace of retries while nobody answers those', () => {
+  test('are requested with every report, and at the retry interval while reports go unanswered', () => {
     const keeper = running();
     keeper.renews();
     asks(keeper);
@@ -157,7 +157,7 @@ describe('O2: promises of the voters', () => {
     equal(nextDue(keeper.state, keeper.now) <= keeper.now + T.retryMs, true);
   });
 
-  test('nobody has to give where the owner is the only voter: it goes on by itself', () => {
+  test('are not needed by a sole voter, which extends its own lease', () => {
     const keeper = running(['alice']);
     for (let passed = 0; passed < 30_000; passed += T.renewMs) {
       keeper.now += T.renewMs;
@@ -178,9 +178,9 @@ describe('O2: promises of the voters', () => {
   });
 });
 
-describe('C3: other voters', () => {
+describe('C3: new voters', () => {
   const voters = { version: 2, names: ['alice', 'carol'] };
-  const told = (keeper: Keeper) => {
+  const reported = (keeper: Keeper) => {
     const report = keeper.sends();
     keeper.now += STEP;
     return keeper.answered(report, { leases: [{ ...renewed(1), voters }] });
@@ -188,7 +188,7 @@ describe('C3: other voters', () => {
 
   test('are named by a request only when the guard has them; until then the old ones count', () => {
     const keeper = running();
-    const arm = told(keeper).find(({ kind }) => kind === 'arm');
+    const arm = reported(keeper).find(({ kind }) => kind === 'arm');
     deepEqual(arm?.kind === 'arm' ? arm.voters : undefined, voters);
     deepEqual([keeper.lease?.voters.version, keeper.sends().leases[0]?.voters], [1, 1]);
     deepEqual(
@@ -197,7 +197,7 @@ describe('C3: other voters', () => {
       'both are asked, so that the change opens no gap',
     );
     equal(
-      told(keeper).some(({ kind }) => kind === 'arm'),
+      reported(keeper).some(({ kind }) => kind === 'arm'),
       false,
       'not written twice',
     );
@@ -205,9 +205,9 @@ describe('C3: other voters', () => {
     deepEqual([keeper.lease?.voters, keeper.sends().leases[0]?.voters], [voters, 2]);
   });
 
-  test('of an older version are not taken back', () => {
+  test('of an older version are ignored', () => {
     const keeper = running();
-    told(keeper);
+    reported(keeper);
     keeper.does({ type: 'armed', group: 'db', epoch: 1, version: 2 });
     const report = keeper.sends();
     keeper.now += STEP;
@@ -280,7 +280,7 @@ describe('P1: a promise', () => {
       equal(asked(keeper, epoch, more).promised, false);
     });
 
-  test('goes on to an owner that the document has just left out', () => {
+  test('is still given to an owner that the document has just removed', () => {
     const keeper = new Keeper();
     asked(keeper, 1);
     keeper.state = { ...keeper.state, groups: { db: { on: ['alice'], requiresUplink: false } } };
@@ -324,7 +324,7 @@ describe('P2, P4: a node that has promised', () => {
     return keeper;
   };
 
-  test('does not claim before that is over, says so meanwhile, and then claims at once', () => {
+  test('reports the promise instead of claiming, and claims as soon as it expires', () => {
     const keeper = kept();
     const report = keeper.sends();
     deepEqual([report.claims, report.promised], [[], [{ group: 'db', epoch: 1 }]]);
@@ -339,7 +339,7 @@ describe('P2, P4: a node that has promised', () => {
     deepEqual([claim.claims.length, claim.promised], [1, undefined]);
   });
 
-  test('claims at once what was released: the promise is void', () => {
+  test('claims a released group at once: the promise is void', () => {
     const keeper = kept();
     keeper.answered(keeper.sends(), { observed: [after('n1', { claim: 'now', released: 1 })] });
     const claim = keeper.sends();
@@ -360,7 +360,7 @@ describe('P2, P4: a node that has promised', () => {
     }
   });
 
-  test('O5: releases nothing meanwhile: neither what it has stopped, nor what was granted to it again', () => {
+  test('O5: releases neither a stopped group nor a repeated grant meanwhile', () => {
     const promise = { db: { owner: 'bob', epoch: 1, untilMs: START + 60_000 } };
     const stopped = new Keeper();
     stopped.acquires(3);

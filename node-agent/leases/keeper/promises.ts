@@ -1,8 +1,8 @@
 /**
- * Promises between nodes (protocol.md O2, P1, P4). The owner of a lease asks the other voters to take the group from no one until a given time; while all of
- * them promise, the lease goes on without the coordinator. Pure, as keeper.ts.
+ * Promises between nodes (protocol.md O2, P1, P4). A lease's owner asks the other voters not to take over the group
+ * until a given time. While all of them promise, the lease continues without the coordinator. Pure, as keeper.ts.
  *
- * Owners ask all the time, not only when the coordinator is away, so that its loss leaves no gap.
+ * Owners ask all the time, so that the start of an outage leaves no gap.
  */
 import { CLOCK_GRANULARITY_MS, LEASES_PER_ASK, MAX_EPOCH_STEP, takeoverWaitMs } from '../../../schemas/limits.ts';
 import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
@@ -50,8 +50,8 @@ export function isClean(state: KeepState, group: string, nowMs: number): boolean
 }
 
 /**
- * Answers an owner's question (P1, A1). The effects are in the order in which they must be done: the answer leaves only when epochs and abstentions are on disk
- * and the promise in the guard.
+ * Handles an owner's request for promises (P1, A1). The order of the effects matters: the reply is sent only after
+ * epochs and abstentions are on disk and the promises are in the guard.
  */
 export function onAsk(before: KeepState, ask: Asking, nowMs: number): KeepOutcome {
   const { id, from, leaseMs, leases } = ask;
@@ -84,7 +84,7 @@ export function onAsk(before: KeepState, ask: Asking, nowMs: number): KeepOutcom
   return { state, effects };
 }
 
-/** Writes what has to survive this process and a restart of the host. */
+/** The effect that stores the state which must survive a restart of this process or the host. */
 export function persisted(state: KeepState): Extract<KeepEffect, { kind: 'persist' }> {
   const { history, epochs, longestPromise, coordinator, frees, abstentions } = state;
   return { kind: 'persist', history, epochs, promiseMs: longestPromise.ms, coordinator, frees, abstentions };
@@ -94,30 +94,30 @@ function sameLease(promise: Promised | undefined, epoch: number): number {
   return promise?.epoch === epoch ? promise.untilMs : 0;
 }
 
-/** @returns why this node does not promise (P1); undefined: it does. A node whose own claim is under way promises nothing. */
+/** @returns why this node refuses to promise (P1), for example its own claim in flight; undefined if it promises. */
 function refusal(state: KeepState, owner: string, { group, epoch }: Lease, nowMs: number): string | undefined {
   const declared = state.groups[group];
   if (declared === undefined) return 'unknown'; // mutant: refuse-unknown
-  // an owner that a new document leaves out still counts until its lease ends; no other node of the cluster does
+  // an owner that a new document removes from the group counts until its lease ends; no other outsider does
   // mutant: refuse-unknown/stranger
   if (!declared.on.includes(owner) && state.promises[group]?.owner !== owner) return 'unknown';
   const seen = state.epochs[group] ?? 0;
   if (epoch < seen || epoch > seen + MAX_EPOCH_STEP) return 'epoch'; // mutant: refuse-lower, epoch-step
   if (state.leases[group] !== undefined) return 'held'; // mutant: refuse-holder
-  if (claimIsUnderWay(state, group, nowMs)) return 'claimed'; // mutant: refuse-claimant
+  if (isClaimInFlight(state, group, nowMs)) return 'claimed'; // mutant: refuse-claimant
   const promise = runningPromise(state, group, nowMs);
   // mutant: refuse-second
   return promise !== undefined && promise.epoch === epoch && promise.owner !== owner ? 'promised' : undefined;
 }
 
-/** An answer does not end this: a second copy of the claim may be granted after the first was refused. */
-function claimIsUnderWay(state: KeepState, group: string, nowMs: number): boolean {
+/** A claim stays in flight after its reply: a duplicate may be granted after the original was refused. */
+function isClaimInFlight(state: KeepState, group: string, nowMs: number): boolean {
   for (const { claims, sentMs, leaseMs } of state.requests.values())
     if (claims.includes(group) && nowMs < sentMs + leaseMs) return true;
   return false;
 }
 
-/** The longest promise that may still run, with the new one. The quarantine of the next incarnation has to outlast it (P3). */
+/** The longest promise that may still run, including the new one. The next quarantine must outlast it (P3). */
 function longestWith(state: KeepState, ms: number, untilMs: number, nowMs: number): KeepState['longestPromise'] {
   const { longestPromise } = state;
   if (ms < longestPromise.ms && nowMs < longestPromise.untilMs) return longestPromise; // mutant: longest-promise
@@ -136,8 +136,8 @@ function mayLiveOnPromises(state: KeepState, group: string, lease: OwnedLease): 
 }
 
 /**
- * @returns when the first promise of the other voters that do not abstain ends (O2), ms; undefined if one has not promised; `Infinity` without such
- * voters.
+ * @returns the earliest expiry among the promises of the other voters that do not abstain (O2); undefined if one has
+ * not promised; `Infinity` if there are no such voters.
  */
 export function promisedUntil(state: KeepState, lease: OwnedLease): number | undefined {
   const { names, abstaining = [] } = lease.voters;
@@ -160,7 +160,7 @@ export function isBacked(state: KeepState, group: string, lease: OwnedLease, now
   );
 }
 
-/** @returns when to ask the voters next, ms; undefined: there is nothing to ask. As often as reports, and more often while those go unanswered. */
+/** @returns when to ask the voters next, if at all: as often as reports, and more often while those go unanswered. */
 export function askDue(state: KeepState): number | undefined {
   const hasVoters = Object.entries(state.leases).some(
     ([group, lease]) => mayLiveOnPromises(state, group, lease) && otherVoters(state, lease).length > 0,
@@ -176,7 +176,7 @@ export function composeAsks(
   newId: () => string,
   nowMs: number,
 ): { readonly state: KeepState; readonly questions: readonly Question[] } {
-  // A4: what is free is said of a whole message, so leases that count on an abstention go into another
+  // A4: `free` applies to a whole message, so leases that rely on an abstention go into a separate one
   const bodies = new Map<string, { readonly to: string; readonly isCounted: boolean; readonly all: Lease[] }>();
   for (const [group, lease] of Object.entries(state.leases)) {
     if (!mayLiveOnPromises(state, group, lease)) continue;
@@ -203,7 +203,7 @@ export function composeAsks(
   return { state: { ...state, asks, askedMs: nowMs }, questions };
 }
 
-/** Does the owner, or its guard, do without this voter? */
+/** True if the owner or its guard relies on this voter's abstention. */
 function countsOnAbstention({ voters, nextVoters }: OwnedLease, node: string): boolean {
   return [voters, nextVoters].some((one) => one?.abstaining?.includes(node) === true);
 }
@@ -216,17 +216,17 @@ export interface Extension {
   readonly stopMs: number;
 }
 
-/** What a voter's answer changes. */
-interface Worth {
+/** The result of a voter's reply. */
+interface PromiseResult {
   readonly state: KeepState;
-  /** The leases that it extends: counted from the sending of the question (O1), once all other voters have promised (O2). */
+  /** The leases for which all other voters have now promised (O2), counted from the sending of the request (O1). */
   readonly extensions: readonly Extension[];
-  /** Leases whose owner now does without the voter, or needs it again; when the guard knows that (A2, A4). */
+  /** The leases that now count the voter's abstention, or no longer do, once the guard has stored that (A2, A4). */
   readonly changed: readonly { readonly group: string; readonly voters: CountedVoters }[];
 }
 
-/** Takes a voter's answer. */
-export function onPromised(before: KeepState, answer: Answering, nowMs: number): Worth {
+/** Applies a voter's reply. */
+export function onPromised(before: KeepState, answer: Answering, nowMs: number): PromiseResult {
   const { id, from, promised } = answer;
   const ask = before.asks[id]; // mutant: request-ids/promise
   // mutant: asked-voter
@@ -256,7 +256,7 @@ export function onPromised(before: KeepState, answer: Answering, nowMs: number):
   return { state, extensions, changed };
 }
 
-/** A node that is the only voter extends its leases by itself (O2); well before they end, but not at every tick, unless the next agent is to have all of it. */
+/** O2: a sole voter extends its own leases, about once per renewal interval, or at every tick while the agent exits. */
 export function soleVoterExtensions(state: KeepState, nowMs: number): readonly Extension[] {
   const { leaseMs, renewMs, stopMs } = state.timing;
   const spentMs = state.isLeaving === true ? 0 : 0.75 * renewMs;

@@ -1,6 +1,6 @@
 /**
- * Reports that the coordinator has refused as a whole. A refusal ends leases only if it can be a revocation: by a coordinator that is not older than what this
- * node has heard. Pure, as keeper.ts.
+ * Reports that the coordinator has refused as a whole. A refusal ends leases only if it is a revocation from a
+ * coordinator instance that is not outdated. Pure, as keeper.ts.
  */
 import { inTurn } from '../../../schemas/in-turn.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
@@ -10,14 +10,14 @@ import { persisted } from './promises.ts';
 import { type KeepEffect, type KeepOutcome, type KeepState, nothing } from './state.ts';
 
 /**
- * A coordinator in the place of a lost one renews nothing before every node has told it everything. Whoever has heard it takes up no grant of an earlier
- * one (C7).
+ * A replacement coordinator renews nothing until every node has reported its full state. After its first reply, this
+ * node accepts no grant from an earlier coordinator (C7).
  */
 export function onGathering(before: KeepState, { generation, instance }: Reply, nowMs: number): KeepOutcome {
   const state = { ...before, epochsKnownBy: null, nextReportMs: nowMs + before.timing.renewMs };
   if (generation <= (before.coordinator?.generation ?? -1)) return nothing(state);
-  const heard = { ...state, coordinator: { generation, instance } };
-  return { state: reportSoon(heard, nowMs), effects: [persisted(heard)] };
+  const updated = { ...state, coordinator: { generation, instance } };
+  return { state: reportSoon(updated, nowMs), effects: [persisted(updated)] };
 }
 
 const revoking = new Set<string>([
@@ -28,7 +28,7 @@ const revoking = new Set<string>([
   'history-mismatch',
 ]);
 
-/** A reply with a problem may still take single leases away. */
+/** A reply with a problem may still revoke individual leases. */
 export function loseRefused({ state, effects }: KeepOutcome, { leases }: Reply, nowMs: number): KeepOutcome {
   const lost = inTurn(state, leases, (next, answer) =>
     answer.verdict === 'refused' && next.leases[answer.group]?.epoch === answer.epoch
@@ -38,7 +38,7 @@ export function loseRefused({ state, effects }: KeepOutcome, { leases }: Reply, 
   return { state: lost.state, effects: [...effects, ...lost.effects] };
 }
 
-/** A refusal renews nothing, so the coordinator counts as away all the same. One that is outdated revokes nothing either. */
+/** A refusal renews nothing, so the report still counts as unanswered. An outdated refusal revokes nothing. */
 export function onProblem(
   before: KeepState,
   problem: { code: string; detail: string },
@@ -48,9 +48,9 @@ export function onProblem(
   const state = { ...before, lastAnswerMs: nowMs, nextReportMs: nowMs + before.timing.renewMs };
   const effects: KeepEffect[] = [{ kind: 'refused', code: problem.code, detail: problem.detail }];
   if (!revoking.has(problem.code)) return { state, effects }; // mutant: revocation/node
-  // the coordinator may refuse by data older than what this node has seen: report that (C7)
-  const telling: KeepState = { ...state, epochsKnownBy: null };
-  if (outdated) return { state: telling, effects };
-  const lost = inTurn(telling, Object.keys(before.leases), (next, group) => lose(next, group, problem.detail, nowMs));
+  // the refusal may rest on data older than this node's, so report the epochs (C7)
+  const resending: KeepState = { ...state, epochsKnownBy: null };
+  if (outdated) return { state: resending, effects };
+  const lost = inTurn(resending, Object.keys(before.leases), (next, group) => lose(next, group, problem.detail, nowMs));
   return { state: lost.state, effects: [...effects, ...lost.effects] };
 }

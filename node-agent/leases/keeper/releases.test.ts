@@ -17,7 +17,7 @@ test('a lease that has ended is released, as one that may have been stopped by f
   deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 5, forced: true }]);
 });
 
-test('so is an earlier one for which restored data waits', () => {
+test('an earlier lease that restored data waits for is released too', () => {
   const keeper = new Keeper({ epochs: { db: 6 } });
   keeper.does({ type: 'ended', leases });
   deepEqual(keeper.sends().releases, [{ group: 'db', epoch: 5, forced: true }]);
@@ -31,7 +31,7 @@ test('an earlier lease is not released beside a later one, nor in place of its r
   deepEqual([owner.sends().releases, former.sends().releases], [[], [later]]);
 });
 
-test('a grant that never arrived is forfeited on disk, and not taken up when it arrives after all', () => {
+test('a grant that never arrived is forfeited on disk, and not accepted if it arrives later', () => {
   const keeper = new Keeper({ epochs: { db: 4 } });
   keeper.answered(keeper.sends(), {
     observed: [{ group: 'db', renewal: null, claim: 'now', released: null, waitMs: 0 }],

@@ -1,4 +1,4 @@
-/** Releases (protocol.md O5): when a lease is given back, and for how long that is repeated. Pure, as keeper.ts. */
+/** When a lease is released, and for how long the release is repeated (protocol.md O5). Pure, as keeper.ts. */
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
 import { reportSoon } from './pace.ts';
@@ -15,7 +15,7 @@ export function giveBack(state: KeepState, release: Release, nowMs: number): Kee
   return reportSoon({ ...state, releases: { ...state.releases, [group]: release } }, nowMs);
 }
 
-/** Everything is stopped, so the lease is given back. */
+/** All resources are stopped, so the lease is released. */
 export function onStopped(
   state: KeepState,
   { group, failure, stops = [] }: Extract<KeepEvent, { type: 'stopped' }>,
@@ -35,7 +35,7 @@ export function onStopped(
   return nothing(reportSoon(giveBack({ ...shutdownProgressed(state, nowMs), leases }, release, nowMs), nowMs));
 }
 
-/** The coordinator asks about grants that never arrived here. Once their epochs are stored, they cannot be taken up any more (P2), and can be released. */
+/** Stores the epochs of awaited grants that never arrived. They can then never be accepted (P2), and are releasable. */
 export function forfeit(state: KeepState, { awaited = [] }: Pick<Reply, 'awaited'>, nowMs: number): KeepOutcome {
   const unseen = awaited.filter(
     ({ group, epoch }) =>
@@ -47,7 +47,7 @@ export function forfeit(state: KeepState, { awaited = [] }: Pick<Reply, 'awaited
   return { state: next, effects: [persisted(next)] };
 }
 
-/** A release that was lost with an earlier agent, or could not be given then. Nobody knows any more whether the stop was in order. */
+/** Makes up for releases that were lost or blocked. They count as forced: how the group stopped is no longer known. */
 export function onEnded(
   before: KeepState,
   leases: Extract<KeepEvent, { type: 'ended' }>['leases'],
@@ -60,7 +60,7 @@ export function onEnded(
     .reduce((state, { group, epoch }) => giveBack(state, { group, epoch, forced: true }, nowMs), before);
 }
 
-/** Drops the releases that the answer acknowledges. They are reported again to a new instance of the coordinator, which may lack them. */
+/** Drops acknowledged releases. They are reported again to a new coordinator instance, which may lack them. */
 export function releasesAfter(
   { releases, released, leases, instance }: KeepState,
   request: Request,
@@ -74,10 +74,10 @@ export function releasesAfter(
   return { releases: { ...Object.fromEntries(again), ...pending }, released: {} };
 }
 
-function acknowledge(pending: KeepState['releases'], told: readonly Release[]): KeepState['releases'] {
+function acknowledge(pending: KeepState['releases'], reported: readonly Release[]): KeepState['releases'] {
   return Object.fromEntries(
     Object.entries(pending).filter(
-      ([group, release]) => !told.some((sent) => sent.group === group && sent.epoch === release.epoch),
+      ([group, release]) => !reported.some((sent) => sent.group === group && sent.epoch === release.epoch),
     ),
   );
 }

@@ -11,7 +11,7 @@ const T = LEASE_PROFILES.default;
 const configOf = (timing: LeaseTiming, revision = 2): NodeConfig => ({ revision, timing, groups: [] });
 
 describe('P3: a new incarnation', () => {
-  test('claims nothing before its quarantine has ended, says how long that is, and reports the moment it ends', () => {
+  test('claims nothing during its quarantine, reports its length, and reports again when it ends', () => {
     const keeper = new Keeper({ quarantineEndMs: START + T.promiseMs });
     const report = keeper.sends();
     equal(report.quarantineMs, T.promiseMs);
@@ -23,7 +23,7 @@ describe('P3: a new incarnation', () => {
     equal(keeper.sends().claims.length, 1);
   });
 
-  test('tells its epochs until this instance of the coordinator has acknowledged them, then no more (C7)', () => {
+  test('reports its epochs until this coordinator instance has acknowledged them (C7)', () => {
     const keeper = new Keeper({ epochsKnownBy: null, instance: null, epochs: { db: 4 } });
     const first = keeper.sends();
     deepEqual(first.epochs, { db: 4 });
@@ -31,11 +31,11 @@ describe('P3: a new incarnation', () => {
     equal(keeper.sends().epochs, undefined);
     const before = keeper.sends();
     keeper.answered(before, { instance: 'i2' });
-    ok(reportDue(keeper.state, keeper.now), 'a new instance is told at once');
+    ok(reportDue(keeper.state, keeper.now), 'a new instance gets a report at once');
     deepEqual(keeper.sends().epochs, { db: 4 });
   });
 
-  test('tells another instance of the coordinator what it has given back: restored data may not know (C7)', () => {
+  test('repeats its releases to another coordinator instance, whose restored data may lack them (C7)', () => {
     const keeper = new Keeper();
     const lease = heldLease({ epoch: 1, deadlineMs: keeper.now + T.leaseMs });
     keeper.state = { ...keeper.state, leases: { db: lease, web: lease } };
@@ -52,7 +52,7 @@ describe('P3: a new incarnation', () => {
     deepEqual(keeper.sends().releases, []);
   });
 
-  test('tells its epochs again when it is asked to: another incarnation of its name was heard in between', () => {
+  test('reports its epochs again on request, as after another incarnation has used its name', () => {
     const keeper = new Keeper({ epochs: { db: 4 } });
     keeper.answered(keeper.sends(), { tellEpochs: true });
     ok(reportDue(keeper.state, keeper.now), 'at once');
@@ -62,7 +62,7 @@ describe('P3: a new incarnation', () => {
     equal(keeper.sends().epochs, undefined);
   });
 
-  test('tells them with every report while it is refused: old data may take it for another (C7)', () => {
+  test('reports its epochs as long as it is refused: old data may mistake it for another (C7)', () => {
     const keeper = new Keeper({ epochs: { db: 4 } });
     for (let refused = 0; refused < 2; refused++) {
       const report = keeper.sends();
@@ -101,7 +101,7 @@ describe('C2: the claimant’s side of the wait', () => {
     deepEqual(keeper.sends().claims, [{ group: 'db', renewal: 'x1', seenForMs: T.takeoverMs }]);
   });
 
-  test('goes on while the same renewal stays the newest', () => {
+  test('continues while the same renewal stays the newest', () => {
     const keeper = watching();
     keeper.now += 2_000;
     keeper.answered(keeper.sends(), { observed: [other('x1')] });
@@ -110,7 +110,7 @@ describe('C2: the claimant’s side of the wait', () => {
   });
 
   for (const how of ['an answer', 'a message of its own'])
-    test(`begins anew with a newer renewal, told by ${how}`, () => {
+    test(`restarts with a newer renewal, received by ${how}`, () => {
       const keeper = watching();
       keeper.now += T.takeoverMs;
       if (how === 'an answer') keeper.answered(keeper.sends(), { observed: [other('x2')] });
@@ -131,7 +131,7 @@ describe('C2: the claimant’s side of the wait', () => {
     ok(reportDue(far, START + 10 + T.takeoverMs));
   });
 
-  test('has the group get ready shortly before, once for each wait', () => {
+  test('prepares the group shortly before its end, once per wait', () => {
     const keeper = watching();
     const dueMs = START + 10 + T.takeoverMs - PREPARE_MS;
     keeper.now = dueMs - 1;
@@ -161,7 +161,7 @@ describe('C2: the claimant’s side of the wait', () => {
     ok(!reportDue(keeper.state, keeper.now));
   });
 
-  test('what has just become claimable here is claimed at once', () => {
+  test('a group that has just become claimable is claimed at once', () => {
     const keeper = new Keeper({ claimable: new Set() });
     keeper.answered(keeper.sends(), { observed: [free] });
     ok(!reportDue(keeper.state, keeper.now));
@@ -182,13 +182,13 @@ describe('the pace of reports', () => {
     deepEqual(pauses, [T.retryMs, T.retryMs, T.renewMs, T.renewMs]);
   });
 
-  test('follows the coordinator’s word when it answers', () => {
+  test('follows the interval in the coordinator’s reply', () => {
     const keeper = new Keeper();
     keeper.answered(keeper.sends(), { renewInMs: 730 });
     equal(keeper.state.nextReportMs, keeper.now + 730);
   });
 
-  test('tells how long the coordinator was away, once it answers again', () => {
+  test('reports the length of an outage once the coordinator replies again', () => {
     const keeper = new Keeper();
     for (let n = 0; n <= T.retries; n++) keeper.sends();
     keeper.now += 5_000;
@@ -196,7 +196,7 @@ describe('the pace of reports', () => {
     deepEqual(keeper.answered(keeper.sends()), []);
   });
 
-  test('a burst of reports is neither an absence of the coordinator nor a reason to retry later', () => {
+  test('a burst of reports is neither an outage nor a reason to delay retries', () => {
     const keeper = new Keeper();
     for (let n = 0; n <= T.retries; n++) {
       keeper.sends();
@@ -216,20 +216,20 @@ describe('the pace of reports', () => {
     }
   });
 
-  test('news makes it report now', () => {
+  test('a change makes a report due at once', () => {
     const keeper = new Keeper({ nextReportMs: START + 900 });
     keeper.does({ type: 'news' });
     ok(reportDue(keeper.state, keeper.now));
   });
 
-  test('reports composed within one step of the clock bear different times, in their order', () => {
+  test('reports composed within one clock step carry distinct, increasing times', () => {
     const keeper = new Keeper();
     const times = [keeper.sends(), keeper.sends(), keeper.sends()].map(({ sentMs }) => sentMs);
     deepEqual(times, [START, START + 1, START + 2]);
   });
 });
 
-test('a configuration is put in force before what is to be stopped by it: another group may take that over', () => {
+test('a configuration is applied before its stops, so that another group can take over resources', () => {
   const keeper = new Keeper();
   keeper.acquires();
   const leases = [renewed(1, 'release')];
@@ -246,7 +246,7 @@ describe('a change of the lease’s length', () => {
     return keeper;
   };
 
-  test('is put in force at once and told at once', () => {
+  test('is applied and reported at once', () => {
     const keeper = changed(LEASE_PROFILES.wan);
     deepEqual(keeper.kinds, ['configure']);
     equal(keeper.state.revision, 2);
@@ -254,7 +254,7 @@ describe('a change of the lease’s length', () => {
     equal(keeper.sends().leaseMs, LEASE_PROFILES.wan.leaseMs);
   });
 
-  test('no configuration is put in force by an answer of an earlier start of the coordinator (C8)', () => {
+  test('a configuration from an outdated coordinator instance is not applied (C8)', () => {
     const keeper = new Keeper();
     const [first, second] = [keeper.sends(), keeper.sends()];
     keeper.answered(second, { generation: 2, instance: 'i2' });
@@ -271,20 +271,20 @@ describe('a change of the lease’s length', () => {
     deepEqual(keeper.sends().coordinator, { generation: 3, instance: 'i3' });
   });
 
-  test('an older configuration is not put in force again by an answer that was overtaken (C8)', () => {
+  test('an older configuration in an overtaken reply is not applied again (C8)', () => {
     const keeper = new Keeper();
     const [first, second] = [keeper.sends(), keeper.sends()];
     keeper.answered(second, { config: configOf(T, 3) });
     keeper.answered(first, { config: configOf(T, 2) });
     equal(keeper.state.revision, 3);
-    // the same document, with less of it left out
+    // the same document, with fewer resources withheld
     const part = toldRevision(4, 1);
     keeper.answered(keeper.sends(), { config: configOf(T, part) });
     keeper.answered(keeper.sends(), { config: configOf(T, 4) });
     keeper.answered(keeper.sends(), { config: configOf(T, part) });
     equal(keeper.state.revision, 4);
     keeper.answered(keeper.sends(), { config: configOf(T, 2), generation: 2, instance: 'i2' });
-    equal(keeper.state.revision, 2, 'data that was restored counts anew');
+    equal(keeper.state.revision, 2, 'restored data has its own revisions');
   });
 
   test('nothing is claimed before a new configuration is in force (C8)', () => {
@@ -295,13 +295,13 @@ describe('a change of the lease’s length', () => {
     equal(keeper.sends().claims.length, 1);
   });
 
-  test('a configuration that it has already is not put in force again', () => {
+  test('the current configuration is not applied again', () => {
     const keeper = changed(LEASE_PROFILES.wan);
     deepEqual(keeper.answered(keeper.sends(), { config: configOf(LEASE_PROFILES.fast) }), []);
     equal(keeper.state.timing.leaseMs, LEASE_PROFILES.wan.leaseMs);
   });
 
-  test('a longer lease is counted from requests that named it, not from those under way', () => {
+  test('a longer lease counts from requests that named it, not from those in flight', () => {
     const keeper = new Keeper();
     keeper.acquires();
     const under = keeper.sends();
@@ -312,7 +312,7 @@ describe('a change of the lease’s length', () => {
     equal(keeper.lease?.deadlineMs, keeper.now - 20 + LEASE_PROFILES.wan.leaseMs);
   });
 
-  test('the guard is petted for a request under way although the longer lease has a longer fuse', () => {
+  test('the guard is petted for a request in flight, although the longer lease has a longer fencing time', () => {
     const keeper = new Keeper();
     keeper.acquires();
     keeper.now += 500;
@@ -324,7 +324,7 @@ describe('a change of the lease’s length', () => {
     deepEqual([pet?.deadlineMs, pet?.fireMs], [deadlineMs, deadlineMs - T.stopMs]);
   });
 
-  test('a shorter lease is counted from requests under way as well', () => {
+  test('a shorter lease also applies to requests in flight', () => {
     const keeper = new Keeper({ timing: LEASE_PROFILES.wan });
     keeper.acquires();
     keeper.now += 14_000;
@@ -338,7 +338,7 @@ describe('a change of the lease’s length', () => {
     equal(keeper.lease?.deadlineMs, keeper.now + 6_000);
   });
 
-  test('a shorter lease is not told before the deadline that the guard was given has come: it cannot be shortened', () => {
+  test('a shorter lease is not reported before the guard’s old deadline, which cannot be shortened', () => {
     const keeper = new Keeper({ timing: LEASE_PROFILES.wan });
     keeper.acquires();
     const deadline = keeper.lease?.deadlineMs ?? 0;
@@ -352,7 +352,7 @@ describe('a change of the lease’s length', () => {
     equal(keeper.sends().leaseMs, LEASE_PROFILES.fast.leaseMs);
   });
 
-  test('a shorter lease gives what runs the later instant of the guard at once: it is not taken away while it is renewed', () => {
+  test('a shorter lease postpones the guard at once, so that it does not fence a renewed group', () => {
     const keeper = new Keeper({ timing: LEASE_PROFILES.wan });
     keeper.acquires();
     const deadlineMs = keeper.lease?.deadlineMs ?? 0;
@@ -401,8 +401,8 @@ describe('a change of the lease’s length', () => {
   });
 });
 
-describe('what has come up while an answer was on its way', () => {
-  test('a release is told at once, not with the next renewal', () => {
+describe('a change while a reply is in flight', () => {
+  test('a release is reported at once, not with the next renewal', () => {
     const keeper = new Keeper();
     keeper.acquires();
     const before = keeper.sends();
@@ -416,7 +416,7 @@ describe('what has come up while an answer was on its way', () => {
     );
   });
 
-  test('so is news; without either the next report waits for its time', () => {
+  test('any other change is reported at once too; without one the next report keeps its schedule', () => {
     const keeper = new Keeper();
     const before = keeper.sends();
     keeper.now += 5;
@@ -429,7 +429,7 @@ describe('what has come up while an answer was on its way', () => {
   });
 });
 
-test('while something that was lost is being taken down nothing else is claimed or taken up: it may not run beside it', () => {
+test('no group is claimed or accepted while a lost one is being stopped, as they may exclude each other', () => {
   const keeper = new Keeper({ claimable: new Set(['db', 'log']) });
   keeper.acquires();
   const log: Observation = { ...free, group: 'log' };

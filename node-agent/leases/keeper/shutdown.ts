@@ -1,6 +1,6 @@
 /**
- * The shutdown of the host. The coordinator is told, and orders the release of each group in the order of its rules. If it orders nothing in time, this
- * node stops all groups at once, gracefully, while their leases last. Pure, as keeper.ts.
+ * Host shutdown. The node reports it, and the coordinator orders each group's release in dependency order. If no order
+ * arrives in time, the node stops all groups at once, gracefully, while their leases last. Pure, as keeper.ts.
  */
 import { inTurn } from '../../../schemas/in-turn.ts';
 import { SUCCESSOR_LEASE_MS } from '../../../schemas/limits.ts';
@@ -16,13 +16,13 @@ export function onShutdown(state: KeepState, nowMs: number): KeepOutcome {
   return { state: reportSoon({ ...state, shutdown: { progressMs: nowMs } }, nowMs), effects: [] };
 }
 
-/** For the last renewals before the next agent of this node takes over. */
+/** Lengthens short leases for the last renewals before the next agent takes over. */
 export function untilSuccessor(state: KeepState): KeepState {
   const { timing } = state;
   return { ...state, timing: { ...timing, leaseMs: Math.max(timing.leaseMs, SUCCESSOR_LEASE_MS) } };
 }
 
-/** @returns when this node stops everything without an order, ms; undefined while that is not in sight. */
+/** @returns when this node stops all groups without an order, ms; undefined if no such stop is pending. */
 export function shutdownStopDue(state: KeepState): number | undefined {
   const { shutdown, unanswered, unansweredSinceMs, timing } = state;
   const leases = Object.values(state.leases);

@@ -1,4 +1,4 @@
-/** The lease keeper's state, its events, and the effects that it asks the loop to carry out. Times are ms of this host's CLOCK_BOOTTIME. */
+/** The lease keeper's state, events and effects. Times are ms of this host's CLOCK_BOOTTIME. */
 import type { BrokenInvariant } from '../../../schemas/invariants.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
 import type { HostReset } from '../../../schemas/wire/fencing.ts';
@@ -6,55 +6,55 @@ import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
 import type { NodeConfig, Renewals, Reply, Restart } from '../../../schemas/wire/reply.ts';
 import type { Release, Voters } from '../../../schemas/wire/report.ts';
 
-/** V of a lease, and which of them the owner does without because they abstain (A2). */
+/** A lease's voters, and those among them whose abstention the owner counts (A2). */
 export interface CountedVoters extends Voters {
   readonly abstaining?: readonly string[];
 }
 
 export interface OwnedLease {
   readonly epoch: number;
-  /** V, as the guard has it: the promises of all of them that do not abstain extend the lease (O2). */
+  /** The voters stored in the guard. The lease is extended when all that do not abstain have promised (O2). */
   readonly voters: CountedVoters;
   /** The next voters. No request names them before the guard has them (C3). */
   readonly nextVoters?: CountedVoters;
   /** The epoch is on disk and the guard has the lease; only then may a renewal confirm it (C6). */
   readonly armed: boolean;
-  /** By voter, until when it has promised to keep out, counted from the sending of the question (O1). */
+  /** By voter, the expiry of its promise, counted from the sending of the request (O1). */
   readonly promised: Readonly<Record<string, number>>;
   /** When the lease ends: the later of the coordinator's renewal and the promises of all other voters. */
   readonly deadlineMs: number;
   /** When it would end without the promises. */
   readonly coordinatorMs: number;
-  /** When the newest request was sent whose answer said that the coordinator has stored the states of this node's copies. */
+  /** The send time of the newest request whose replica states the coordinator has confirmed as stored. */
   readonly copiesStoredMs?: number;
-  /** Only promises extend it, and an event has said so; until the coordinator answers in good time again. */
+  /** An event has reported that only promises extend the lease. Cleared by a timely reply from the coordinator. */
   readonly onPromises?: boolean;
   /** S of the timing that `deadlineMs` was counted by. Absent: the present one. */
   readonly stopMs?: number;
   /**
-   * active: the group runs. draining: it stops gracefully while the lease is still renewed. lost: it is stopped by force, and the lease never
-   * renewed again. stuck: lost, and the forced stop failed; the guard fires.
+   * active: the group runs. draining: it stops gracefully while the lease is still renewed. lost: it is stopped by
+   * force, and the lease is never renewed again. stuck: lost, and the forced stop failed; the guard fires.
    */
   readonly phase: 'active' | 'draining' | 'lost' | 'stuck';
-  /** The runner only probes: by order, or because this agent has just taken the lease over from its predecessor and has no order yet. */
+  /** The runner only probes: by order, or because this agent has just adopted the lease and has no order yet. */
   readonly paused?: boolean;
-  /** The coordinator's count of cleanups, as last heard. Absent: not heard in this epoch. */
+  /** The last cleanup count from the coordinator. Absent: none received in this epoch. */
   readonly cleanups?: number;
   /** `Request.number` whose answer gave the last order. */
   readonly orderedBy?: number;
   /** The group is paused, or was and the guard does not know yet that the pause is over (paused.ts). */
   readonly rest?: Rest;
-  /** `Request.number` of the newest answer about the pause. It outlives `rest`, so that a late answer cannot begin that again. */
+  /** `Request.number` of the newest reply about the pause. Outlives the extension, so no late reply revives it. */
   readonly pauseOrderedBy?: number;
 }
 
-/** While a group is paused its lease rests: it outlives its deadline, and nobody else is granted the group (O6). */
+/** O6: the lease of a paused group outlives its deadline, and no other node is granted the group. */
 export interface Rest {
-  /** Until when the coordinator grants the group to nobody else, as last heard; 0: the pause is over. */
+  /** Until when the coordinator grants the group to no other node, by its last reply; 0: the pause is over. */
   readonly pausedUntilMs: number;
   /** Until when the guard was last asked not to fire; 0: it may fire again, or was never asked. */
   readonly askedMs: number;
-  /** Until when the guard may hold back at most, by the last or an earlier request. */
+  /** The latest time to which any request may have postponed the guard's firing. */
   readonly guardMs: number;
   /** The guard has confirmed `askedMs`. */
   readonly isConfirmed: boolean;
@@ -67,7 +67,7 @@ export interface Request {
   readonly leaseMs: number;
   readonly stopMs: number;
   readonly groups: readonly string[];
-  /** By group, how long its lease may rest once this request is answered. */
+  /** By group, the length of the requested pause extension. */
   readonly rests: Readonly<Record<string, number>>;
   readonly claims: readonly string[];
   readonly releases: readonly Release[];
@@ -75,25 +75,25 @@ export interface Request {
   readonly toldEpochs: boolean;
 }
 
-/** This node's promise to take the group from no owner with this epoch or a lower one until then (P1). */
+/** This node's promise not to take the group from an owner of this or a lower epoch before `untilMs` (P1). */
 export interface Promised {
   readonly owner: string;
   readonly epoch: number;
   readonly untilMs: number;
-  /** Its owner has last asked this node to abstain, and this node hears the coordinator. */
+  /** The owner's last request asked this node to abstain, so the owner has lost the coordinator. */
   readonly isAlone?: boolean;
 }
 
-/** This node's word to take the group from nobody before this incarnation of its owner is over (A1). On disk before it is given. */
+/** A1: a promise not to take over the group until this incarnation of its owner has ended. Stored before it is sent. */
 export interface Abstention {
   readonly owner: string;
   readonly incarnation: string;
   readonly epoch: number;
-  /** That of the ask which it answered (A2). */
+  /** The number in the request that asked for it (A2). */
   readonly number: number;
 }
 
-/** A question to a voter that is still unanswered. */
+/** An unanswered request to a voter. */
 export interface Asked {
   readonly to: string;
   readonly sentMs: number;
@@ -103,16 +103,16 @@ export interface Asked {
 }
 
 export interface Observed {
-  /** Epoch of the newest lease, if that was given back. */
+  /** The epoch of the newest lease, if that was released. */
   readonly released: number | null;
   readonly renewal: string | null;
-  /** When this node heard of this renewal, rounded up by one step of the clock. */
+  /** When this node learned of this renewal, rounded up by one step of the clock. */
   readonly sinceMs: number;
   readonly claim: 'now' | 'after' | 'never';
   readonly waitMs: number;
-  /** The group was told to get ready for this claim. */
+  /** The group has been prepared for this claim. */
   readonly prepared?: boolean | undefined;
-  /** Strays of the group are left alone. */
+  /** Orphans of the group are left running. */
   readonly handsOff?: boolean | undefined;
   /** This node was granted the group as its first owner and has not started it. */
   readonly first?: boolean | undefined;
@@ -121,7 +121,7 @@ export interface Observed {
 interface DeclaredGroup {
   readonly on: readonly string[];
   readonly requiresUplink: boolean;
-  /** It has data of which each node has a copy. Left out: no. */
+  /** The group has data that is replicated to each node. */
   readonly isReplicated?: true;
 }
 
@@ -134,7 +134,7 @@ export interface KeepState {
   readonly abstainAfterMs: number;
   /** How the guard can reset the host. Absent: it cannot. */
   readonly hostReset?: HostReset | undefined;
-  /** The guard knows how to let a lease rest. */
+  /** The guard supports pause extensions. */
   readonly guardCanRest?: boolean;
   readonly revision: number;
   /** Generation of the coordinator that gave that configuration. */
@@ -148,20 +148,20 @@ export interface KeepState {
   readonly promises: Readonly<Record<string, Promised>>;
   /** Durable, by group. */
   readonly abstentions: Readonly<Record<string, Abstention>>;
-  /** By voter, up to which number its abstentions count no more (A4). Left out: `beganMs`. */
+  /** By voter, the number up to which its abstentions are void (A4). Default: `beganMs`. */
   readonly freed: Readonly<Record<string, number>>;
-  /** When this agent started. What it had taken back before it has forgotten, so older abstentions do not count. */
+  /** When this agent started. Older abstentions do not count, since a previous agent may have cancelled them. */
   readonly beganMs: number;
   /** This agent is about to end. */
   readonly isLeaving?: boolean;
-  /** The longest promise that may still run. `ms` is durable: the quarantine of the next incarnation has to outlast it (P3). */
+  /** The longest promise that may still run. `ms` is durable: the next quarantine must outlast it (P3). */
   readonly longestPromise: { readonly ms: number; readonly untilMs: number };
   readonly asks: Readonly<Record<string, Asked>>;
   /** When the voters were last asked for promises. */
   readonly askedMs: number;
-  /** Durable: the newest start of the coordinator that has answered (C7). */
+  /** Durable: the newest coordinator instance that has replied (C7). */
   readonly coordinator: { readonly generation: number; readonly instance: string } | null;
-  /** Durable: the coordinator says when an abstention is over (A5). */
+  /** Durable: the coordinator supports ending abstentions (A5). */
   readonly frees: boolean;
   /** No grant is accepted before this (P3). */
   readonly quarantineEndMs: number;
@@ -170,16 +170,16 @@ export interface KeepState {
   readonly claimable: ReadonlySet<string>;
   /** Not acknowledged yet. */
   readonly releases: Readonly<Record<string, Release>>;
-  /** Acknowledged by the present coordinator; another instance, whose data may be older, is told again. */
+  /** Acknowledged by the current coordinator instance. Reported again to the next one, whose data may be older. */
   readonly released: Readonly<Record<string, Release>>;
   readonly observed: Readonly<Record<string, Observed>>;
   /** By id, in the order of sending. */
   readonly requests: ReadonlyMap<string, Request>;
   /** `Request.number` of the last one sent. */
   readonly lastRequest: number;
-  /** The highest `Request.number` that was answered; later ones are under way. */
+  /** The highest `Request.number` that was answered; later requests are in flight. */
   readonly lastAnswered: number;
-  /** There is something to report when the next answer comes (pace.ts). */
+  /** A report is due as soon as the next reply arrives (pace.ts). */
   readonly reportWaits: boolean;
   readonly nextReportMs: number;
   /** Reports since the last answer. */
@@ -187,9 +187,9 @@ export interface KeepState {
   /** When the first of those left; meaningless while `unanswered` is 0. */
   readonly unansweredSinceMs: number;
   readonly lastAnswerMs: number;
-  /** When the coordinator began to answer after its last absence. */
+  /** When replies resumed after the last outage. */
   readonly answersSinceMs: number;
-  /** The instance of the coordinator that was told this node's epochs (C7). */
+  /** The coordinator instance that has received this node's epochs (C7). */
   readonly epochsKnownBy: string | null;
   /** The instance that answered last. */
   readonly instance: string | null;
@@ -199,7 +199,7 @@ export interface KeepState {
 
 export type KeepEvent =
   | { readonly type: 'tick' }
-  /** Reports take another transport from now on; those under way may be lost. */
+  /** Reports use another transport from now on; those in flight may be lost. */
   | { readonly type: 'transport-changed' }
   /** This report could not be delivered. */
   | { readonly type: 'lost-report'; readonly id: string }
@@ -217,15 +217,15 @@ export type KeepEvent =
     >)
   /** The effect `rest` is done: the guard does not fire for the group before then; 0: it may fire again. */
   | { readonly type: 'rested'; readonly group: string; readonly epoch: number; readonly untilMs: number }
-  /** The coordinator should get a report at once: it has asked for one, or there is something to tell. */
+  /** A report is due at once: the coordinator has asked for one, or there is a change to report. */
   | { readonly type: 'news' }
   | { readonly type: 'reply'; readonly reply: Reply }
   /** Newer renewals of other owners, sent by the coordinator between reports. */
   | { readonly type: 'renewals'; readonly renewals: Renewals['renewals'] }
   | { readonly type: 'claimable'; readonly groups: ReadonlySet<string> }
-  /** The runner has stopped everything and the guard is being told: this lease starts nothing any more. */
+  /** The runner has stopped all resources and the guard is being disarmed: this lease starts nothing any more. */
   | { readonly type: 'closing'; readonly group: string }
-  /** Everything is stopped, and the guard has forgotten the lease. `failure`: why the runner gave the group up. `stops`: left out, or empty: nothing ran. */
+  /** The group is stopped and its lease disarmed. `failure`: why the runner gave up. No `stops`: nothing ran. */
   | ({ readonly type: 'stopped'; readonly group: string } & Pick<Release, 'failure' | 'stops'>)
   /** The coordinator has asked about these leases. Their epochs are on disk, and nothing of them runs here. */
   | { readonly type: 'ended'; readonly leases: readonly Pick<Release, 'group' | 'epoch'>[] }
@@ -233,14 +233,14 @@ export type KeepEvent =
   | { readonly type: 'stuck'; readonly group: string }
   /** The guard could not be armed or petted for the group; without it nothing may run (O4). */
   | { readonly type: 'unprotected'; readonly group: string; readonly why?: string }
-  /** The host is being shut down; every lease has to be given back. */
+  /** The host is being shut down; every lease has to be released. */
   | { readonly type: 'shutdown' }
   /** This agent is about to end, and another takes over from it here. */
   | { readonly type: 'leaving' }
   /** The coordinator refused the connection itself: this node is no longer a member. */
   | { readonly type: 'refused'; readonly problem: NonNullable<Reply['problem']> };
 
-/** Until when the guard leaves a group alone. */
+/** A lease's times, as sent to the guard. */
 interface Guarded {
   readonly group: string;
   readonly epoch: number;
@@ -264,23 +264,23 @@ export type KeepEffect =
   | ({ readonly kind: 'arm'; readonly voters: CountedVoters } & Guarded)
   /** Has to be in the guard before the answer leaves (P1). */
   | ({ readonly kind: 'promise'; readonly group: string } & Promised)
-  /** Leaves when every epoch is on disk and every earlier promise in the guard (P1). */
+  /** Sent once every epoch is on disk and every earlier promise is in the guard (P1). */
   | ({ readonly kind: 'answer'; readonly to: string } & Pick<
       PeerAnswer,
       'id' | 'promised' | 'refused' | 'abstained' | 'hears'
     >)
-  /** The coordinator's renewal has run out; the promises of these voters extend the lease. */
+  /** The coordinator's renewal has expired; the promises of these voters extend the lease. */
   | { readonly kind: 'on-promises'; readonly group: string; readonly epoch: number; readonly by: readonly string[] }
   | ({ readonly kind: 'pet' } & Guarded)
   /** The guard must not fire for a paused group before then; zeros: it may again. Answered by the event `rested`. */
   | ({ readonly kind: 'rest' } & Guarded)
-  /** This node may claim the group in a moment: what takes time and changes nothing can be done ahead. */
+  /** This node may soon claim the group, so slow steps without side effects can run ahead. */
   | { readonly kind: 'prepare'; readonly group: string }
   | { readonly kind: 'run'; readonly group: string; readonly epoch: number }
   | { readonly kind: 'stop'; readonly group: string; readonly how: 'graceful' | 'forced'; readonly why: string }
   /** The runner only probes, or acts again. */
   | { readonly kind: 'pause'; readonly group: string; readonly paused: boolean }
-  /** A person has run `cleanup`. `askedMs`: when the request left whose answer said so. */
+  /** An operator has run `cleanup`. `askedMs`: the send time of the request whose reply carried it. */
   | { readonly kind: 'cleanup'; readonly group: string; readonly askedMs: number }
   | { readonly kind: 'restart'; readonly group: string; readonly restart: Restart }
   | { readonly kind: 'lost'; readonly group: string; readonly epoch: number; readonly why: string }
@@ -293,7 +293,7 @@ export interface KeepOutcome {
   readonly effects: readonly KeepEffect[];
 }
 
-/** Changes nothing but the state. */
+/** An outcome without effects. */
 export const nothing = (state: KeepState): KeepOutcome => ({ state, effects: [] });
 
 type Known =
@@ -338,9 +338,9 @@ export function newKeep(known: Pick<KeepState, Known>, nowMs: number): KeepState
   };
 }
 
-/** Why a stray is left alone. */
+/** Why an orphan is left running. */
 export type StrayTolerance =
-  /** The coordinator has not said yet whether another node owns the group, and this agent has never owned it. */
+  /** The coordinator has not replied yet, and the orphan cannot be left over from a lease of this node. */
   | 'unheard'
   /** The group has never had an owner; this node may become the first. */
   | 'unowned'

@@ -5,38 +5,38 @@ import { isOwnedElsewhere, toleratedStray } from './strays.ts';
 
 const owned = { ...free, renewal: 'i1-1', claim: 'after', waitMs: 4_000 } as const;
 
-test('what runs without a lease: before the coordinator has spoken it is left alone unless an earlier lease may have left it', () => {
-  const unheard = { observed: {}, instance: null };
-  equal(toleratedStray({ ...unheard, epochs: {} }, 'db', false), 'unheard', 'this node never had the group');
+test('before the first reply an orphan is left running, unless it may stem from an earlier lease', () => {
+  const beforeReply = { observed: {}, instance: null };
+  equal(toleratedStray({ ...beforeReply, epochs: {} }, 'db', false), 'unheard', 'this node never had the group');
   equal(
-    toleratedStray({ ...unheard, epochs: { db: 3 } }, 'db', true),
+    toleratedStray({ ...beforeReply, epochs: { db: 3 } }, 'db', true),
     'unheard',
-    'what a lease left was taken away then',
+    'the guard has cleaned up after earlier leases',
   );
-  equal(toleratedStray({ ...unheard, epochs: { db: 3 } }, 'db', false), undefined);
+  equal(toleratedStray({ ...beforeReply, epochs: { db: 3 } }, 'db', false), undefined);
 });
 
-test('what runs without a lease: by what the coordinator says of the group', () => {
+test('after a reply the group’s state decides whether an orphan is left running', () => {
   const keeper = new Keeper();
-  const told = (observed: Parameters<Keeper['answered']>[1]) => {
+  const afterReply = (observed: Parameters<Keeper['answered']>[1]) => {
     keeper.answered(keeper.sends(), observed);
     return toleratedStray(keeper.state, 'db', true);
   };
-  equal(told({ observed: [free] }), 'unowned');
-  equal(told({ observed: [owned] }), undefined);
-  equal(told({ observed: [{ ...owned, handsOff: true }] }), 'unmanaged');
-  equal(told({ observed: [{ ...owned, first: true }] }), 'unowned', 'its own grant, which is still to come');
-  equal(told({ observed: [] }), undefined);
+  equal(afterReply({ observed: [free] }), 'unowned');
+  equal(afterReply({ observed: [owned] }), undefined);
+  equal(afterReply({ observed: [{ ...owned, handsOff: true }] }), 'unmanaged');
+  equal(afterReply({ observed: [{ ...owned, first: true }] }), 'unowned', 'its own grant, which is still to come');
+  equal(afterReply({ observed: [] }), undefined);
 });
 
-test('another node has a group: by what the coordinator says of it', () => {
+test('the coordinator’s reply determines whether another node owns a group', () => {
   const keeper = new Keeper();
-  const told = (observed: Parameters<Keeper['answered']>[1]) => {
+  const afterReply = (observed: Parameters<Keeper['answered']>[1]) => {
     keeper.answered(keeper.sends(), observed);
     return isOwnedElsewhere(keeper.state, 'db');
   };
-  equal(told({ observed: [free] }), false);
-  equal(told({ observed: [owned] }), true);
-  equal(told({ observed: [{ ...owned, first: true }] }), false, 'its own grant, which is still to come');
-  equal(told({ observed: [{ ...owned, released: 3 }] }), false);
+  equal(afterReply({ observed: [free] }), false);
+  equal(afterReply({ observed: [owned] }), true);
+  equal(afterReply({ observed: [{ ...owned, first: true }] }), false, 'its own grant, which is still to come');
+  equal(afterReply({ observed: [{ ...owned, released: 3 }] }), false);
 });

@@ -1,15 +1,15 @@
-/** Strays: what runs here without a lease. Pure, as keeper.ts. */
+/** Orphans: resources that run here without a lease. Pure, as keeper.ts. */
 import type { KeepState, StrayTolerance } from './state.ts';
 
 /**
- * @param goesOn the incarnation is older than this agent. Its guard has removed what an earlier lease left behind, so a person started what runs now,
- * perhaps on purpose (the group is paused).
- * @returns why a stray of the group is left alone; undefined: it has to be stopped.
+ * @param isAdopted the incarnation is older than this agent. Its guard has cleaned up after earlier leases, so a person
+ * started the orphan, perhaps on purpose (the group is paused).
+ * @returns why an orphan of the group is left running; undefined if it has to be stopped.
  */
 export function toleratedStray(
   { observed, epochs, instance }: Pick<KeepState, 'observed' | 'epochs' | 'instance'>,
   group: string,
-  goesOn: boolean,
+  isAdopted: boolean,
 ): StrayTolerance | undefined {
   const seen = observed[group];
   if (seen !== undefined) {
@@ -17,7 +17,7 @@ export function toleratedStray(
     return seen.handsOff === true ? 'unmanaged' : undefined; // mutant: unleased/owned
   }
   if (instance !== null) return undefined;
-  return goesOn || epochs[group] === undefined ? 'unheard' : undefined; // mutant: unleased/left-over
+  return isAdopted || epochs[group] === undefined ? 'unheard' : undefined; // mutant: unleased/left-over
 }
 
 /** Whether another node owns the group, by the coordinator's last answer. */

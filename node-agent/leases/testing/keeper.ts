@@ -1,4 +1,4 @@
-/** For tests: the lease keeper of one node, between its clock and what the coordinator answers. */
+/** Test driver for the lease keeper of one node. */
 
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import type { Grant, LeaseAnswer, Observation, Reply } from '../../../schemas/wire/reply.ts';
@@ -15,7 +15,7 @@ import {
 
 export const START = 100_000;
 
-/** The lease keeper of alice, between its clock and what the coordinator answers. */
+/** alice's lease keeper, with a manual clock and scripted replies. */
 export class Keeper {
   state: KeepState;
   now = START;
@@ -61,7 +61,7 @@ export class Keeper {
     return composed.report;
   }
 
-  answered(report: Pick<Report, 'id'>, told: Partial<Reply> = {}): readonly KeepEffect[] {
+  answered(report: Pick<Report, 'id'>, fields: Partial<Reply> = {}): readonly KeepEffect[] {
     return this.does({
       type: 'reply',
       reply: {
@@ -76,12 +76,12 @@ export class Keeper {
         grants: [],
         refused: [],
         observed: [],
-        ...told,
+        ...fields,
       },
     });
   }
 
-  /** Told that it may claim, claims, and is granted the epoch, `delayMs` after it asked. It is on disk and in the guard at once. */
+  /** Claims the group and is granted the epoch after `delayMs`. Storing and arming complete at once. */
   acquires(epoch = 1, delayMs = 20): readonly KeepEffect[] {
     this.answered(this.sends(), { observed: [free] });
     const claim = this.sends();

@@ -1,4 +1,4 @@
-/** For the tests beside this file: the coordinator's half of what makes messages authentic, with a key of its own. */
+/** The coordinator's side of message authentication, with its own key. */
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import {
@@ -42,7 +42,7 @@ export class TestCluster {
     return { history: HISTORY, clusterKey: this.clusterKey, signature };
   }
 
-  /** Headers of an answer. @param code of a refusal. */
+  /** The headers of a response. @param code the error code of a refusal. */
   signed(asked: Asked, body: string, code?: string): Record<string, string> {
     const text = answerText({
       path: new URL(asked.url ?? '', 'http://any').pathname,
@@ -53,7 +53,7 @@ export class TestCluster {
     return { [SIGNATURE_HEADERS.signature]: signText(this.#key, text) };
   }
 
-  /** A session with whoever asks for an upgrade. @returns the first message, and what to open and to seal with. */
+  /** Begins a session for an upgrade request. @returns the first message, and the seals for both directions. */
   session(asked: Asked): { readonly begin: string; readonly up: Seal; readonly down: Seal } {
     const own = newSessionKey();
     const nodeKey = header(asked, 'sessionKey');
@@ -76,7 +76,7 @@ export class TestCluster {
     return { ...member, signature: signText(this.#key, memberText(CLUSTER, 'alice', member)) };
   }
 
-  /** Says that this other cluster key follows its own. */
+  /** Signs another cluster key as the successor of its own. */
   successor(next: TestCluster): Successor {
     const { clusterKey: publicKey } = next;
     return { publicKey, signature: signText(this.#key, successionText(CLUSTER, publicKey)) };

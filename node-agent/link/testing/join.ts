@@ -1,9 +1,9 @@
-/** For tests: a request to join, whose coordinator takes the node. */
+/** A join request whose coordinator accepts the node. */
 
 import type { JoinRequest } from '../identity.ts';
 import { testCluster } from './cluster.ts';
 
-/** alice joins the cluster shop, and is taken. */
+/** alice joins the cluster shop, and is accepted. */
 export const joinRequest = (stateDir: string, changes: Partial<JoinRequest> = {}): JoinRequest => ({
   stateDir,
   url: 'https://ha.example.org/',

@@ -1,4 +1,4 @@
-/** For tests: a coordinator that has a WebSocket, and may say on it whatever a test likes. */
+/** A scriptable coordinator with a WebSocket. */
 import { createHash } from 'node:crypto';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
@@ -10,25 +10,25 @@ const ACCEPT_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
 interface Answer {
   readonly status: number;
-  /** JSON; of a refusal it has a `code`. */
+  /** JSON; a refusal has a `code`. */
   readonly body: string;
 }
 
 export class SocketCoordinator {
-  /** Called with every report on a WebSocket. @param say seals and sends a text, and gives it back as it was sent; `sayRaw` sends it as it is. */
-  onReport: (report: Report, say: (text: string) => string, sayRaw: (text: string) => void) => void = () => undefined;
-  /** Answers a report over HTTP; left out, nothing does. */
+  /** Called with every WebSocket report. `send` seals a text, sends it and returns it sealed; `sendRaw` only sends. */
+  onReport: (report: Report, send: (text: string) => string, sendRaw: (text: string) => void) => void = () => undefined;
+  /** Answers a report over HTTP; by default there is no response. */
   onHttp: ((body: unknown) => Answer) | undefined;
   onNonce: () => Answer = () => ({ status: 200, body: JSON.stringify({ nonce: 'n.1' }) });
-  /** What becomes of an answer over HTTP after it was signed. */
+  /** Alters an HTTP response after it was signed. */
   tamper: (body: string) => string = (body) => body;
-  /** Does it have WebSockets at all? */
+  /** Whether WebSockets are supported. */
   upgrades = true;
-  /** Of the reports over HTTP. */
+  /** The signatures of the HTTP reports. */
   readonly signatures: string[] = [];
-  /** Whose key it answers with. */
+  /** The cluster whose key signs the responses. */
   cluster = testCluster;
-  /** On WebSockets, where that is another one. */
+  /** A different cluster for WebSockets, if any. */
   sessions: TestCluster | undefined;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -40,7 +40,7 @@ export class SocketCoordinator {
       request.on('data', (part: Buffer) => parts.push(part));
       request.on('end', () => {
         const name = request.url?.split('/').at(-1);
-        // what is asked for by HTTP alone has no answer here, and a long poll nothing to say
+        // HTTP-only requests and long polls get no response here
         if (name !== 'nonce' && (name !== 'report' || this.onHttp === undefined)) return;
         if (name === 'report') this.signatures.push(String(request.headers[SIGNATURE_HEADERS.signature]));
         const answer =
@@ -100,15 +100,15 @@ export class SocketCoordinator {
         unread = unread.subarray(frame.size);
         if (frame.opcode !== 1) continue;
         const report = JSON.parse(up.open(frame.payload.toString('utf8')) ?? '') as Report;
-        const sayRaw = (text: string) => {
+        const sendRaw = (text: string) => {
           socket.write(frameOf(text));
         };
-        const say = (text: string) => {
+        const send = (text: string) => {
           const sealed = down.seal(text);
-          sayRaw(sealed);
+          sendRaw(sealed);
           return sealed;
         };
-        this.onReport(report, say, sayRaw);
+        this.onReport(report, send, sendRaw);
       }
     });
   }
