@@ -129,25 +129,22 @@ export class Effects {
 
   /** Called before the group starts, and again whenever the voters change. */
   #arm(effect: Effect<'arm'>): void {
+    const { keep, guardedLeases, seen, decide } = this.#deps;
     const { group, epoch, voters } = effect;
-    const isRearm = this.#deps.keep().leases[group]?.armed === true;
-    const stillHeld = () => (isRearm ? this.#deps.keep().leases[group]?.epoch === epoch : this.#isActive(group, epoch));
+    const isRearm = keep().leases[group]?.armed === true;
+    const stillHeld = () => (isRearm ? keep().leases[group]?.epoch === epoch : this.#isActive(group, epoch));
     // mutant: arm-first/on-disk
-    this.#deps.guardedLeases.arm(effect, isRearm ? Promise.resolve() : this.#deps.seen.saved, stillHeld);
+    guardedLeases.arm(effect, isRearm ? Promise.resolve() : seen.saved, stillHeld);
     // mutant: confirm/kept
-    this.#deps.guardedLeases.armed(group).then(
+    guardedLeases.armed(group).then(
       () => {
         const { version, abstaining = [] } = voters;
-        this.#deps.decide({ type: 'armed', group, epoch, version, abstaining });
+        decide({ type: 'armed', group, epoch, version, abstaining });
       },
       (error: unknown) => {
         // `#start` handles a failure of the first arming
         if (!isRearm || !stillHeld() || !(error instanceof GuardError)) return;
-        this.#deps.decide({
-          type: 'unprotected',
-          group,
-          why: `its voters could not be written to the guard: ${textOf(error)}`,
-        });
+        decide({ type: 'unprotected', group, why: `its voters could not be written to the guard: ${textOf(error)}` });
       },
     );
   }
@@ -178,18 +175,13 @@ export class Effects {
   }
 
   #pet(effect: Effect<'pet'>): void {
-    const stillHeld = () => this.#deps.keep().leases[effect.group]?.epoch === effect.epoch;
-    this.#deps.guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
+    const { keep, guardedLeases, log, decide } = this.#deps;
+    const stillHeld = () => keep().leases[effect.group]?.epoch === effect.epoch;
+    guardedLeases.pet(effect, stillHeld).catch((error: unknown) => {
       if (!stillHeld()) return;
-      this.#deps.log.warn(`${effect.group}: the guard did not accept the renewal: ${textOf(error)}`, {
-        group: effect.group,
-      });
+      log.warn(`${effect.group}: the guard did not accept the renewal: ${textOf(error)}`, { group: effect.group });
       // mutant: unprotected/pet
-      this.#deps.decide({
-        type: 'unprotected',
-        group: effect.group,
-        why: 'its lease could not be renewed in the guard',
-      });
+      decide({ type: 'unprotected', group: effect.group, why: 'its lease could not be renewed in the guard' });
     });
   }
 
@@ -213,34 +205,33 @@ export class Effects {
    * Without that proof it is left to expire.
    */
   async onDown(name: string, failure: Release['failure']): Promise<void> {
-    const epoch = this.#deps.keep().leases[name]?.epoch;
+    const { keep, decide, guardedLeases, groups, log, onSettled } = this.#deps;
+    const epoch = keep().leases[name]?.epoch;
     if (epoch !== undefined) {
       // otherwise a pending arming would start the group during the release
-      this.#deps.decide({ type: 'closing', group: name }); // mutant: release-closing/shell
-      const closing = await this.#deps.guardedLeases.close(name, epoch); // mutant: disarm-first
+      decide({ type: 'closing', group: name }); // mutant: release-closing/shell
+      const closing = await guardedLeases.close(name, epoch); // mutant: disarm-first
       // mutant: release-stopped
       if (closing.is === 'held') {
-        this.#deps.groups.stuck(name, closing.what);
+        groups.stuck(name, closing.what);
         this.onStuck(name);
         return;
       }
       if (closing.is === 'unsure') {
-        this.#deps.log.warn(`${name}: not released, because the guard does not answer: ${closing.why}`, {
-          group: name,
-        });
-        this.#deps.onSettled();
+        log.warn(`${name}: not released, because the guard does not answer: ${closing.why}`, { group: name });
+        onSettled();
         return; // mutant: disarm-first/unsure
       }
     }
-    if (this.#deps.keep().leases[name]?.epoch === epoch && epoch !== undefined)
-      this.#deps.decide({
+    if (keep().leases[name]?.epoch === epoch && epoch !== undefined)
+      decide({
         type: 'stopped',
         group: name,
-        stops: this.#deps.groups.get(name)?.stops(epoch) ?? [],
+        stops: groups.get(name)?.stops(epoch) ?? [],
         ...(failure === undefined ? {} : { failure }),
       });
-    this.#deps.groups.settled(name);
-    this.#deps.onSettled();
+    groups.settled(name);
+    onSettled();
   }
 
   /** With a lease, the guard will fence the group. Without one, the node refuses the group and reports why. */

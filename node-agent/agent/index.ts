@@ -26,21 +26,20 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
   const loggedVerdicts = new Map<string, string>();
   let socket: Awaited<ReturnType<typeof listenLocally>>;
   try {
-    socket = await listenLocally(options.stateDir, {
-      status: () => loop?.status() ?? { error: 'the agent is starting' },
-      follow: async ({ url, clusterKey }) =>
-        loop === undefined ? 'the agent is starting' : await loop.goOver({ url, clusterKey }),
-      setUrl: async (url) => (loop === undefined ? 'the agent is starting' : await loop.setUrl(url)),
-      drbd: async (handler, resource) => {
-        if (loop === undefined) return { error: 'the agent is starting' };
-        if (handler === 'unfence-peer') return { looked: await loop.lookAtDrbd(resource) };
-        const verdict = await loop.fencePeer(resource);
-        const text = `${handler}: ${verdict.verdict}${'why' in verdict ? `, ${verdict.why}` : ''}`;
-        // a handler asks every few seconds for as long as writes are frozen
-        if (loggedVerdicts.get(resource) !== text) log.info(`drbd ${resource}: ${text}`);
-        loggedVerdicts.set(resource, text);
-        return { ...verdict };
-      },
+    socket = await listenLocally(options.stateDir, async (request) => {
+      if (loop === undefined) return { error: 'the agent is starting' };
+      if (request.query === 'status') return loop.status();
+      if (request.query === 'set-url') return { error: await loop.setUrl(request.url) };
+      if (request.query === 'follow')
+        return { error: await loop.goOver({ url: request.url, clusterKey: request.clusterKey }) };
+      const { query, resource } = request;
+      if (query === 'unfence-peer') return { looked: await loop.lookAtDrbd(resource) };
+      const verdict = await loop.fencePeer(resource);
+      const text = `${query}: ${verdict.verdict}${'why' in verdict ? `, ${verdict.why}` : ''}`;
+      // a handler asks every few seconds for as long as writes are frozen
+      if (loggedVerdicts.get(resource) !== text) log.info(`drbd ${resource}: ${text}`);
+      loggedVerdicts.set(resource, text);
+      return verdict;
     });
   } catch (error) {
     if (!(error instanceof AgentRunning)) throw error;

@@ -4,11 +4,11 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { it, type TestContext } from 'node:test';
-import { type LocalAnswers, listenLocally } from './local-socket.ts';
+import { type LocalHandler, listenLocally } from './local-socket.ts';
 
-async function asked(t: TestContext, answers: LocalAnswers, question: string): Promise<unknown> {
+async function asked(t: TestContext, handle: LocalHandler, question: string): Promise<unknown> {
   const dir = mkdtempSync(join(tmpdir(), 'hf-socket-'));
-  const server = await listenLocally(dir, answers);
+  const server = await listenLocally(dir, handle);
   t.after(() => {
     server.close();
     rmSync(dir, { recursive: true });
@@ -25,12 +25,12 @@ async function asked(t: TestContext, answers: LocalAnswers, question: string): P
   return JSON.parse(answer);
 }
 
-const status = () => ({ node: 'alice' });
+const status = async () => ({ node: 'alice' });
 
 it('answers status queries and DRBD’s handlers', async (t) => {
-  deepEqual(await asked(t, { status }, '{"query":"status"}'), { node: 'alice' });
-  const drbd = (handler: string, resource: string) => Promise.resolve({ handler, resource });
-  deepEqual(await asked(t, { status, drbd }, '{"query":"fence-peer","resource":"r0"}'), {
+  deepEqual(await asked(t, status, '{"query":"status"}'), { node: 'alice' });
+  const drbd = ({ query: handler, resource }) => Promise.resolve({ handler, resource });
+  deepEqual(await asked(t, drbd, '{"query":"fence-peer","resource":"r0"}'), {
     handler: 'fence-peer',
     resource: 'r0',
   });
@@ -44,8 +44,8 @@ it('returns an error for an invalid query and for a failed handler', async (t) =
     '[]',
     '{"query":"run"}',
   ])
-    deepEqual(await asked(t, { status }, question), { error: 'ask {"query":"status"}' }, question);
+    deepEqual(await asked(t, status, question), { error: 'ask {"query":"status"}' }, question);
   const drbd = () => Promise.reject(new Error('no such thing'));
-  const failed = await asked(t, { status, drbd }, '{"query":"fence-peer","resource":"r0"}');
+  const failed = await asked(t, drbd, '{"query":"fence-peer","resource":"r0"}');
   match(JSON.stringify(failed), /"error":"no such thing"/);
 });

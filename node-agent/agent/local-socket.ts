@@ -4,7 +4,6 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { isPublicKey } from '../../schemas/wire/session.ts';
-import type { Place } from '../link/index.ts';
 import { parseJson, textOf } from '../system/index.ts';
 
 const CONNECT_MS = 1_000;
@@ -22,18 +21,6 @@ export class AgentRunning extends Error {
   }
 }
 
-export interface LocalAnswers {
-  status(): Record<string, unknown>;
-  /** Switches to a replacement coordinator. @returns the problem, if any. */
-  follow?(place: Place): Promise<string | undefined>;
-  /** The same coordinator has another URL. @returns as `follow`. */
-  setUrl?(url: string): Promise<string | undefined>;
-  /** DRBD's handlers, with the name of the resource: `fence-peer` may take some seconds. */
-  drbd?(handler: DrbdHandler, resource: string): Promise<Record<string, unknown>>;
-}
-
-export type DrbdHandler = 'fence-peer' | 'unfence-peer';
-
 const requestSchema = z.union([
   z.strictObject({ query: z.literal('status') }),
   z.strictObject({ query: z.literal('follow'), url: z.url(), clusterKey: z.string().refine(isPublicKey) }),
@@ -41,8 +28,10 @@ const requestSchema = z.union([
   z.strictObject({ query: z.enum(['fence-peer', 'unfence-peer']), resource: z.string().min(1).max(64) }),
 ]);
 
+export type LocalHandler = (request: z.infer<typeof requestSchema>) => Promise<object>;
+
 /** @throws {AgentRunning} */
-export async function listenLocally(stateDir: string, answers: LocalAnswers): Promise<Server> {
+export async function listenLocally(stateDir: string, handle: LocalHandler): Promise<Server> {
   const path = join(stateDir, 'agent.sock');
   if (await isListening(path)) throw new AgentRunning(path);
   rmSync(path, { force: true });
@@ -57,7 +46,7 @@ export async function listenLocally(stateDir: string, answers: LocalAnswers): Pr
       else if (line.includes('\n')) {
         socket.removeAllListeners('data');
         socket.setTimeout(RESPONSE_TIMEOUT_MS);
-        void respond(socket, line, answers);
+        void respond(socket, line, handle);
       }
     });
   });
@@ -69,24 +58,14 @@ export async function listenLocally(stateDir: string, answers: LocalAnswers): Pr
   return server;
 }
 
-async function respond(socket: Socket, line: string, answers: LocalAnswers): Promise<void> {
+async function respond(socket: Socket, line: string, handle: LocalHandler): Promise<void> {
   try {
-    socket.end(`${JSON.stringify(await answer(line, answers))}\n`);
+    const { data: request } = requestSchema.safeParse(parseJson(line));
+    const response = request === undefined ? { error: 'ask {"query":"status"}' } : await handle(request);
+    socket.end(`${JSON.stringify(response)}\n`);
   } catch (error) {
     socket.end(`${JSON.stringify({ error: textOf(error) })}\n`);
   }
-}
-
-async function answer(line: string, answers: LocalAnswers): Promise<Record<string, unknown>> {
-  const { data: request } = requestSchema.safeParse(parseJson(line));
-  if (request === undefined) return { error: 'ask {"query":"status"}' };
-  if (request.query === 'status') return answers.status();
-  if (request.query === 'follow' || request.query === 'set-url') {
-    const moving = request.query === 'follow' ? answers.follow?.(request) : answers.setUrl?.(request.url);
-    const problem = moving === undefined ? 'the agent is starting' : await moving;
-    return problem === undefined ? {} : { error: problem };
-  }
-  return (await answers.drbd?.(request.query, request.resource)) ?? { error: 'the agent is starting' };
 }
 
 function isListening(path: string): Promise<boolean> {

@@ -4,7 +4,8 @@ import type { Parts } from './parts.ts';
 
 /** @returns a document of the schema `holdfast/local-status/v1`; times in ms. */
 export function localStatus(parts: Parts, keep: KeepState, cluster: string, nowMs: number) {
-  const { link: transport, groups } = parts;
+  const { groups } = parts;
+  const transport = parts.link.current;
   return {
     schema: 'holdfast/local-status/v1',
     node: keep.node,

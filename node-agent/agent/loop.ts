@@ -178,7 +178,7 @@ export class AgentLoop {
     this.#hasExited = true;
     this.#clock.clear(this.#timer);
     this.#parts.notifier.close();
-    this.#parts.link.close();
+    this.#parts.link.current.close();
     this.#parts.following.close();
     this.#parts.lan.close();
     this.#parts.groups.dispose();
@@ -385,7 +385,7 @@ export class AgentLoop {
     this.#reportedMs = this.#clock.now();
     this.#latency.sent(id, this.#reportedMs);
     reporting.forgetAllBut(this.#keep.requests);
-    link.send(composed.report, attempt, this.#keep.timing.renewMs * 2);
+    link.current.send(composed.report, attempt, this.#keep.timing.renewMs * 2);
   }
 
   #onReply(reply: Reply): void {

@@ -16,6 +16,7 @@ import {
   findElsewhere,
   type Identity,
   joinedSince,
+  type Link,
   Transport,
   type TransportOptions,
   updateNodeFile,
@@ -45,15 +46,11 @@ export type Guard = Pick<
   | ('hold' | 'unhold' | 'announce' | 'probe')
 >;
 
-/** The transport for reports to the coordinator. */
-export type Link = Pick<Transport, 'start' | 'close' | 'send' | 'place' | 'way' | 'trouble' | 'removed'>;
+export type { Link };
 
 /** The lease keeper's functions, which the simulator wraps to observe its decisions. */
-export interface Decisions {
-  readonly keep: typeof keep;
-  readonly compose: typeof compose;
-  readonly composeAsks: typeof composeAsks;
-}
+const decisions = { keep, compose, composeAsks } as const;
+export type Decisions = typeof decisions;
 
 export interface Machine {
   readonly decisions: Decisions;
@@ -115,7 +112,7 @@ export function thisMachine(options: MachineOptions): Machine {
     files,
     addresses,
     cgroups,
-    decisions: { keep, compose, composeAsks },
+    decisions,
     newId: randomUUID,
     saveHistory: (history) => updateNodeFile(stateDir, { history }),
     joinedSince: () => joinedSince(stateDir, options.identity),

@@ -17,7 +17,7 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     // C7: the coordinator does not trust the revisions in a report that carries epochs
     ...(mustTellEpochs(keep) ? [] : groups.everywhere.reports(keep.lastRequest + 1)),
   ];
-  const { machine, coordinatorAddress } = link.place();
+  const { machine, coordinatorAddress } = link.current.place();
   const facts: Required<Facts> = {
     refusals: groups.refusals.toTell,
     hindered: groups.refusals.transient,

@@ -13,6 +13,7 @@ import { type GuardPromise, type GuardState, type GuardVoters, parseGuardState, 
 const LINE_BYTES = 2_048;
 /** The guard normally answers within a millisecond. After this timeout the connection is closed. */
 const REPLY_TIMEOUT_MS = 2_000;
+/** Timeout for connecting, including the guard's start. */
 const CONNECT_MS = 5_000;
 /** A peer that sends a longer line is not the guard. */
 const MAX_REPLY_BYTES = 64 * 1024;
@@ -56,8 +57,6 @@ export interface GuardOptions {
   readonly spawn?: string;
   /** Further arguments for a new guard, such as `--reset=…`. A running guard keeps its own. */
   readonly arguments?: readonly string[];
-  /** Timeout for connecting, including the guard's start. */
-  readonly timeoutMs?: number;
   /** Timeout for each answer; 2 s by default. */
   readonly answerMs?: number;
   /** Called once if the connection ends without `close()`. If the guard has died, no lease is armed any more. */
@@ -104,7 +103,7 @@ export class GuardClient {
    */
   static async connect(stateDir: string, options: GuardOptions = {}): Promise<GuardClient> {
     const path = join(stateDir, 'guard.sock');
-    const signal = AbortSignal.timeout(options.timeoutMs ?? CONNECT_MS);
+    const signal = AbortSignal.timeout(CONNECT_MS);
     if (!existsSync(stateDir)) throw new GuardError('start', `the state directory ${stateDir} does not exist`);
     // Watch before the first attempt, so that a guard that another process is starting is not missed.
     const watcher = watch(stateDir);
@@ -129,11 +128,6 @@ export class GuardClient {
       await changes.return?.();
       watcher.close();
     }
-  }
-
-  /** Whether requests still have an effect. */
-  get connected(): boolean {
-    return this.#ended === undefined;
   }
 
   /** Closes the connection without calling `onLost`. Leases stay armed. */

@@ -4,8 +4,6 @@ export {
   GuardError,
   type GuardErrorCode,
   type GuardLease,
-  type GuardOptions,
-  type ProbeAnswer,
 } from './client.ts';
-export type { GuardReset, ResetReport } from './reset-report.ts';
+export type { GuardReset } from './reset-report.ts';
 export type { GuardGroup, GuardPromise, GuardState, GuardVoters } from './state.ts';

@@ -50,10 +50,13 @@ export class Telling {
           this.#log.warn(`the coordinator refuses this agent (${effect.code}): ${effect.detail}`);
         this.#lastProblem = effect.code;
         return;
-      case 'reconnected':
+      case 'reconnected': {
         this.#lastProblem = '';
-        this.#reconnected(`the coordinator had not answered for ${effect.awayMs} ms`);
+        const detail = `the coordinator had not answered for ${effect.awayMs} ms`;
+        this.#log.info(`${detail}, and is reachable again`, { event: 'agent.coordinator-reachable' });
+        this.#journal.add({ kind: 'agent.coordinator-reachable', severity: 'warning', detail });
         return;
+      }
       default:
         effect satisfies never;
     }
@@ -69,12 +72,6 @@ export class Telling {
     const about = group === undefined ? {} : { group };
     this.#log.warn(detail, { ...about, event: 'invariant.broken' });
     this.#journal.add({ kind: 'agent.events-dropped', breaksInvariant: true, severity: 'error', ...about, detail });
-  }
-
-  #reconnected(detail: string): void {
-    const kind = 'agent.coordinator-reachable';
-    this.#log.info(`${detail}, and is reachable again`, { event: kind });
-    this.#journal.add({ kind, severity: 'warning', detail });
   }
 }
 

@@ -6,22 +6,15 @@
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { type HostReset, timingWith } from '../../schemas/wire/fencing.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
-import type { GuardClient, GuardState } from '../guard/index.ts';
+import type { GuardClient } from '../guard/index.ts';
 import type { Identity } from '../link/index.ts';
 import type { Epochs } from '../state/index.ts';
 import type { Clock } from '../system/index.ts';
 import { heldBy } from './guarded-leases.ts';
-import { groupsOf, type KeepState, newKeep } from './keeper/keeper.ts';
+import { groupsOf, newKeep } from './keeper/keeper.ts';
 
 /** The guard's note of when the quarantine of its incarnation ends. */
 export const QUARANTINE_NOTE = 'quarantine';
-
-export interface Beginning {
-  readonly state: KeepState;
-  readonly found: GuardState;
-  /** The incarnation continues: to the protocol this agent was merely suspended. */
-  readonly adopted: boolean;
-}
 
 export interface BeginningOptions {
   readonly guard: Pick<GuardClient, 'state' | 'note' | 'setIncarnation'>;
@@ -36,7 +29,7 @@ export interface BeginningOptions {
 }
 
 /** @throws {GuardError} if the guard does not store the quarantine or the incarnation. */
-export async function beginning(options: BeginningOptions): Promise<Beginning> {
+export async function beginning(options: BeginningOptions) {
   const { guard, identity, epochs: saved, config, hostReset, guardCanRest, clock, newId } = options;
   // applies until the coordinator sends a configuration
   const timing = config?.timing ?? LEASE_PROFILES.default;
@@ -47,6 +40,7 @@ export async function beginning(options: BeginningOptions): Promise<Beginning> {
     (saved.node ?? identity.node) !== identity.node;
   const epochs = isForeign ? {} : saved.epochs; // mutant: highest-durable/read
   const found = await guard.state();
+  // the incarnation continues: to the protocol this agent was merely suspended
   const adopted = found.incarnation !== undefined;
   const incarnation = found.incarnation ?? newIncarnation(identity.node, newId());
   if (!adopted) {

@@ -156,11 +156,6 @@ export class NodeFencing {
     journal.add({ kind: 'agent.watchdog-free', severity: 'info', detail: `${device} is free again` });
   }
 
-  /** The cluster's timing, adjusted to this node's reset. */
-  timing(timing: LeaseTiming): LeaseTiming {
-    return timingWith(timing, this.#options.reset);
-  }
-
   /** Must be called before a lease is armed with this timing. */
   follow(timing: LeaseTiming): void {
     if (timing === this.#timing) return;
@@ -172,7 +167,7 @@ export class NodeFencing {
     this.#timingProblem = fencingProblem(timing, reset);
     if (this.#timingProblem !== undefined && this.#timingProblem !== before)
       log.warn(`nothing is started here: ${this.#timingProblem}`);
-    const { watchdogMs = 1_000, resetMs } = this.timing(timing);
+    const { watchdogMs = 1_000, resetMs } = timingWith(timing, reset);
     guard.setReset(watchdogMs / 1_000, resetMs).catch((error: unknown) => {
       // the loop handles a lost guard
       if (!(error instanceof GuardError) || error.code !== 'lost')
@@ -204,7 +199,7 @@ export class NodeFencing {
     const why = problem === undefined ? {} : { problem: problem.slice(0, 1_000) };
     if (reset.kind === 'none') return { kind: 'guard' };
     if (reset.kind === 'sysrq') return { kind: 'sysrq', ...why };
-    const timeoutMs = this.#timing === undefined ? undefined : this.timing(this.#timing).watchdogMs;
+    const timeoutMs = this.#timing === undefined ? undefined : timingWith(this.#timing, reset).watchdogMs;
     return { kind: 'watchdog', ...(timeoutMs === undefined ? {} : { timeoutMs }), ...why };
   }
 

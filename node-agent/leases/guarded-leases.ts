@@ -66,16 +66,15 @@ export class GuardedLeases {
   async #arm(effect: Arm, persisted: Promise<void>, stillHeld: () => boolean): Promise<void> {
     await persisted; // mutant: arm-first/disk
     if (!stillHeld() || this.#closing.has(effect.group)) throw new Error('the lease was released before it was armed'); // mutant: release-closing/arm
-    const { guard, cgroups } = this.#options;
     const { group, epoch } = effect;
     try {
-      await guard.arm(this.#renewed(effect), effect.voters);
+      await this.#options.guard.arm(this.#renewed(effect), effect.voters);
     } catch (error) {
       if (error instanceof GuardError && error.code === 'watchdog') this.#options.onNotArmed?.(error.message);
       throw error;
     }
     await this.#options.leaseEnds?.tell(group, epoch); // mutant: watchdog/told-first
-    await this.#holdCgroup(effect.group, cgroups); // mutant: arm-first/cgroup
+    await this.#holdCgroup(group); // mutant: arm-first/cgroup
   }
 
   /** The lease with its newest expiry: the one in an effect that has waited for a slow disk may be about to pass. */
@@ -86,8 +85,8 @@ export class GuardedLeases {
     return { group, epoch, deadlineMs, fireAtMs: fireMs };
   }
 
-  async #holdCgroup(group: string, cgroups: Cgroups | undefined): Promise<void> {
-    const cgroup = cgroups?.group(group);
+  async #holdCgroup(group: string): Promise<void> {
+    const cgroup = this.#options.cgroups?.group(group);
     if (cgroup === undefined) return;
     cgroup.create();
     await this.#options.guard.hold(group, { kind: 'cgroup', path: cgroup.path });
@@ -100,9 +99,8 @@ export class GuardedLeases {
 
   /** Adopts an armed lease: kills the previous agent's operations, and registers the cgroup with the guard. */
   async adopt(group: string): Promise<void> {
-    const { cgroups } = this.#options;
-    await cgroups?.group(group).killOperations(); // mutant: restart-stops/operations
-    await this.#holdCgroup(group, cgroups);
+    await this.#options.cgroups?.group(group).killOperations(); // mutant: restart-stops/operations
+    await this.#holdCgroup(group);
   }
 
   /** @returns false if the lease is no longer to be petted. @throws GuardError. */

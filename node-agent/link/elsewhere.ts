@@ -56,10 +56,11 @@ function verify(identity: Identity, body: unknown): Elsewhere {
   return { identity, generation, ...(typeof instance === 'string' ? { instance } : {}) };
 }
 
-type Link = Pick<Transport, 'start' | 'close' | 'send' | 'place' | 'way' | 'trouble' | 'removed'>;
+/** The transport for reports to the coordinator. */
+export type Link = Pick<Transport, 'start' | 'close' | 'send' | 'place' | 'way' | 'trouble' | 'removed'>;
 
 /** A transport that can switch to another coordinator. Late messages from the previous one are ignored. */
-export class MovableLink implements Link {
+export class MovableLink {
   readonly #make: (options: TransportOptions) => Link;
   readonly #options: TransportOptions;
   #current: Link;
@@ -85,28 +86,8 @@ export class MovableLink implements Link {
     this.#current.start();
   }
 
-  close(): void {
-    this.#current.close();
-  }
-
-  send(...report: Parameters<Link['send']>): void {
-    this.#current.send(...report);
-  }
-
-  place(): ReturnType<Link['place']> {
-    return this.#current.place();
-  }
-
-  get way(): Link['way'] {
-    return this.#current.way;
-  }
-
-  get trouble(): string | undefined {
-    return this.#current.trouble;
-  }
-
-  get removed(): boolean {
-    return this.#current.removed;
+  get current(): Omit<Link, 'start'> {
+    return this.#current;
   }
 
   #linkTo(identity: Identity): Link {

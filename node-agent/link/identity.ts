@@ -8,6 +8,7 @@ import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID } fro
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import * as z from 'zod';
+import type { enrolledSchema, enrolSchema } from '../../schemas/api/api.ts';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { urlOrderNumberSchema } from '../../schemas/wire/peer.ts';
@@ -185,19 +186,8 @@ export type Membership =
   | { readonly is: 'member' | 'removed' | 'replaced' | 'stranger' }
   | { readonly is: 'unknown'; readonly why: string };
 
-export interface Enrolment {
-  readonly token: string;
-  readonly node: string;
-  readonly publicKey: string;
-  readonly proof: string;
-}
-
-/** The coordinator's response (`enrolledSchema`). */
-export interface Enrolled {
-  readonly history: string;
-  readonly clusterKey: string;
-  readonly signature: string;
-}
+export type Enrolment = z.infer<typeof enrolSchema>;
+export type Enrolled = Omit<z.infer<typeof enrolledSchema>, 'cluster' | 'node'>;
 
 export interface JoinRequest {
   readonly stateDir: string;

@@ -5,7 +5,7 @@
 import { type KeyObject, randomUUID } from 'node:crypto';
 import type { Read } from '../../schemas/wire/read.ts';
 import { type Identity, loadIdentity, nodeKeys } from './identity.ts';
-import { type HttpAnswer, NoNonceError, SignedHttp } from './signed-http.ts';
+import { type HttpAnswer, nonceRefusal, SignedHttp } from './signed-http.ts';
 
 export class Reader {
   readonly #http: SignedHttp;
@@ -33,22 +33,13 @@ export class Reader {
     signal?.addEventListener('abort', end, { once: true });
     try {
       for (;;) {
-        const answer = await this.#post(JSON.stringify(question), timeoutMs);
+        const answer = await this.#http.post('read', JSON.stringify(question), timeoutMs).catch(nonceRefusal);
         const key = answer.code === 'signature-invalid' ? this.#keys.pop() : undefined;
         if (key === undefined) return answer;
         this.#http.identity = { ...this.#http.identity, key };
       }
     } finally {
       signal?.removeEventListener('abort', end);
-    }
-  }
-
-  async #post(body: string, timeoutMs: number): Promise<HttpAnswer> {
-    try {
-      return await this.#http.post('read', body, timeoutMs);
-    } catch (error) {
-      if (error instanceof NoNonceError) return error.answer;
-      throw error;
     }
   }
 }

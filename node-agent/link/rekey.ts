@@ -8,7 +8,7 @@ import { publicHalf, rekeyText, signText } from '../../schemas/wire/session.ts';
 import { identityFiles } from '../state/index.ts';
 import { syncDirectory, writeFileDurably } from '../system/index.ts';
 import { type Identity, loadIdentity, readKey, updateNodeFile } from './identity.ts';
-import { fieldIn, type HttpAnswer, NoNonceError, problemText, SignedHttp } from './signed-http.ts';
+import { fieldIn, type HttpAnswer, nonceRefusal, problemText, SignedHttp } from './signed-http.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -74,10 +74,7 @@ export async function askForKey(
   try {
     const publicKey = publicHalf(next);
     const proof = signText(next, rekeyText(cluster, node, publicKey));
-    return await http.post('rekey', JSON.stringify({ publicKey, proof }), TIMEOUT_MS);
-  } catch (error) {
-    if (error instanceof NoNonceError) return error.answer;
-    throw error;
+    return await http.post('rekey', JSON.stringify({ publicKey, proof }), TIMEOUT_MS).catch(nonceRefusal);
   } finally {
     http.close();
   }

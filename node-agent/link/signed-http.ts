@@ -53,6 +53,12 @@ export class NoNonceError extends Error {
   }
 }
 
+/** For `catch`: treats a refused nonce request as the response, and rethrows any other error. */
+export function nonceRefusal(error: unknown): HttpAnswer {
+  if (error instanceof NoNonceError) return error.answer;
+  throw error;
+}
+
 export class SignedHttp {
   /** Base of the agents' routes, ending in a slash. */
   readonly base: URL;
