@@ -8,9 +8,15 @@ import { restoredText } from './restored.ts';
 interface About {
   readonly group?: string;
   readonly node?: string;
+  /** Omits the output and retry time of a failure, and the cause and start of an unmet need. */
+  readonly brief?: boolean;
 }
 
-function refusalReasonText(reason: RefusalReason, { group = 'the group', node }: About, command: string): string {
+function refusalReasonText(
+  reason: RefusalReason,
+  { group = 'the group', node, brief }: About,
+  command: string,
+): string {
   const { resource, detail, holder, since } = reason;
   switch (refusalCode(reason)) {
     case 'orphan': {
@@ -29,6 +35,7 @@ function refusalReasonText(reason: RefusalReason, { group = 'the group', node }:
     case 'need-unmet':
     case 'not-leader':
     case 'companion-down':
+      if (brief) return `does not meet \`${resource}\``;
       return `does not meet \`${resource}\`${since === undefined ? '' : ` since ${since}`}: ${detail}`;
     case 'node-unavailable':
       return `could start nothing: ${detail}`;
@@ -90,7 +97,7 @@ export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' 
 
 /** @returns the predicate of a sentence about the node: `is drained`. */
 export function reasonText(reason: Reason, about: About = {}): string {
-  const { group = 'GROUP' } = about;
+  const { group = 'GROUP', brief } = about;
   const command = `\`${commandAgainst(reason, about)}\``;
   switch (reason.rule) {
     case 'not-listed':
@@ -114,6 +121,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'refuses':
       return refusalReasonText(reason, about, command);
     case 'failed-here':
+      if (brief) return `failed to run ${reason.resource} at ${reason.since}`;
       return `failed to run ${reason.resource} at ${reason.since}: ${reason.detail}; it tries again ${reason.until === undefined ? '' : `at ${reason.until}, or at once `}after ${command}`;
     case 'quarantine':
       return `restarted; may activate in ${(reason.remainingMs / 1000).toFixed(1)} s`;
@@ -174,7 +182,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'group-paused':
       return `the group is paused until ${reason.until} (${reason.detail}); ${command} ends it`;
     case 'group-halted':
-      return `${reason.resource} failed on ${reason.node} (${reason.since}): ${reason.detail}; its failure policy waits for an operator: ${command} starts it again`;
+      return `${reason.resource} failed on ${reason.node} (${reason.since})${brief ? '' : `: ${reason.detail}`}; its failure policy waits for an operator: ${command} starts it again`;
     case 'waits-for':
       return `waits for ${reason.group}, which ${stateText(reason.state)}${reason.detail === undefined ? '' : ` (${reason.detail})`}`;
     case 'group-removed':
@@ -205,12 +213,11 @@ export function reasonText(reason: Reason, about: About = {}): string {
 }
 
 /** @returns the reasons in one line, each with its weight. */
-export function reasonsText(reasons: readonly Reason[], about: About): string {
+export function reasonsText(reasons: readonly Reason[], about: About, isBrief = (_: Reason) => false): string {
   const texts = reasons.map((reason) => {
     const weight = 'weight' in reason ? reason.weight : undefined;
-    return weight === undefined || (weight === 0 && reason.rule === 'prefer')
-      ? reasonText(reason, about)
-      : `${reasonText(reason, about)} +${weight}`;
+    const text = reasonText(reason, { ...about, brief: isBrief(reason) });
+    return weight === undefined || (weight === 0 && reason.rule === 'prefer') ? text : `${text} +${weight}`;
   });
   return texts.join('; ');
 }
@@ -221,9 +228,10 @@ const SCORING_RULES: ReadonlySet<Reason['rule']> = new Set(['copy', 'owner', 'ta
 export const isObjection = ({ rule }: Reason): boolean => !SCORING_RULES.has(rule);
 
 /** Like {@link reasonsText}, but several violations get a line each, followed by one line for the scores. */
-export function reasonLines(reasons: readonly Reason[], about: About): string[] {
+export function reasonLines(reasons: readonly Reason[], about: About, isBrief?: (reason: Reason) => boolean): string[] {
   const violations = reasons.filter(isObjection);
-  if (violations.length < 2) return [reasonsText(reasons, about)];
+  if (violations.length < 2) return [reasonsText(reasons, about, isBrief)];
   const rest = reasons.filter(({ rule }) => SCORING_RULES.has(rule));
-  return [...violations.map((one) => reasonText(one, about)), ...(rest.length === 0 ? [] : [reasonsText(rest, about)])];
+  const lines = [...violations.map((one) => [one]), ...(rest.length === 0 ? [] : [rest])];
+  return lines.map((line) => reasonsText(line, about, isBrief));
 }

@@ -2,11 +2,11 @@
 
 import { unwellIn } from '../../messages/checks.ts';
 import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
-import { withoutDetails } from '../../messages/free-text.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
 import { outageWindowsText } from '../../messages/outage.ts';
 import { onText, servedBy, shareText } from '../../messages/place.ts';
+import { briefReason } from '../../messages/reason-parts.ts';
 import { reasonLines } from '../../messages/reasons.ts';
 import { ruledOut, serviceOf, staysPut, successor, unheard } from '../../messages/takeover.ts';
 import { amountText, usageRemarks, usageRows, usageTitle } from '../../messages/usage.ts';
@@ -154,7 +154,7 @@ export function groupText(name: string, group: GroupStatus, at: string, io: Pain
   const since = lasting(Date.parse(at) - Date.parse(group.since));
   const epoch = group.everywhere === undefined ? `, epoch ${group.epoch}` : '';
   const parts = [
-    `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${withoutDetails(oneLine(because(group.reason)), name, group.candidates, oneLine)}`,
+    `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${oneLine(because(briefReason(group, name, group.candidates)))}`,
   ];
   const { paused, halted, risk } = group;
   if (paused !== undefined)

@@ -1,13 +1,13 @@
 /** `why` as text: every candidate with its reasons, and the last grant. Pure. */
 
-import { withoutDetails } from '../../messages/free-text.ts';
 import { causeText } from '../../messages/incident.ts';
 import { onText } from '../../messages/place.ts';
+import { briefReason, showsDetail } from '../../messages/reason-parts.ts';
 import { reasonLines, reasonText } from '../../messages/reasons.ts';
 import { whatWouldChange } from '../../messages/remedies.ts';
 import { serviceOf } from '../../messages/takeover.ts';
 import type { Why } from '../../schemas/api/api.ts';
-import type { Decision } from '../../schemas/api/decisions.ts';
+import type { Candidate, Decision, Reason } from '../../schemas/api/decisions.ts';
 import { lasting } from '../../schemas/duration.ts';
 import { someOf, stateText } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
@@ -16,17 +16,16 @@ import { candidateTable, everywhereText } from './status.ts';
 
 export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'>): string {
   const candidates = only === undefined ? why.candidates : why.candidates.filter(({ node }) => node === only);
-  const once = (text: string) => withoutDetails(text, why.group, candidates, oneLine);
   const { everywhere } = why;
   const nodes =
     everywhere === undefined ? candidateTable(why.group, candidates, why.owner) : everywhereText(everywhere, io, only);
-  const parts = [once(headline(why, io)), nodes];
+  const parts = [headline({ ...why, reason: briefReason(why, why.group, candidates) }, io), nodes];
   if (everywhere !== undefined) return parts.join('\n\n');
   if (only !== undefined) {
     const changes = whatWouldChange(why, only);
     if (changes.length > 0) parts.push(`For ${only} to be chosen:\n${changes.map((text) => `  ${text}`).join('\n')}`);
   }
-  if (only === undefined && why.lastGrant !== null) parts.push(once(story(why.lastGrant)));
+  if (only === undefined && why.lastGrant !== null) parts.push(story(why.lastGrant, candidates));
   const refusals = why.refusals.filter((one) => (only === undefined || one.node === only) && !isRoutine(one));
   if (refusals.length > 0) parts.push(`Refused since then:\n${refusals.map(refusalLine).join('\n')}`);
   return parts.join('\n\n');
@@ -100,13 +99,15 @@ export function candidateLines(
   { node, reasons }: Decision['candidates'][number],
   group: string,
   indent: string,
+  table: readonly Candidate[] = [],
 ): string {
-  const lines = reasonLines(reasons, { group, node }).map(oneLine);
+  const isRepeated = (reason: Reason) => 'detail' in reason && showsDetail(table, reason.detail);
+  const lines = reasonLines(reasons, { group, node }, isRepeated).map(oneLine);
   return `${node}: ${lines.join(`\n${indent}`) || 'no reason recorded'}`;
 }
 
 /** The last grant: why the lease was free, which node got it, and how long the group was not served. */
-export function story(grant: Decision): string {
+export function story(grant: Decision, table: readonly Candidate[]): string {
   const before = grant.lastServedBy ?? grant.from;
   const from = before === undefined || before === grant.node ? '' : `${before} -> `;
   const start = grant.lastRenewalAt ?? grant.at;
@@ -125,7 +126,7 @@ export function story(grant: Decision): string {
   ];
   const others = grant.candidates.filter((candidate) => candidate.node !== grant.node);
   if (others.length === 0) return lines.join('\n');
-  const passedOver = others.map((candidate) => `    ${candidateLines(candidate, grant.group, '      ')}`);
+  const passedOver = others.map((candidate) => `    ${candidateLines(candidate, grant.group, '      ', table)}`);
   return [...lines, '  passed over then:', ...passedOver].join('\n');
 }
 

@@ -2,8 +2,8 @@
 import type { NodeStatus, Status } from '../../schemas/api/status.ts';
 import { lasting } from '../../schemas/duration.ts';
 import { someOf } from '../../schemas/phrases.ts';
-import { quotesRefusal } from '../free-text.ts';
 import { run } from '../note.ts';
+import { quotesRefusal } from '../reason-parts.ts';
 import { POLICY_FILE, refusalWording, runsOn } from '../refusals.ts';
 import { serviceOf, successor } from '../takeover.ts';
 import { scoped, windowOf, windowText } from './entry.ts';

@@ -80,6 +80,17 @@ const outageSchema = z.object({
 });
 export type Outage = z.infer<typeof outageSchema>;
 
+/** A group's `reason` in consecutive parts. Empty if it quotes no refusal, failure or unmet need. */
+const reasonPartsSchema = z.array(
+  z.object({
+    text: z.string(),
+    quotes: z.object({ node: nameSchema.optional(), resource: z.string(), detail: z.string() }).optional(),
+    /** For a failure or an unmet need: `text` without the details that `candidates` repeats. */
+    brief: z.string().optional(),
+  }),
+);
+export type ReasonPart = z.infer<typeof reasonPartsSchema>[number];
+
 export const replicationStates = ['primary', 'replicating', 'connecting', 'not-replicating', 'suspect'] as const;
 
 /** The replication state of a database instance, as its node has read it from the database. */
@@ -228,6 +239,7 @@ export const statusSchema = z.object({
       since: at,
       /** Why the group does not run. */
       reason: z.string().optional(),
+      reasonParts: reasonPartsSchema.optional(),
       /** When it was last served, as far as is known. Present while it is not served although it should be. */
       unservedSince: at.optional(),
       ...serviceFields,
@@ -320,6 +332,7 @@ export const whySchema = z.object({
   owner: nameSchema.nullable(),
   epoch: z.int(),
   reason: z.string().optional(),
+  reasonParts: reasonPartsSchema.optional(),
   ...serviceFields,
   paused: pausedSchema.optional(),
   halted: haltedSchema.optional(),

@@ -109,8 +109,10 @@ const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
 
 /** The fields that `status` and `why` share. */
 function summaryOf(state: ClusterState, group: GroupRecord, now: number) {
+  const shown = groupState(state, group, now);
   return {
-    ...groupState(state, group, now),
+    ...shown,
+    ...(shown.reason !== undefined && { reasonParts: shown.reasonParts ?? [] }),
     owner: ownerOf(state, group, now) ?? null,
     epoch: group.lease?.epoch ?? 0,
     ...doubtsOf(state, group, now),

@@ -1,6 +1,7 @@
 /** Derives each group's state and its reason for `status`, `why` and events. */
 
 import { unwellIn } from '../../../messages/checks.ts';
+import { clauses, type Phrase, quote, reasonFrom } from '../../../messages/reason-parts.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
@@ -64,7 +65,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     const lost = last === undefined ? '' : `${isAbandoned(group.lease) ? last.ending : last.is}; `;
     return {
       state: blocker.rule === 'group-halted' ? 'failed' : 'waiting',
-      reason: `${lost}${reasonText(blocker, { group: group.name })}`,
+      ...reasonFrom(quote(lost, blocker, { group: group.name })),
     };
   }
   const orphan = objectionByStray(state, group, now);
@@ -85,11 +86,9 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return { state: best !== undefined && isHandedOver(group, waits) ? changing : 'waiting', reason: wait };
   if (owner !== undefined && last !== undefined) {
     const caveat = mayLiveOn(state, group) ? `, unless the voters still have contact with ${owner}` : '';
-    const next =
-      best === undefined
-        ? `no other node can take it (${objectionText(candidates, group.name)})`
-        : `${best} takes over${caveat}`;
-    return { state: 'waiting', reason: `${last.after} ${next}` };
+    if (best !== undefined) return { state: 'waiting', reason: `${last.after} ${best} takes over${caveat}` };
+    const violations = firstViolations(candidates, group.name);
+    return { state: 'waiting', ...reasonFrom(`${last.after} no other node can take it (`, ...violations, ')') };
   }
   if (best !== undefined && group.lease?.rest !== undefined && !freeAtOnce(group.lease)) {
     const once = atOnceIfOff(group.lease.owner);
@@ -98,12 +97,12 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
   if (best !== undefined) return { state: changing };
   const unheard = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'unheard'));
   if (unheard && (group.shown === 'starting' || group.shown === 'moving'))
-    return { state: group.shown, reason: objectionText(candidates, group.name) };
+    return { state: group.shown, ...reasonFrom(...firstViolations(candidates, group.name)) };
   const failed = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'failed-here'));
   // mutant: promotion/needs-person
   if (needsPerson(state, group, candidates, now))
-    return { state: 'failed', reason: objectionText(candidates.map(withPromotionFirst), group.name) };
-  return { state: failed ? 'failed' : 'waiting', reason: objectionText(candidates, group.name) };
+    return { state: 'failed', ...reasonFrom(...firstViolations(candidates.map(withPromotionFirst), group.name)) };
+  return { state: failed ? 'failed' : 'waiting', ...reasonFrom(...firstViolations(candidates, group.name)) };
 }
 
 /** Lists `not-promotable` first, because its text has the command that the operator needs. */
@@ -269,31 +268,34 @@ export function isDeclaredDead(state: ClusterState, node: string): boolean {
   return (state.durable.nodes[node]?.declaredDead ?? null) !== null && liveNode(state, node) === undefined;
 }
 
+export const objectionText = (candidates: readonly Candidate[], group: string): string =>
+  reasonFrom(...firstViolations(candidates, group)).reason;
+
 /** The first violation of each node. */
-export function objectionText(candidates: readonly Candidate[], group: string): string {
-  if (candidates.length === 0) return 'no node in its `on` list';
+function firstViolations(candidates: readonly Candidate[], group: string): Phrase[] {
+  if (candidates.length === 0) return ['no node in its `on` list'];
   const failed = failedAlike(candidates, group);
-  if (failed !== undefined) return failed;
-  return candidates
-    .map(({ node, reasons }) => `${node} ${reasonText(reasons[0] ?? { rule: 'not-listed' }, { group, node })}`)
-    .join('; ');
+  if (failed !== undefined) return [failed];
+  return clauses(
+    candidates.map(({ node, reasons }) => quote(`${node} `, reasons[0] ?? { rule: 'not-listed' }, { group, node })),
+  );
 }
 
 /** One sentence for a resource that has failed on every node with the same error. */
-function failedAlike(candidates: readonly Candidate[], group: string): string | undefined {
+function failedAlike(candidates: readonly Candidate[], group: string): Phrase | undefined {
   const failures = candidates.flatMap(({ reasons: [first] }) => (first?.rule === 'failed-here' ? [first] : []));
   const [last] = failures.toSorted((a, b) => b.since.localeCompare(a.since));
   const isAlike = failures.every(({ resource, detail }) => resource === last?.resource && detail === last.detail);
   if (last === undefined || !isAlike || failures.length < Math.max(2, candidates.length)) return undefined;
   const until = failures.flatMap((one) => one.until ?? []).toSorted()[0];
   const reason: Reason = { ...last, ...(until === undefined ? {} : { until }) };
-  return `${namesText(candidates.map(({ node }) => node))} ${reasonText(reason, { group })}`;
+  return quote(`${namesText(candidates.map(({ node }) => node))} `, reason, { group });
 }
 
 function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): Shown {
   const run = group.run?.epoch === group.lease?.epoch ? group.run : null;
   if (group.halt?.kind === 'hold')
-    return { state: 'failed', reason: reasonText(haltedReason(group.halt), { group: group.name }) };
+    return { state: 'failed', ...reasonFrom(quote('', haltedReason(group.halt), { group: group.name })) };
   const order = reasonToLeave(state, group.name, now);
   const others = order === undefined ? [] : leavingFirst(state, group.name, now);
   const until = others.length === 0 ? '' : `; ${others.join(', ')} ${others.length === 1 ? 'stops' : 'stop'} first`;
@@ -350,9 +352,14 @@ function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): 
       ? 'it stays there until another node can take it'
       : `${next.node} takes it at ${iso(next.from)}, if it meets them until then`;
   const isDegraded = group.run?.state === 'degraded' || now - found.since >= NEEDS_STEADY_MS;
+  const needs = found.unmet.map((need) => {
+    const quotes = { node: owner, resource: need.resource, detail: need.reason };
+    return { text: unmetText([need]), brief: `\`${need.resource}\``, quotes };
+  });
+  const since = { text: `since ${iso(found.since)} `, brief: '', quotes: needs[0]?.quotes };
   return {
     state: isDegraded ? 'degraded' : 'running',
-    reason: `since ${iso(found.since)} ${owner} does not meet ${unmetText(found.unmet)}; ${then}`,
+    ...reasonFrom(since, `${owner} does not meet `, ...clauses([...needs, then])),
   };
 }
 

@@ -1,9 +1,11 @@
 /** The state of an `everywhere` group and of each instance, for `status` and `why`. */
 
+import { clauses, quote, reasonFrom } from '../../../messages/reason-parts.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { GroupState, Status } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
+import type { ReasonPart } from '../../../schemas/api/status.ts';
 import { because, namesText } from '../../../schemas/phrases.ts';
 import {
   instanceOn,
@@ -28,6 +30,7 @@ import { countedNodes } from '../reconcile/turns.ts';
 export interface Shown {
   readonly state: GroupState;
   readonly reason?: string;
+  readonly reasonParts?: ReasonPart[];
 }
 
 /** The `after` groups that block the start on the node. */
@@ -46,24 +49,24 @@ function problemOn(
   group: GroupRecord,
   node: string,
   now: number,
-): { readonly short: string; readonly sentence: string } | undefined {
+): { readonly short: string; readonly sentence: ReasonPart } | undefined {
   if (isServedOn(state, group, node, now)) return undefined;
   const [first] = against(state, group, node, now);
   const report = instanceOn(state, group.name, node, now);
   const awaited = first === undefined && report?.state !== 'failed' ? waitsOn(state, group, node, now) : [];
   if (awaited.length > 0) {
     const short = awaited.map((reason) => reasonText(reason)).join(' and ');
-    return { short, sentence: `${node} ${short}` };
+    return { short, sentence: { text: `${node} ${short}` } };
   }
   const outside = first === undefined ? outsideOfQuorum(group, node) : undefined;
   if (outside !== undefined) {
     const short = outside === 'partitioned' ? 'has no quorum' : 'is catching up with the others';
-    return { short, sentence: `the instance on ${node} ${short}` };
+    return { short, sentence: { text: `the instance on ${node} ${short}` } };
   }
-  if (first === undefined && report !== undefined)
-    return { short: instanceText(report), sentence: instanceSentence(node, report) };
-  const short = first === undefined ? 'has yet to start it' : reasonText(first, { group: group.name, node });
-  return { short, sentence: `${node} ${short}` };
+  const about = { group: group.name, node };
+  if (first !== undefined) return { short: reasonText(first, about), sentence: quote(`${node} `, first, about) };
+  if (report !== undefined) return { short: instanceText(report), sentence: { text: instanceSentence(node, report) } };
+  return { short: 'has yet to start it', sentence: { text: `${node} has yet to start it` } };
 }
 
 /** Describes the node that blocks a rollout, and the fix. Undefined if no node is waiting. */
@@ -88,11 +91,11 @@ export function holdUp(state: ClusterState, group: GroupRecord, now: number): st
   const problem = problemOn(state, group, node, now);
   // The instance is restarting.
   if (problem === undefined || isOnItsWay(state, group.name, node, now))
-    return `${node} has been applying the change since ${since}${because(problem?.sentence)}; ${who} ${waiting.length === 1 ? 'follows' : 'follow'}`;
+    return `${node} has been applying the change since ${since}${because(problem?.sentence.text)}; ${who} ${waiting.length === 1 ? 'follows' : 'follow'}`;
   const advice = isGone(state, node, now)
     ? `it continues when ${node} is back; or, if that is switched off, after \`holdfast confirm-dead ${node}\``
     : `fix that, or apply a document that does: ${node} gets it first`;
-  return `the change waits on ${who} for ${node}, which began it at ${since}: ${problem.sentence}; ${advice}`;
+  return `the change waits on ${who} for ${node}, which began it at ${since}: ${problem.sentence.text}; ${advice}`;
 }
 
 /** @returns undefined: the group has a lease, or waits for one. */
@@ -119,21 +122,22 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   // The holder of the rollout slot is expected to restart its instance.
   const changes = (node: string) => node === turn?.node && isOnItsWay(state, name, node, now);
   const unexpected = problems.filter(({ node }) => !isAside(node) && !changes(node));
-  const reason = problems.map(({ text }) => text).join('; ');
+  const causes = clauses(problems.map(({ text }) => text));
   const starts = (node: string) =>
     isOnItsWay(state, name, node, now) &&
     outsideOfQuorum(group, node) !== 'partitioned' &&
     waitsOn(state, group, node, now).every(isBrief);
   if (serving.length === 0) {
-    if (missing.some(starts)) return { state: 'starting', reason };
+    if (missing.some(starts)) return { state: 'starting', ...reasonFrom(...causes) };
     const failed = missing.some((node) => ['failed', 'held'].includes(instanceOn(state, name, node, now)?.state ?? ''));
-    return { state: failed ? 'failed' : 'waiting', reason };
+    return { state: failed ? 'failed' : 'waiting', ...reasonFrom(...causes) };
   }
   if (unexpected.length === 0) return { state: 'running' };
   const isBeginning = group.shown === 'starting' || group.shown === 'waiting';
-  if (isBeginning && unexpected.every(({ node }) => starts(node))) return { state: 'starting', reason };
+  if (isBeginning && unexpected.every(({ node }) => starts(node)))
+    return { state: 'starting', ...reasonFrom(...causes) };
   const others = unexpected.some(({ node }) => node === turn?.node) && holdUp(state, group, now) !== undefined;
-  return { state: 'degraded', reason: `${reason}${others ? '; a change waits for that' : ''}` };
+  return { state: 'degraded', ...reasonFrom(...causes, ...(others ? ['; a change waits for that'] : [])) };
 }
 
 const isBrief = (reason: Reason) => reason.rule === 'waits-for' && ['starting', 'moving'].includes(reason.state);

@@ -1,5 +1,6 @@
 /** Role, promotion score and replication state of promotable instances, and their effect on group states. */
 
+import { reasonFrom } from '../../../messages/reason-parts.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import type { EverywhereShown, ReplicationShown } from '../../../schemas/api/status.ts';
@@ -94,12 +95,13 @@ export function withReplicationState(state: ClusterState, database: GroupRecord,
   const nodes = instanceNodes(state, database).filter((node) => isReporting(state, database, node, now));
   const problems = nodes.flatMap((node) => problemOn(state, database, node, now) ?? []);
   if (problems.length === 0) return shown;
-  const reason = [...(shown.reason === undefined ? [] : [shown.reason]), ...problems].join('; ');
-  if (isServed(shown.state)) return { state: 'degraded', reason };
+  const earlier = shown.reasonParts?.length ? shown.reasonParts : [shown.reason ?? ''];
+  const reason = reasonFrom(...(shown.reason === undefined ? [] : [...earlier, '; ']), problems.join('; '));
+  if (isServed(shown.state)) return { state: 'degraded', ...reason };
   const hasCrashed = (node: string) => database.roles.members[node]?.probe?.condition?.kind === 'crashed';
   const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
   const hasFailed = nodes.some(hasCrashed) && nodes.every((node) => hasCrashed(node) || isDrained(node));
-  return { state: hasFailed ? 'failed' : shown.state, reason };
+  return { state: hasFailed ? 'failed' : shown.state, ...reason };
 }
 
 function problemOn(state: ClusterState, database: Database, node: string, now: number): string | undefined {
