@@ -12,6 +12,6 @@ export function hasUnknownName({ code, detail, unknownName }: Problem): boolean 
 }
 
 /** The warning that a scheduled operation could not start now. */
-export function scheduleWarningOf({ progress }: Operation): string | undefined {
-  return /; (.*)/s.exec(progress)?.[1];
+export function scheduleWarningOf({ scheduleWarning, progress }: Operation): string | undefined {
+  return scheduleWarning ?? /; (it could not begin now: .*)/s.exec(progress)?.[1];
 }

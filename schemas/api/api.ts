@@ -188,6 +188,8 @@ export const operationSchema = z.object({
   finishedAt: at.nullable(),
   /** The progress or result, as text. */
   progress: z.string(),
+  /** For a scheduled operation that has not begun: why it would have been refused when it was scheduled. */
+  scheduleWarning: z.string().optional(),
   /** Marks a `start` as an in-place restart of the group, or of one resource and its dependents. */
   restart: z.object({ resource: z.string().optional() }).optional(),
   /** Marks a coordinator drill. Its `kind` is `start`, because older clients reject new kinds. */

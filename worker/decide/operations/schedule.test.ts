@@ -63,6 +63,7 @@ test('a target that comes back within the grace still gets the group', () => {
   cluster.runFor(TAKEOVERS_MS);
   schedule(cluster, toBob);
   match(cluster.outcome(), /it could not begin now: bob cannot take db/);
+  match(cluster.operation().scheduleWarning ?? '', /bob cannot take db/);
   cluster.runLong(LATER_MS + 5_000);
   match(cluster.outcome(), /^running: due since .* bob cannot take db/);
   cluster.reboot('bob');

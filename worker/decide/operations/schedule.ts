@@ -45,9 +45,10 @@ export function onSchedule(
   const stored = (what: Pick<Operation, 'kind' | 'group' | 'node' | 'roundTrip'>, from?: string): Outcome => {
     const scheduled = { at: iso(at), waits: true, ...(from === undefined ? {} : { from }) };
     const { refused } = attempt(state, action, id, now);
-    const warning = refused === undefined ? '' : `; it could not begin now: ${refused.detail}`;
-    const progress = `waiting until ${scheduled.at}${warning}`;
-    return { state: withOperation(state, { id, ...what, scheduled, progress }, now), effects: [] };
+    const warning = refused && { scheduleWarning: `it could not begin now: ${refused.detail}` };
+    // Released clients read the warning from `progress`, after the first semicolon.
+    const progress = `waiting until ${scheduled.at}${warning === undefined ? '' : `; ${warning.scheduleWarning}`}`;
+    return { state: withOperation(state, { id, ...what, scheduled, progress, ...warning }, now), effects: [] };
   };
   if (action.type === 'node-standby')
     return withJoinedNode(state, action.node, ({ name }) => stored({ kind: 'standby', group: null, node: name }));
