@@ -21,14 +21,14 @@ const stops: DrilledGroup = {
   verdict: 'stops',
   node: 'alice',
   afterMs: 12_400,
-  reason: 'bob did not promise to keep out',
+  reason: 'bob gave no promise',
 };
 const wanted: DrilledGroup = {
   verdict: 'stops',
   node: 'bob',
   afterMs: 2_500,
   wanted: true,
-  reason: 'as its document wants',
+  reason: 'as configured',
 };
 const unknown: DrilledGroup = { verdict: 'unknown', node: 'bob', reason: 'the agent of bob is too old' };
 
@@ -65,9 +65,9 @@ test('groups that would have stopped come first', async (t) => {
 STOPS: 1 of 3 groups would have stopped: web
 
 GROUP  ON     WITHOUT THE COORDINATOR IT
-web    alice  would have stopped after 12s: bob did not promise to keep out
-db     alice  goes on
-ntp    bob    stops after 2.5s: as its document wants
+web    alice  would have stopped after 12s: bob gave no promise
+db     alice  keeps running
+ntp    bob    stops after 2.5s: as configured
 `,
   );
   equal(exit, 3);

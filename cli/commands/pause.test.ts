@@ -42,7 +42,7 @@ NODE   STATE  SEEN      AGENT  RUNS
 alice  ready  0.1s ago  0.1.0  db
 bob    ready  0.1s ago  0.1.0  -
 
-! db is paused until 2026-11-22T10:00:00.000Z, for another 1h 00m (disk swap); nobody takes it over meanwhile -> holdfast group resume db`,
+! db is paused until 2026-11-22T10:00:00.000Z, for another 1h 00m (disk swap); it does not fail over meanwhile -> holdfast group resume db`,
     );
   });
 
@@ -50,7 +50,7 @@ bob    ready  0.1s ago  0.1.0  -
     assert.match(nodeTable(resting, plain), /alice {2}ready, maintenance/);
     assert.match(
       statusText(resting, plain),
-      /! alice is in maintenance until .*, for another 1h 00m \(new kernel\); nobody takes over what it runs -> holdfast node ready alice/,
+      /! alice is in maintenance until .*, for another 1h 00m \(new kernel\); its groups do not fail over -> holdfast node ready alice/,
     );
     assert.match(statusText(resting, plain), /4 {6}nobody\n/);
   });
@@ -63,7 +63,7 @@ bob    ready  0.1s ago  0.1.0  -
     const { level, text, notes } = verdictShown(held);
     assert.deepEqual([level, text], ['DOWN', '1 of 1 group on hold (db)']);
     assert.deepEqual(notes, [
-      'db is ON HOLD: mysql failed on alice (tables damaged); nothing of it is touched until a person decides -> holdfast group cleanup db',
+      'db is ON HOLD: mysql failed on alice (tables damaged); the group is unmanaged until an operator decides -> holdfast group cleanup db',
     ]);
     assert.match(statusText(held, plain), /db {5}failed, ON HOLD {2}alice/);
   });
@@ -74,7 +74,7 @@ bob    ready  0.1s ago  0.1.0  -
     );
     assert.equal(level, 'DOWN');
     assert.deepEqual(notes, [
-      'db has failed: mysql failed on alice (tables damaged) and it starts nowhere until a person decides -> holdfast group cleanup db',
+      'db has failed: mysql failed on alice (tables damaged) and it starts nowhere until an operator decides -> holdfast group cleanup db',
     ]);
   });
 

@@ -247,19 +247,19 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
     ],
   ],
   [
-    'a node that listens for no peers',
+    'a node that does not listen for peers',
     {
       nodes: {
         alice: { ...ready, listens: { addresses: ['192.0.2.1'], port: 7480 } },
         bob: { ...ready, listens: null },
       },
     },
-    [/^warning bob: listens for no other nodes/, /^on bob: holdfast doctor$/],
+    [/^warning bob: does not listen for peers/, /^on bob: holdfast doctor$/],
   ],
   [
     'a group that is paused, and nothing more of it',
     { groups: { web: { ...running, paused, candidates: [eligible('alice'), not('bob', { rule: 'standby' })] } } },
-    [/^warning web: is paused until .*2026.* \(new disk\); nobody takes it over/, /group resume web$/],
+    [/^warning web: is paused until .*2026.* \(new disk\); it does not fail over/, /group resume web$/],
   ],
   [
     'a node in maintenance, but none of its groups',
@@ -267,7 +267,7 @@ const table: readonly (readonly [string, Partial<Status>, ...Expected[]])[] = [
       groups: { web: { ...running, candidates: [eligible('alice'), not('bob', { rule: 'standby' })] } },
       nodes: { alice: { ...ready, maintenance: paused }, bob: ready },
     },
-    [/^warning alice: is in maintenance until .* \(new disk\); nobody takes over what it runs/, /node ready alice$/],
+    [/^warning alice: is in maintenance until .* \(new disk\); its groups do not fail over/, /node ready alice$/],
   ],
   [
     'a node behind the configuration',

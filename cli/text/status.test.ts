@@ -28,7 +28,7 @@ bob    ready  0.1s ago  0.1.0  -`,
     assert.match(text, /^shop {2}DEGRADED: a webhook is disabled, every group is served/);
     assert.match(
       text,
-      /! the webhook to ntfy\.sh is disabled, and TELLS NOTHING any more: .*answered 403 -> .*holdfast webhook enable wh_1$/,
+      /! the webhook to ntfy\.sh is disabled, and SENDS NOTHING any more: .*answered 403 -> .*holdfast webhook enable wh_1$/,
     );
   });
 
@@ -75,7 +75,7 @@ alice  ready       0.8s ago  0.1.0  db
 bob    LOST        47s ago   0.1.0  -
 carol  not joined  -         -      -
 
-! web is waiting: bob is lost; when its lease has run out, nobody takes over -> holdfast why web
+! web is waiting: bob is lost; when its lease has expired, nobody takes over -> holdfast why web
 ! bob has not reported for 47s -> see whether it has power and a network; then holdfast status, on bob
 ! carol is configured but has not joined -> holdfast node token create --node carol
 ! alice refuses web/nginx: policy.yaml:9 does not list it -> holdfast doctor, on alice
@@ -204,8 +204,8 @@ describe('the effect of a coordinator outage', () => {
       /\n\nvoters {4}alice, bob\noutage {4}if the coordinator fails now, it keeps running: by the promises of bob\n\n/,
     );
     assert.match(
-      text({ survives: false, reason: 'bob listens for no peers' }),
-      /\noutage {4}if the coordinator fails now, it stops: bob listens for no peers\n/,
+      text({ survives: false, reason: 'bob does not listen for peers' }),
+      /\noutage {4}if the coordinator fails now, it stops: bob does not listen for peers\n/,
     );
     assert.match(text(alone), /no promises\ntakeover {2}no automatic takeover: alice is its only voter.*bob is lost/);
     assert.match(text({ ...alone, settling: true }), /\n\(not settled yet/);
@@ -253,7 +253,7 @@ describe('a group whose owner is silent', () => {
     assert.equal(exit, 2);
     assert.match(
       line,
-      /1 of 1 group not served \(db\), .*db is not served: nginx does not run on alice, and nobody starts it/,
+      /1 of 1 group not served \(db\), .*db is not served: nginx does not run on alice, and is not restarted/,
     );
   });
 });

@@ -197,7 +197,7 @@ it('why --on shows the remedy for a node that is bound by a promise', () => {
     ...failedOver,
     state: 'degraded',
     owner: 'alice',
-    reason: 'alice does not reach the coordinator and runs it on by the promise of bob',
+    reason: 'alice does not reach the coordinator and keeps running it on the promise of bob',
     candidates: [
       { node: 'bob', eligible: true, chosen: true, reasons: [{ rule: 'promised', owner: 'alice', epoch: 41 }] },
       { node: 'alice', eligible: false, chosen: false, reasons: [{ rule: 'lost', lastSeen: null }] },
@@ -205,11 +205,8 @@ it('why --on shows the remedy for a node that is bound by a promise', () => {
   };
   const text = whyText(promising, 'bob', plain);
   assert.match(text, /^db is degraded on alice, epoch 41\n {2}because alice does not reach the coordinator/);
-  assert.match(
-    text,
-    /bob {3}yes, next {2}has promised alice, which asks it and runs the group, to keep out of epoch 41/,
-  );
-  assert.match(text, /For bob to be chosen:\n {2}alice has to stop asking it to keep out/);
+  assert.match(text, /bob {3}yes, next {2}has promised alice, which still runs the group, not to take over epoch 41/);
+  assert.match(text, /For bob to be chosen:\n {2}alice has to stop asking for its promise/);
 });
 
 it('why has a line for each unmet need, and only their names in the headline', () => {

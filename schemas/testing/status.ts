@@ -53,7 +53,7 @@ export const troubled: Status = {
       ...db,
       state: 'waiting',
       owner: null,
-      reason: 'bob is lost; when its lease has run out, nobody takes over',
+      reason: 'bob is lost; when its lease has expired, nobody takes over',
       candidates: [],
     },
   },
