@@ -216,7 +216,7 @@ describe('a coordinator that replaces a lost one', () => {
       isFreed(cluster);
       switches(cluster, 'carol', { abstained: [{ group: 'db', owner: 'dave', incarnation: 'dave-1', epoch: 6 }] });
       switches(cluster, 'alice', { abilities, letGo: [{ group: 'db', epoch: 5 }] });
-      match(cluster.claim('alice').refused[0]?.reason ?? '', /dave may run it alone/);
+      match(cluster.claim('alice').refused[0]?.reason ?? '', /dave may be running it alone/);
     });
 
     test('frees it by confirm-dead also of an owner that the lost coordinator had removed', () => {
