@@ -1,4 +1,4 @@
-/** What nodes report of groups that never had an owner: whether they have looked, and which resources run there already. */
+/** Initial probes of groups that never had an owner: which nodes have probed, and which resources already run. */
 import type { Report } from '../../../schemas/wire/report.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { haveSameEntries, unlessEqual } from '../model/records.ts';
@@ -12,17 +12,17 @@ export function alreadyRunning(state: ClusterState, group: GroupRecord, node: st
   return state.volatile.nodes[node]?.found?.[group.name] ?? NOTHING;
 }
 
-/** @returns the old object where the report says the same, so that nothing counts as changed. */
+/** @returns the previous object if the report is equal to it, so that no change is detected. */
 export function foundAfter(before: NodeLive | undefined, report: Report): NodeLive['found'] {
   const known = before?.incarnation === report.incarnation ? before.found : undefined;
   if (report.found === undefined) return known;
-  const told = Object.fromEntries(
+  const reported = Object.fromEntries(
     report.found.map((found) => [found.group, unlessEqual(known?.[found.group], found.resources)]),
   );
-  return known !== undefined && haveSameEntries(told, known) ? known : told;
+  return known !== undefined && haveSameEntries(reported, known) ? known : reported;
 }
 
-/** Has a node reported something new about a group that never had an owner? */
+/** True if a node has reported a new probe result for a group that never had an owner. */
 export function isFoundNews(before: ClusterState, after: ClusterState): boolean {
   return Object.entries(after.volatile.nodes).some(([name, { found }]) => {
     const known = before.volatile.nodes[name]?.found;

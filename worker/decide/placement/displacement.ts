@@ -1,6 +1,6 @@
 /**
- * `apart` with `givesWay`. The named group, the claimant, ranks a node as if the other one were not there, and is granted it only after that one has
- * released it. The one that gives way leaves the node that the claimant is going to (outlook.ts), and does not start there.
+ * `apart` with `givesWay`. The named group, the claimant, ranks a node as if the yielding group were not there, but is
+ * granted it only after that group's release. The yielding group leaves and avoids the claimant's planned node.
  */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
@@ -14,38 +14,38 @@ import { alreadyRunning } from './already-running.ts';
 import { choosesBefore } from './precedence.ts';
 import { goingTo, isUpAnyway, leadersOf, type Outlook, relationsOf } from './related.ts';
 
-/** For a node on which nothing has to give way: more than the order of `on`, less than a copy or `prefer`. */
+/** Weight of a node where no group has to yield: above the order of `on`, below a replica or `prefer`. */
 const FREE = 25;
 
-/** The groups that this one is kept apart from and whose lease is on the node. No grant goes there until they are gone, whoever gives way. */
+/** The `apart` groups with a lease on the node. They block a grant there, whichever group yields. */
 export function apartOn(state: ClusterState, name: string, node: string, now: number): string[] {
   return relationsOf(state, name).apart.filter((other) => ownerNamed(state, other, now) === node);
 }
 
-/** What `apart` has against the node. */
+/** The `apart` constraints that the group would violate on the node. */
 export function objectionsByApart(
   state: ClusterState,
   group: GroupRecord,
   node: string,
   now: number,
-  outlook: Outlook,
+  projection: Outlook,
 ): Reason[] {
   const { apart, givingWay } = relationsOf(state, group.name);
   if (apart.length === 0) return [];
   const { givesWayTo = [] } = state.durable.config?.groups[group.name] ?? {};
-  // a start that has failed there may well fail again: nothing is stopped for another try, unless an operator asks
+  // a start that failed there may fail again, so a retry preempts nothing unless an operator requests it
   // mutant: gives-way/retries
   const mayDisplace =
-    !outlook.heldBack.has(group.name) && (group.failures[node] === undefined || group.target?.node === node);
+    !projection.heldBack.has(group.name) && (group.failures[node] === undefined || group.target?.node === node);
   const leaves = (other: string) =>
     mayDisplace &&
     givingWay.includes(other) &&
     choosesBefore(state, group.name, other) &&
     canGiveWay(state, other, now);
   const staying = apartOn(state, group.name, node, now).filter((other) => !leaves(other));
-  // what runs there without a lease is taken over first, and then leaves in order
+  // a group that runs there without a lease is adopted first, and then stopped cleanly
   const isFound = alreadyRunning(state, group, node, now).length > 0;
-  const coming = isFound ? undefined : claimantOf(state, group.name, node, outlook);
+  const coming = isFound ? undefined : claimantOf(state, group.name, node, projection);
   return [...new Set([...staying, ...(coming === undefined ? [] : [coming])])].map((other) => ({
     rule: 'not-apart',
     group: other,
@@ -53,18 +53,18 @@ export function objectionsByApart(
   }));
 }
 
-/** The group to which this one gives way and which is going to run on the node. */
-export function claimantOf(state: ClusterState, name: string, node: string, outlook: Outlook): string | undefined {
+/** The group that is planned for the node, and to which this group yields. */
+export function claimantOf(state: ClusterState, name: string, node: string, projection: Outlook): string | undefined {
   const { givesWayTo = [] } = state.durable.config?.groups[name] ?? {};
-  return givesWayTo.find((other) => choosesBefore(state, other, name) && goingTo(outlook, other).includes(node));
+  return givesWayTo.find((other) => choosesBefore(state, other, name) && goingTo(projection, other).includes(node));
 }
 
-/** Would its owner stop it when told to? Not while it is to be left alone, or something that runs with it is. */
+/** True if the owner would obey a stop. False while the group, or a group that runs `with` it, is unmanaged. */
 export const canGiveWay = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
   if (group?.lease == null || currentOwner(state, group, now) === undefined) return true;
   const { owner } = group.lease;
-  // a coordinator that has just started must not give up a move because the owner has had no time to report
+  // after a coordinator restart, do not abort a move just because the owner has had no time to report
   const isThere = ownerReports(state, group.lease, now) || unheardYet(state, owner, now);
   if (!isThere || staysAsItIs(state, group, now)) return false;
   return relationsOf(state, name).dependants.every(
@@ -75,14 +75,20 @@ export const canGiveWay = memoized((state, name, now): boolean => {
   );
 });
 
-/** The groups that give way to this one and are on the node. */
-export function inTheWayOn(state: ClusterState, name: string, node: string, now: number, outlook: Outlook): string[] {
+/** The groups on the node that yield to this group. */
+export function inTheWayOn(
+  state: ClusterState,
+  name: string,
+  node: string,
+  now: number,
+  projection: Outlook,
+): string[] {
   return relationsOf(state, name).givingWay.filter(
-    (other) => ownerNamed(state, other, now) === node || outlook.takenOver.get(other)?.includes(node) === true,
+    (other) => ownerNamed(state, other, now) === node || projection.takenOver.get(other)?.includes(node) === true,
   );
 }
 
-/** The groups of `after` that are not up, and those of `with` that do not have the node. */
+/** The `after` groups that are not up, and the `with` groups that the node does not own. */
 export function missingFor(state: ClusterState, name: string, node: string, now: number): string[] {
   const first = relationsOf(state, name).startsAfter.flatMap(({ group, optional }) => (optional ? [] : [group]));
   return [
@@ -92,18 +98,18 @@ export function missingFor(state: ClusterState, name: string, node: string, now:
 }
 
 /**
- * What speaks for the node of a group to which others give way. A free node is better than an occupied one only where `on` ranks nothing: it names every
- * node in the order of `nodes`, as when it is left out, and no `failback` goes by it.
+ * Scores a node for a group to which others yield. A free node beats an occupied one only if `on` expresses no
+ * preference: it lists every node in the order of `nodes`, as by default, and the group has no `failback`.
  */
 export function inFavourByWay(
   state: ClusterState,
   name: string,
   node: string,
   now: number,
-  outlook: Outlook,
+  projection: Outlook,
 ): Reason[] {
   if (relationsOf(state, name).givingWay.length === 0) return [];
-  const displaces = inTheWayOn(state, name, node, now, outlook);
+  const displaces = inTheWayOn(state, name, node, now, projection);
   if (displaces.length > 0) {
     const entry = `${namesText(displaces)} ${displaces.length === 1 ? 'gives' : 'give'} way`;
     return displaces.every((other) => canGiveWay(state, other, now))

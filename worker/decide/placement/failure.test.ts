@@ -18,13 +18,13 @@ const { renewMs } = LEASE_PROFILES.default;
 const ALL = ['alice', 'bob', 'carol'];
 const soft = { resource: 'ip', severity: 'soft', reason: 'no carrier' } as const;
 
-/** This node takes the group and gives it up. */
+/** The node acquires the group and releases it with a failure. */
 function gives(cluster: TestCluster, node: string, failure: Partial<Release['failure']> = {}): void {
   const epoch = cluster.runOn(node);
   cluster.report(node, { releases: [{ group: 'db', epoch, failure: { ...soft, ...failure } }] });
 }
 
-/** Time passes as it does: every node reports, the owner renews, ticks come when they are due. */
+/** Advances time: every node reports, the owner renews, and ticks fire when due. */
 function lasts(cluster: TestCluster, ms: number, owner?: { node: string; epoch: number }): string[] {
   const kinds: string[] = [];
   const until = cluster.now + ms;
@@ -48,8 +48,8 @@ const away = (cluster: TestCluster, node: string) =>
     ?.reasons.find((reason) => reason.rule === 'failed-here');
 const shown = (cluster: TestCluster) => statusOf(cluster.state, cluster.now).groups.db;
 
-describe('a node that gave a group up', () => {
-  test('waits for twice as long every time, up to the longest wait', () => {
+describe('a node on which a group has failed', () => {
+  test('doubles its backoff with each failure, up to the maximum', () => {
     deepEqual([1, 2, 3, 6, 7, 100].map(retryMs), [
       RETRY_FIRST_MS,
       2 * RETRY_FIRST_MS,
@@ -67,7 +67,7 @@ describe('a node that gave a group up', () => {
     }
   });
 
-  test('is no candidate until its wait is over, and is one from then on without anybody’s doing', () => {
+  test('is ineligible during its backoff, and becomes eligible automatically', () => {
     const cluster = new TestCluster();
     gives(cluster, 'alice');
     lasts(cluster, RETRY_FIRST_MS - 1);
@@ -79,7 +79,7 @@ describe('a node that gave a group up', () => {
     equal(cluster.group().failures, before?.failures, 'the end of a wait writes nothing');
   });
 
-  test('is one at once when files were changed there since; what failed otherwise is not forgiven by that', () => {
+  test('is eligible at once when the files of the failed resource change, but not those of another', () => {
     const cluster = alone();
     gives(cluster, 'alice');
     cluster.report('alice', { mended: [{ group: 'db', resource: 'mount' }] });
@@ -89,7 +89,7 @@ describe('a node that gave a group up', () => {
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('does not wait for what another node failed at', () => {
+  test('gets no backoff from a failure on another node', () => {
     const cluster = new TestCluster();
     gives(cluster, 'alice');
     deepEqual(Object.keys(cluster.group().failures), ['alice']);
@@ -119,7 +119,7 @@ describe('a node that gave a group up', () => {
     }
   });
 
-  test('is forgiven an hour after its wait, if it never had the group since', () => {
+  test('has its failure cleared an hour after the backoff, if it has not run the group since', () => {
     const cluster = new TestCluster();
     gives(cluster, 'alice');
     cluster.tickAfter(RETRY_FIRST_MS + RETRY_FORGET_MS - 1, ALL);
@@ -128,7 +128,7 @@ describe('a node that gave a group up', () => {
     deepEqual(cluster.group().failures, {});
   });
 
-  test('waits no longer when the clock steps back, in an instance or between two', () => {
+  test('does not back off longer when the clock steps back, with or without a coordinator restart', () => {
     for (const restarts of [false, true]) {
       const cluster = new TestCluster();
       gives(cluster, 'alice');
@@ -143,7 +143,7 @@ describe('a node that gave a group up', () => {
 });
 
 describe('a group that failed on every node', () => {
-  test('says when it is tried again, and is', () => {
+  test('shows the time of the next retry, and is retried then', () => {
     const cluster = alone();
     gives(cluster, 'alice');
     equal(shown(cluster)?.state, 'failed');
@@ -161,7 +161,7 @@ describe('a group that failed on every node', () => {
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('is tried by the node whose wait ends first, which is told at once', () => {
+  test('is retried by the node whose backoff ends first, which is woken at once', () => {
     const cluster = new TestCluster();
     for (const node of ALL) {
       gives(cluster, node);
@@ -177,7 +177,7 @@ describe('a group that failed on every node', () => {
     equal(cluster.report('bob').observed[0]?.claim, 'never');
   });
 
-  test('is called retried also when its claim arrives before any tick', () => {
+  test('emits the retry event even if the claim arrives before any tick', () => {
     const cluster = alone();
     gives(cluster, 'alice');
     cluster.wait(RETRY_FIRST_MS);
@@ -186,7 +186,7 @@ describe('a group that failed on every node', () => {
     equal(cluster.eventKinds.includes('group.retried'), true);
   });
 
-  test('is not called retried when a cleanup made it startable', () => {
+  test('emits no retry event after a cleanup', () => {
     const cluster = alone();
     gives(cluster, 'alice');
     cluster.handle({ type: 'cleanup', group: 'db' });
@@ -196,14 +196,14 @@ describe('a group that failed on every node', () => {
   });
 });
 
-describe('a failure whose policy says stop', () => {
+describe('a failure with the policy stop', () => {
   const stopped = () => {
     const cluster = new TestCluster();
     gives(cluster, 'alice', { verdict: 'stop' });
     return cluster;
   };
 
-  test('keeps the group away from every node, by the reason that is told', () => {
+  test('blocks the group on every node, and shows the reason', () => {
     const cluster = stopped();
     equal(cluster.eventKinds.includes('group.failed'), true);
     deepEqual([shown(cluster)?.state, shown(cluster)?.halted?.kind], ['failed', 'stop']);
@@ -223,7 +223,7 @@ describe('a failure whose policy says stop', () => {
     equal(shown(cluster)?.halted?.kind, 'stop', 'to stop it decides nothing about what failed');
   });
 
-  test('ends when a person has it started: what keeps it down is forgiven, and told', () => {
+  test('is cleared by an operator’s start, with an event', () => {
     const cluster = stopped();
     equal(cluster.handle({ type: 'group-start', group: 'db', operation: 'o' }).refused, undefined);
     deepEqual(cluster.eventKinds, ['group.start-requested', 'group.cleaned-up']);
@@ -232,7 +232,7 @@ describe('a failure whose policy says stop', () => {
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('a start that a pause forbids forgives nothing', () => {
+  test('is not cleared by a start that a pause forbids', () => {
     const cluster = stopped();
     cluster.handle({ type: 'pause', group: 'db', forMs: 60_000, reason: 'disk swap' });
     const { refused } = cluster.handle({ type: 'group-start', group: 'db', operation: 'o' });
@@ -240,7 +240,7 @@ describe('a failure whose policy says stop', () => {
     equal(shown(cluster)?.halted?.kind, 'stop');
   });
 
-  test('a start of what runs forgives nothing and changes nothing', () => {
+  test('a start of a running group clears and changes nothing', () => {
     const cluster = new TestCluster();
     gives(cluster, 'alice');
     cluster.runOn('bob');
@@ -259,22 +259,22 @@ describe('a failure whose policy says stop', () => {
   });
 });
 
-describe('a failure whose policy says hold', () => {
+describe('a failure with the policy hold', () => {
   const held = () => {
     const cluster = new TestCluster();
     const epoch = cluster.runOn('alice');
     const resources = [{ id: 'ip', state: 'failed', reason: 'no carrier' } as const];
-    const told = { group: 'db', epoch, state: 'held', forMs: 0, resources } as const;
-    cluster.renew('alice', epoch, { groups: [told] });
-    return { cluster, epoch, told };
+    const reported = { group: 'db', epoch, state: 'held', forMs: 0, resources } as const;
+    cluster.renew('alice', epoch, { groups: [reported] });
+    return { cluster, epoch, told: reported };
   };
   const order = (cluster: TestCluster, epoch: number) => {
     const [answer] = cluster.renew('alice', epoch).leases;
     return answer?.verdict === 'renewed' ? answer.order : answer?.reason;
   };
 
-  test('is told once, loudly, and the owner is to touch nothing', () => {
-    const { cluster, epoch, told } = held();
+  test('emits one error event, and the owner leaves the resources untouched', () => {
+    const { cluster, epoch, told: reported } = held();
     deepEqual(cluster.eventKinds, ['group.held']);
     equal(cluster.events[0]?.severity, 'error');
     deepEqual(
@@ -282,11 +282,11 @@ describe('a failure whose policy says hold', () => {
       ['failed', 'hold', 'alice'],
     );
     equal(order(cluster, epoch), 'pause');
-    cluster.renew('alice', epoch, { groups: [told] });
+    cluster.renew('alice', epoch, { groups: [reported] });
     deepEqual(cluster.eventKinds, []);
   });
 
-  test('outlives the coordinator’s instance and what the agent tells after its own restart', () => {
+  test('survives restarts of the coordinator and of the agent', () => {
     const { cluster, epoch } = held();
     cluster.restart();
     const resources = [{ id: 'ip', state: 'unknown' } as const];
@@ -295,21 +295,21 @@ describe('a failure whose policy says hold', () => {
     equal(shown(cluster)?.state, 'failed');
   });
 
-  test('ends when a person has it stopped: its owner is to stop and release it', () => {
+  test('ends with an operator’s stop, which orders the owner to release the group', () => {
     const { cluster, epoch } = held();
     equal(cluster.handle({ type: 'group-stop', group: 'db', operation: 'o' }).refused, undefined);
     equal(order(cluster, epoch), 'release');
     deepEqual([shown(cluster)?.state, cluster.group().cleanups], ['stopping', 0]);
   });
 
-  test('ends when a person has it started, as with a cleanup', () => {
+  test('ends with an operator’s start, as with a cleanup', () => {
     const { cluster, epoch } = held();
     equal(cluster.handle({ type: 'group-start', group: 'db', operation: 'o' }).refused, undefined);
     const [answer] = cluster.renew('alice', epoch).leases;
     deepEqual(answer, { verdict: 'renewed', group: 'db', epoch, order: 'run', cleanups: 1 });
   });
 
-  test('refuses to be moved, and makes a standby wait', () => {
+  test('refuses a move, and delays a drain', () => {
     const { cluster, epoch } = held();
     const { refused } = cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'o' });
     match(refused?.detail ?? '', /ip of db failed on alice .*`holdfast group cleanup db` first/);
@@ -321,35 +321,37 @@ describe('a failure whose policy says hold', () => {
   });
 
   test('ends with a cleanup, which reaches the owner with its next renewal', () => {
-    const { cluster, epoch, told } = held();
+    const { cluster, epoch, told: reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
     deepEqual([cluster.eventKinds, cluster.nudged], [['group.cleaned-up'], ALL]);
-    const [answer] = cluster.renew('alice', epoch, { groups: [{ ...told, reason: 'said before it heard' }] }).leases;
+    const [answer] = cluster.renew('alice', epoch, {
+      groups: [{ ...reported, reason: 'said before it heard' }],
+    }).leases;
     deepEqual(answer, { verdict: 'renewed', group: 'db', epoch, order: 'run', cleanups: 1 });
     equal(cluster.group().halt, null);
     equal(shown(cluster)?.state, 'starting');
   });
 
-  test('is told again when it comes back after a cleanup, though nothing was heard in between', () => {
-    const { cluster, epoch, told } = held();
+  test('emits another event when it recurs after a cleanup, even with no report in between', () => {
+    const { cluster, epoch, told: reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
-    cluster.renew('alice', epoch, { groups: [{ ...told, cleanups: 0 }] });
+    cluster.renew('alice', epoch, { groups: [{ ...reported, cleanups: 0 }] });
     equal(cluster.group().halt, null, 'said before it heard');
     for (const times of ['once', 'not twice']) {
-      cluster.renew('alice', epoch, { groups: [{ ...told, cleanups: 1 }] });
+      cluster.renew('alice', epoch, { groups: [{ ...reported, cleanups: 1 }] });
       deepEqual(cluster.eventKinds, times === 'once' ? ['group.held'] : [], times);
       deepEqual([shown(cluster)?.state, order(cluster, epoch)], ['failed', 'pause']);
     }
   });
 
-  test('that was forgiven before it was heard of is none, unless its node keeps it', () => {
-    const { cluster, epoch, told } = held();
+  test('is ignored if it was cleared before it was reported, unless its node still holds it', () => {
+    const { cluster, epoch, told: reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
-    cluster.renew('alice', epoch, { groups: [{ ...told, state: 'running', resources: [] }] });
+    cluster.renew('alice', epoch, { groups: [{ ...reported, state: 'running', resources: [] }] });
     cluster.handle({ type: 'cleanup', group: 'db' });
-    cluster.renew('alice', epoch, { groups: [{ ...told, cleanups: 1 }] });
+    cluster.renew('alice', epoch, { groups: [{ ...reported, cleanups: 1 }] });
     equal(cluster.group().halt, null);
-    cluster.renew('alice', epoch, { groups: [{ ...told, cleanups: 2 }] });
+    cluster.renew('alice', epoch, { groups: [{ ...reported, cleanups: 2 }] });
     equal(cluster.group().halt?.kind, 'hold');
   });
 
@@ -369,7 +371,7 @@ describe('a failure whose policy says hold', () => {
     equal(lost.cluster.group().halt, null);
   });
 
-  test('is no trouble for a renewal that comes after the lease looked lost', () => {
+  test('does not block a renewal that arrives after the lease seemed lost', () => {
     const { cluster, epoch } = held();
     cluster.wait(5_000, ['bob', 'carol']);
     equal(order(cluster, epoch), 'pause');
@@ -383,7 +385,7 @@ describe('a group that is up without all of its resources', () => {
       groups: [{ group: 'db', epoch, state, reason: 'log is down', forMs: 0, resources: [] }],
     });
 
-  test('is shown as degraded, with a warning, and answers', () => {
+  test('is shown as degraded, with a warning, and counts as served', () => {
     const cluster = new TestCluster();
     const epoch = cluster.claim('alice').grants[0]?.epoch ?? 0;
     reported(cluster, epoch, 'degraded');
@@ -418,13 +420,13 @@ describe('a group that is up without all of its resources', () => {
   });
 });
 
-describe('what a group failed over is mended', () => {
+describe('the cause of a failure is repaired', () => {
   const isAway = (cluster: TestCluster, group: string) =>
     statusOf(cluster.state, cluster.now).groups[group]?.candidates.some(({ reasons }) =>
       reasons.some(({ rule }) => rule === 'failed-here'),
     );
 
-  test('by a corrected document: it is tried at once; another document changes nothing', () => {
+  test('by a corrected document: the group is retried at once; an unrelated edit changes nothing', () => {
     const cluster = alone();
     gives(cluster, 'alice');
     const before = config({ db: ['alice'] });
@@ -437,7 +439,7 @@ describe('what a group failed over is mended', () => {
     equal(away(cluster, 'alice'), undefined);
   });
 
-  test('by a group that it comes after: it is tried as soon as that is up again', () => {
+  test('by an `after` group coming back up: the group is retried at once', () => {
     const cluster = new TestCluster(ruled({ db: { on: ['alice'], after: ['disk'] }, disk: { on: ['bob'] } }));
     const comesUp = () => {
       const [grant] = cluster.report('bob', {

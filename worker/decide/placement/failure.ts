@@ -1,7 +1,4 @@
-/**
- * For how long a node does not get a group that it gave up, and when such a failure is forgotten. Restarts on the node itself are the agent's
- * business.
- */
+/** Backoff for a node on which a group has failed, and expiry of such failures. The agent handles local restarts. */
 
 import { isServed } from '../../../messages/takeover.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
@@ -12,35 +9,35 @@ import type { Outcome } from '../model/events.ts';
 import { isEqual, withGroup, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Failure, GroupRecord } from '../model/state.ts';
 
-type GivenUp = NonNullable<Release['failure']>;
+type ReleaseFailure = NonNullable<Release['failure']>;
 
-/** The failure that keeps the group from this node; undefined: none, or the wait is over. */
+/** The failure that bans the group from this node; undefined if there is none, or its backoff has ended. */
 export function failureInForce(group: GroupRecord, node: string, now: number): Failure | undefined {
   const failure = group.failures[node];
   return failure !== undefined && now < failure.until ? failure : undefined;
 }
 
-/** When the failure is forgotten: an hour after the wait, or when the group has run there for the failure window. */
-function forgottenAt(group: GroupRecord, node: string, failure: Failure): number {
-  const inTime = failure.until + RETRY_FORGET_MS;
+/** A failure expires an hour after its backoff, or once the group has run there for the failure window. */
+function expiresAt(group: GroupRecord, node: string, failure: Failure): number {
+  const afterBackoff = failure.until + RETRY_FORGET_MS;
   const { lease } = group;
   const runs = lease !== null && !lease.released && lease.owner === node && isServed(group.shown);
-  return runs ? Math.min(inTime, group.since + FAILURE_WINDOW_MS) : inTime;
+  return runs ? Math.min(afterBackoff, group.since + FAILURE_WINDOW_MS) : afterBackoff;
 }
 
-/** Adds a failure of the owner. It counts for this node alone, also if it is `fatal`: the files of other nodes may differ. */
+/** Records a failure of the owner. Even a `fatal` one bans only this node: files may differ on the others. */
 export function withFailure(
   group: GroupRecord,
   owner: string,
-  { resource, severity, reason }: GivenUp,
+  { resource, severity, reason }: ReleaseFailure,
   now: number,
 ): GroupRecord['failures'] {
   const before = group.failures[owner];
-  const count = before === undefined || now >= forgottenAt(group, owner, before) ? 1 : before.count + 1;
+  const count = before === undefined || now >= expiresAt(group, owner, before) ? 1 : before.count + 1;
   return { ...group.failures, [owner]: { resource, severity, reason, at: now, count, until: now + retryMs(count) } };
 }
 
-/** Forgets failures of resources whose files somebody has changed on that node since. */
+/** Clears failures of resources whose files have since been changed on that node. */
 export function voidMended(before: ClusterState, { node, mended = [] }: Report): ClusterState {
   let state = before;
   for (const { group: name, resource } of mended) {
@@ -54,23 +51,23 @@ export function voidMended(before: ClusterState, { node, mended = [] }: Report):
 export function forgetFailures(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
-    const over = Object.entries(group.failures)
-      .filter(([node, failure]) => now >= forgottenAt(group, node, failure))
+    const expired = Object.entries(group.failures)
+      .filter(([node, failure]) => now >= expiresAt(group, node, failure))
       .map(([node]) => node);
-    const failures = over.length > 0 ? withoutKeys(group.failures, over) : group.failures;
-    const upSince = neighbourUpSince(before, group.name);
-    const isMended = ({ at, until }: Failure) => now < until && at < upSince;
-    if (over.length === 0 && !Object.values(failures).some(isMended)) continue;
+    const failures = expired.length > 0 ? withoutKeys(group.failures, expired) : group.failures;
+    const upSince = dependenciesUpSince(before, group.name);
+    const isRepaired = ({ at, until }: Failure) => now < until && at < upSince;
+    if (expired.length === 0 && !Object.values(failures).some(isRepaired)) continue;
     const ended = Object.entries(failures).map(
-      ([node, failure]) => [node, isMended(failure) ? { ...failure, until: now } : failure] as const,
+      ([node, failure]) => [node, isRepaired(failure) ? { ...failure, until: now } : failure] as const,
     );
     state = withGroup(state, { ...group, failures: Object.fromEntries(ended) });
   }
   return { state, effects: [] };
 }
 
-/** When the last group came up that this one depends on: earlier failures may be due to its absence, so they end then. */
-function neighbourUpSince({ durable }: ClusterState, name: string): number {
+/** When the group's last dependency came up. Its absence may have caused earlier failures, so their backoff ends. */
+function dependenciesUpSince({ durable }: ClusterState, name: string): number {
   const { after = [], looselyAfter = [], with: leaders = [] } = durable.config?.groups[name] ?? {};
   const loosely = looselyAfter.filter((order) => holdsFor(order, 'start')).map(({ group }) => group);
   const up = [...after, ...loosely, ...leaders].flatMap((other) => {
@@ -80,15 +77,15 @@ function neighbourUpSince({ durable }: ClusterState, name: string): number {
   return Math.max(0, ...up);
 }
 
-/** Forgets failures when a new document changes the resources of the group. */
+/** Clears failures when a new document changes the resources of the group. */
 export function corrected(group: GroupRecord, before?: GroupConfig, after?: GroupConfig): GroupRecord {
   if (before === undefined || after === undefined || Object.keys(group.failures).length === 0) return group;
   return isEqual(before.resources, after.resources) ? group : { ...group, failures: {} };
 }
 
-/** When a wait ends, or a failure is forgotten. */
+/** When a backoff ends or a failure expires. */
 export function failureTimes(group: GroupRecord, now: number): number[] {
   return Object.entries(group.failures).map(([node, failure]) =>
-    now < failure.until ? failure.until : forgottenAt(group, node, failure),
+    now < failure.until ? failure.until : expiresAt(group, node, failure),
   );
 }

@@ -1,4 +1,4 @@
-/** The first owner of a group: a node where something of it runs already. */
+/** The first owner of a group whose resources may already run on a node. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
@@ -10,16 +10,16 @@ const runs = (...resources: string[]): Partial<Report> => ({ found: [{ group: 'd
 const looksAtNothing: Partial<Report> = { found: [] };
 const reasonOf = (cluster: TestCluster) => statusOf(cluster.state, cluster.now).groups.db?.reason ?? '';
 
-/** Agents that look, and have yet to. */
-function looking(): TestCluster {
+/** Agents that support the initial probe but have not run it yet. */
+function probing(): TestCluster {
   const cluster = new TestCluster();
   for (const node of ['alice', 'bob', 'carol']) cluster.report(node, looksAtNothing);
   return cluster;
 }
 
 describe('the first grant', () => {
-  test('waits until every living node has looked, and then goes by the `on` list', () => {
-    const cluster = looking();
+  test('waits until every live node has probed, and then follows the `on` list', () => {
+    const cluster = probing();
     match(cluster.claim('alice', {}, runs()).refused[0]?.reason ?? '', /^bob, carol may run it already and has yet to/);
     cluster.report('bob', runs());
     deepEqual(cluster.claim('alice').grants, []);
@@ -28,8 +28,8 @@ describe('the first grant', () => {
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('waits neither for a node that is silent, nor for an agent that does not look, nor for ever', () => {
-    const silent = looking();
+  test('does not wait for a silent node, for an agent that never probes, or indefinitely', () => {
+    const silent = probing();
     silent.report('bob', runs());
     silent.wait(5_000, ['alice', 'bob']);
     equal(silent.claim('alice', {}, runs()).grants.length, 1);
@@ -38,13 +38,13 @@ describe('the first grant', () => {
     old.report('bob', runs());
     equal(old.claim('alice', {}, runs()).grants.length, 1);
 
-    const slow = looking();
+    const slow = probing();
     slow.wait(FIRST_LOOK_MS, ['alice', 'bob', 'carol']);
     equal(slow.claim('alice', {}, runs()).grants.length, 1);
   });
 
   test('goes to the node where the group runs already', () => {
-    const cluster = looking();
+    const cluster = probing();
     cluster.report('bob', runs());
     cluster.report('alice', runs());
     const seen = cluster.report('carol', runs('mysql')).observed[0];
@@ -62,8 +62,8 @@ describe('the first grant', () => {
     equal(cluster.claim('carol').grants.length, 1);
   });
 
-  test('is told as the first until it is confirmed, so that its own lease is not taken for another’s', () => {
-    const cluster = looking();
+  test('is marked as the first until confirmed, so that the owner does not mistake its lease for another’s', () => {
+    const cluster = probing();
     for (const node of ['bob', 'carol']) cluster.report(node, runs());
     const granted = cluster.claim('alice', {}, runs('mysql')).grants[0];
     equal(cluster.report('alice').observed[0]?.first, true);
@@ -73,9 +73,9 @@ describe('the first grant', () => {
   });
 });
 
-describe('a group that runs only where it may not be taken over', () => {
+describe('a group that runs only on an ineligible node', () => {
   const refused = () => {
-    const cluster = looking();
+    const cluster = probing();
     for (const node of ['alice', 'carol']) cluster.report(node, runs());
     const refusals = [{ group: 'db', resource: 'mysql', reason: 'mysql.service is enabled at boot' }];
     cluster.report('bob', { ...runs('mysql'), refusals });
@@ -93,10 +93,10 @@ describe('a group that runs only where it may not be taken over', () => {
     equal(cluster.claim('alice').grants.length, 0, 'however long that takes');
   });
 
-  test('goes there when that is mended, and elsewhere when it is stopped there, lost, or an operator says so', () => {
-    const mended = refused();
-    mended.report('bob', { refusals: [] });
-    equal(mended.claim('bob').grants.length, 1);
+  test('is adopted there after a repair, and goes elsewhere after a stop, the loss of the node, or a move', () => {
+    const repaired = refused();
+    repaired.report('bob', { refusals: [] });
+    equal(repaired.claim('bob').grants.length, 1);
 
     const stopped = refused();
     stopped.report('bob', runs());
@@ -112,7 +112,7 @@ describe('a group that runs only where it may not be taken over', () => {
   });
 });
 
-test('hands are off what runs without a lease where the group is paused or the node rests', () => {
+test('is left untouched while the group is paused or the node is in maintenance', () => {
   const cluster = TestCluster.running('alice');
   const isLeft = (node: string) => cluster.report(node).observed[0]?.handsOff;
   equal(isLeft('bob'), undefined);

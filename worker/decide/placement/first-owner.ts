@@ -1,6 +1,6 @@
 /**
- * The first owner of a group. If the group runs somewhere already, started by hand or by another cluster manager, that node takes it over as it is, and no
- * other node is granted it.
+ * Chooses the first owner of a group. If the group already runs on a node, started by hand or by another cluster
+ * manager, that node adopts it and no other node is granted it.
  */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
@@ -13,14 +13,14 @@ import { isUndecided, outlookOf } from './outlook.ts';
 import { precedenceOf } from './precedence.ts';
 import { runsWhereItMayNot } from './scores.ts';
 
-/** @returns why nobody is granted the group for the first time: it runs on a node that may not take it. Undefined: it does not. */
+/** Blocks the first grant if the group already runs, but only on ineligible nodes. */
 export function firstOwnerBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   return runsWhereItMayNot(state, group, now, { outlook: outlookOf(state, now) });
 }
 
 /**
- * Why the first grant waits: some nodes have not looked whether the group runs there, or whether they meet its needs, and the first of the `on` list is to
- * have it. Lost nodes, and agents that never look, are not waited for.
+ * Delays the first grant until the nodes have probed the group and its needs, so that the order of `on` decides and not
+ * the fastest probe. Does not wait for lost nodes, or for agents that never probe.
  */
 export function yetToLook(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   const remainingMs = group.since + FIRST_LOOK_MS - now;
@@ -29,14 +29,14 @@ export function yetToLook(state: ClusterState, group: GroupRecord, now: number):
   const waitingFor = (state.durable.config?.groups[group.name]?.on ?? []).filter((node) => {
     const live = state.volatile.nodes[node];
     if (live?.found === undefined || state.durable.nodes[node]?.removed !== false) return false;
-    const isLooking = live.found[group.name] === undefined || hasYetToTell(state, group.name, node);
-    return isLooking && lostSince(state, node, now) === undefined;
+    const isProbing = live.found[group.name] === undefined || hasYetToTell(state, group.name, node);
+    return isProbing && lostSince(state, node, now) === undefined;
   });
   // mutant: first-owner/looked
   return waitingFor.length === 0 ? undefined : { rule: 'instance-new', waitingFor, remainingMs, looking: true };
 }
 
-/** Why the first grant of a group with `near` or `givesWay` waits, for as long at most: it is not known yet where the groups go that choose before it. */
+/** With `near` or `givesWay`, delays the first grant (same timeout) until the preceding groups have a planned node. */
 export function othersYetToChoose(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   const { near, givesWayTo } = state.durable.config?.groups[group.name] ?? {};
   const isEarly = group.since <= now && now - group.since < FIRST_LOOK_MS;

@@ -1,6 +1,6 @@
 /**
- * `after` of a group that runs everywhere, and of others on it. An instance that has to wait is told to `pause`: every agent that runs such groups knows
- * that order, and by it nothing is started and nothing that runs is stopped.
+ * `after` from and to everywhere groups. An instance that has to wait gets the order `pause`, which starts and stops
+ * nothing, and which every agent that runs such groups supports.
  */
 
 import { hasBegun, instanceOn, isServedOn, nodesWith } from '../instances/instances.ts';
@@ -25,15 +25,15 @@ export function awaitedOn(state: ClusterState, group: GroupRecord, node: string,
   });
 }
 
-/** Has an operator stopped the instance, or drained its node, and is it still there? A host that shuts down stops it by itself, last. */
+/** True if the instance is still active after a stop or drain. A host that shuts down stops it by itself, last. */
 export function isStopping(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   if (group.desired === 'started' && state.durable.nodes[node]?.mode !== 'standby') return false;
   if (inForce(group.pause, now) !== null || maintenance(state, node, now) !== null) return false;
-  const told = instanceOn(state, group.name, node, now);
-  return told !== undefined && liveNode(state, node)?.leaving !== true && hasBegun(state, group, node, now);
+  const instance = instanceOn(state, group.name, node, now);
+  return instance !== undefined && liveNode(state, node)?.leaving !== true && hasBegun(state, group, node, now);
 }
 
-/** Does a node still have to stop the group? Until then a group with a lease that it is `after` is not released. */
+/** True if a node has yet to stop the group. Until then, leased groups that it is `after` are not released. */
 export function isStoppingAnywhere(state: ClusterState, group: GroupRecord, now: number): boolean {
   return nodesWith(group).some((node) => isStopping(state, group, node, now));
 }

@@ -18,14 +18,14 @@ const against = (cluster: ClusterWithAgents, node: string, group = 'db') => {
 };
 
 describe('needs of a group', () => {
-  test('it starts on the first node that meets them', () => {
+  test('the group starts on the first node that meets them', () => {
     const { cluster } = new Conditions().set({ alice: false, bob: true, carol: true });
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob');
     match(against(cluster, 'alice'), /^does not meet `service haproxy` since 20.*: it is inactive$/);
   });
 
-  test('the first of the `on` list gets it, although another has looked sooner', () => {
+  test('the first node of `on` gets the group, even if another probed sooner', () => {
     const conditions = new Conditions();
     const { cluster } = conditions;
     const found = [{ group: 'db', resources: [] }];
@@ -49,7 +49,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'carol');
   });
 
-  test('a node that has not told of them, or cannot, is not given the group', () => {
+  test('a node that has not reported them, or cannot, is not granted the group', () => {
     const { cluster } = new Conditions();
     cluster.agent('alice').told = { abilities: [] };
     cluster.agent('bob').told = { abilities: [TELLS_NEEDS] };
@@ -59,7 +59,7 @@ describe('needs of a group', () => {
     match(against(cluster, 'bob'), /has not said yet/);
   });
 
-  test('the answer to the report that the owner does not meet them is the order to release', () => {
+  test('an owner that reports unmet needs gets the release order in the reply', () => {
     const { cluster } = Conditions.steady();
     equal(cluster.place('db'), 'alice');
     const { epoch } = cluster.lease();
@@ -76,7 +76,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'bob');
   });
 
-  test('the owner keeps the group where no other node could take it, and that is told once', () => {
+  test('the owner keeps the group if no other node is eligible, with one event', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     conditions.set({ bob: false, carol: false });
@@ -94,7 +94,7 @@ describe('needs of a group', () => {
     equal(kinds.filter((kind) => kind === 'group.degraded').length, 1);
   });
 
-  /** alice has lost it to bob, and now no node meets the needs. */
+  /** The group has moved from alice to bob, and now no node meets the needs. */
   function movedLately(): Conditions {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
@@ -107,7 +107,7 @@ describe('needs of a group', () => {
     return conditions;
   }
 
-  test('an owner that lacks them gives the group back at once when another node meets them', () => {
+  test('an owner with unmet needs releases the group as soon as another node meets them', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     conditions.set({ bob: false, carol: false });
@@ -134,7 +134,7 @@ describe('needs of a group', () => {
     equal(stateOf(cluster, 'db'), 'running');
   });
 
-  test('after such a move only when the other node has met them for a while', () => {
+  test('a second move waits for the hold-down time', () => {
     const conditions = movedLately();
     const { cluster } = conditions;
     conditions.set({ carol: true });
@@ -146,7 +146,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'carol');
   });
 
-  test('a wait that is over needs no report: the coordinator has set itself a time', () => {
+  test('the hold-down time ends by a timer, without a report', () => {
     const conditions = movedLately();
     const { cluster } = conditions;
     conditions.set({ carol: true });
@@ -160,7 +160,7 @@ describe('needs of a group', () => {
     deepEqual(cluster.nudged, ['bob']);
   });
 
-  test('what only a leader meets follows it each time at once, and no event tells that the others do not lead', () => {
+  test('a group with a leader-only need follows the leader at once, with no event about the other nodes', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     conditions.lacks = [{ need: 'http://127.0.0.1:8008/primary', reason: 'answers 503', leader: true }];
@@ -181,7 +181,7 @@ describe('needs of a group', () => {
     );
   });
 
-  test('conditions that come and go on all nodes do not send it to and fro', () => {
+  test('needs that flap on all nodes do not bounce the group', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     const slowly = (ms: number) => {
@@ -192,7 +192,7 @@ describe('needs of a group', () => {
       conditions.set({ alice: turn % 2 === 0, bob: turn % 2 === 1, carol: turn % 2 === 0 });
       slowly(20_000);
     }
-    // at once, then after 5 s, 10 s and 20 s; the next wait is longer than the turns
+    // at once, then after 5 s, 10 s and 20 s; the next hold-down exceeds the flapping period
     equal(cluster.log.filter((line) => line.startsWith('+')).length <= 4, true, cluster.log.join());
     conditions.set({ alice: true, bob: true, carol: true });
     slowly(NEEDS_FORGET_MS);
@@ -202,7 +202,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db') === owner, false);
   });
 
-  test('when the node that was to take it fails in that moment, the last owner takes it back', () => {
+  test('the last owner takes the group back if the successor fails during the move', () => {
     const conditions = Conditions.steady({ db: { on: ['alice', 'bob'] } });
     const { cluster } = conditions;
     conditions.set({ alice: false });
@@ -212,22 +212,22 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('a node whose last look failed takes nothing from an owner: both may have lost the same gateway', () => {
+  test('a node whose last probe failed does not replace the owner: both may have lost the same gateway', () => {
     const conditions = Conditions.steady({ db: { on: ['alice', 'bob'] } });
     const { cluster } = conditions;
     const bob = cluster.agent('bob');
-    const well = bob.told;
-    bob.told = { ...well, standings: (well.standings ?? []).map((one) => ({ ...one, wavers: true })) };
+    const healthy = bob.told;
+    bob.told = { ...healthy, standings: (healthy.standings ?? []).map((one) => ({ ...one, wavers: true })) };
     cluster.round();
     conditions.set({ alice: false });
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'alice');
-    bob.told = well;
+    bob.told = healthy;
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob');
   });
 
-  test('an owner whose last look was good again keeps the group, though another node was a moment sooner', () => {
+  test('an owner whose last probe passed keeps the group, even if another node recovered sooner', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     conditions.set({ bob: false, carol: false });
@@ -246,7 +246,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'bob', 'the next look was bad');
   });
 
-  test('what a node has said by an earlier document does not count: it may have had other needs', () => {
+  test('a status reported for an earlier document is ignored: the needs may have differed', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     for (const { told } of cluster.agents.values())
@@ -276,7 +276,7 @@ describe('needs of a group', () => {
     equal(conditions.cluster.place('db'), 'carol');
   });
 
-  test('nothing moves in a pause or a maintenance; afterwards it is judged anew', () => {
+  test('nothing moves during a pause or maintenance; the needs are re-evaluated afterwards', () => {
     for (const [begin, end] of [
       [
         { type: 'pause', group: 'db', forMs: 3_600_000, reason: 'x' },
@@ -299,7 +299,7 @@ describe('needs of a group', () => {
     }
   });
 
-  test('with `failover: manual` only a person moves it', () => {
+  test('with `failover: manual` only an operator moves the group', () => {
     const conditions = Conditions.steady({ db: { failover: 'manual' } });
     conditions.set({ alice: false });
     conditions.cluster.runFor(MINUTE_MS);
@@ -326,7 +326,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('groups that are `with` it follow, and one that is kept `apart` is no way out', () => {
+  test('`with` groups follow, and the node of an `apart` group is ineligible', () => {
     const conditions = Conditions.steady({ db: {}, web: { needs: [], with: ['db'] } });
     conditions.set({ alice: false });
     conditions.cluster.runFor(SOON_MS);
@@ -353,14 +353,14 @@ describe('needs of a group', () => {
     cluster.restart();
     equal(against(cluster, 'alice').includes('meet'), false);
     conditions.set({ alice: false });
-    // nobody could be granted it yet
+    // no grant is possible yet
     cluster.runFor(1_000);
     equal(cluster.place('db'), 'alice');
     cluster.runFor(TAKEOVER_MS);
     equal(cluster.place('db'), 'bob');
   });
 
-  test('restored data holds it where it is', () => {
+  test('the group does not move after a restore', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     const { restored: _, ...durable } = cluster.state.durable;
@@ -371,7 +371,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('a condition that changes all the time changes nothing that is stored', () => {
+  test('a flapping need causes no writes', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     cluster.runFor(MINUTE_MS);
@@ -383,7 +383,7 @@ describe('needs of a group', () => {
     equal(cluster.state.durable, durable);
   });
 
-  test('an event says that a node does not meet them, and one that it does again', () => {
+  test('one event marks unmet needs, and another the recovery', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     const events: string[] = [];
@@ -408,25 +408,25 @@ describe('needs that change at random', () => {
       const chance = random(seed);
       const conditions = Conditions.steady();
       const { cluster } = conditions;
-      const well: Record<string, boolean> = { alice: true, bob: true, carol: true };
-      /** When each node last became well or unwell. */
+      const healthy: Record<string, boolean> = { alice: true, bob: true, carol: true };
+      /** When each node last became healthy or unhealthy. */
       const since: Record<string, number> = { alice: 0, bob: 0, carol: 0 };
       let moves = 0;
       let quietMs = 0;
       for (let step = 0; step < 600; step++) {
         for (const node of ['alice', 'bob', 'carol'])
           if (chance() < 0.02) {
-            well[node] = !well[node];
+            healthy[node] = !healthy[node];
             since[node] = cluster.now;
           }
-        conditions.set(well);
+        conditions.set(healthy);
         cluster.log.length = 0;
         cluster.round(500);
         for (const line of cluster.log.filter((one) => one.startsWith('+'))) {
           moves += 1;
           const node = line.split(' ')[1] ?? '';
-          const takenBack = !Object.values(well).includes(true);
-          equal(well[node] === true || takenBack, true, `${line} at step ${step}`);
+          const takenBack = !Object.values(healthy).includes(true);
+          equal(healthy[node] === true || takenBack, true, `${line} at step ${step}`);
         }
         quietMs = cluster.place('db') === '' ? quietMs + 500 : 0;
         equal(quietMs <= SOON_MS, true, `down for ${quietMs} ms at step ${step}`);

@@ -1,6 +1,6 @@
 /**
- * Whether a node meets what a group needs to start there. It keeps a group from starting, never from running on: an owner that does not meet the needs has
- * the group until another node can take it (giving-way.ts).
+ * Whether a node meets the needs of a group. Unmet needs prevent a start, but never stop a running group: the owner
+ * keeps it until another node can take over (../reconcile/needs-failover.ts).
  */
 
 import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
@@ -26,9 +26,9 @@ import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../model/sta
 import { alreadyRunning } from './already-running.ts';
 
 export type Fitness =
-  /** `wavers`: it may be over in a moment. */
+  /** `wavers`: the status may be about to change. */
   | { readonly is: 'fit'; readonly since: number; readonly wavers?: true }
-  /** `foreseen`: it meets them until a change, which waits for the group to leave. `wavers`: as with `fit`. */
+  /** `foreseen`: the needs are still met, but a change that will break them waits for the group to leave. */
   | {
       readonly is: 'unfit';
       readonly since: number;
@@ -38,19 +38,19 @@ export type Fitness =
     }
   | { readonly is: 'unknown'; readonly why: string };
 
-type GivenWay = Volatile['givesWay'][string];
+type NeedsMove = Volatile['givesWay'][string];
 
-const ALWAYS_FIT: Fitness = { is: 'fit', since: 0 };
+const NO_NEEDS: Fitness = { is: 'fit', since: 0 };
 
-/** @returns undefined: the group has no condition of this sort. */
+/** @returns undefined if the group has no condition of this kind. */
 type Source = (state: ClusterState, group: string, node: string) => Fitness | undefined;
 
-const SOURCES: readonly Source[] = [byStanding, byCompanions];
+const SOURCES: readonly Source[] = [byReportedNeeds, byCompanions];
 
-/** Does the node meet everything that the group needs there? `since`: when that last changed, by the coordinator's clock. */
+/** Whether the node meets all needs of the group. `since` is the last transition, by the coordinator's clock. */
 export function fitness(state: ClusterState, group: string, node: string): Fitness {
   const found = SOURCES.flatMap((source) => source(state, group, node) ?? []);
-  if (found.length < 2) return found[0] ?? ALWAYS_FIT;
+  if (found.length < 2) return found[0] ?? NO_NEEDS;
   const unfit = found.filter((one) => one.is === 'unfit');
   if (unfit.length > 0) {
     const since = Math.min(...unfit.map((one) => one.since));
@@ -64,12 +64,12 @@ export function fitness(state: ClusterState, group: string, node: string): Fitne
   return found.find((one) => one.is === 'unknown') ?? { is: 'fit', since, ...wavers };
 }
 
-/** Most clusters have none, and every report asks for them. */
+/** Cached: this is called for every report, and most clusters have no needs. */
 export function groupsWithNeeds({ durable: { config } }: ClusterState): readonly GroupConfig[] {
-  return config === null ? [] : needyIn(config);
+  return config === null ? [] : groupsWithNeedsIn(config);
 }
 
-const needyIn = computedOnce((config: Config): readonly GroupConfig[] =>
+const groupsWithNeedsIn = computedOnce((config: Config): readonly GroupConfig[] =>
   Object.values(config.groups).filter(
     ({ needs = [], with: leaders }) =>
       needs.length > 0 || leaders.some((leader) => config.groups[leader]?.everywhere === true),
@@ -80,41 +80,41 @@ function hasConditions({ durable }: ClusterState, group: string): boolean {
   return (durable.config?.groups[group]?.needs ?? []).length > 0;
 }
 
-/** Groups that it is `with` and that run everywhere: it runs where they are served. */
+/** The everywhere groups in the group's `with`. It runs only where they are served. */
 function companionsOf(state: ClusterState, group: string): string[] {
   const { with: leaders = [] } = state.durable.config?.groups[group] ?? {};
   return leaders.filter((leader) => runsEverywhere(state, leader));
 }
 
-/** `needs`: as the node itself reports. */
-function byStanding(state: ClusterState, group: string, node: string): Fitness | undefined {
+/** Evaluates `needs` from the node's report. */
+function byReportedNeeds(state: ClusterState, group: string, node: string): Fitness | undefined {
   if (!hasConditions(state, group)) return undefined;
-  const told = state.volatile.nodes[node]?.standings?.[group];
-  // by another document there may have been other needs
+  const reported = state.volatile.nodes[node]?.standings?.[group];
+  // another revision of the document may have declared other needs
   // mutant: needs/document
-  if (told !== undefined && documentRevision(told.revision) === state.durable.revision) {
-    const wavers = told.wavers === true ? ({ wavers: true } as const) : {};
-    const unmet = told.unmet.map(({ need, reason, leader }) =>
+  if (reported !== undefined && documentRevision(reported.revision) === state.durable.revision) {
+    const wavers = reported.wavers === true ? ({ wavers: true } as const) : {};
+    const unmet = reported.unmet.map(({ need, reason, leader }) =>
       blocking(leader === true ? 'not-leader' : 'need-unmet', group, need, reason),
     );
     return unmet.length === 0
-      ? { is: 'fit', since: told.at, ...wavers }
-      : { is: 'unfit', since: told.at, unmet, ...wavers };
+      ? { is: 'fit', since: reported.at, ...wavers }
+      : { is: 'unfit', since: reported.at, unmet, ...wavers };
   }
-  const why = tellsNeeds(state, node)
+  const why = reportsNeeds(state, node)
     ? 'has not said yet whether it meets them'
     : 'its agent does not know `needs`; upgrade it';
   return { is: 'unknown', why };
 }
 
-const tellsNeeds = ({ durable }: ClusterState, node: string) => supports(durable.nodes[node], TELLS_NEEDS);
+const reportsNeeds = ({ durable }: ClusterState, node: string) => supports(durable.nodes[node], TELLS_NEEDS);
 
-/** Will the node say soon whether it meets the needs? */
+/** True if the node supports `needs` but has not reported their status yet. */
 export function hasYetToTell(state: ClusterState, group: string, node: string): boolean {
-  return byStanding(state, group, node)?.is === 'unknown' && tellsNeeds(state, node);
+  return byReportedNeeds(state, group, node)?.is === 'unknown' && reportsNeeds(state, node);
 }
 
-/** `with` a group that runs everywhere: as the node reports that group. */
+/** Evaluates `with` on everywhere groups from the instances that the node reports. */
 function byCompanions(state: ClusterState, name: string, node: string): Fitness | undefined {
   const companions = companionsOf(state, name);
   if (companions.length === 0) return undefined;
@@ -125,27 +125,28 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
   for (const companion of companions) {
     const down = (reason: string) => blocking('companion-down', name, `with: ${companion}`, reason);
     const group = state.durable.groups[companion];
-    const told = instanceOn(state, companion, node, now);
-    since = Math.max(since, Math.min(now, told?.since ?? 0));
+    const reported = instanceOn(state, companion, node, now);
+    since = Math.max(since, Math.min(now, reported?.since ?? 0));
     if (group !== undefined && isServedOn(state, group, node, now)) {
       const isNext =
-        group.everywhere?.turn?.node === node && told?.waits === true && !awaitsSuccessor(state, group, node, now);
+        group.everywhere?.turn?.node === node && reported?.waits === true && !awaitsSuccessor(state, group, node, now);
       if (isNext) unmet.push(down('a change is about to take it down there'));
       continue;
     }
     foreseen = false;
     const isHere = state.durable.config?.groups[companion]?.on.includes(node) === true && canRunEverywhere(state, node);
-    if (told === undefined && isHere) return { is: 'unknown', why: `has not said yet whether ${companion} runs there` };
+    if (reported === undefined && isHere)
+      return { is: 'unknown', why: `has not said yet whether ${companion} runs there` };
     const outside = group && outsideOfQuorum(group, node);
     const running = outside && (outside === 'partitioned' ? 'has no quorum there' : 'is catching up there');
-    const reason = told === undefined ? 'does not run there' : (running ?? instanceStateText(told, ' there'));
+    const reason = reported === undefined ? 'does not run there' : (running ?? instanceStateText(reported, ' there'));
     unmet.push(down(`${companion} ${reason}`));
   }
   if (unmet.length === 0) return { is: 'fit', since };
   return { is: 'unfit', since, unmet, ...(foreseen ? { foreseen } : {}) };
 }
 
-/** What the needs of the group have against this node. Nothing against an owner of which they are unknown, nor where the group runs already. */
+/** Unmet or unknown needs. Unknown needs do not count against the owner, and none where the group already runs. */
 export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
   const found = fitness(state, group.name, node);
   if (found.is === 'fit' || alreadyRunning(state, group, node, now).length > 0) return [];
@@ -167,43 +168,43 @@ export function isByNeeds(reason: Reason): boolean {
   return hasCode(reason, 'needs-unknown', ...UNMET);
 }
 
-/** What a node does not meet, in words: `service haproxy: it is inactive`. */
+/** Renders unmet needs: `service haproxy: it is inactive`. */
 export function unmetText(unmet: NodeCondition[]): string {
   return unmet.map(({ resource, reason }) => `\`${resource}\`: ${reason}`).join('; ');
 }
 
-/** Set when the owner is to give the group back, or has done so, because another node meets its needs. */
-export function wayGiven({ volatile }: ClusterState, { name, lease }: GroupRecord): GivenWay | undefined {
-  const given = volatile.givesWay[name];
-  return lease !== null && given?.epoch === lease.epoch ? given : undefined;
+/** Set if the owner must release the group, or has released it, to a node that meets its needs. */
+export function wayGiven({ volatile }: ClusterState, { name, lease }: GroupRecord): NeedsMove | undefined {
+  const move = volatile.givesWay[name];
+  return lease !== null && move?.epoch === lease.epoch ? move : undefined;
 }
 
 /**
- * The node that had the group up last and gave it back for one that meets its needs. Where nobody can take the group any more, or that one could not start
- * it, it takes the group back, so that a need costs nobody a group that was up.
+ * The node that last served the group and released it over unmet needs. It takes the group back if no node is eligible
+ * any more or the successor failed to start, so that a need never takes down a group that was up.
  */
 export function gaveWay({ volatile }: ClusterState, { name, lease, lastServedBy }: GroupRecord): string | undefined {
-  const given = volatile.givesWay[name];
-  if (lease?.released !== true || given === undefined) return undefined;
-  if (given.epoch === lease.epoch) return lease.owner;
-  return lease.failed === true && lease.owner === given.to && lastServedBy === given.from ? given.from : undefined;
+  const move = volatile.givesWay[name];
+  if (lease?.released !== true || move === undefined) return undefined;
+  if (move.epoch === lease.epoch) return lease.owner;
+  return lease.failed === true && lease.owner === move.to && lastServedBy === move.from ? move.from : undefined;
 }
 
-export function wayText(owner: string, { to, why }: GivenWay): string {
+export function wayText(owner: string, { to, why }: NeedsMove): string {
   return `${owner} does not meet ${why}; ${to} does`;
 }
 
-/** The standings after a report. @returns the old object where it says the same, so that nothing counts as changed. */
+/** The needs statuses after a report. @returns the previous object if equal, so that no change is detected. */
 export function standingsAfter(before: NodeLive | undefined, report: Report, now: number): NodeLive['standings'] {
   const known = before?.incarnation === report.incarnation ? before.standings : undefined;
   if (report.standings === undefined) return known;
   const { sentMs = 0 } = report;
-  const told = Object.fromEntries(
-    report.standings.map(({ group, ...standing }) => {
+  const reported = Object.fromEntries(
+    report.standings.map(({ group, ...status }) => {
       const old = known?.[group];
-      const at = old?.sinceMs === standing.sinceMs ? old.at : now - Math.max(0, sentMs - standing.sinceMs);
-      return [group, unlessEqual(old, { ...standing, at })];
+      const at = old?.sinceMs === status.sinceMs ? old.at : now - Math.max(0, sentMs - status.sinceMs);
+      return [group, unlessEqual(old, { ...status, at })];
     }),
   );
-  return known !== undefined && haveSameEntries(told, known) ? known : told;
+  return known !== undefined && haveSameEntries(reported, known) ? known : reported;
 }

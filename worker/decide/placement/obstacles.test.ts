@@ -1,4 +1,4 @@
-/** What keeps a node from starting a group at this moment, and how long the link of an address may be away. */
+/** Transient blockers of a start, and the grace period for the link of an address. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -13,7 +13,7 @@ const ranked = (cluster: TestCluster) =>
     .filter(({ eligible }) => eligible)
     .map(({ node }) => node);
 
-test('a node with an obstacle is not chosen while it has one; nobody is told of a short one', () => {
+test('a node is ineligible while it has a transient blocker; a brief one emits no event', () => {
   const cluster = new TestCluster();
   equal(ranked(cluster).includes('alice'), true);
   cluster.report('alice', { hindered: noLink });
@@ -26,7 +26,7 @@ test('a node with an obstacle is not chosen while it has one; nobody is told of 
   equal(ranked(cluster).includes('alice'), true);
 });
 
-test('a group that is given back over an obstacle may come back as soon as that is over', () => {
+test('a group released over a transient blocker may return as soon as that clears', () => {
   const cluster = new TestCluster();
   const epoch = cluster.runOn('alice');
   const failure = { resource: 'ip', severity: 'soft', reason: 'the link of eth0 is down', obstacle: true } as const;
@@ -36,7 +36,7 @@ test('a group that is given back over an obstacle may come back as soon as that 
   equal(ranked(cluster).includes('alice'), true);
 });
 
-test('only agents that know the patience of an address are told of it', () => {
+test('the grace period of an address is sent only to agents that support it', () => {
   const resources = [declare({ type: 'vip', id: 'ip', address: '192.0.2.10/24', patienceMs: 5_000 })];
   const cluster = new TestCluster(ruled({ db: { resources } }));
   const told = (abilities?: string[]) =>

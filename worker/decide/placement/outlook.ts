@@ -1,8 +1,8 @@
 /**
- * Where groups are going to run. `near`, `givesWay` and an optional `after` go by that, so that their result does not depend on which node claims first.
+ * The planned placement. `near`, `givesWay` and optional `after` use it, so that the order of claims does not matter.
  *
- * The groups are ranked one after the other (precedence.ts), each with the nodes of those before it. Nothing here is stored, and nothing is granted by it:
- * the conditions of a grant look at the leases themselves.
+ * Groups are ranked in order of precedence (precedence.ts), each knowing the nodes of the preceding groups. The plan is
+ * not stored and authorizes no grant: the grant conditions check the actual leases.
  */
 
 import { isObjection } from '../../../messages/reasons.ts';
@@ -22,69 +22,70 @@ import { areBesideEachOther, goingTo, holderOf, leadersOf, type Outlook, relatio
 import { isOnItsWay, objectionsOfNode } from './rules.ts';
 import { rankBy, runsWhereItMayNot } from './scores.ts';
 
-const outlookBy = memoized((state, _name, now) => foresee(state, now));
+const cachedProjection = memoized((state, _name, now) => project(state, now));
 
 export function outlookOf(state: ClusterState, now: number): Outlook {
-  return outlookBy(state, '', now);
+  return cachedProjection(state, '', now);
 }
 
-/** A group may be `after` one that chooses later. If that one gets no node, the choice is repeated without the first. */
-function foresee(state: ClusterState, now: number): Outlook {
+/** A group may be `after` a group that is placed later. If that gets no node, replan without the dependant. */
+function project(state: ClusterState, now: number): Outlook {
   const { order } = precedenceOf(state);
-  const hopeless = new Set<string>();
+  const unplaceable = new Set<string>();
   const takenOver = new Map(
     order.map((name) => {
       const { on = [], givesWayTo } = state.durable.config?.groups[name] ?? {};
-      return [name, givesWayTo === undefined ? [] : on.filter((node) => isAboutToBeTakenOver(state, name, node, now))];
+      return [name, givesWayTo === undefined ? [] : on.filter((node) => isAboutToBeAdopted(state, name, node, now))];
     }),
   );
   for (;;) {
-    const outlook = { places: new Map<string, readonly string[]>(), heldBack: new Set(hopeless), takenOver };
-    const lacks = (name: string, node: string) => lacksPrerequisite(state, name, node, outlook, now);
+    const projection = { places: new Map<string, readonly string[]>(), heldBack: new Set(unplaceable), takenOver };
+    const lacks = (name: string, node: string) => lacksPrerequisite(state, name, node, projection, now);
     for (const name of order) {
-      const wanted = nextNodes(state, name, outlook, now);
+      const wanted = nextNodes(state, name, projection, now);
       const nodes = wanted.filter(
-        (node) => hasIt(state, name, node, now) || !(hopeless.has(name) || lacks(name, node)),
+        (node) => hasStartedOn(state, name, node, now) || !(unplaceable.has(name) || lacks(name, node)),
       );
-      if (nodes.length < wanted.length) outlook.heldBack.add(name);
-      outlook.places.set(name, nodes);
+      if (nodes.length < wanted.length) projection.heldBack.add(name);
+      projection.places.set(name, nodes);
     }
-    const late = order.find((name) => goingTo(outlook, name).some((node) => lacks(name, node)));
-    if (late === undefined) return outlook;
-    hopeless.add(late);
+    const late = order.find((name) => goingTo(projection, name).some((node) => lacks(name, node)));
+    if (late === undefined) return projection;
+    unplaceable.add(late);
   }
 }
 
-/** Has the node started the group already, so that `after` holds it up no more? */
-function hasIt(state: ClusterState, name: string, node: string, now: number): boolean {
+/** True if the node has already started the group, so that `after` no longer delays it. */
+function hasStartedOn(state: ClusterState, name: string, node: string, now: number): boolean {
   const group = state.durable.groups[name];
   if (group === undefined) return false;
   return runsEverywhere(state, name) ? hasBegun(state, group, node, now) : holderOf(state, group, now) === node;
 }
 
-/** Of the groups that have chosen so far. */
-function lacksPrerequisite(state: ClusterState, name: string, node: string, outlook: Outlook, now: number): boolean {
-  if (hasIt(state, name, node, now)) return false;
+/** Considers only the groups that have been placed so far. */
+function lacksPrerequisite(state: ClusterState, name: string, node: string, projection: Outlook, now: number): boolean {
+  if (hasStartedOn(state, name, node, now)) return false;
   return relationsOf(state, name).startsAfter.some(({ group: other, optional }) => {
-    const nodes = outlook.places.get(other);
+    const nodes = projection.places.get(other);
     if (optional === true || nodes === undefined) return false;
     return areBesideEachOther(state, name, other, node) ? !nodes.includes(node) : nodes.length === 0;
   });
 }
 
-function nextNodes(state: ClusterState, name: string, outlook: Outlook, now: number): readonly string[] {
+function nextNodes(state: ClusterState, name: string, projection: Outlook, now: number): readonly string[] {
   const group = state.durable.groups[name];
   if (group === undefined) return [];
   if (runsEverywhere(state, name)) return nextInstances(state, group, now);
   const steady = steadyNode(state, name, now);
-  if (steady !== undefined && !isPushedOff(state, group, steady, outlook, now)) return [steady];
-  const node = nextOwner(state, group, outlook, now);
+  if (steady !== undefined && !isPreempted(state, group, steady, projection, now)) return [steady];
+  const node = nextOwner(state, group, projection, now);
   return node === undefined ? [] : [node];
 }
 
-function isPushedOff(state: ClusterState, group: GroupRecord, node: string, outlook: Outlook, now: number): boolean {
-  if (claimantOf(state, group.name, node, outlook) !== undefined) return canGiveWay(state, group.name, now);
-  const goes = (leader: string) => steadyNode(state, leader, now) === node && !goingTo(outlook, leader).includes(node);
+function isPreempted(state: ClusterState, group: GroupRecord, node: string, projection: Outlook, now: number): boolean {
+  if (claimantOf(state, group.name, node, projection) !== undefined) return canGiveWay(state, group.name, now);
+  const goes = (leader: string) =>
+    steadyNode(state, leader, now) === node && !goingTo(projection, leader).includes(node);
   return leadersOf(state, group.name).some(goes);
 }
 
@@ -96,45 +97,49 @@ function nextInstances(state: ClusterState, group: GroupRecord, now: number): st
   );
 }
 
-function nextOwner(state: ClusterState, group: GroupRecord, outlook: Outlook, now: number): string | undefined {
-  const node = possibleOwners(state, group, outlook, now)[0]?.node;
+function nextOwner(state: ClusterState, group: GroupRecord, projection: Outlook, now: number): string | undefined {
+  const node = possibleOwners(state, group, projection, now)[0]?.node;
   return node === undefined || coveredElsewhere(state, group, now, node).length > 0 ? undefined : node;
 }
 
-/** The nodes that can take the group, best first, and behind them those that will be able to in a moment. */
-function possibleOwners(state: ClusterState, group: GroupRecord, outlook: Outlook, now: number): Candidate[] {
-  const inOrder = holderOf(state, group, now) !== undefined;
+/** The eligible nodes, best first, followed by the nodes that are about to become eligible. */
+function possibleOwners(state: ClusterState, group: GroupRecord, projection: Outlook, now: number): Candidate[] {
+  const isHeld = holderOf(state, group, now) !== undefined;
   // the lease of a paused group outlasts its owner by the length of the pause
-  const rests = !inOrder && group.lease?.rest !== undefined && currentOwner(state, group, now) !== undefined;
+  const hasPauseExtension = !isHeld && group.lease?.rest !== undefined && currentOwner(state, group, now) !== undefined;
   const blocker =
-    handsOff(state, group, now) ?? startBlocker(state, group, now) ?? runsWhereItMayNot(state, group, now, { outlook });
-  if (group.desired === 'stopped' || rests || blocker !== undefined) return [];
-  return rankBy(state, group, now, { outlook, asked: inOrder, exceptOwner: !inOrder }).filter(
+    handsOff(state, group, now) ??
+    startBlocker(state, group, now) ??
+    runsWhereItMayNot(state, group, now, { outlook: projection });
+  if (group.desired === 'stopped' || hasPauseExtension || blocker !== undefined) return [];
+  return rankBy(state, group, now, { outlook: projection, asked: isHeld, exceptOwner: !isHeld }).filter(
     ({ node, eligible, reasons }) =>
-      isWithLeaders(state, group.name, node, outlook) &&
-      (eligible || reasons.filter(isObjection).every((reason) => passes(state, group, reason, now))),
+      isWithLeaders(state, group.name, node, projection) &&
+      (eligible || reasons.filter(isObjection).every((reason) => isTransient(state, group, reason, now))),
   );
 }
 
-/** Does the next node of the group depend on which one is ready first, because its best one is not yet? */
+/** True if the best node is not eligible yet, so that the next owner depends on which node is ready first. */
 export const isUndecided = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
-  const outlook = outlookOf(state, now);
-  if (group === undefined || goingTo(outlook, name).length === 0 || steadyNode(state, name, now) !== undefined)
+  const projection = outlookOf(state, now);
+  if (group === undefined || goingTo(projection, name).length === 0 || steadyNode(state, name, now) !== undefined)
     return false;
-  const [best, other] = possibleOwners(state, group, outlook, now).toSorted((a, b) => (b.score ?? 0) - (a.score ?? 0));
+  const [best, other] = possibleOwners(state, group, projection, now).toSorted(
+    (a, b) => (b.score ?? 0) - (a.score ?? 0),
+  );
   return other !== undefined && best?.eligible === false;
 });
 
-/** A group may keep its node while one that runs everywhere is down there, but it starts only where that is going to be served. */
-function isWithLeaders(state: ClusterState, name: string, node: string, outlook: Outlook): boolean {
+/** A group may keep its node while an everywhere leader is down there, but starts only where that will be served. */
+function isWithLeaders(state: ClusterState, name: string, node: string, projection: Outlook): boolean {
   const { with: leaders = [] } = state.durable.config?.groups[name] ?? {};
-  return leaders.every((leader) => goingTo(outlook, leader).includes(node));
+  return leaders.every((leader) => goingTo(projection, leader).includes(node));
 }
 
-/** Does the objection go away by itself, once the groups of `with` are on the node? */
-function passes(state: ClusterState, group: GroupRecord, reason: Reason, now: number): boolean {
-  // a node may never say what it has left out so far, and nobody is to wait for that for ever
+/** True if the violation clears by itself, or once the `with` groups are on the node. */
+function isTransient(state: ClusterState, group: GroupRecord, reason: Reason, now: number): boolean {
+  // a node may never report the missing data, so the wait is bounded
   const isEarly = now - Math.max(group.since, state.volatile.startedAt) < FIRST_LOOK_MS;
   switch (reason.rule) {
     case 'not-with':
@@ -152,8 +157,8 @@ function passes(state: ClusterState, group: GroupRecord, reason: Reason, now: nu
   }
 }
 
-/** Does the group run there without a lease, and does nothing keep the node from getting one? */
-function isAboutToBeTakenOver(state: ClusterState, name: string, node: string, now: number): boolean {
+/** True if the group runs on the node without a lease, and nothing blocks a grant to that node. */
+function isAboutToBeAdopted(state: ClusterState, name: string, node: string, now: number): boolean {
   const group = state.durable.groups[name];
   if (group === undefined || alreadyRunning(state, group, node, now).length === 0) return false;
   if (group.desired === 'stopped' || startBlocker(state, group, now) !== undefined) return false;

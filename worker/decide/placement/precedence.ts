@@ -1,6 +1,6 @@
 /**
- * Which groups choose their node before which. A group that goes by another one (`with`, `givesWay`, `near`, `after`) chooses later, so that it can see
- * where that one is going. Where such rules form a circle, the weaker entry is left out here: its group sees only where the other one is now.
+ * The order in which groups are placed. A group that refers to another (`with`, `givesWay`, `near`, `after`) is placed
+ * later and sees its planned node. In a cycle the weakest entry is dropped, and its group sees only the current node.
  */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { waitedFor } from '../../../schemas/document/relations.ts';
@@ -8,9 +8,9 @@ import { computedOnce } from '../model/memo.ts';
 import type { ClusterState } from '../model/state.ts';
 
 interface Precedence {
-  /** The groups whose next node matters to a rule, each behind all that choose before it. Most clusters have none. */
+  /** The groups whose planned node matters to a constraint, in topological order. Empty in most clusters. */
   readonly order: readonly string[];
-  /** By group: all that choose before it. */
+  /** By group: all groups that are placed before it. */
   readonly earlier: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
@@ -27,7 +27,7 @@ export function choosesBefore(state: ClusterState, first: string, then: string):
 const precedenceIn = computedOnce(({ groups }: Config): Precedence => {
   const near = ({ near = [] }: GroupConfig) => near.map(({ group }) => group);
   const after = ({ name }: GroupConfig) => waitedFor(groups, name, 'start').map(({ group }) => group);
-  // strongest first; only `failback` moves a group for `near`, so such a group has to see the other one
+  // strongest first; `near` moves a group only with `failback`, so such a group must see the other's planned node
   const rules: readonly ((group: GroupConfig) => readonly string[])[] = [
     (group) => group.with,
     (group) => group.givesWayTo ?? [],
@@ -35,23 +35,23 @@ const precedenceIn = computedOnce(({ groups }: Config): Precedence => {
     near,
     after,
   ];
-  const concerned = new Set(Object.values(groups).filter(looksAhead));
+  const concerned = new Set(Object.values(groups).filter(needsProjection));
   for (const group of concerned)
     for (const name of rules.flatMap((rule) => rule(group)))
       if (groups[name] !== undefined) concerned.add(groups[name]);
   const earlier = new Map([...concerned].map(({ name }) => [name, new Set<string>()]));
   for (const rule of rules)
     for (const group of concerned) for (const first of rule(group)) putBefore(earlier, first, group.name);
-  // a group has more before it than any of those has
+  // a group has more predecessors than any of its predecessors has
   const order = [...earlier].toSorted(([, a], [, b]) => a.size - b.size).map(([name]) => name);
   return { order, earlier };
 });
 
-function looksAhead({ near, givesWayTo, looselyAfter = [] }: GroupConfig): boolean {
+function needsProjection({ near, givesWayTo, looselyAfter = [] }: GroupConfig): boolean {
   return near !== undefined || givesWayTo !== undefined || looselyAfter.some(({ optional }) => optional === true);
 }
 
-/** Adds the pair and all that follows from it, unless that would close a circle. */
+/** Adds the edge and its transitive closure, unless that would create a cycle. */
 function putBefore(earlier: ReadonlyMap<string, Set<string>>, first: string, then: string): void {
   const before = earlier.get(first);
   if (before === undefined || before.has(then)) return;

@@ -98,7 +98,7 @@ test('an optional order does not keep the group from its next owner while the le
   deepEqual(awaitedGroups(cluster.state, cluster.group(), cluster.now), []);
 });
 
-test('of a group that runs everywhere the instance on the owner counts, and any once the owner is dead', () => {
+test('for an everywhere group the instance on the owner counts, or any instance once the owner is dead', () => {
   const everywhere: GroupConfig = { ...group('all', ['alice', 'carol'], []), resources: [volume], everywhere: true };
   const abilities = [...CURRENT, RUNS_EVERYWHERE];
   const cluster = clusterWith(abilities);
@@ -126,7 +126,7 @@ test('an earlier report of another resource with the id of the volume does not c
   equal(isDeferred(cluster), true);
 });
 
-test('a forecast during the wait does not have the group run', () => {
+test('a forecast during the wait does not show the group as running', () => {
   const cluster = clusterWith();
   cluster.handle({ type: 'group-stop', group: 'data', operation: 'op_1' });
   cluster.handle({ type: 'apply', config: moved() });
@@ -180,7 +180,7 @@ for (const [what, next, waits] of [
     equal(isDeferred(cluster), waits);
   });
 
-test('an agent without the ability is sent nothing new', () => {
+test('an agent without the capability is sent nothing new', () => {
   const cluster = clusterWith([RESTARTS_FEWEST]);
   cluster.handle({ type: 'apply', config: moved() });
   equal(isDeferred(cluster, [RESTARTS_FEWEST]), false);

@@ -35,15 +35,15 @@ export function keepPrerequisites(
   return { ...group, lease: { ...lease, pendingPrerequisites } };
 }
 
-/** The things of resources that `next` leaves out, and that one of its resources may need: one that did not start before them. */
+/** The exclusive keys of resources that `next` removes, unless all its dependent resources started before them. */
 function removedPrerequisites({ resources }: GroupConfig, next: GroupConfig): string[] {
   const kept = declaredThings(next);
   const dependants = next.resources.filter((resource) => dependenceOf(resource) !== 'independent');
   return resources.flatMap((resource, index) => {
     if (dependenceOf(resource) !== undefined) return [];
     const earlier = new Set(resources.slice(0, index).flatMap(thingNames));
-    const isRequired = dependants.some((dependant) => !thingNames(dependant).some((thing) => earlier.has(thing)));
-    return isRequired ? thingNames(resource).filter((thing) => kept[thing] === undefined) : [];
+    const isRequired = dependants.some((dependant) => !thingNames(dependant).some((key) => earlier.has(key)));
+    return isRequired ? thingNames(resource).filter((key) => kept[key] === undefined) : [];
   });
 }
 
@@ -52,7 +52,7 @@ export function updatePrerequisites(before: ClusterState, now: number): Outcome 
   for (const group of Object.values(before.durable.groups)) {
     if (group.lease?.pendingPrerequisites === undefined) continue;
     const { pendingPrerequisites: recorded, ...lease } = group.lease;
-    const pendingPrerequisites = recorded.filter((thing) => awaitedGroup(before, group, thing, now) !== undefined);
+    const pendingPrerequisites = recorded.filter((key) => awaitedGroup(before, group, key, now) !== undefined);
     if (pendingPrerequisites.length === recorded.length) continue;
     const next = pendingPrerequisites.length === 0 ? lease : { ...lease, pendingPrerequisites };
     state = withGroup(state, { ...group, lease: next });
@@ -68,28 +68,28 @@ export function awaitedGroups(state: ClusterState, group: GroupRecord, now: numb
   const { pendingPrerequisites, released, things } = group.lease ?? {};
   if (pendingPrerequisites === undefined) return [];
   const hasExpired = !released && currentOwner(state, group, now) === undefined;
-  if (hasExpired && pendingPrerequisites.some((thing) => things?.[thing] !== undefined)) return [];
-  return [...new Set(pendingPrerequisites.flatMap((thing) => awaitedGroup(state, group, thing, now) ?? []))];
+  if (hasExpired && pendingPrerequisites.some((key) => things?.[key] !== undefined)) return [];
+  return [...new Set(pendingPrerequisites.flatMap((key) => awaitedGroup(state, group, key, now) ?? []))];
 }
 
-/** @returns the group that has the prerequisite now, if this one is `after` it and it does not run the prerequisite yet. */
-function awaitedGroup(state: ClusterState, group: GroupRecord, thing: string, now: number): string | undefined {
+/** @returns the group that now declares the prerequisite, if this group is `after` it and it does not run it yet. */
+function awaitedGroup(state: ClusterState, group: GroupRecord, key: string, now: number): string | undefined {
   const { config } = state.durable;
   const { name, lease } = group;
   if (config === null || lease === null || config.groups[name]?.everywhere === true) return undefined;
-  const declares = (other: string) => declaredThings(config.groups[other])[thing] !== undefined;
+  const declares = (other: string) => declaredThings(config.groups[other])[key] !== undefined;
   if (declares(name)) return undefined;
   const { startsAfter, apart } = relationsOf(state, name);
   const required = requiredBy(config, name).find(declares);
-  const taker = state.durable.groups[required ?? startsAfter.find((order) => declares(order.group))?.group ?? ''];
-  if (taker === undefined) return undefined;
+  const provider = state.durable.groups[required ?? startsAfter.find((order) => declares(order.group))?.group ?? ''];
+  if (provider === undefined) return undefined;
   const mayNeedThisNode = (other: string) =>
-    apart.includes(other) && (other === taker.name || ownerNamed(state, other, now) === undefined);
-  if ([...comesFirst(config.groups, taker.name, 'start')].some(mayNeedThisNode)) return undefined;
-  const isCovered = coveredElsewhere(state, taker, now).some((covered) => covered.thing === thing);
-  if (required === undefined && !isGoingToRun(state, taker, isCovered, now)) return undefined;
-  const nodes = servingPlaces(config.groups[taker.name], currentOwner(state, group, now));
-  return !isCovered && nodes.some((node) => runsThing(state, taker, node, thing, now)) ? undefined : taker.name;
+    apart.includes(other) && (other === provider.name || ownerNamed(state, other, now) === undefined);
+  if ([...comesFirst(config.groups, provider.name, 'start')].some(mayNeedThisNode)) return undefined;
+  const isCovered = coveredElsewhere(state, provider, now).some((covered) => covered.thing === key);
+  if (required === undefined && !isGoingToRun(state, provider, isCovered, now)) return undefined;
+  const nodes = servingPlaces(config.groups[provider.name], currentOwner(state, group, now));
+  return !isCovered && nodes.some((node) => servesKey(state, provider, node, key, now)) ? undefined : provider.name;
 }
 
 /** The groups that have to run before this one starts, directly or through others. */
@@ -102,31 +102,31 @@ function requiredBy({ groups }: Config, name: string): string[] {
 
 /**
  * An optional `after` never waits for a group that is stopped, paused, has failed or has no node.
- * @param isCovered another lease covers one of its things, so it has no node yet.
+ * @param isCovered another lease covers one of the group's exclusive keys, so it has no node yet.
  */
 function isGoingToRun(state: ClusterState, group: GroupRecord, isCovered: boolean, now: number): boolean {
   if (group.desired === 'stopped' || staysAsItIs(state, group, now)) return false;
   return isCovered || goingTo(outlookOf(state, now), group.name).length > 0;
 }
 
-/** Of a group that runs everywhere only the instance on the waiting owner counts, if it has one. */
+/** For an everywhere group only the instance on the waiting owner counts, if there is one. */
 function servingPlaces(config: GroupConfig | undefined, owner: string | undefined): readonly string[] {
   const { on = [], everywhere = false } = config ?? {};
   return everywhere && owner !== undefined && on.includes(owner) ? [owner] : on;
 }
 
-/** True if the node serves the group with this thing. Reports name resources by id, so one counts only if it is complete and no old thing is left. */
-function runsThing(state: ClusterState, group: GroupRecord, node: string, thing: string, now: number): boolean {
+/** True if the node serves this key. Reports use resource ids, so they must be complete, with no old key covered. */
+function servesKey(state: ClusterState, group: GroupRecord, node: string, key: string, now: number): boolean {
   const run = runOn(state, group, node, now);
   const cover = group.everywhere?.nodes[node] ?? group.lease;
   if (run === undefined || !isServed(run.state)) return false;
-  // an agent of the first release reports no revision, so its lease may cover an old thing for ever
+  // an agent of the first release reports no revision, so its lease may cover an old key indefinitely
   const isFirstRelease = state.durable.nodes[node]?.abilities === undefined;
-  if (cover?.things !== undefined && !(isFirstRelease && cover.things[thing] !== undefined)) return false;
+  if (cover?.things !== undefined && !(isFirstRelease && cover.things[key] !== undefined)) return false;
   const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
   return resources.every((declared) => {
     const reported = run.resources.find(({ id }) => id === declared.id);
-    const mustRun = isNeeded(declared.policy) && thingNames(declared).includes(thing);
+    const mustRun = isNeeded(declared.policy) && thingNames(declared).includes(key);
     return mustRun ? reported?.state === 'running' : reported !== undefined;
   });
 }

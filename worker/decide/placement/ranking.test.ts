@@ -36,13 +36,13 @@ describe('the order of nodes', () => {
     deepEqual(order(cluster), ['carol', 'alice', 'bob']);
   });
 
-  test('puts every node with an objection after every node without', () => {
+  test('puts ineligible nodes after all eligible ones', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'node-standby', node: 'alice', operation: 'o' });
     deepEqual(order(cluster), ['bob', 'carol', 'alice']);
   });
 
-  test('asks who would take over: the living owner is left out, unless something speaks against it anyway', () => {
+  test('excludes the live owner when ranking successors, unless it is ineligible anyway', () => {
     const cluster = TestCluster.running('alice');
     equal(best(cluster), 'alice');
     equal(best(cluster, { exceptOwner: true }), 'bob');
@@ -55,14 +55,14 @@ describe('the order of nodes', () => {
     equal(best(cluster, { exceptOwner: true }), 'alice');
   });
 
-  test('chooses nobody when something speaks against everyone', () => {
+  test('chooses no node if all are ineligible', () => {
     const cluster = new TestCluster();
     cluster.wait(leaseMs + 1);
     equal(best(cluster), undefined);
   });
 });
 
-describe('what speaks against a node', () => {
+describe('violations of a node', () => {
   const cases: [Reason['rule'], (cluster: TestCluster) => void][] = [
     ['removed', (d) => d.handle({ type: 'node-remove', node: 'bob', force: true })],
     ['standby', (d) => d.handle({ type: 'node-standby', node: 'bob', operation: 'o' })],
@@ -116,13 +116,13 @@ describe('what speaks against a node', () => {
     equal(against(cluster, 'bob')?.eligible, true);
   });
 
-  test('a refusal of another group does not', () => {
+  test('a refusal of another group is not a violation', () => {
     const cluster = new TestCluster(config({ db: ['alice', 'bob'], web: ['bob'] }));
     cluster.report('bob', { refusals: [{ group: 'web', resource: 'ip', reason: 'no' }] });
     equal(against(cluster, 'bob')?.eligible, true);
   });
 
-  test('what speaks for it is shown as well', () => {
+  test('the reasons in favour of the node are shown as well', () => {
     const cluster = TestCluster.running('alice');
     deepEqual(against(cluster, 'alice')?.reasons, [
       { rule: 'owner', weight: 1_000 },

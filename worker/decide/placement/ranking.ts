@@ -1,6 +1,4 @@
-/**
- * Ranks the nodes of a group by the rules of placement (`rules.ts`). The same state gives the same order, with its reasons as data.
- */
+/** Ranks the nodes of a group by the placement rules (rules.ts). Deterministic, with the reasons as data. */
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { canRunEverywhere, instanceOn, nodesWith, servingNodes } from '../instances/instances.ts';
@@ -15,7 +13,7 @@ import { notReady } from './relations.ts';
 import { objections } from './rules.ts';
 import { rankBy, sum } from './scores.ts';
 
-/** Ranks every node of the group's `on` list, best first; the first eligible one is chosen. The options are those of {@link rankBy}. */
+/** {@link rankBy} for the current planned placement. */
 export function rank(
   state: ClusterState,
   group: GroupRecord,
@@ -25,7 +23,7 @@ export function rank(
   return rankBy(state, group, now, { ...options, outlook: outlookOf(state, now) });
 }
 
-/** How well the node fits `near`, `prefer` and `on`, whoever has the group now. */
+/** The node's score from `near`, `prefer` and `on`, without the owner's stickiness. */
 export function preferenceScore({ reasons }: Pick<Candidate, 'reasons'>): number {
   return sum(reasons.filter(({ rule }) => rule === 'prefer' || rule === 'preference'));
 }
@@ -34,14 +32,14 @@ export function chosen(candidates: readonly Candidate[]): string | undefined {
   return candidates.find((candidate) => candidate.chosen)?.node;
 }
 
-/** @returns why the owner is to give the group back, leaving aside rules between groups; undefined: it is not. */
+/** @returns why the owner must release the group, ignoring constraints between groups; undefined if it stays. */
 export function ownReasonToLeave(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { lease } = group;
   if (lease === null || staysAsItIs(state, group, now)) return undefined;
   const config = state.durable.config?.groups[group.name];
   if (config === undefined) return 'removed from the configuration';
   if (group.desired === 'stopped') return 'stopped by an operator';
-  // an agent that cannot run it without a lease goes on with the one that it has
+  // an agent that does not support everywhere groups keeps its lease
   if (config.everywhere === true && canRunEverywhere(state, lease.owner))
     return reasonToRunUnleased(state, group, lease.owner, now);
   if (!config.on.includes(lease.owner)) return 'this node is no longer in the group’s `on` list';
@@ -49,21 +47,21 @@ export function ownReasonToLeave(state: ClusterState, group: GroupRecord, now: n
   if (node === undefined || node.removed) return 'the node was removed';
   if (node.mode === 'standby') return 'the node is drained';
   if (liveNode(state, lease.owner)?.leaving === true) return 'the node is shutting down';
-  const way = wayGiven(state, group);
-  if (way !== undefined) return wayText(lease.owner, way);
+  const move = wayGiven(state, group);
+  if (move !== undefined) return wayText(lease.owner, move);
   const { target } = group;
   if (target === null || target.node === lease.owner || notReady(state, group.name, now).length > 0) return undefined;
-  // C8: it could not start there yet
+  // C8: the group could not start on the target yet
   if (coveredElsewhere(state, group, now, target.node).length > 0) return undefined;
   return objections(state, group, target.node, now, { outlook: outlookOf(state, now) }).length === 0
     ? `moved to ${target.node}`
     : undefined;
 }
 
-// A group with one owner that is to run everywhere from now on: its other nodes start it first, so that it is served
-// all the time.
+// When a leased group becomes an everywhere group, the other nodes start it before the owner releases its lease,
+// so that service is not interrupted.
 
-/** @returns why the owner gives its lease back now; undefined: another node has yet to start the group. */
+/** @returns why the owner releases its lease now; undefined while another node has yet to start the group. */
 function reasonToRunUnleased(state: ClusterState, group: GroupRecord, owner: string, now: number): string | undefined {
   const others = nodesWith(group).filter((node) => node !== owner);
   const isServed = servingNodes(state, group.name, now).some((node) => node !== owner);

@@ -1,4 +1,4 @@
-/** What a node refuses to run: told once, and again only when it is news. */
+/** Refusals by a node emit one event, and another only when they change. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
@@ -12,7 +12,7 @@ import { config, TestCluster } from '../testing/cluster.ts';
 describe('refusals of a node', () => {
   const refusal = { group: 'db', resource: 'ip', reason: 'policy.yaml:3' };
 
-  test('are told once, stand against it, and their end is told', () => {
+  test('emit one event, make the node ineligible, and emit an event when they end', () => {
     const cluster = new TestCluster();
     cluster.report('alice', { refusals: [refusal] });
     deepEqual(cluster.eventKinds, ['node.refuses']);
@@ -29,7 +29,7 @@ describe('refusals of a node', () => {
   });
 });
 
-test('what a node refuses as a whole is told and shown once, and stands against it in each group', () => {
+test('a node-wide refusal is emitted and shown once, and applies to every group', () => {
   const cluster = new TestCluster(config({ db: ['alice', 'bob'], web: ['alice', 'bob'] }));
   const idle = ['db', 'web'].map((group) => ({ group, resource: group }));
   const refusals = [ANY_START, ...idle].map((of) => ({ ...of, reason: 'no space left', ofNode: true }));
@@ -49,7 +49,7 @@ test('what a node refuses as a whole is told and shown once, and stands against 
   }
 });
 
-describe('parts that a node would run its groups without', () => {
+describe('non-critical resources that are missing on a node', () => {
   const reason = 'there is no such unit';
   const abilities = [EXAMINES];
   const lacks = (...ids: string[]) => ({
@@ -60,7 +60,7 @@ describe('parts that a node would run its groups without', () => {
       of ? [[node, eligible]] : [],
     );
 
-  test('are told once, keep nothing away, and their end is told', () => {
+  test('emit one event, leave the node eligible, and emit an event when they return', () => {
     const cluster = new TestCluster();
     cluster.report('bob', lacks('ip'));
     deepEqual(
@@ -79,14 +79,14 @@ describe('parts that a node would run its groups without', () => {
     deepEqual([cluster.eventKinds, shown(cluster)], [['node.accepts'], []]);
   });
 
-  test('end no alarm about what the node refuses', () => {
+  test('do not resolve an alert about a refusal', () => {
     const cluster = new TestCluster();
     cluster.report('bob', { ...lacks('ip'), refusals: [{ group: 'db', resource: 'ip', reason: 'policy.yaml:3' }] });
     cluster.report('bob', lacks());
     deepEqual(cluster.eventKinds, []);
   });
 
-  test('are forgotten with the document that asked for them', () => {
+  test('are cleared when the document drops them', () => {
     const cluster = new TestCluster();
     cluster.report('bob', lacks('gone'));
     deepEqual([cluster.eventKinds, shown(cluster)], [[], []]);
@@ -96,7 +96,7 @@ describe('parts that a node would run its groups without', () => {
     deepEqual(cluster.eventKinds, ['node.accepts']);
   });
 
-  test('are over when the group runs there with them', () => {
+  test('are cleared when they run on the node', () => {
     const cluster = new TestCluster();
     cluster.report('alice', lacks('ip'));
     const epoch = cluster.claim('alice', {}, { abilities }).grants[0]?.epoch ?? 0;
@@ -111,7 +111,7 @@ describe('parts that a node would run its groups without', () => {
     deepEqual([cluster.state.durable.nodes.alice?.lacks, cluster.eventKinds.includes('node.accepts')], [[], true]);
   });
 
-  test('are forgotten when the package there goes back to a version that tells of none', () => {
+  test('are cleared when the agent is downgraded to a version that does not report them', () => {
     const cluster = new TestCluster();
     cluster.report('bob', { ...lacks('ip'), abilities });
     cluster.report('bob', { abilities });
@@ -121,49 +121,49 @@ describe('parts that a node would run its groups without', () => {
   });
 });
 
-describe('refusals that take turns', () => {
+describe('alternating refusals', () => {
   const by = (reason: string) => ({ refusals: [{ group: 'db', resource: 'ip', reason }] });
-  const told = (cluster: TestCluster) =>
+  const emitted = (cluster: TestCluster) =>
     cluster.events.filter(({ kind }) => kind === 'node.refuses').map(({ detail }) => detail);
 
-  test('are told once each, however often they change', () => {
+  test('emit one event each, however often they alternate', () => {
     const cluster = new TestCluster();
     const all: string[] = [];
     for (let turn = 0; turn < 200; turn++) {
       cluster.report('alice', by(turn % 2 === 0 ? 'busy' : 'timed out'));
-      all.push(...told(cluster));
+      all.push(...emitted(cluster));
       cluster.wait(5_000);
     }
     deepEqual(all, ['busy', 'timed out']);
     deepEqual(cluster.state.durable.nodes.alice?.refusals, by('timed out').refusals, 'the present one stands');
     cluster.report('alice', by('no such device'));
-    deepEqual(told(cluster), ['no such device']);
+    deepEqual(emitted(cluster), ['no such device']);
   });
 
-  test('are told again after a while, or when nothing was refused meanwhile', () => {
+  test('emit another event after a while, or after a report without refusals', () => {
     const cluster = new TestCluster();
     cluster.report('alice', by('busy'));
     cluster.wait(REFUSAL_FORGET_MS);
     cluster.report('alice', by('timed out'));
     cluster.report('alice', by('busy'));
-    deepEqual(told(cluster), [], 'it stood until a moment ago');
+    deepEqual(emitted(cluster), [], 'it stood until a moment ago');
     cluster.wait(REFUSAL_FORGET_MS);
     cluster.report('alice', by('timed out'));
-    deepEqual(told(cluster), ['timed out']);
+    deepEqual(emitted(cluster), ['timed out']);
     cluster.report('alice', { refusals: [] });
     cluster.report('alice', by('timed out'));
-    deepEqual(told(cluster), ['timed out']);
+    deepEqual(emitted(cluster), ['timed out']);
   });
 
-  test('of one node are no news of another', () => {
+  test('are deduplicated for each node separately', () => {
     const cluster = new TestCluster();
     cluster.report('alice', by('busy'));
     cluster.report('bob', by('busy'));
-    deepEqual(told(cluster), ['busy']);
+    deepEqual(emitted(cluster), ['busy']);
   });
 });
 
-test('a node whose agent knows no routes gets no address with routes, and says why', () => {
+test('a node whose agent does not support routes is ineligible for an address with routes, with a reason', () => {
   const plain = config({ db: ['alice', 'bob'] });
   const [db] = Object.values(plain.groups);
   ok(db !== undefined);
@@ -173,8 +173,8 @@ test('a node whose agent knows no routes gets no address with routes, and says w
     routes: [{ to: 'default', via: '192.0.2.1', table: 100 }],
   });
   const cluster = new TestCluster({ ...plain, groups: { db: { ...db, resources: [ip] } } });
-  const told = cluster.report('alice', { revision: 0, abilities: [KNOWS_PATIENCE] }).config;
-  deepEqual(told?.groups[0]?.resources, [declare({ type: 'vip', address: '192.0.2.10/24' })]);
+  const emitted = cluster.report('alice', { revision: 0, abilities: [KNOWS_PATIENCE] }).config;
+  deepEqual(emitted?.groups[0]?.resources, [declare({ type: 'vip', address: '192.0.2.10/24' })]);
   deepEqual(cluster.claim('alice').grants, []);
   const { candidates = [] } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   const refusal = candidates.find(({ node }) => node === 'alice')?.reasons.find(({ rule }) => rule === 'refuses');
@@ -189,7 +189,7 @@ test('a node whose agent knows no routes gets no address with routes, and says w
   equal(cluster.claim('bob', {}, { abilities: [ROUTES] }).grants.length, 1);
 });
 
-test('a node whose agent runs no scripts is not told of them, does not get their group, and says why', () => {
+test('a node whose agent does not support scripts is not sent them, and is ineligible for their group, with a reason', () => {
   const plain = config({ db: ['alice', 'bob'] });
   const [db] = Object.values(plain.groups);
   ok(db !== undefined);
@@ -203,7 +203,7 @@ test('a node whose agent runs no scripts is not told of them, does not get their
   const { candidates = [] } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   const refusal = candidates.find(({ node }) => node === 'alice')?.reasons.find(({ rule }) => rule === 'refuses');
   match(JSON.stringify(refusal), /"resource":"scripts".*neither `onStart` nor `onStop`.*upgrade it/);
-  const told = { abilities: [RUNS_SCRIPTS] };
-  deepEqual(cluster.report('bob', { revision: 0, ...told }).config?.groups[0]?.resources, [ip, scripts]);
-  equal(cluster.claim('bob', {}, told).grants.length, 1);
+  const emitted = { abilities: [RUNS_SCRIPTS] };
+  deepEqual(cluster.report('bob', { revision: 0, ...emitted }).config?.groups[0]?.resources, [ip, scripts]);
+  equal(cluster.claim('bob', {}, emitted).grants.length, 1);
 });

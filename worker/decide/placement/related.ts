@@ -1,4 +1,4 @@
-/** Which groups have rules with each other, and how each stands by itself: what is known before it is worked out where they are going (outlook.ts). */
+/** Constraints between groups, and those facts about a group that do not depend on the planned placement. */
 
 import { isServed } from '../../../messages/takeover.ts';
 import type { Config, Order } from '../../../schemas/document/config.ts';
@@ -17,13 +17,13 @@ import { wayGiven } from './needs.ts';
 interface Relations {
   /** Groups that are `after` it or `with` it. */
   readonly dependants: readonly string[];
-  /** Those of them that stop before it when they stop together. */
+  /** The dependants that stop before it when both stop. */
   readonly stopFirst: readonly string[];
   /** The entries of its own `after` that order starts. */
   readonly startsAfter: readonly Order[];
-  /** Whichever of the two has the rule. */
+  /** Symmetric: either group may declare the constraint. */
   readonly apart: readonly string[];
-  /** Those of `apart` that give way to it. */
+  /** The `apart` groups that yield to it. */
   readonly givingWay: readonly string[];
 }
 
@@ -54,7 +54,7 @@ const relationsIn = computedOnce(({ groups }: Config): ReadonlyMap<string, Relat
   return found;
 });
 
-/** The groups on whose node this one runs. One that runs everywhere has no node: it is a need of this one (needs.ts). */
+/** The leased groups in the group's `with`. An everywhere group has no owner, and counts as a need (needs.ts). */
 export function leadersOf(state: ClusterState, name: string): readonly string[] {
   const { with: leaders = [] } = state.durable.config?.groups[name] ?? {};
   return leaders.some((leader) => runsEverywhere(state, leader))
@@ -62,7 +62,7 @@ export function leadersOf(state: ClusterState, name: string): readonly string[] 
     : leaders;
 }
 
-/** Is it about to leave whether or not another group needs its node? */
+/** True if the group is about to leave its node for a reason other than preemption. */
 export const isLeavingAnyway = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
   const owner = group === undefined ? undefined : currentOwner(state, group, now);
@@ -78,7 +78,7 @@ export const isLeavingAnyway = memoized((state, name, now): boolean => {
   );
 });
 
-/** Does the group run elsewhere, or nowhere? One that never had an owner may still start here. */
+/** True if the group runs on another node or nowhere. A group that never had an owner may still start here. */
 export function isAway(state: ClusterState, name: string, node: string, now: number): boolean {
   const group = state.durable.groups[name];
   if (group === undefined) return false;
@@ -87,7 +87,7 @@ export function isAway(state: ClusterState, name: string, node: string, now: num
   return group.lease !== null || group.desired === 'stopped';
 }
 
-/** Is the whole group served by a living node and to stay there, leaving aside that another group may need that node? */
+/** True if a live node serves the whole group and will keep it, ignoring preemption. */
 export function isUpAnyway(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
   if (runsEverywhere(state, name)) return group?.desired === 'started' && servingNodes(state, name, now).length > 0;
@@ -102,11 +102,11 @@ export function isUpAnyway(state: ClusterState, name: string, now: number): bool
 }
 
 export interface Outlook {
-  /** By group: the node on which it stays or is about to start, or the nodes of one that runs everywhere. Empty: it is not going to run. */
+  /** By group: the node where it stays or will start; several for an everywhere group. Empty if it will not run. */
   readonly places: ReadonlyMap<string, readonly string[]>;
-  /** Groups that cannot start because one that they are `after` is not going to run. */
+  /** Groups that cannot start because a group in their `after` will not run. */
   readonly heldBack: ReadonlySet<string>;
-  /** By group that gives way: the nodes on which it runs without a lease and is about to get one. */
+  /** By yielding group: the nodes on which it runs without a lease and is about to be adopted. */
   readonly takenOver: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -114,13 +114,13 @@ export function goingTo({ places }: Outlook, name: string): readonly string[] {
   return places.get(name) ?? [];
 }
 
-/** Do both groups run everywhere, the other one on this node too? Then `after` is about its instance on this node. */
+/** True if both are everywhere groups and `other` lists this node. `after` then refers to the local instance. */
 export function areBesideEachOther(state: ClusterState, name: string, other: string, node: string): boolean {
   const { everywhere, on = [] } = state.durable.config?.groups[other] ?? {};
   return runsEverywhere(state, name) && everywhere === true && on.includes(node);
 }
 
-/** The owner, if it runs the group as far as is known: it reports, has had no time to, or lives on promises. */
+/** The owner, if presumed to run the group: it reports, has had no time to report, or runs on promises. */
 export function holderOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { lease } = group;
   if (lease === null) return undefined;
@@ -129,7 +129,7 @@ export function holderOf(state: ClusterState, group: GroupRecord, now: number): 
   return ownerReports(state, lease, now) || unheardYet(state, lease.owner, now) ? lease.owner : undefined;
 }
 
-/** The node that has the group and keeps it, unless another group needs that node. */
+/** The node that runs the group and will keep it, ignoring preemption. */
 export function steadyNode(state: ClusterState, name: string, now: number): string | undefined {
   const group = state.durable.groups[name];
   return group === undefined || isLeavingAnyway(state, name, now) ? undefined : holderOf(state, group, now);

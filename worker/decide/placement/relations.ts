@@ -1,4 +1,4 @@
-/** How groups depend on each other (`after`, `with`, `apart`): what a group waits for before it may start on any node. */
+/** Dependencies (`after`, `with`, `apart`) that a group waits for before it may start on any node. */
 
 import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
@@ -13,49 +13,49 @@ import { displacedBy, yetToGiveWay } from './yielding.ts';
 
 export { isAway, leadersOf, relationsOf } from './related.ts';
 
-/** Is the group about to leave its node? True before its owner is told so: groups that depend on it are not started any more. */
+/** True if the group is about to leave its node, even before the release order. Its dependants no longer start. */
 function isLeaving(state: ClusterState, name: string, now: number): boolean {
   return isLeavingAnyway(state, name, now) || isDisplaced(state, name, now);
 }
 
-/** Does it give way to another group, or run with one that does? */
+/** True if the group yields to another group, or runs `with` a group that does. */
 const isDisplaced = memoized(
   (state, name, now): boolean =>
     displacedBy(state, name, now) !== undefined ||
     leadersOf(state, name).some((leader) => isDisplaced(state, leader, now)),
 );
 
-/** Is the whole group served, by a node that is alive, and is it to stay there? */
+/** True if a live node serves the whole group and will keep it. */
 export function isUp(state: ClusterState, name: string, now: number): boolean {
   return isUpAnyway(state, name, now) && !isDisplaced(state, name, now);
 }
 
-/** Is the group starting, or about to? One that is up, stopped, on hold, or has no node to go to is not. */
+/** True if the group is starting or about to. False if it is up, stopped, on hold, or has no planned node. */
 export function isAboutToStart(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
   const [node] = goingTo(outlookOf(state, now), name);
   if (group === undefined || node === undefined || isUp(state, name, now)) return false;
-  if (runsEverywhere(state, name) || currentOwner(state, group, now) !== node || !isHeard(state, group, now))
+  if (runsEverywhere(state, name) || currentOwner(state, group, now) !== node || !hasReportingOwner(state, group, now))
     return true;
   const run = group.run?.epoch === group.lease?.epoch ? group.run : null;
   return (run === null || run.state === 'starting') && !staysAsItIs(state, group, now);
 }
 
-function isHeard(state: ClusterState, group: GroupRecord, now: number): boolean {
+function hasReportingOwner(state: ClusterState, group: GroupRecord, now: number): boolean {
   return group.lease !== null && currentOwner(state, group, now) !== undefined && ownerReports(state, group.lease, now);
 }
 
-/** Does the group run, with a lease or before its first? Then it has no start that could coincide with another. */
+/** True if the group runs, with a lease or before its first one. It then has no start to be ordered. */
 function runsAlready(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
   const { on = [] } = state.durable.config?.groups[name] ?? {};
   if (group === undefined) return false;
-  return isHeard(state, group, now) || on.some((node) => alreadyRunning(state, group, node, now).length > 0);
+  return hasReportingOwner(state, group, now) || on.some((node) => alreadyRunning(state, group, node, now).length > 0);
 }
 
 /**
- * @returns the groups that this one still waits for: those it is `after` have to run, those it is `with` need a node. Then those that give way to it
- * have to leave its next node.
+ * @returns the groups that this group still waits for. `after` groups must be up and `with` groups must have an owner;
+ * then the yielding groups must leave its planned node.
  */
 export function notReady(state: ClusterState, name: string, now: number): string[] {
   const first = relationsOf(state, name)

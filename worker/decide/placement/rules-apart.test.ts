@@ -5,7 +5,7 @@ import { reasonOf, ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/clus
 import { rank } from './ranking.ts';
 
 describe('apart', () => {
-  test('two that start at the same instant take different nodes', () => {
+  test('two groups that start at the same instant take different nodes', () => {
     const cluster = settled({ web: { apart: ['batch'] }, batch: {} });
     deepEqual(cluster.places, { web: 'alice', batch: 'bob' });
     equal(
@@ -14,7 +14,7 @@ describe('apart', () => {
     );
   });
 
-  test('in both directions no node is given one while it has the other: the later one waits', () => {
+  test('is symmetric: no node is granted one group while it has the other, so the later group waits', () => {
     for (const groups of [
       { web: { on: ['alice', 'bob'], apart: ['batch'] }, batch: { on: ['alice', 'bob'] } },
       { web: { on: ['alice', 'bob'] }, batch: { on: ['alice', 'bob'], apart: ['web'] } },
@@ -30,7 +30,7 @@ describe('apart', () => {
     }
   });
 
-  test('a lease that may still run counts: nothing is given to a node for what a lost owner may still have there', () => {
+  test('the lease of a lost owner counts while it may still be valid', () => {
     const cluster = settled({ web: { on: ['alice'] }, batch: { on: ['bob', 'alice'], apart: ['web'] } });
     cluster.kill('alice');
     cluster.reboot('alice');
@@ -39,7 +39,7 @@ describe('apart', () => {
     equal(cluster.place('batch'), '');
   });
 
-  test('a new rule separates two that run together: the one that says it leaves', () => {
+  test('a new constraint separates two groups on one node: the declaring group leaves', () => {
     const cluster = settled({ web: {}, batch: {} });
     deepEqual(cluster.places, { web: 'alice', batch: 'alice' });
     cluster.handle({ type: 'apply', config: ruled({ web: {}, batch: { apart: ['web'] } }) });
@@ -47,7 +47,7 @@ describe('apart', () => {
     deepEqual(cluster.log.slice(2), ['-batch alice', '+batch bob']);
   });
 
-  test('separates no more of them than can go somewhere: two do not leave at once for one place', () => {
+  test('two groups do not leave at once for the same node', () => {
     const on = ['alice', 'bob'];
     const cluster = settled({ a: { on }, b: { on }, c: { on } });
     const all = { a: { on, apart: ['b', 'c'] }, b: { on, apart: ['a', 'c'] }, c: { on, apart: ['a', 'b'] } };
@@ -60,14 +60,14 @@ describe('apart', () => {
     deepEqual(cluster.places, { a: 'alice', b: 'bob', c: 'carol' });
   });
 
-  test('both say it: one of them leaves, not both', () => {
+  test('if both groups declare it, only one leaves', () => {
     const cluster = settled({ web: {}, batch: {} });
     cluster.handle({ type: 'apply', config: ruled({ web: { apart: ['batch'] }, batch: { apart: ['web'] } }) });
     cluster.runFor(SOON_MS);
     deepEqual(cluster.log.slice(2), ['-web alice', '+web bob']);
   });
 
-  test('they stay together while the one that says it has nowhere to go', () => {
+  test('the groups stay together while the declaring group has no other node', () => {
     const cluster = settled({ web: {}, batch: {} });
     cluster.standby('bob');
     cluster.standby('carol');
@@ -79,7 +79,7 @@ describe('apart', () => {
     deepEqual(cluster.places, { web: 'alice', batch: 'carol' });
   });
 
-  test('a new rule separates also what only a person may fail over: it leaves in order', () => {
+  test('a new constraint also moves a group with `failover: manual`, by a clean release', () => {
     const cluster = settled({ web: {}, batch: { failover: 'manual' } });
     cluster.handle({ type: 'apply', config: ruled({ web: {}, batch: { failover: 'manual', apart: ['web'] } }) });
     cluster.runFor(SOON_MS);
@@ -114,7 +114,7 @@ test('a move ends when a rule comes to forbid its target', () => {
   );
 });
 
-test('a grant that was lost is not repeated once it has run out and what it is kept apart from has come to the node', () => {
+test('a lost grant is not repeated once it has expired and an `apart` group has taken the node', () => {
   const cluster = new TestCluster(ruled({ log: { apart: ['db'] }, db: {} }));
   const log = { claims: [{ group: 'log', renewal: null, seenForMs: TAKEOVER_MS }] };
   equal(cluster.report('alice', log).grants[0]?.epoch, 1);

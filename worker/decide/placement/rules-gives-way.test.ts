@@ -13,7 +13,7 @@ const givesWay = { apart: ['db'], givesWayTo: ['db'] };
 const pair = { batch: { on, ...givesWay }, db: { on } };
 const claimOf = (group: string) => ({ claims: [{ group, renewal: null, seenForMs: TAKEOVER_MS }] });
 
-/** @returns what came up and went down from the loss of alice on. */
+/** @returns the starts and stops after the loss of alice. */
 function withoutAlice(cluster: ClusterWithAgents): string[] {
   cluster.kill('alice');
   cluster.log.length = 0;
@@ -29,7 +29,7 @@ describe('apart with givesWay', () => {
     equal(cluster.report('alice', claimOf('db')).grants.length, 1);
   });
 
-  test('the one that gives way stops first, with what runs with it, waits, and starts when a node is back', () => {
+  test('the yielding group and its followers stop first, wait, and start when a node returns', () => {
     const cluster = settled({ ...pair, feed: { on, with: ['batch'] } });
     deepEqual(withoutAlice(cluster), ['-feed bob', '-batch bob', '+db bob']);
     match(reasonOf(cluster, 'batch'), /bob runs db, to which it gives way/);
@@ -70,7 +70,7 @@ describe('apart with givesWay', () => {
     deepEqual(ranking.places, { batch: 'bob', db: 'carol' });
   });
 
-  test('a group that starts again does not drive the other one from the node that it had last', () => {
+  test('a restarting group does not preempt the other group just to regain its last node', () => {
     const cluster = settled({ batch: givesWay, db: {} });
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
     cluster.runFor(500);
@@ -90,7 +90,7 @@ describe('apart with givesWay', () => {
     match(reasonOf(needing, 'db'), /bob runs batch/);
   });
 
-  test('nothing is stopped before what the named group is `after` is up', () => {
+  test('nothing is stopped until the `after` groups of the named group are up', () => {
     const cluster = settled({ ...pair, db: { on, after: ['disk'] }, disk: { on: ['alice', 'carol'] } });
     cluster.agent('carol').groupReports.set('disk', { state: 'starting' });
     deepEqual(withoutAlice(cluster), ['+disk carol']);
@@ -119,7 +119,7 @@ describe('apart with givesWay', () => {
     }
   });
 
-  test('a move onto the other one’s node works, and the named group runs on until that node is free', () => {
+  test('a move to the yielding group’s node works, and the named group keeps running until that node is free', () => {
     const cluster = settled(pair);
     match(
       cluster.handle({ type: 'move', group: 'batch', to: 'alice', operation: 'no' }).refused?.detail ?? '',
@@ -131,7 +131,7 @@ describe('apart with givesWay', () => {
     deepEqual(cluster.places, { batch: 'alice', db: 'bob' });
   });
 
-  test('such a move goes on after a restart of the coordinator, whichever node reports first', () => {
+  test('such a move continues after a restart of the coordinator, whichever node reports first', () => {
     for (const late of on) {
       const cluster = settled(pair);
       cluster.hangingStops.add('batch');
@@ -147,7 +147,7 @@ describe('apart with givesWay', () => {
     }
   });
 
-  test('nothing is stopped for a new group while a free node has yet to hear of it, or to look for it', () => {
+  test('nothing is stopped for a new group while a free node has yet to receive or probe it', () => {
     const looked = (...resources: string[]) => ({ found: [{ group: 'db', resources }] });
     const cases = [
       { on: ['bob', 'alice'], first: { revision: 1 }, later: {} },
@@ -166,7 +166,7 @@ describe('apart with givesWay', () => {
     }
   });
 
-  test('a new rule separates the two even where the one that gives way has nowhere to go', () => {
+  test('a new constraint separates the groups even if the yielding group has no other node', () => {
     const cluster = settled({ batch: { on: ['alice'] }, db: {} });
     const config = ruled({ batch: { on: ['alice'], ...givesWay }, db: { apart: ['batch'] } });
     cluster.handle({ type: 'apply', config });
@@ -174,7 +174,7 @@ describe('apart with givesWay', () => {
     deepEqual(cluster.log.slice(2), ['-batch alice']);
   });
 
-  test('what runs on the node before its first lease is taken over, and stopped in order', () => {
+  test('a group that runs on the node before its first lease is adopted, then stopped cleanly', () => {
     const cluster = new ClusterWithAgents(ruled({ db: { on: ['alice'] }, batch: { on, ...givesWay } }));
     const found = (resources: string[]) => [
       { group: 'batch', resources },
@@ -188,7 +188,7 @@ describe('apart with givesWay', () => {
     );
   });
 
-  test('the forecast and the check before a drain know who would be left without a node', () => {
+  test('the forecast and the drain check name the groups that would be left without a node', () => {
     const cluster = settled(pair);
     const { db, batch } = simulate(cluster, { down: ['alice'] }).groups;
     deepEqual([db?.after?.owner, batch?.how], ['bob', 'down']);

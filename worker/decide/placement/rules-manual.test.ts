@@ -5,7 +5,7 @@ import { reasonOf, SOON_MS, settled, stateOf, TAKEOVERS_MS } from '../testing/cl
 describe('failover: manual', () => {
   const manual = { db: { failover: 'manual' } } as const;
 
-  test('after a power cut the group waits for a person, who moves it', () => {
+  test('after a power cut the group waits until an operator moves it', () => {
     const cluster = settled(manual);
     cluster.kill('alice');
     cluster.runFor(TAKEOVERS_MS);
@@ -18,7 +18,7 @@ describe('failover: manual', () => {
     equal(cluster.state.durable.operations.m, undefined);
   });
 
-  test('the node that had it takes it again when it returns', () => {
+  test('the last owner regains the group when it returns', () => {
     const cluster = settled(manual);
     cluster.kill('alice');
     cluster.runFor(TAKEOVERS_MS);
@@ -27,7 +27,7 @@ describe('failover: manual', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('after a failure of the group as well, and a failure that was forgotten changes nothing', () => {
+  test('the group also waits after a resource failure, even once that has expired', () => {
     const cluster = settled(manual);
     cluster.fail('db');
     cluster.kill('alice');
@@ -37,7 +37,7 @@ describe('failover: manual', () => {
     equal(cluster.place('db'), '');
   });
 
-  test('what an operator asks for goes on as usual: move, standby, stop and start', () => {
+  test('operator requests work as usual: move, standby, stop and start', () => {
     const cluster = settled(manual);
     equal(cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'm' }).refused, undefined);
     cluster.runFor(SOON_MS);
@@ -47,7 +47,7 @@ describe('failover: manual', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('a first start needs nobody', () => {
+  test('a first start needs no operator', () => {
     const cluster = settled(manual);
     equal(cluster.place('db'), 'alice');
   });

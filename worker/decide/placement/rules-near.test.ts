@@ -12,14 +12,14 @@ const away = (group: string) => ({ near: [{ group, not: true as const }] });
 const claim = { claims: [{ group: 'app', renewal: null, seenForMs: TAKEOVER_MS }] };
 
 describe('near', () => {
-  test('outranks `prefer` and `on`, and goes by where the other group is going, although it claims first', () => {
+  test('outranks `prefer` and `on`, and uses the other group’s planned node even when claiming first', () => {
     const cluster = new TestCluster(ruled({ app: { ...near('db'), prefer: ['alice'] }, db: { on: ['carol', 'bob'] } }));
     deepEqual(cluster.report('alice', claim).grants, []);
     equal(cluster.report('carol', claim).grants.length, 1);
     match(reasonsText(cluster.decision?.reasons ?? [], {}), /^preferred \(near db\) \+1000; number 3/);
   });
 
-  test('a first start waits while a node looks whether the other group runs there', () => {
+  test('a first start waits while a node probes the other group', () => {
     const cluster = new TestCluster(ruled({ app: { ...away('db'), on: ['alice', 'bob'] }, db: {} }));
     cluster.report('carol', { found: [] });
     deepEqual(cluster.report('bob', claim).grants, []);
@@ -42,7 +42,7 @@ describe('near', () => {
     deepEqual(led.places, { ...places, disk: 'carol' });
   });
 
-  test('it never keeps a group from starting, and a group that is not going to run draws nothing', () => {
+  test('never blocks a start, and ignores a group that will not run', () => {
     deepEqual(settled({ app: { on: ['alice'], ...away('db') }, db: {} }).places, { app: 'alice', db: 'alice' });
     const cluster = settled({ app: near('db'), db: { on: ['carol'], after: ['disk'] }, disk: { on: [] } });
     equal(cluster.place('app'), 'alice');
@@ -78,7 +78,7 @@ describe('near', () => {
     deepEqual([cluster.place('main'), cluster.place('replica')], ['bob', 'carol']);
   });
 
-  test('groups whose rules form a circle come to rest', () => {
+  test('groups whose constraints form a cycle converge', () => {
     const failbackMs = 1_000;
     const mutual = settled({ a: { prefer: ['alice'] }, b: { prefer: ['bob'] } });
     const config = ruled({ a: { ...near('b'), failbackMs }, b: { ...near('a'), failbackMs } });
@@ -96,7 +96,7 @@ describe('near', () => {
     deepEqual(chase.log, []);
   });
 
-  test('a group that runs everywhere draws it to the nodes that serve that', () => {
+  test('an everywhere group attracts the group to the nodes that serve it', () => {
     equal(
       settledEverywhere({ app: near('proxy'), proxy: { everywhere: true, on: ['bob', 'carol'] } }).place('app'),
       'bob',

@@ -32,7 +32,7 @@ describe('an optional `after`', () => {
     deepEqual(cluster.log, ['+db carol', '+app alice']);
   });
 
-  test('orders two that one failure or one drain displaces', () => {
+  test('orders two groups that the same failure or drain displaces', () => {
     const groups = { app: optional, db: { on: ['alice', 'carol'] } };
     const [failed, drained] = [settled(groups), settled(groups)];
     failed.kill('alice');
@@ -86,7 +86,7 @@ describe('`after` of a group that runs everywhere', () => {
   const serving = (cluster: ClusterWithAgents, group = 'proxy') => servingNodes(cluster.state, group, cluster.now);
   const all = ['alice', 'bob', 'carol'];
 
-  test('holds up the start of an instance, and never stops one that runs', () => {
+  test('delays the start of an instance, and never stops a running one', () => {
     const cluster = settledEverywhere({ proxy, db: {} });
     stop(cluster, 'db');
     cluster.kill('bob');

@@ -27,7 +27,7 @@ describe('prefer', () => {
     ]);
   });
 
-  test('does not move what runs: it stays put, also through a stop and a start', () => {
+  test('does not move a running group, even across a stop and a start', () => {
     const cluster = settled({ db: {} }, labels);
     const nine = Array.from({ length: 8 }, (_, index) => `x=${index}`);
     const better = { ...labels, carol: ['disk=ssd', 'x=0'] };

@@ -6,7 +6,7 @@ import { reasonOf, ruled, SOON_MS, settled, stateOf, TAKEOVERS_MS } from '../tes
 describe('with', () => {
   const pair = { web: { with: ['db'] }, db: {} };
 
-  test('it starts where the other is, whatever its own order of nodes', () => {
+  test('the follower starts on the leader’s node, whatever its own `on` order', () => {
     const cluster = settled({ web: { on: ['carol', 'bob', 'alice'], with: ['db'] }, db: { on: ['bob', 'alice'] } });
     deepEqual(cluster.log, ['+db bob', '+web bob']);
     const why = whyOf(cluster.state, 'web', cluster.now, { lastGrant: null, refusals: [] });
@@ -14,7 +14,7 @@ describe('with', () => {
     deepEqual(carol?.reasons[0], { rule: 'not-with', group: 'db', owner: 'bob' });
   });
 
-  test('it follows a planned move: it stops first, and starts beside the other', () => {
+  test('in a planned move the follower stops first, and starts beside the leader', () => {
     const cluster = settled(pair);
     cluster.handle({ type: 'move', group: 'db', to: 'carol', operation: 'm' });
     cluster.runFor(SOON_MS);
@@ -22,7 +22,7 @@ describe('with', () => {
     equal(cluster.state.durable.operations.m, undefined);
   });
 
-  test('it follows a failure, and a power cut', () => {
+  test('the follower moves with the leader after a failure or a power cut', () => {
     const cluster = settled(pair);
     cluster.fail('db');
     cluster.runFor(SOON_MS);
@@ -32,7 +32,7 @@ describe('with', () => {
     deepEqual(cluster.log.slice(8), ['+db carol', '+web carol']);
   });
 
-  test('it stops with the other one, before it, and waits', () => {
+  test('the follower stops before the leader, and waits', () => {
     const cluster = settled(pair);
     cluster.handle({ type: 'group-stop', group: 'db', operation: 's' });
     cluster.runFor(SOON_MS);
@@ -44,7 +44,7 @@ describe('with', () => {
     deepEqual(cluster.places, { web: 'alice', db: 'alice' });
   });
 
-  test('the other decides alone: it goes where its follower cannot, which waits and says so', () => {
+  test('the leader may go where its follower cannot, which then waits with a reason', () => {
     const cluster = settled({ web: { on: ['alice'], with: ['db'] }, db: {} });
     cluster.standby('alice');
     cluster.runFor(SOON_MS);
@@ -55,7 +55,7 @@ describe('with', () => {
     match(reasonOf(cluster, 'web'), /^alice is not where db runs \(bob\)$/);
   });
 
-  test('a failure of the follower does not move the other', () => {
+  test('a failure of the follower does not move the leader', () => {
     const cluster = settled(pair);
     cluster.fail('web');
     cluster.runFor(1_000);
@@ -81,7 +81,7 @@ describe('with', () => {
     match(anywhere?.detail ?? '', /^no other node can take web: .*move db instead, .*`holdfast move db`$/);
   });
 
-  test('a rule that is new brings the follower over; a leader that has yet to start leaves it where it is', () => {
+  test('a new constraint moves the follower, but not while the leader has yet to start', () => {
     const cluster = settled({ web: { on: ['bob', 'alice'] }, db: {} });
     deepEqual(cluster.places, { web: 'bob', db: 'alice' });
     cluster.handle({

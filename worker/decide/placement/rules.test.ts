@@ -17,19 +17,19 @@ import {
 describe('after', () => {
   const chain = { web: { after: ['app'] }, app: { after: ['db'] }, db: {} };
 
-  test('a cold start brings up first what others come after', () => {
+  test('a cold start brings up dependencies first', () => {
     const cluster = settled(chain);
     deepEqual(cluster.log, ['+db alice', '+app alice', '+web alice']);
   });
 
-  test('a group is not granted, also to one that asks, before the other is up', () => {
+  test('a claim is refused until the dependency is up', () => {
     const cluster = new ClusterWithAgents(ruled(chain));
     const { grants, refused } = cluster.report('alice', { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] });
     deepEqual(grants, []);
     match(refused[0]?.reason ?? '', /^waits for app, which is waiting \(for db, which is \w+\)$/);
   });
 
-  test('it waits through starting and degraded is up', () => {
+  test('a starting dependency is not up, but a degraded one is', () => {
     const cluster = new ClusterWithAgents(ruled({ web: { after: ['db'] }, db: {} }));
     cluster.round();
     cluster.round(); // db is granted
@@ -42,7 +42,7 @@ describe('after', () => {
     equal(cluster.place('web'), 'alice');
   });
 
-  test('it is an order, not a bond: what runs goes on when the other fails, moves or stops', () => {
+  test('only orders starts: a group keeps running when its dependency fails, moves or stops', () => {
     const cluster = settled({ web: { after: ['db'] }, db: {} });
     cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'm' });
     cluster.runFor(SOON_MS);
@@ -57,7 +57,7 @@ describe('after', () => {
     equal(cluster.place('web'), 'alice');
   });
 
-  test('what leaves a drained node with the group that it comes after is on its way all the time, and nothing warns', () => {
+  test('a group that leaves a drained node with its dependency stays in transition, without warnings', () => {
     const cluster = settled(chain);
     const before = cluster.events.length;
     cluster.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
@@ -69,7 +69,7 @@ describe('after', () => {
     );
   });
 
-  test('a chain behind a group that has failed everywhere waits, and each says for what and why, to the end', () => {
+  test('a chain behind a group that has failed everywhere waits, and each reason names the root cause', () => {
     const cluster = new ClusterWithAgents(ruled(chain));
     for (const node of cluster.agents.keys()) cluster.failingStarts.add(`db/${node}`);
     cluster.runFor(SOON_MS);
@@ -96,7 +96,7 @@ describe('after', () => {
     deepEqual(cluster.log.slice(6), ['+db bob', '+app bob', '+web bob']);
   });
 
-  test('a restart of the coordinator forgets nothing: what was up counts as up', () => {
+  test('a group that was up still counts as up after a restart of the coordinator', () => {
     const cluster = settled({ web: { after: ['db'] }, db: {} });
     cluster.handle({ type: 'group-stop', group: 'web', operation: 's' });
     cluster.runFor(SOON_MS);
@@ -109,7 +109,7 @@ describe('after', () => {
 });
 
 describe('the order of leaving', () => {
-  test('at standby, what comes after another group leaves first, and comes up last', () => {
+  test('in a drain, a dependant leaves first and comes up last', () => {
     const cluster = settled({ db: {}, app: { after: ['db'] }, web: { after: ['app'], with: ['db'] } });
     cluster.standby('alice');
     const kept = statusOf(cluster.state, cluster.now).groups.db;
@@ -143,7 +143,7 @@ describe('the order of leaving', () => {
       deepEqual(orders([db], { releases: [web] }), ['db release']);
     });
 
-  test('a dependant whose node is lost is waited for until its lease has run out, no longer', () => {
+  test('a dependant on a lost node is awaited only until its lease expires', () => {
     const cluster = settled({ db: { on: ['alice', 'carol'] }, web: { on: ['bob'], after: ['db'] } });
     cluster.kill('bob');
     cluster.standby('bob');
@@ -154,7 +154,7 @@ describe('the order of leaving', () => {
     equal(cluster.place('db'), 'carol');
   });
 
-  test('a dependant that does not stop is waited for; status says for whom', () => {
+  test('a dependant that does not stop is awaited, and status names it', () => {
     const cluster = settled({ db: {}, web: { after: ['db'] } });
     cluster.hangingStops.add('web');
     cluster.standby('alice');
@@ -180,7 +180,7 @@ describe('the order of leaving', () => {
       equal(cluster.place('db'), 'bob');
     });
 
-  test('a group that is to go on is no reason to keep another', () => {
+  test('a dependant that keeps running does not delay a release', () => {
     const cluster = settled({ db: { on: ['alice', 'carol'] }, web: { on: ['bob'], after: ['db'] } });
     cluster.standby('alice');
     cluster.runFor(SOON_MS);
@@ -189,7 +189,7 @@ describe('the order of leaving', () => {
   });
 });
 
-test('a chain of groups that wait is told in a few words, however long it is', () => {
+test('the reason for a chain of waiting groups stays short, however long the chain is', () => {
   const names = Array.from({ length: 60 }, (_, index) => `g${index}`);
   const chain = Object.fromEntries(names.map((name, index) => [name, index === 0 ? {} : { after: [`g${index - 1}`] }]));
   const cluster = new ClusterWithAgents(ruled(chain));
@@ -209,7 +209,7 @@ test('a chain of groups that wait is told in a few words, however long it is', (
   );
 });
 
-test('groups without rules are placed as ever', () => {
+test('groups without constraints are unaffected', () => {
   const cluster = new ClusterWithAgents(config({ db: ['alice', 'bob'], web: ['bob'] }));
   cluster.runFor(SOON_MS);
   deepEqual(cluster.places, { db: 'alice', web: 'bob' });

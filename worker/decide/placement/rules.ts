@@ -1,6 +1,6 @@
 /**
- * The rules of placement: all that keeps a group from a node, and all that speaks for a node. `scores.ts` ranks the nodes by them. What a group has to
- * wait for on whatever node is in `relations.ts`, when it leaves its node in `../leases/release.ts`.
+ * The placement rules: violations that make a node ineligible for a group, and weights that add to its score. See
+ * scores.ts for the ranking, relations.ts for waits on other groups, and ../reconcile/release.ts for leaving a node.
  */
 
 import { refuses } from '../../../messages/refusals.ts';
@@ -30,19 +30,19 @@ import { choosesBefore, precedenceOf } from './precedence.ts';
 import { goingTo, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
 import { objectionByStray } from './strays.ts';
 
-/** Weights of what speaks for a node. Each is more than all below it together: the owner's grows by that of `near`, and a target has twice the owner's. */
+/** Stickiness. Each weight exceeds the sum of all lower ones: `near` is added to this, and a target gets double. */
 const OWNER = 1_000;
 /** For the last entry of `prefer`. Each entry before it adds the same again. */
 const PREFERENCE = 100;
 
 export interface Asked {
-  /** An operator asks for a move: `failover: manual` does not count then. */
+  /** True for a move that an operator requests, to which `failover: manual` does not apply. */
   readonly asked?: boolean;
-  /** Where the groups are going that choose before this one (outlook.ts). */
+  /** The planned nodes of the groups that are placed before this one (projection.ts). */
   readonly outlook: Outlook;
 }
 
-/** Everything that speaks against a node for this group; empty: it may run it. */
+/** All violations of the node for this group; empty if it is eligible. */
 export function objections(
   state: ClusterState,
   group: GroupRecord,
@@ -53,7 +53,7 @@ export function objections(
   return [...objectionsOfNode(state, group, node, now), ...objectionsByGroups(state, group, node, now, options)];
 }
 
-/** Those that have nothing to do with other groups. */
+/** The violations that do not come from constraints between groups. */
 export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
   const record = state.durable.nodes[node];
   if (record === undefined) return [{ rule: 'not-joined' }];
@@ -70,20 +70,21 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
     against.push({ rule: 'lost', lastSeen: lost.lastSeen === null ? null : iso(lost.lastSeen) });
   if (record.mode === 'standby') against.push({ rule: 'standby' });
   if (live?.ended === null && live.leaving) against.push({ rule: 'leaving' });
-  const resting = maintenance(state, node, now);
-  if (resting !== null) against.push({ rule: 'maintenance', until: iso(resting.until), detail: resting.reason });
+  const inMaintenance = maintenance(state, node, now);
+  if (inMaintenance !== null)
+    against.push({ rule: 'maintenance', until: iso(inMaintenance.until), detail: inMaintenance.reason });
   for (const { code, resource, reason, effect } of conditionsOf(state, node, group.name))
     if (effect === 'blocks') against.push(refuses(code, resource, reason));
-  const stray = objectionByStray(state, group, now, node);
-  if (stray !== undefined) against.push(stray); // mutant: gone/granted
-  const word = objectionByAbstention(state, group, node, now);
-  if (word !== undefined) against.push(word);
+  const orphan = objectionByStray(state, group, now, node);
+  if (orphan !== undefined) against.push(orphan); // mutant: gone/granted
+  const abstention = objectionByAbstention(state, group, node, now);
+  if (abstention !== undefined) against.push(abstention);
   const disk = objectionByDisk(state, group, node, now);
   if (disk !== undefined) against.push(disk);
   const config = state.durable.config?.groups[group.name];
-  const fence = objectionByFencing(config, record);
+  const fence = fencingViolation(config, record);
   if (fence !== undefined) against.push(fence); // mutant: fence
-  const unknown = objectionByAgent(config, record);
+  const unknown = capabilityViolation(config, record);
   if (unknown !== undefined) against.push(unknown);
   const failure = failureInForce(group, node, now);
   if (failure !== undefined)
@@ -107,13 +108,13 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
   return against;
 }
 
-/** `fence`: what the node reports to have against what the group demands. */
-function objectionByFencing(demand: GroupConfig | undefined, { fuse, abilities }: NodeRecord): Reason | undefined {
+/** Compares the fencing that the node reports with the group's `fence`. */
+function fencingViolation(config: GroupConfig | undefined, { fuse, abilities }: NodeRecord): Reason | undefined {
   if (fuse?.problem !== undefined) return { rule: 'fuse-unfit', detail: fuse.problem };
-  if (demand?.fence !== 'watchdog') return undefined;
+  if (config?.fence !== 'watchdog') return undefined;
   if (fuse?.kind !== 'watchdog') return { rule: 'no-watchdog', has: fuse?.kind ?? null };
   // mutant: watchdog/able
-  if (demand.resetAlways !== true || abilities?.includes(RESETS_ALWAYS) === true) return undefined;
+  if (config.resetAlways !== true || abilities?.includes(RESETS_ALWAYS) === true) return undefined;
   const detail =
     abilities === undefined
       ? 'its agent does not know `fence: always`; upgrade it'
@@ -121,8 +122,8 @@ function objectionByFencing(demand: GroupConfig | undefined, { fuse, abilities }
   return refuses('reset-unsupported', 'fence', detail);
 }
 
-/** What the group would lack there, because the agent does not know it and is not told of it (`asKnownBy`, `knowsType`). */
-function objectionByAgent(
+/** A feature of the group that the node's agent does not support, and is therefore not sent. */
+function capabilityViolation(
   config: GroupConfig | undefined,
   { abilities = [], agentVersion }: NodeRecord,
 ): Reason | undefined {
@@ -133,7 +134,7 @@ function objectionByAgent(
   return undefined;
 }
 
-/** Can `objectionsByGroups` object at all? Most groups have no such rules, and every node is judged for every group. */
+/** False if `constraintViolations` can be skipped. Every node is evaluated for every group, and few have any. */
 export function hasRules(state: ClusterState, name: string): boolean {
   const { with: leaders = [], failover = 'automatic' } = state.durable.config?.groups[name] ?? {};
   return leaders.length > 0 || failover === 'manual' || relationsOf(state, name).apart.length > 0;
@@ -145,7 +146,7 @@ export function objectionsByGroups(
   group: GroupRecord,
   node: string,
   now: number,
-  { asked = false, outlook }: Asked,
+  { asked = false, outlook: projection }: Asked,
 ): Reason[] {
   const config = state.durable.config?.groups[group.name];
   if (config === undefined) return [];
@@ -154,20 +155,20 @@ export function objectionsByGroups(
     const owner = ownerNamed(state, leader, now);
     if (owner !== node) against.push({ rule: 'not-with', group: leader, owner: owner ?? null });
   }
-  against.push(...objectionsByApart(state, group, node, now, outlook));
-  if (config.failover === 'manual' && !asked && group.target?.node !== node && !mayTakeUnasked(group, node))
+  against.push(...objectionsByApart(state, group, node, now, projection));
+  if (config.failover === 'manual' && !asked && group.target?.node !== node && !mayTakeAutomatically(group, node))
     against.push({ rule: 'manual-failover' });
   return against;
 }
 
-/** `failover: manual`: the last owner may take the group, and any node if the owner gave it back in order. */
-function mayTakeUnasked({ lease }: GroupRecord, node: string): boolean {
+/** `failover: manual`: the last owner may take the group, and so may any node after a clean release. */
+function mayTakeAutomatically({ lease }: GroupRecord, node: string): boolean {
   if (lease === null || lease.owner === node) return true;
   return lease.released && lease.forced !== true && lease.failed !== true;
 }
 
 /**
- * What speaks for a node, each with its weight.
+ * The reasons in favour of a node, each with its weight.
  * @param position of the node in the `on` list, from 1.
  */
 export function merits(
@@ -176,29 +177,29 @@ export function merits(
   node: string,
   position: number,
   now: number,
-  { outlook }: Asked,
+  { outlook: projection }: Asked,
 ): Reason[] {
   const { name, lease, target } = group;
   const config = state.durable.config?.groups[name];
-  // every node is judged for every group with each report, and most groups have no `near` and nothing that gives way
+  // fast path: every report evaluates every node for every group, and few groups use `near` or `givesWay`
   const isNear = config?.near !== undefined;
-  const ofOwner = isNear ? OWNER + mostByNear(state, name) : OWNER;
-  const ofTarget = 2 * ofOwner;
+  const ownerWeight = isNear ? OWNER + maxNearWeight(state, name) : OWNER;
+  const targetWeight = 2 * ownerWeight;
   const found: Reason[] = [];
-  if (target?.node === node) found.push({ rule: 'target', operation: target.operation, weight: ofTarget });
+  if (target?.node === node) found.push({ rule: 'target', operation: target.operation, weight: targetWeight });
   if (lease !== null && wayGiven(state, group)?.to === node)
-    found.push({ rule: 'target', operation: 'needs', weight: ofTarget, unmetBy: lease.owner });
-  // having had it last is no reason to drive out another group
-  const isBack =
+    found.push({ rule: 'target', operation: 'needs', weight: targetWeight, unmetBy: lease.owner });
+  // a former owner gets no stickiness if that would preempt another group
+  const isSticky =
     node === lease?.owner &&
-    (currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now, outlook).length === 0);
-  if (isBack) found.push({ rule: 'owner', weight: ofOwner });
+    (currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now, projection).length === 0);
+  if (isSticky) found.push({ rule: 'owner', weight: ownerWeight });
   const runs =
     lease === null ? [...alreadyRunning(state, group, node, now), ...runningElsewhere(state, group, node, now)] : [];
-  // the group never had an owner, and this node counts like one
-  if (runs.length > 0) found.push({ rule: 'owner', weight: ofOwner, runs }); // mutant: first-owner/runs
-  if (isNear) found.push(...inFavourByNear(state, name, node, now, outlook));
-  if (precedenceOf(state).order.length > 0) found.push(...inFavourByWay(state, name, node, now, outlook));
+  // the group never had an owner, so the node that runs it gets the stickiness
+  if (runs.length > 0) found.push({ rule: 'owner', weight: ownerWeight, runs }); // mutant: first-owner/runs
+  if (isNear) found.push(...nearWeights(state, name, node, now, projection));
+  if (precedenceOf(state).order.length > 0) found.push(...inFavourByWay(state, name, node, now, projection));
   const preferred = config === undefined ? undefined : preference(state, config, node);
   if (preferred !== undefined) found.push(preferred);
   const copy = config === undefined ? undefined : inFavourByCopy(state, config, node);
@@ -218,7 +219,7 @@ function preference(state: ClusterState, { prefer }: GroupConfig, node: string):
   return entry === undefined ? undefined : { rule: 'prefer', entry, weight: PREFERENCE * (prefer.length - index) };
 }
 
-/** What an operator can do where a rule between groups forbids a move. */
+/** Advice for the operator when a constraint between groups forbids a move. */
 export function adviceFor(reason: Reason, to: string | null): string | undefined {
   switch (reason.rule) {
     case 'not-with':
@@ -233,8 +234,8 @@ export function adviceFor(reason: Reason, to: string | null): string | undefined
 
 // Rules for everywhere groups.
 
-/** What is against a node that needs no lease: the rest of the rules is about grants. */
-const AGAINST: ReadonlySet<Reason['rule']> = new Set([
+/** The rules that apply to an instance, which needs no lease. The other rules concern grants. */
+const INSTANCE_RULES: ReadonlySet<Reason['rule']> = new Set([
   'not-joined',
   'removed',
   'declared-dead',
@@ -246,54 +247,60 @@ const AGAINST: ReadonlySet<Reason['rule']> = new Set([
   'leaving',
   'refuses',
 ]);
-/** An operator has taken the node out of service: it is not missing. */
+/** An operator has taken the node out of service, so its instance does not count as missing. */
 export const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'leaving']);
 
 export function against(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
-  const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => AGAINST.has(rule));
+  const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => INSTANCE_RULES.has(rule));
   const isHere = found.length === 0 || found.every(({ rule }) => ASIDE.has(rule));
   if (isHere && !canRunEverywhere(state, node) && currentOwner(state, group, now) !== node)
     found.push(refuses('agent-too-old', 'everywhere', 'its agent is too old to run it without a lease; upgrade it'));
   return found;
 }
 
-/** Is it being started, stopped, or about to be? */
+/** True if the node is eligible for an instance, and the instance is neither failed nor held. */
 export function isOnItsWay(state: ClusterState, group: string, node: string, now: number): boolean {
   const record = state.durable.groups[group];
   if (record === undefined || against(state, record, node, now).length > 0) return false;
-  const told = instanceOn(state, group, node, now);
-  return told === undefined || !['failed', 'held'].includes(told.state);
+  const instance = instanceOn(state, group, node, now);
+  return instance === undefined || !['failed', 'held'].includes(instance.state);
 }
 
-// `near`: what speaks for a node because of the groups that run there, or are about to. It never speaks against one.
+// `near` scores a node by the groups that run there or are about to. It never makes a node ineligible.
 
-/** For the last entry: more than `prefer`, a copy and `on` together. Each entry before it adds the same again. */
+/** For the last entry: more than `prefer`, a replica and `on` together. Each earlier entry adds the same again. */
 const NEAR = 1_000;
 
 const entriesOf = ({ durable }: ClusterState, name: string) => durable.config?.groups[name]?.near ?? [];
 
 /** The weight of all entries of the group together. */
-function mostByNear(state: ClusterState, name: string): number {
+function maxNearWeight(state: ClusterState, name: string): number {
   const { length } = entriesOf(state, name);
   return (NEAR * length * (length + 1)) / 2;
 }
 
-function inFavourByNear(state: ClusterState, name: string, node: string, now: number, outlook: Outlook): Reason[] {
+function nearWeights(state: ClusterState, name: string, node: string, now: number, projection: Outlook): Reason[] {
   return entriesOf(state, name).flatMap(({ group, not = false }, index, { length }): Reason[] => {
-    const nodes = nodesSeen(state, name, group, now, outlook);
+    const nodes = nodesSeen(state, name, group, now, projection);
     if (nodes.length === 0 || nodes.includes(node) === not) return [];
     const entry = `${not ? 'away from' : 'near'} ${group}`;
     return [{ rule: 'prefer', entry, near: group, weight: NEAR * (length - index) }];
   });
 }
 
-function nodesSeen(state: ClusterState, name: string, other: string, now: number, outlook: Outlook): readonly string[] {
-  if (choosesBefore(state, other, name)) return goingTo(outlook, other);
+function nodesSeen(
+  state: ClusterState,
+  name: string,
+  other: string,
+  now: number,
+  projection: Outlook,
+): readonly string[] {
+  if (choosesBefore(state, other, name)) return goingTo(projection, other);
   const node = steadyNode(state, other, now);
   return node === undefined ? [] : [node];
 }
 
-/** Of an entry that closes a circle. It may keep its group from failing back, but never moves it: the groups would chase each other. */
+/** True if the entry closes a cycle. It may prevent a failback but never causes one: the groups would oscillate. */
 export function onlyHolds(state: ClusterState, name: string, reason: Reason): boolean {
   return reason.rule === 'prefer' && reason.near !== undefined && !choosesBefore(state, reason.near, name);
 }

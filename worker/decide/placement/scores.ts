@@ -1,4 +1,4 @@
-/** The ranking itself, for an outlook that is given. ranking.ts has it for the outlook in force. */
+/** Ranks nodes for a given planned placement. ranking.ts supplies the current one. */
 
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
@@ -13,7 +13,7 @@ import { type Asked, hasRules, merits, objections, objectionsByGroups, objection
 
 /**
  * Ranks every node of the group's `on` list, best first; the first eligible one is chosen.
- * @param options.exceptOwner leaves out the incarnation that has the lease: who would take over from it?
+ * @param options.exceptOwner excludes the incarnation that holds the lease, to find its successor.
  */
 export function rankBy(
   state: ClusterState,
@@ -25,31 +25,31 @@ export function rankBy(
   const owner = lease?.owner;
   const ownerLives =
     lease !== null && !lease.released && liveNode(state, lease.owner)?.incarnation === lease.incarnation;
-  const ruled = hasRules(state, group.name);
-  // an owner that is heard of gives the group back before another node takes it, and then anybody may
+  const isConstrained = hasRules(state, group.name);
+  // an owner that reports releases the group before a takeover, so its successor need not be a voter
   const orderly =
     ownerLives && currentOwner(state, group, now) !== undefined && lostSince(state, lease.owner, now) === undefined;
-  const judged = (state.durable.config?.groups[group.name]?.on ?? []).map((node, index) => {
+  const evaluated = (state.durable.config?.groups[group.name]?.on ?? []).map((node, index) => {
     const against = objectionsOfNode(state, group, node, now);
-    if (ruled) against.push(...objectionsByGroups(state, group, node, now, options));
+    if (isConstrained) against.push(...objectionsByGroups(state, group, node, now, options));
     const byVoters = orderly ? undefined : objectionByVoters(lease, node);
     if (byVoters !== undefined) against.push(byVoters);
     if (options.exceptOwner === true && ownerLives && node === owner && against.length === 0) {
-      const hasIt = currentOwner(state, group, now) !== undefined;
-      against.push({ rule: hasIt ? 'owner-has-it' : 'owner-let-lapse', owner: node });
+      const holdsLease = currentOwner(state, group, now) !== undefined;
+      against.push({ rule: holdsLease ? 'owner-has-it' : 'owner-let-lapse', owner: node });
     }
     const inFavour = merits(state, group, node, index + 1, now, options);
-    // of the owner, the state of the group shows it
+    // for the owner, the group's state already shows missing resources
     const lacks = node === owner && lease?.released === false ? [] : lacksOf(state, group.name, node);
     return { node, score: sum(inFavour), against, inFavour, lacks };
   });
-  if (judged.every(({ against }) => against.length > 0)) {
+  if (evaluated.every(({ against }) => against.length > 0)) {
     const last = gaveWay(state, group);
-    const back = judged.find(({ node, against }) => node === last && against.every(isByNeeds));
+    const back = evaluated.find(({ node, against }) => node === last && against.every(isByNeeds));
     if (back !== undefined) back.against.length = 0; // mutant: needs/taken-back
   }
-  judged.sort((a, b) => Number(a.against.length > 0) - Number(b.against.length > 0) || b.score - a.score);
-  return judged.map(({ node, score, against, inFavour, lacks }, index) => ({
+  evaluated.sort((a, b) => Number(a.against.length > 0) - Number(b.against.length > 0) || b.score - a.score);
+  return evaluated.map(({ node, score, against, inFavour, lacks }, index) => ({
     node,
     eligible: against.length === 0,
     chosen: index === 0 && against.length === 0,
@@ -65,17 +65,17 @@ export function sum(reasons: readonly Reason[]): number {
   return total;
 }
 
-/** Rules between groups: a person cannot correct these on the node. */
-const BY_RULE: readonly Reason['rule'][] = ['not-with', 'not-apart', 'manual-failover'];
+/** Constraints that an operator cannot fix on the node. */
+const CONSTRAINTS: readonly Reason['rule'][] = ['not-with', 'not-apart', 'manual-failover'];
 
-/** @returns why nobody is granted the group for the first time: it runs on a node that may not take it. Undefined: it does not. */
+/** Blocks the first grant if the group already runs, but only on ineligible nodes. */
 export function runsWhereItMayNot(
   state: ClusterState,
   group: GroupRecord,
   now: number,
   options: Asked,
 ): Reason | undefined {
-  // an operator who names a node has decided
+  // an operator's explicit target overrides this check
   if (group.lease !== null || group.target !== null) return undefined;
   const runsOn = (node: string) => alreadyRunning(state, group, node, now).length > 0;
   // most new groups run nowhere, and the ranking is the costly part of a cold start
@@ -84,7 +84,7 @@ export function runsWhereItMayNot(
   const [first] = running;
   if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
   const [against] = objections(state, group, first.node, now, options);
-  if (against === undefined || BY_RULE.includes(against.rule)) return undefined;
+  if (against === undefined || CONSTRAINTS.includes(against.rule)) return undefined;
   const detail = reasonText(against, { group: group.name, node: first.node });
   return {
     rule: 'better-candidate',

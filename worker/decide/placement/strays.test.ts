@@ -5,7 +5,7 @@ import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
 const left = { leftovers: [{ group: 'db', resource: 'pool', reason: 'its stop has not ended yet' }] };
 
-/** alice has lost the lease of db, which runs out while alice goes on reporting that it still has the pool. */
+/** alice’s lease of db expires while she keeps reporting the pool as an orphan. */
 function lostByAlice(): TestCluster {
   const cluster = TestCluster.running('alice');
   for (let passed = 0; passed <= TAKEOVER_MS; passed += 1_000) {
@@ -18,8 +18,8 @@ function lostByAlice(): TestCluster {
 
 const shown = (cluster: TestCluster) => statusOf(cluster.state, cluster.now).groups.db;
 
-describe('what a node still has without a lease', () => {
-  test('keeps the group from others while the node answers, with the way out', () => {
+describe('an orphan', () => {
+  test('blocks grants to other nodes while its node reports, and status shows the fix', () => {
     const cluster = lostByAlice();
     const { refused, grants } = cluster.claim('bob');
     equal(grants.length, 0);
@@ -32,12 +32,12 @@ describe('what a node still has without a lease', () => {
     deepEqual(statusOf(cluster.state, cluster.now).nodes.alice?.leftovers, left.leftovers);
   });
 
-  test('keeps it from its own node as well: nothing is started there while it is being stopped', () => {
+  test('also blocks a grant to its own node while it is being stopped', () => {
     const cluster = lostByAlice();
     equal(cluster.report('alice', left).observed[0]?.claim, 'never');
   });
 
-  test('is over when the node says nothing of it any more: others hear of that at once, and may have the group', () => {
+  test('clears when it is no longer reported: other nodes are woken and may take the group', () => {
     const cluster = lostByAlice();
     cluster.report('alice');
     deepEqual(cluster.eventKinds, ['node.accepts']);
@@ -45,19 +45,19 @@ describe('what a node still has without a lease', () => {
     equal(cluster.claim('bob').grants.length, 1);
   });
 
-  test('keeps it from nobody once the node is silent', () => {
+  test('blocks nothing once its node is lost', () => {
     const cluster = lostByAlice();
     cluster.wait(TAKEOVER_MS, ['bob', 'carol']);
     equal(cluster.claim('bob').grants.length, 1);
   });
 
-  test('is forgotten with the incarnation that told it', () => {
+  test('is cleared with the incarnation that reported it', () => {
     const cluster = lostByAlice();
     cluster.wait(TAKEOVER_MS, ['bob', 'carol']);
     equal(cluster.claim('alice', {}, { incarnation: 'alice-2' }).grants.length, 1);
   });
 
-  test('is told as an error when the lease is over, once; and not before', () => {
+  test('emits one error event, and only after the lease has expired', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('alice', left);
     deepEqual(cluster.events, [], 'its own lease still runs: most are done by the end of that');
@@ -72,7 +72,7 @@ describe('what a node still has without a lease', () => {
     deepEqual(cluster.eventKinds, []);
   });
 
-  test('of a node that comes back to find the group elsewhere is told with who runs it', () => {
+  test('on a returning node emits an event that names the current owner', () => {
     const cluster = TestCluster.running('alice');
     cluster.wait(TAKEOVER_MS + 1, ['bob', 'carol']);
     cluster.runOn('bob');
@@ -81,14 +81,14 @@ describe('what a node still has without a lease', () => {
     equal(cluster.renew('bob', 2).leases[0]?.verdict, 'renewed', 'who has it keeps it');
   });
 
-  test('is no refusal besides, which its agent also sends', () => {
+  test('is not also recorded as the refusal that its agent sends with it', () => {
     const cluster = lostByAlice();
     const refusals = [{ group: 'db', resource: 'db', reason: 'not stopped yet' }];
     cluster.report('alice', { ...left, refusals });
     deepEqual([cluster.eventKinds, cluster.state.durable.nodes.alice?.refusals], [[], []]);
   });
 
-  test('is said by rules that every command line knows', () => {
+  test('uses only reason rules that every CLI version supports', () => {
     const cluster = lostByAlice();
     const why = whyOf(cluster.state, 'db', cluster.now, { lastGrant: null, refusals: [] });
     const rules = why?.candidates.map(({ reasons }) => reasons[0]?.rule);

@@ -1,6 +1,6 @@
 /**
- * Strays: what a node still has of a group without a lease, for example because a stop hangs. While that node reports, nobody is granted the group. A silent
- * node keeps nothing from others.
+ * Orphans: resources that are still active on a node without a lease, for example because a stop hangs. They block
+ * every grant of the group while that node reports, but not once it is lost.
  */
 
 import { refuses } from '../../../messages/refusals.ts';
@@ -16,41 +16,41 @@ import { event } from '../model/outcome.ts';
 import { withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 
-type Waits = RefusalReason & { readonly holder: string };
+type OrphanViolation = RefusalReason & { readonly holder: string };
 
 const NONE: NodeLive['leftovers'] = [];
 
-/** Cached: most clusters have none, and every node is judged for every group. */
-const nodesWithSome = computedOnce((nodes: ClusterState['volatile']['nodes']): readonly string[] =>
+/** Cached: most clusters have no orphans, and every node is evaluated for every group. */
+const nodesWithOrphans = computedOnce((nodes: ClusterState['volatile']['nodes']): readonly string[] =>
   Object.keys(nodes).filter((name) => (nodes[name]?.leftovers.length ?? 0) > 0),
 );
 
 /**
- * Why nobody is granted this group: a node that reports has a stray of it.
- * @param against the node that is judged. Left out: the one that has the stray.
+ * Blocks every grant of the group while a reporting node has an orphan of it.
+ * @param candidate the node being evaluated; by default the node with the orphan.
  */
 export function objectionByStray(
   state: ClusterState,
   { name }: GroupRecord,
   now: number,
-  against?: string,
-): Waits | undefined {
-  const former = objectionByInstance(state, name, now);
+  candidate?: string,
+): OrphanViolation | undefined {
+  const former = formerInstanceViolation(state, name, now);
   if (former !== undefined) return former; // mutant: everywhere/former-nodes
-  for (const node of nodesWithSome(state.volatile.nodes)) {
+  for (const node of nodesWithOrphans(state.volatile.nodes)) {
     const live = liveNode(state, node);
-    const left = live?.leftovers.find(({ group }) => group === name);
-    if (left === undefined || lostSince(state, node, now) !== undefined) continue;
-    const other = against !== undefined && against !== node;
-    // agents and tools of older versions show it as a refusal of the node that is judged
-    const detail = other ? `${node} still has it without a lease: ${left.reason}` : left.reason;
-    return { ...refuses('orphan', left.resource, detail), holder: node };
+    const orphan = live?.leftovers.find(({ group }) => group === name);
+    if (orphan === undefined || lostSince(state, node, now) !== undefined) continue;
+    const other = candidate !== undefined && candidate !== node;
+    // older agents and tools show this as a refusal by the candidate
+    const detail = other ? `${node} still has it without a lease: ${orphan.reason}` : orphan.reason;
+    return { ...refuses('orphan', orphan.resource, detail), holder: node };
   }
   return undefined;
 }
 
-/** The group ran everywhere until now: nobody is granted it before each node has said that nothing is left there, a silent one included. */
-function objectionByInstance(state: ClusterState, name: string, now: number): Waits | undefined {
+/** A former everywhere group is not granted until every node, even a lost one, has reported its instance stopped. */
+function formerInstanceViolation(state: ClusterState, name: string, now: number): OrphanViolation | undefined {
   const group = state.durable.groups[name];
   const [holder] = group === undefined || runsEverywhere(state, name) ? [] : nodesWith(group);
   if (holder === undefined) return undefined;
@@ -61,34 +61,40 @@ function objectionByInstance(state: ClusterState, name: string, now: number): Wa
   return { ...refuses('orphan', resource?.id ?? name, detail), holder };
 }
 
-/** Takes the strays from a report. Those that it no longer names are gone. */
+/** Replaces the node's orphans with those in the report. */
 export function onStrays(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
   const live = liveNode(before, node);
   if (live === undefined) return { state: before, effects: [] };
   const effects: Effect[] = [];
-  const leftovers = (report.leftovers ?? NONE).map((left) => {
-    const old = live.leftovers.find(({ group }) => group === left.group);
-    const told = old?.told === true || tells(before, report, left, now, effects);
-    return old !== undefined && old.told === told && old.resource === left.resource && old.reason === left.reason
+  const leftovers = (report.leftovers ?? NONE).map((orphan) => {
+    const old = live.leftovers.find(({ group }) => group === orphan.group);
+    const told = old?.told === true || emitOrphanEvent(before, report, orphan, now, effects);
+    return old !== undefined && old.told === told && old.resource === orphan.resource && old.reason === orphan.reason
       ? old
-      : { ...left, told };
+      : { ...orphan, told };
   });
   for (const { group, resource, told } of live.leftovers)
-    if (told && !leftovers.some((left) => left.group === group))
+    if (told && !leftovers.some((orphan) => orphan.group === group))
       effects.push(event(now, 'node.accepts/orphan-stopped', { node, group, resource }));
   const same =
-    leftovers.length === live.leftovers.length && leftovers.every((left, index) => left === live.leftovers[index]);
+    leftovers.length === live.leftovers.length && leftovers.every((orphan, index) => orphan === live.leftovers[index]);
   return { state: same ? before : withLive(before, node, { ...live, leftovers }), effects };
 }
 
-/** Writes an event about a stray, but not while the node's own lease may run: most are gone by its end. @returns whether it did. */
-function tells(state: ClusterState, { node }: Report, left: Leftover, now: number, effects: Effect[]): boolean {
-  const group = state.durable.groups[left.group];
-  const owner = ownerNamed(state, left.group, now);
+/** Emits an orphan's event, but only after the node's lease: most orphans stop by then. @returns true if emitted. */
+function emitOrphanEvent(
+  state: ClusterState,
+  { node }: Report,
+  orphan: Leftover,
+  now: number,
+  effects: Effect[],
+): boolean {
+  const group = state.durable.groups[orphan.group];
+  const owner = ownerNamed(state, orphan.group, now);
   if (owner === node) return false;
   const ownerServes = group?.run?.epoch === group?.lease?.epoch && isServed(group?.run?.state);
-  const about = { node, group: left.group, resource: left.resource };
-  effects.push(event(now, 'resource.stop-failed/orphan', { ...about, reason: left.reason, owner, ownerServes }));
+  const about = { node, group: orphan.group, resource: orphan.resource };
+  effects.push(event(now, 'resource.stop-failed/orphan', { ...about, reason: orphan.reason, owner, ownerServes }));
   return true;
 }

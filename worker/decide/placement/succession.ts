@@ -1,4 +1,4 @@
-/** What a planned change of the primary waits for. Read by the rules that let a group leave its node; handover.ts moves it on. */
+/** Preconditions of a planned switchover. The release rules read them; ../reconcile/handover.ts drives it. */
 
 import { hasCode } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
@@ -12,7 +12,7 @@ import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { outlookOf } from './outlook.ts';
 import { objections } from './rules.ts';
 
-/** The other nodes that the group may be handed to: the target of its move, or those of `on` that are in service and, if any is, eligible. */
+/** Switchover candidates: the move's target, or else the other `on` nodes in service (the eligible ones, if any). */
 export function successorsOf(state: ClusterState, promoter: GroupRecord, primary: string, now: number): string[] {
   const { target } = promoter;
   if (target !== null && target.node !== primary) return [target.node];
@@ -28,18 +28,18 @@ export function successorsOf(state: ClusterState, promoter: GroupRecord, primary
 
 const TRANSIENT: readonly Reason['rule'][] = ['not-with', 'outdated-config', 'epochs-unreported', 'unheard'];
 
-/** True if the objection may be gone by the time the primary has released its lease. */
+/** True if the violation may have cleared by the time the primary has released its lease. */
 function endsWithHandover(reason: Reason): boolean {
   return TRANSIENT.includes(reason.rule) || hasCode(reason, 'not-promotable');
 }
 
-/** True if the owner's node has failed a need of the group, as opposed to a change that is about to take something down there. */
+/** True if a need has actually failed on the owner, as opposed to a pending change that will break it. */
 export function hasFailedNeed({ volatile }: ClusterState, { name, lease }: GroupRecord): boolean {
-  const given = volatile.givesWay[name];
-  return lease !== null && given?.epoch === lease.epoch && given.foreseen !== true;
+  const move = volatile.givesWay[name];
+  return lease !== null && move?.epoch === lease.epoch && move.foreseen !== true;
 }
 
-/** True if the group leaves its node whether or not a standby is ready: it stops, the node goes down, or something has failed. */
+/** True if the group leaves even without a ready standby: after a stop, a node shutdown or removal, or a failure. */
 function leavesAnyway(state: ClusterState, group: GroupRecord, owner: string, now: number): boolean {
   const config = state.durable.config?.groups[group.name];
   if (config === undefined || group.desired === 'stopped' || hasFailedNeed(state, group)) return true;
@@ -51,7 +51,7 @@ function leavesAnyway(state: ClusterState, group: GroupRecord, owner: string, no
   });
 }
 
-/** True if the primary, should it have to leave its node, goes on until a standby has caught up. */
+/** True if the primary, should it have to leave its node, keeps running until a standby has caught up. */
 export function needsHandover(state: ClusterState, promoter: GroupRecord, { roles }: Database, now: number): boolean {
   const primary = primaryOf(roles);
   if (primary === undefined || currentOwner(state, promoter, now) !== primary) return false;
@@ -66,7 +66,7 @@ export function awaitedHandover(state: ClusterState, promoter: GroupRecord, now:
   );
 }
 
-/** Whether the successors have all that the demoted primary had. `wait`: one may still get it. Undefined: no position was reported. */
+/** Whether a successor has the demoted primary's last write. `wait`: one may yet. Undefined without a position. */
 export function catchUpOf(
   state: ClusterState,
   database: Database,

@@ -1,4 +1,4 @@
-/** `givesWay`: when a group leaves its node for another, and what that one waits for meanwhile. The ranking of both is in displacement.ts. */
+/** `givesWay`: when a group yields its node, and what the claimant waits for. displacement.ts ranks both groups. */
 
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import { oldDataBlocker } from '../leases/history.ts';
@@ -12,7 +12,7 @@ import { isUndecided, outlookOf } from './outlook.ts';
 import { goingTo, leadersOf, type Outlook, relationsOf } from './related.ts';
 import { objectionsOfNode } from './rules.ts';
 
-/** @returns the groups that have to leave the next node of this one before it is granted that node. */
+/** @returns the groups that must leave this group's planned node before the grant. */
 export function yetToGiveWay(state: ClusterState, name: string, now: number): string[] {
   const group = state.durable.groups[name];
   if (group === undefined || relationsOf(state, name).givingWay.length === 0) return [];
@@ -21,23 +21,25 @@ export function yetToGiveWay(state: ClusterState, name: string, now: number): st
   return inTheWayOn(state, name, node, now, outlookOf(state, now));
 }
 
-/** Does a silent owner still have the lease? It may report again and keep the group. */
+/** True if a silent owner still holds the lease. It may report again and keep the group. */
 function awaitsLease(state: ClusterState, group: GroupRecord, now: number): boolean {
   return (
     group.lease !== null && currentOwner(state, group, now) !== undefined && !ownerReports(state, group.lease, now)
   );
 }
 
-/** @returns the group for which this one is to leave its node now; undefined: there is none. */
+/** @returns the group to which this group must yield its node now, if any. */
 export const displacedBy = memoized((state, name, now): string | undefined => {
   const { givesWayTo = [] } = state.durable.config?.groups[name] ?? {};
   const node = givesWayTo.length === 0 ? undefined : ownerNamed(state, name, now);
   if (node === undefined || !canGiveWay(state, name, now)) return undefined;
-  const outlook = outlookOf(state, now);
-  return givesWayTo.find((other) => goingTo(outlook, other).includes(node) && isDue(state, other, node, outlook, now));
+  const projection = outlookOf(state, now);
+  return givesWayTo.find(
+    (other) => goingTo(projection, other).includes(node) && isDue(state, other, node, projection, now),
+  );
 });
 
-/** @returns why the group is going to leave its node for another one, even if that one cannot start yet; undefined: it stays. */
+/** @returns why the group will yield its node, even if the claimant cannot start yet; undefined if it stays. */
 export function wayToBeGiven(state: ClusterState, name: string, now: number): string | undefined {
   const node = ownerNamed(state, name, now);
   if (node === undefined || !canGiveWay(state, name, now)) return undefined;
@@ -50,19 +52,19 @@ export function wayToBeGiven(state: ClusterState, name: string, now: number): st
   return undefined;
 }
 
-/** Is nothing left that keeps the claimant from the node, but the groups that leave it for the claimant? */
-function isDue(state: ClusterState, name: string, node: string, outlook: Outlook, now: number): boolean {
+/** True if only the yielding groups still keep the claimant from the node. */
+function isDue(state: ClusterState, name: string, node: string, projection: Outlook, now: number): boolean {
   const group = state.durable.groups[name];
   if (group === undefined || awaitsLease(state, group, now)) return false;
   if (currentOwner(state, group, now) === node) return true;
   if (oldDataBlocker(state, now) !== undefined || objectionsOfNode(state, group, node, now).length > 0) return false;
   if (mayGoElsewhere(state, group, now)) return false;
   const leavesForIt = (other: string) =>
-    ownerNamed(state, other, now) === node && !goingTo(outlook, other).includes(node);
+    ownerNamed(state, other, now) === node && !goingTo(projection, other).includes(node);
   return missingFor(state, name, node, now).every(leavesForIt); // mutant: gives-way/due
 }
 
-/** A node that needs another moment may be the better one, or run the claimant already. It is waited for only briefly. */
+/** A node that is not ready yet may rank higher, or already run the claimant. The wait for it is short. */
 function mayGoElsewhere(state: ClusterState, group: GroupRecord, now: number): boolean {
   if ((yetToLook(state, group, now) ?? othersYetToChoose(state, group, now)) !== undefined) return true;
   const waitedMs = now - Math.max(group.since, state.volatile.startedAt);

@@ -14,10 +14,10 @@ import { alreadyRunning } from '../placement/already-running.ts';
 import type { Wait } from './grant-conditions.ts';
 import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
 
-type ClaimAnswer = Outcome & {
+type ClaimOutcome = Outcome & {
   readonly grant?: Grant;
   readonly refusal?: string;
-  /** Of a refusal that was recorded: its entry for `Volatile.lastRefusals`. */
+  /** If a refusal was recorded: its entry for `Volatile.lastRefusals`. */
   readonly record?: { readonly key: string; readonly signature: string };
 };
 
@@ -29,13 +29,13 @@ export function onClaim(
   now: number,
   recorded: Readonly<Record<string, string>>,
   explain: (wait: Wait) => Reason,
-): ClaimAnswer {
+): ClaimOutcome {
   const group = before.durable.groups[claim.group];
   const config = before.durable.config?.groups[claim.group];
   if (group === undefined || config === undefined)
     return { state: before, effects: [], refusal: reasonText({ rule: 'group-removed' }) };
   if (isRepeated(before, group, report, now)) {
-    // it counts as a renewal, so the wait of others starts anew
+    // a repeated claim counts as a renewal, so the takeover wait of other nodes restarts
     const renewed = withRenewal(before, group.name, now); // mutant: repeat-renews
     const { lease } = group;
     const leaseMs = Math.max(lease.leaseMs, report.leaseMs);
@@ -113,7 +113,7 @@ function refusal(
   candidates: readonly Candidate[],
   now: number,
   recorded: Readonly<Record<string, string>>,
-): ClaimAnswer {
+): ClaimOutcome {
   const text = reasons.map((reason) => reasonText(reason)).join('; ');
   const key = `${group.name}/${report.node}`;
   const signature = `${group.lease?.epoch ?? 0} ${reasons.map((reason) => reason.rule).join(' ')}`;

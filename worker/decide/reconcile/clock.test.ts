@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
-describe('a tick that comes long after its time', () => {
+describe('a very late tick', () => {
   const leapt = (byMs = 60_000) => {
     const cluster = new TestCluster();
     const epoch = cluster.runOn('alice');
@@ -12,22 +12,22 @@ describe('a tick that comes long after its time', () => {
     const due = nextTick(cluster.state, cluster.now) ?? 0;
     cluster.now = due + byMs;
     cluster.handle({ type: 'late', byMs });
-    const told = cluster.events;
+    const emitted = cluster.events;
     cluster.handle({ type: 'tick' });
-    return { cluster, epoch, renewal, told };
+    return { cluster, epoch, renewal, told: emitted };
   };
 
-  test('is told, and concludes nothing from a silence in which nobody could be heard', () => {
-    const { cluster, told } = leapt();
+  test('emits an event, and infers nothing from silence during the stall', () => {
+    const { cluster, told: emitted } = leapt();
     deepEqual(
-      told.map(({ kind, severity }) => [kind, severity]),
+      emitted.map(({ kind, severity }) => [kind, severity]),
       [['coordinator.clock-stepped', 'warning']],
     );
-    match(told[0]?.detail ?? '', /stood still, or its clock leapt forward, for 60000 ms or more/);
+    match(emitted[0]?.detail ?? '', /stood still, or its clock leapt forward, for 60000 ms or more/);
     deepEqual(cluster.eventKinds, [], 'nobody is lost, nothing has expired');
   });
 
-  test('gives the owner its whole wait again, under the name that claimants know', () => {
+  test('restarts the owner’s timeout, and keeps the renewal id that claimants know', () => {
     const { cluster, epoch, renewal } = leapt();
     equal(cluster.report('bob').observed[0]?.renewal, renewal);
     const claim = { claims: [{ group: 'db', renewal: renewal ?? null, seenForMs: TAKEOVER_MS }] };
@@ -36,14 +36,14 @@ describe('a tick that comes long after its time', () => {
     equal(cluster.renew('alice', epoch).leases[0]?.verdict, 'renewed');
   });
 
-  test('puts off what is really lost, and no longer than that', () => {
+  test('delays the detection of a real loss by one timeout at most', () => {
     const { cluster } = leapt();
     cluster.tickAfter(TAKEOVER_MS, ['bob', 'carol']);
     equal(cluster.state.durable.nodes.alice?.lost, true);
     equal(cluster.group().lease?.expired, true);
   });
 
-  test('brings back nobody who was lost before, and no lease that had expired', () => {
+  test('revives neither a lost node nor an expired lease', () => {
     const cluster = TestCluster.running('alice');
     cluster.tickAfter(2 * TAKEOVER_MS, ['bob', 'carol']);
     cluster.now += 60_000;
@@ -55,7 +55,7 @@ describe('a tick that comes long after its time', () => {
     equal(reply.grants.length, 1);
   });
 
-  test('counts the doubt of a new instance anew', () => {
+  test('restarts the startup wait of a new instance', () => {
     const cluster = new TestCluster();
     cluster.restart();
     cluster.now += 60_000;
@@ -64,20 +64,20 @@ describe('a tick that comes long after its time', () => {
   });
 });
 
-describe('the wait for leases that restored data does not know of', () => {
+describe('the wait for leases that are missing from restored data', () => {
   const restored = () => {
     const cluster = TestCluster.running('alice');
     for (const node of ['bob', 'alice', 'carol']) cluster.report(node, { epochs: { db: 9 } });
     equal(holdsBack(cluster), true);
     return cluster;
   };
-  /** Although every node tells what it has seen as soon as it is asked. */
+  /** Every node reports its epochs as soon as it is asked, which must not shorten the wait. */
   const holdsBack = (cluster: TestCluster) => {
     cluster.askForEpochs();
     return cluster.state.durable.restored !== null;
   };
 
-  test('is not over because the clock leapt forward', () => {
+  test('does not end because the clock stepped forward', () => {
     const cluster = restored();
     cluster.now += 60_000;
     cluster.handle({ type: 'late', byMs: 60_000 });
@@ -88,7 +88,7 @@ describe('the wait for leases that restored data does not know of', () => {
     equal(holdsBack(cluster), false);
   });
 
-  test('is not counted anew once it is over', () => {
+  test('does not restart once it has ended', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('bob', { epochs: { db: 9 } });
     cluster.wait(TAKEOVER_MS + 60_000);
@@ -103,7 +103,7 @@ describe('the wait for leases that restored data does not know of', () => {
       'the clock stepped back while no instance ran',
       (cluster: TestCluster) => {
         cluster.restart();
-        // who had reported to the one before says nothing to this one
+        // reports to the previous instance do not count for this one
         for (const node of ['alice', 'bob', 'carol']) cluster.report(node);
       },
     ],
@@ -118,10 +118,10 @@ describe('the wait for leases that restored data does not know of', () => {
     });
 });
 
-test('an expired lease is told of once, also when the coordinator starts anew, and again after a renewal', () => {
+test('a lease expiry emits one event, even across a coordinator restart, and another after a renewal', () => {
   const cluster = new TestCluster();
   const epoch = cluster.runOn('alice');
-  const told = () => {
+  const emitted = () => {
     cluster.wait(2 * TAKEOVER_MS, ['bob', 'carol']);
     const kinds = [...cluster.eventKinds];
     cluster.handle({ type: 'tick' });
@@ -134,7 +134,7 @@ test('an expired lease is told of once, also when the coordinator starts anew, a
   equal(cluster.group().lease?.expired, true);
   for (const instance of ['i2', 'i3']) {
     cluster.restart(instance);
-    equal(told(), 0);
+    equal(emitted(), 0);
   }
   cluster.renew('alice', epoch);
   equal(cluster.group().lease?.expired, false);

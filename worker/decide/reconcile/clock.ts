@@ -1,4 +1,4 @@
-/** What follows when the coordinator's wall clock steps, or its process stands still: waits that counted by it begin anew (C4). */
+/** C4: when the coordinator's wall clock steps or its process stalls, the waits measured by that clock restart. */
 
 import { trialText } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
@@ -22,7 +22,7 @@ import type { ClusterState, NodeLive, Pause } from '../model/state.ts';
 /** Steps smaller than this are ordinary slewing and rounding. */
 const CLOCK_STEP_MS = 10;
 
-/** Lets T_C of every lease count from now. @param again also where it counts from an earlier doubt, because the clock has stepped back since. */
+/** Starts T_C of every lease now. @param again also for leases that are already suspect, after a step back. */
 export function suspectAll(before: ClusterState, now: number, { again }: { again: boolean }): ClusterState {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
@@ -38,15 +38,15 @@ export function suspectAll(before: ClusterState, now: number, { again }: { again
   return state;
 }
 
-/** C7: the wait for leases that this data does not know counts by this clock alone, so it begins anew with every doubt about the clock. */
-function restoredAnew(state: ClusterState, now: number): ClusterState {
+/** C7: only this clock measures the wait for leases missing from restored data, so any clock anomaly restarts it. */
+function restartRestoreWait(state: ClusterState, now: number): ClusterState {
   const { restored } = state.durable;
   return restored === null ? state : withDurable(state, { restored: { ...unasked(restored), since: now } });
 }
 
 /** A restore in the future was recorded before the clock stepped back: its wait begins now. */
-function restoredNoLater(state: ClusterState, now: number): ClusterState {
-  return (state.durable.restored?.since ?? now) > now ? restoredAnew(state, now) : state;
+function clampRestoreTime(state: ClusterState, now: number): ClusterState {
+  return (state.durable.restored?.since ?? now) > now ? restartRestoreWait(state, now) : state;
 }
 
 /** Shifts the times of needs and replication probes by the clock step, to preserve their ages. */
@@ -57,13 +57,13 @@ function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   return { ...live, standings, replication };
 }
 
-/** Called before every event. After a step back nobody knows how long ago a renewal was, so every wait begins anew. */
+/** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */
 export function onClock(before: ClusterState, now: number): Outcome {
   const { lastEventAt } = before.volatile;
   if (now >= lastEventAt) return { state: withVolatile(before, { lastEventAt: now }), effects: [] };
   if (lastEventAt - now < CLOCK_STEP_MS) return { state: before, effects: [] };
   // mutant: clock-back, clock-back/again
-  const counted = restoredNoLater(suspectAll(before, now, { again: true }), now);
+  const counted = clampRestoreTime(suspectAll(before, now, { again: true }), now);
   const backMs = lastEventAt - now;
   const suspected = shiftTimes(counted, () => backMs);
   const nodes = mapValues(suspected.volatile.nodes, (live) => ({
@@ -86,20 +86,20 @@ export function onClock(before: ClusterState, now: number): Outcome {
 }
 
 /**
- * The process stood still, or the clock leapt forward: silence proves nothing for that time. Nodes that were not lost and leases that had not expired get
- * their whole wait again. Renewals keep their ids, so claimants count on.
+ * The process stalled or the clock stepped forward, so silence during that time proves nothing. Timeouts restart for
+ * nodes that were not lost and leases that had not expired. Renewals keep their ids, so claimants keep counting.
  */
 export function onLate(before: ClusterState, byMs: number, now: number): Outcome {
   const timing = timingOf(before);
   const { volatile, durable } = before;
-  const heardAtLast = now - byMs;
+  const stalledAt = now - byMs;
   const running = (name: string) => durable.groups[name]?.lease?.epoch !== volatile.expired[name];
   let state = withVolatile(before, {
     better: {},
     awaited: {},
-    startedAt: heardAtLast - volatile.startedAt <= timing.leaseMs ? now : volatile.startedAt,
+    startedAt: stalledAt - volatile.startedAt <= timing.leaseMs ? now : volatile.startedAt,
     // mutant: clock-late/doubt
-    doubtUntil: heardAtLast < volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
+    doubtUntil: stalledAt < volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
     nodes: mapValues(volatile.nodes, (live, name) =>
       live.ended === null && durable.nodes[name]?.lost === false
         ? { ...shiftProbes(live, byMs, now), lastSeenAt: now }
@@ -115,13 +115,13 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     if (lease === null || lease.released || lease.suspectSince === null || !running(group.name)) continue;
     state = withLease(state, group, { suspectSince: now });
   }
-  if (heardAtLast < restoredUntil(before)) state = restoredAnew(state, now); // mutant: clock-late/restored
+  if (stalledAt < restoredUntil(before)) state = restartRestoreWait(state, now); // mutant: clock-late/restored
   return { state, effects: [event(now, 'coordinator.clock-stepped/forward', { byMs })] };
 }
 
 /**
  * After a step back of the clock, preserves the durations of pauses, failures, trials and drills. Scheduled times stay.
- * @param backMs by how much, for something that began at this time.
+ * @param backMs gives the shift for a period that began at `since`.
  */
 export function shiftTimes(before: ClusterState, backMs: (since: number) => number): ClusterState {
   const moved = (pause: Pause | null): Pause | null => {

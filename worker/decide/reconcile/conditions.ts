@@ -15,7 +15,7 @@ import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { fitness, groupsWithNeeds, isNotLeader, unmetText } from '../placement/needs.ts';
 
 export function onConditions(before: ClusterState, report: Report, now: number): Outcome {
-  return inTurn(before, [onRefusals, onLacks], (state, step) => step(state, report, now));
+  return inTurn(before, [onRefusals, onMissingResources], (state, step) => step(state, report, now));
 }
 
 function refusesEvent(state: ClusterState, node: string, condition: NodeCondition, now: number): Effect {
@@ -29,21 +29,21 @@ function refusesEvent(state: ClusterState, node: string, condition: NodeConditio
 function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
   const record = state.durable.nodes[report.node];
   if (report.refusals === undefined || record === undefined) return { state, effects: [] };
-  // agents report strays as refusals, too, for older coordinators
-  const isLeftover = ({ group, resource }: Refusal) =>
+  // agents also report orphans as refusals, for older coordinators
+  const isOrphan = ({ group, resource }: Refusal) =>
     resource === group && report.leftovers?.some((left) => left.group === group) === true;
-  const refusals = report.refusals.filter((refusal) => !isLeftover(refusal));
+  const refusals = report.refusals.filter((refusal) => !isOrphan(refusal));
   if (isEqual(record.refusals, refusals)) return { state, effects: [] };
-  const told = refusalsTold(state, record, now);
+  const told = recentlyEmitted(state, record, now);
   const effects: Effect[] = refusalsShown(refusals)
     .filter((refusal) => told[JSON.stringify(refusal)] === undefined)
     .map((refusal) => refusesEvent(state, report.node, toCondition(refusal, 'refusals'), now));
   const refuses = withRefusesSince(withNode(state, { ...record, refusals }), report.node, refusals, now);
   if (refusals.length === 0)
     effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
-  const standing = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
-  const toldNow = refusals.length === 0 ? {} : { ...told, ...standing };
-  const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: toldNow };
+  const current = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
+  const emittedNow = refusals.length === 0 ? {} : { ...told, ...current };
+  const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: emittedNow };
   return { state: withVolatile(refuses, { toldRefusals }), effects };
 }
 
@@ -54,8 +54,8 @@ function withRefusesSince(state: ClusterState, node: string, refusals: readonly 
   return withLive(state, node, { ...live, refusesSince });
 }
 
-/** Refusals of which an event has told lately. Two reasons that take turns do not cause an event each time. */
-function refusalsTold(state: ClusterState, { name, refusals }: NodeRecord, now: number): Record<string, number> {
+/** Refusals with a recent event. Two alternating reasons must not cause an event on every change. */
+function recentlyEmitted(state: ClusterState, { name, refusals }: NodeRecord, now: number): Record<string, number> {
   const recent = Object.entries(state.volatile.toldRefusals[name] ?? {})
     .filter(([, at]) => at <= now && now - at < REFUSAL_FORGET_MS)
     .slice(-MAX_GROUPS);
@@ -63,32 +63,32 @@ function refusalsTold(state: ClusterState, { name, refusals }: NodeRecord, now: 
 }
 
 /** False if the configuration has dropped the resource, or it runs on the node. */
-function stillLacks(state: ClusterState, node: string, lack: Refusal): boolean {
-  const { lease, run } = state.durable.groups[lack.group] ?? {};
-  const isUp = run?.resources.some(({ id, state: is }) => id === lack.resource && is === 'running') === true;
-  return isDeclaredOn(state, node, lack) && !(isUp && lease?.owner === node && lease.epoch === run?.epoch);
+function isStillMissing(state: ClusterState, node: string, missing: Refusal): boolean {
+  const { lease, run } = state.durable.groups[missing.group] ?? {};
+  const isUp = run?.resources.some(({ id, state: is }) => id === missing.resource && is === 'running') === true;
+  return isDeclaredOn(state, node, missing) && !(isUp && lease?.owner === node && lease.epoch === run?.epoch);
 }
 
-/** A report may leave groups out, such as those that the node runs: for them the last report counts. */
-function onLacks(state: ClusterState, { node, lacks: told }: Report, now: number): Outcome {
+/** A report may omit groups, such as those that the node runs. Their last reported value is kept. */
+function onMissingResources(state: ClusterState, { node, lacks: told }: Report, now: number): Outcome {
   const record = state.durable.nodes[node];
   const { lacks: known = [] } = record ?? {};
   if (record === undefined || (told === undefined && known.length === 0)) return { state, effects: [] };
-  // an agent of an older version does not report them: those of a newer one before it would stay for ever
+  // an older agent never reports `lacks`, so after a downgrade the stored entries would never clear
   const before = told === undefined && !supports(record, EXAMINES) ? [] : known;
-  const judged = new Set(told?.map(({ group }) => group));
+  const reportedGroups = new Set(told?.map(({ group }) => group));
   const lacks = [
-    ...before.filter((lack) => !judged.has(lack.group) && stillLacks(state, node, lack)),
+    ...before.filter((missing) => !reportedGroups.has(missing.group) && isStillMissing(state, node, missing)),
     ...(told ?? [])
       .flatMap(({ group, parts }) => parts.map((part) => ({ group, ...part })))
-      .filter((lack) => isDeclaredOn(state, node, lack)),
+      .filter((missing) => isDeclaredOn(state, node, missing)),
   ];
   if (isEqual(lacks, known)) return { state, effects: [] };
-  const wasTold = ({ group, resource }: Refusal) =>
-    known.some((lack) => lack.group === group && lack.resource === resource);
+  const wasEmitted = ({ group, resource }: Refusal) =>
+    known.some((missing) => missing.group === group && missing.resource === resource);
   const effects: Effect[] = lacks
-    .filter((lack) => !wasTold(lack))
-    .map((lack) => refusesEvent(state, node, toCondition(lack, 'lacks'), now));
+    .filter((missing) => !wasEmitted(missing))
+    .map((missing) => refusesEvent(state, node, toCondition(missing, 'lacks'), now));
   const after = withNode(state, { ...record, lacks });
   if (lacks.length === 0) effects.push(...acceptsAgain(after, node, event(now, 'node.accepts/non-critical', { node })));
   return { state: after, effects };
@@ -96,31 +96,31 @@ function onLacks(state: ClusterState, { node, lacks: told }: Report, now: number
 
 const NONE: readonly string[] = [];
 
-/** The groups that may start on the node, where it meets what they need. */
-function asked(state: ClusterState, node: string): string[] {
+/** The groups with needs whose `on` lists the node. */
+function groupsWithNeedsOn(state: ClusterState, node: string): string[] {
   return groupsWithNeeds(state).flatMap(({ name, on }) => (on.includes(node) ? [name] : []));
 }
 
-/** When an event is due about the node and this group; undefined: the last one says how it is. */
+/** When an event about the group's needs on the node is due; undefined if the last event is still accurate. */
 function dueAt(state: ClusterState, { name: node, unmet = NONE }: NodeRecord, group: string): number | undefined {
   const found = fitness(state, group, node);
-  const isTold = unmet.includes(group);
-  // a change that waits for the group to leave is no trouble
-  if (found.is === 'unfit' && !isTold)
+  const wasEmitted = unmet.includes(group);
+  // a change that waits for the group to leave is not a fault
+  if (found.is === 'unfit' && !wasEmitted)
     return found.foreseen === true || isNotLeader(found) ? undefined : found.since + NEEDS_STEADY_MS;
-  return found.is === 'fit' && isTold ? found.since + NEEDS_CALM_MS : undefined;
+  return found.is === 'fit' && wasEmitted ? found.since + NEEDS_CALM_MS : undefined;
 }
 
-/** A need may change every second, so its events wait until the change has lasted. Only their being sent is stored. */
+/** Emits events about needs, debounced because a need may flap. Only the fact that an event was emitted is stored. */
 export function tellUnmet(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
   for (const record of Object.values(before.durable.nodes)) {
     const { name: node, unmet = NONE } = record;
-    const groups = asked(before, node);
+    const groups = groupsWithNeedsOn(before, node);
     if (groups.length === 0 && unmet.length === 0) continue;
-    const heard = liveNode(before, node) !== undefined && lostSince(before, node, now) === undefined;
-    const due = heard
+    const isReporting = liveNode(before, node) !== undefined && lostSince(before, node, now) === undefined;
+    const due = isReporting
       ? groups.filter((group) => (dueAt(before, record, group) ?? Number.POSITIVE_INFINITY) <= now)
       : [];
     const left = unmet.filter((group) => groups.includes(group) && !due.includes(group));
@@ -143,7 +143,7 @@ export function tellUnmet(before: ClusterState, now: number): Outcome {
 export function unmetTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.nodes).flatMap((record) => {
     if (liveNode(state, record.name) === undefined || lostSince(state, record.name, now) !== undefined) return [];
-    return asked(state, record.name).flatMap((group) => {
+    return groupsWithNeedsOn(state, record.name).flatMap((group) => {
       const found = fitness(state, group, record.name);
       // from then on its group counts as degraded
       const lasts = found.is === 'unfit' && found.since + NEEDS_STEADY_MS > now ? [found.since + NEEDS_STEADY_MS] : [];

@@ -1,4 +1,4 @@
-/** Ends what is over: leases that were not renewed, records of removed groups, targets of moves. */
+/** Expires leases that were not renewed, records of removed groups, and targets of moves. */
 import { isServed } from '../../../messages/takeover.ts';
 import { nodesWith } from '../instances/instances.ts';
 import { isTargetUnfit } from '../instances/scores.ts';
@@ -70,13 +70,13 @@ export function dropRemovedGroups(state: ClusterState, now: number): Outcome {
   };
 }
 
-/** Ends moves that have arrived, or whose target can no longer take the group: it goes where placement says. */
+/** Clears the target of a move that has completed or become impossible. Normal placement then applies. */
 export function endTargets(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { target, lease } = group;
     if (target === null) continue;
-    // not by the lease alone: an expired one from before the move may name its target
+    // the lease alone is no proof: an expired lease from before the move may name the target
     const arrived = currentOwner(state, group, now) === target.node && isServed(group.run?.state);
     const elsewhere = lease !== null && lease.owner !== target.node && lease.epoch > target.aboveEpoch;
     const impossible =

@@ -18,7 +18,7 @@ function displaced(config = wanted): ClusterWithAgents {
 }
 
 describe('failback', () => {
-  test('takes no time for served in which the clock leapt forward', () => {
+  test('does not count a forward step of the clock towards the delay', () => {
     const cluster = displaced();
     cluster.runFor(SOON_MS);
     cluster.now += MINUTE_MS;
@@ -29,7 +29,7 @@ describe('failback', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('moves a group back when the better node has been able to run it for that long, as a planned move that says why', () => {
+  test('moves a group back once the better node has been eligible for the delay, as a planned move with a reason', () => {
     const cluster = displaced();
     equal(cluster.place('db'), 'bob');
     cluster.runFor(MINUTE_MS - 200);
@@ -51,7 +51,7 @@ describe('failback', () => {
     deepEqual(cluster.state.volatile.better, {});
   });
 
-  test('wakes for it by itself', () => {
+  test('sets a timer for the end of the delay', () => {
     const cluster = displaced();
     cluster.round();
     const due = (cluster.state.volatile.better.db?.since ?? 0) + MINUTE_MS;
@@ -60,7 +60,7 @@ describe('failback', () => {
     equal(nextTick(cluster.state, due - 1), due);
   });
 
-  test('counts anew when the node was away meanwhile, and when the coordinator restarts', () => {
+  test('restarts the delay when the node was lost meanwhile, and when the coordinator restarts', () => {
     for (const away of [
       (cluster: ClusterWithAgents) => {
         cluster.kill('alice');
@@ -79,7 +79,7 @@ describe('failback', () => {
     }
   });
 
-  test('does nothing without it, nor to where the group failed, nor while the group is paused or away', () => {
+  test('does not move a group without `failback`, to a node where it failed, or while it is paused or away', () => {
     const cases: [string, () => ClusterWithAgents][] = [
       ['stay put', () => displaced(ruled({ db: { prefer: ['alice'] } }))],
       [
@@ -124,7 +124,7 @@ describe('failback', () => {
     deepEqual(cluster.log.slice(-4), ['-web bob', '-db bob', '+db alice', '+web alice']);
   });
 
-  test('does not go where a group is from which it is kept apart', () => {
+  test('avoids the node of an `apart` group', () => {
     const cluster = displaced(
       ruled({ db: { prefer: ['alice'], failbackMs: MINUTE_MS, apart: ['batch'] }, batch: { on: ['alice'] } }),
     );

@@ -1,4 +1,4 @@
-/** `failback`: a group moves to the node that it prefers when that node could have run it for long enough. */
+/** `failback`: a group moves to its preferred node once that node has been eligible for long enough. */
 
 import { isAtWork } from '../../../messages/operations.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
@@ -17,7 +17,7 @@ import { onlyHolds } from '../placement/rules.ts';
 import { movesLately, steadyMs } from './giving-way.ts';
 import { reasonToLeave } from './release.ts';
 
-/** Moves the groups whose time has come. The time counts anew after a restart of the coordinator. */
+/** Moves the groups whose failback delay has elapsed. A restart of the coordinator resets the delay. */
 export function failBack(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
@@ -25,7 +25,7 @@ export function failBack(before: ClusterState, now: number): Outcome {
   for (const config of Object.values(before.durable.config?.groups ?? {})) {
     const group = before.durable.groups[config.name];
     if (config.failbackMs === null || group === undefined) continue;
-    // with the moves that have just begun: two groups that seek each other must not change places
+    // `state` includes the moves begun in this loop: two groups that are `near` each other must not swap nodes
     const node = betterNode(state, group, now);
     if (node === undefined) continue;
     const known = before.volatile.better[config.name];
@@ -50,12 +50,12 @@ export function failBackTimes(state: ClusterState, now: number): number[] {
   });
 }
 
-/** Longer for a group that has left its owners for its needs lately: the node that it prefers may not meet them for long either. */
+/** The delay grows after recent moves over unmet needs, because the needs may be flapping on the preferred node. */
 function waitMs(state: ClusterState, name: string, failbackMs: number, now: number): number {
   return Math.max(failbackMs, steadyMs(movesLately(state, name, now)));
 }
 
-/** @returns the node that the group prefers to its owner; undefined: none, or the group is not to move now. */
+/** @returns the node that the group prefers to its owner; undefined if there is none, or it must not move now. */
 export function betterNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || group.target !== null || handsOff(state, group, now) !== undefined) return undefined;
@@ -76,7 +76,7 @@ export function betterNode(state: ClusterState, group: GroupRecord, now: number)
   return better.toSorted((a, b) => preferenceScore(b) - preferenceScore(a))[0]?.node;
 }
 
-/** Is a group of `near` starting, or on its way to another node? Until it is up this one does not fail back: the start may need it where it is. */
+/** True if a `near` group is starting or moving. Failback waits, as that start may need this group where it is. */
 function awaitsNeighbour(state: ClusterState, name: string, now: number): boolean {
   return (state.durable.config?.groups[name]?.near ?? []).some(({ group }) => {
     const isUpOn = (node: string) =>

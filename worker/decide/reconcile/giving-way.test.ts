@@ -1,4 +1,4 @@
-/** Owners that give their group back for a node that meets its needs: what follows when that does not last, or fails. */
+/** Moves over unmet needs, when the successor fails or does not keep meeting them. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { ruled, SOON_MS } from '../testing/cluster-with-agents.ts';
@@ -6,8 +6,8 @@ import { Conditions, needs } from '../testing/conditions.ts';
 
 const MINUTE_MS = 60_000;
 
-describe('a group that has left its owner for its needs', () => {
-  test('when the node that was to take it cannot start it, the last owner takes it back, and the other tries again less and less often', () => {
+describe('a group that has moved over unmet needs', () => {
+  test('returns to the last owner if the successor cannot start it, and the successor backs off', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     cluster.failingStarts.add('db/bob');
@@ -19,7 +19,7 @@ describe('a group that has left its owner for its needs', () => {
     equal(cluster.place('db'), 'alice');
   });
 
-  test('a node that served it before it failed there is no reason to start it where the needs are not met', () => {
+  test('does not return to a node with unmet needs if the successor served it before failing', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     conditions.set({ alice: false, carol: false });
@@ -30,7 +30,7 @@ describe('a group that has left its owner for its needs', () => {
     equal(cluster.place('db'), '');
   });
 
-  test('`failback` waits longer for a node that keeps losing them', () => {
+  test('`failback` waits longer for a node whose needs flap', () => {
     const conditions = Conditions.steady({ db: { failbackMs: 1_000 } });
     const { cluster } = conditions;
     for (let minute = 0; minute < 10; minute++)
@@ -41,7 +41,7 @@ describe('a group that has left its owner for its needs', () => {
     equal(cluster.log.filter((line) => line === '+db alice').length <= 5, true, cluster.log.join());
   });
 
-  test('a new name of the group changes nothing about them', () => {
+  test('is unaffected by a rename', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     conditions.set({ alice: false, carol: false });

@@ -1,7 +1,7 @@
 /**
- * An owner that does not meet the needs of its group gives it back in order when another node can take it and meets them. That is decided in memory alone, so
- * the answer to the report that told of it has the order already. After such a move a node that met the needs only a moment ago waits, longer after each: a
- * condition that comes and goes on two nodes does not send the group to and fro.
+ * An owner that does not meet the needs of its group releases it once an eligible node meets them. The decision needs
+ * no write, so the reply to the triggering report already carries the release order. After such a move a successor must
+ * have met the needs for a hold-down time that grows with each move, so that flapping needs do not bounce the group.
  */
 import { NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { oldDataBlocker } from '../leases/history.ts';
@@ -18,60 +18,60 @@ import { notReady } from '../placement/relations.ts';
 
 export interface Replacement {
   readonly node: string;
-  /** When it will have met the needs for long enough. */
+  /** When the node's hold-down time ends. */
   readonly from: number;
-  /** What the owner does not meet, in words. */
+  /** The owner's unmet needs, as text. */
   readonly why: string;
-  /** The owner is served until the group has left: that is no sign of a condition that comes and goes. */
+  /** The owner meets the needs until the group has left, so this move does not count as flapping. */
   readonly foreseen: boolean;
 }
 
-/** How long a node must have met the needs, after so many moves. For the first its word is enough: what follows a leader must not lag behind. */
+/** The hold-down time after so many moves. Zero for the first: a group that follows a leader must not lag. */
 export function steadyMs(moves: number): number {
   return moves === 0 ? 0 : Math.min(NEEDS_STEADY_MS * 2 ** (moves - 1), NEEDS_FORGET_MS); // mutant: needs/hold-down
 }
 
-/** How often the group has left an owner for its needs lately. */
+/** The number of recent moves of the group over unmet needs. */
 export function movesLately({ volatile }: ClusterState, group: string, now: number): number {
   const last = volatile.givesWay[group];
   return last !== undefined && last.at <= now && now - last.at < NEEDS_FORGET_MS ? last.count : 0;
 }
 
-/** @returns who is to have the group instead of its owner; undefined: the owner meets the needs, or nobody else could take it. */
+/** @returns the node to replace the owner; undefined if the owner meets the needs, or no other node is eligible. */
 export function replacement(state: ClusterState, group: GroupRecord, now: number): Replacement | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined || group.lease === null) return undefined;
-  const lacking = fitness(state, group.name, owner);
-  // an owner whose last look was good gets the next one: what all nodes had lost, such as a gateway, is not back everywhere in one moment
-  if (lacking.is !== 'unfit' || lacking.wavers === true) return undefined; // mutant: needs/mends
+  const ownerStatus = fitness(state, group.name, owner);
+  // if the owner's last probe passed, await the next: a shared gateway does not return on all nodes at once
+  if (ownerStatus.is !== 'unfit' || ownerStatus.wavers === true) return undefined; // mutant: needs/mends
   if (!ownerReports(state, group.lease, now) || staysAsItIs(state, group, now)) return undefined;
-  // whoever takes it must be granted it at once
+  // the successor must be able to get its grant at once
   if (oldDataBlocker(state, now) !== undefined) return undefined;
   if (group.desired === 'stopped' || notReady(state, group.name, now).length > 0) return undefined;
-  const foreseen = lacking.foreseen === true;
-  // who leads is decided elsewhere, and does not go to and fro by itself
+  const foreseen = ownerStatus.foreseen === true;
+  // leader election is external and does not flap by itself, so it needs no hold-down
   const wait =
-    foreseen || lacking.unmet.some(({ code }) => code === 'not-leader')
+    foreseen || ownerStatus.unmet.some(({ code }) => code === 'not-leader')
       ? 0
       : steadyMs(movesLately(state, group.name, now));
-  const why = unmetText(lacking.unmet);
-  const able = rank(state, group, now).flatMap(({ node, eligible }) => {
+  const why = unmetText(ownerStatus.unmet);
+  const candidates = rank(state, group, now).flatMap(({ node, eligible }) => {
     const found = fitness(state, group.name, node);
-    // what fails there a moment later, such as the same gateway, would only send the group to and fro
+    // a need that is about to fail there too, such as a shared gateway, would only bounce the group
     if (!eligible || node === owner || found.is !== 'fit' || found.wavers === true) return []; // mutant: needs/doubt
     if (coveredElsewhere(state, group, now, node).length > 0) return [];
     return [{ node, from: found.since + wait, why, foreseen }];
   });
-  const [first] = able;
+  const [first] = candidates;
   if (first === undefined) return undefined;
-  return able.find(({ from }) => from <= now) ?? able.reduce((a, b) => (b.from < a.from ? b : a), first);
+  return candidates.find(({ from }) => from <= now) ?? candidates.reduce((a, b) => (b.from < a.from ? b : a), first);
 }
 
 /**
- * Decides which owners give way now.
- * @param answered the node whose report is being answered: it need not be asked to report.
+ * Decides which owners must release their group now.
+ * @param reporter the node whose report is being handled. It gets a reply, so it need not be woken.
  */
-export function giveWay(before: ClusterState, now: number, answered?: string): Outcome {
+export function giveWay(before: ClusterState, now: number, reporter?: string): Outcome {
   const { givesWay } = before.volatile;
   const changed: Record<string, Volatile['givesWay'][string]> = {};
   const effects: Effect[] = [];
@@ -80,7 +80,7 @@ export function giveWay(before: ClusterState, now: number, answered?: string): O
     const known = givesWay[name];
     if (lease === null || lease.released) continue;
     if (wayGiven(before, group) !== undefined) {
-      // a pause came first: afterwards it is judged anew
+      // a pause began before the release: re-evaluate when it ends
       if (known !== undefined && staysAsItIs(before, group, now)) changed[name] = { ...known, epoch: 0 };
       continue;
     }
@@ -89,13 +89,13 @@ export function giveWay(before: ClusterState, now: number, answered?: string): O
     const { node: to, why, foreseen } = next;
     const count = movesLately(before, name, now) + (foreseen ? 0 : 1);
     changed[name] = { epoch: lease.epoch, from: lease.owner, to, why, at: now, count, foreseen };
-    if (lease.owner !== answered) effects.push({ kind: 'nudge', node: lease.owner });
+    if (lease.owner !== reporter) effects.push({ kind: 'nudge', node: lease.owner });
   }
   if (Object.keys(changed).length === 0) return { state: before, effects };
   return { state: withVolatile(before, { givesWay: { ...givesWay, ...changed } }), effects };
 }
 
-/** @returns when the next node will have met the needs for long enough, ms of the coordinator's clock. */
+/** @returns when the hold-down times end, ms of the coordinator's clock. */
 export function giveWayTimes(state: ClusterState, now: number): number[] {
   return groupsWithNeeds(state).flatMap(({ name }) => {
     const group = state.durable.groups[name];

@@ -15,7 +15,7 @@ const groups = {
   solo: { on: ['alice'] },
 } as const;
 
-/** Something that happens to the cluster. */
+/** Events that may happen to the cluster. */
 function happens(cluster: ClusterWithAgents, random: Random): void {
   const node = random.pick(nodes);
   const group = random.pick(Object.keys(groups));
@@ -41,7 +41,7 @@ function happens(cluster: ClusterWithAgents, random: Random): void {
   ])();
 }
 
-test('a node that is told to claim now is granted the group, one that is told never to claim is not', () => {
+test('a node with the advice `now` is granted the group, and a node with `never` is not', () => {
   const answers = { granted: 0, refused: 0 };
   for (let seed = 1; seed <= 10; seed++) {
     const random = new Random(seed);
@@ -57,7 +57,7 @@ test('a node that is told to claim now is granted the group, one that is told ne
         const { state } = cluster;
         for (const { group, renewal, claim, waitMs } of observed) {
           const lease = state.durable.groups[group]?.lease;
-          // its own grant is repeated, whatever was decided since, so that it can be given back in order
+          // a node’s own grant is repeated regardless of later decisions, so that it can release cleanly
           const isOwn = lease?.incarnation === incarnation && !lease.released;
           if (claim === 'after' || inDoubt(state, cluster.now) || (claim === 'never' && isOwn)) continue;
           const { grants } = cluster.report(node, { ...report, claims: [{ group, renewal, seenForMs: waitMs }] });
@@ -71,7 +71,7 @@ test('a node that is told to claim now is granted the group, one that is told ne
   equal(answers.granted > 20 && answers.refused > 500, true, JSON.stringify(answers));
 });
 
-test('C7: an owner by old data, of which a later epoch was seen, may take the group again where nobody else can', () => {
+test('C7: an owner with a superseded epoch may regain the group if no other node is eligible', () => {
   const cluster = TestCluster.running('alice', config({ db: ['alice'] }));
   cluster.restart();
   for (const node of nodes) cluster.report(node, { epochs: { db: 3 } });

@@ -1,6 +1,6 @@
 /**
- * When a node is granted a group (C2, C6, C7, C8). The same list of conditions says whether a node is told to claim the group (`mayClaim`), and why
- * its claim is refused (`claimRefusal`).
+ * The conditions of a grant (C2, C6, C7, C8). One list decides both whether a node is invited to claim a group
+ * (`mayClaim`) and why its claim is refused (`claimRefusal`).
  */
 
 import { refuses } from '../../../messages/refusals.ts';
@@ -29,29 +29,29 @@ interface Claimant {
   readonly node: string;
   readonly now: number;
   readonly candidates: () => readonly Candidate[];
-  /** Left out: the node only asks whether to claim. */
+  /** Absent when deciding only whether the node should claim. */
   readonly claim?: Claim;
 }
 
-/** @returns what keeps this node from the group; empty: nothing does. */
+/** @returns the blockers of a grant to this node; empty if the condition is met. */
 type Condition = (claimant: Claimant) => readonly (Reason | Wait)[];
 
 /**
- * What a node is told while the condition is not met. `never`: not to claim. `claim`: to claim all the same. Then its next claim is granted as soon as
- * the condition is met; and a node that has promised to keep out reports that only of groups that it would claim (P4).
+ * The advice to a node while the condition is unmet. `never`: do not claim. `claim`: claim anyway, so that the grant
+ * follows as soon as the condition is met, and because a node reports promises only for groups it would claim (P4).
  */
-type Told = 'never' | 'claim';
+type ClaimAdvice = 'never' | 'claim';
 
-const OF_THE_GROUP: readonly (readonly [Told, Condition])[] = [
+const GROUP_CONDITIONS: readonly (readonly [ClaimAdvice, Condition])[] = [
   ['never', needsNoLease],
   ['never', isStopped],
-  ['never', isKeptDown],
+  ['never', isStartBlocked],
   ['never', isRestored], // mutant: history
 ];
 
 /** In the order in which a refusal names them. */
-const CONDITIONS: readonly (readonly [Told, Condition])[] = [
-  ...OF_THE_GROUP,
+const CONDITIONS: readonly (readonly [ClaimAdvice, Condition])[] = [
+  ...GROUP_CONDITIONS,
   ['claim', mayHaveUnknownLease], // mutant: doubt
   ['never', waitsForOthers],
   ['claim', isLeased],
@@ -63,31 +63,31 @@ const CONDITIONS: readonly (readonly [Told, Condition])[] = [
   ['claim', mayRunUnleased],
 ];
 
-/** @returns what the node is told about claiming a group that it does not renew. */
+/** @returns whether and when the node should claim a group that it does not renew. */
 export function mayClaim(state: ClusterState, group: GroupRecord, report: Report, now: number): Observation['claim'] {
   const { node } = report;
   const candidates = () => successorsOf(state, group.name, now);
   const allow = (conditions: typeof CONDITIONS) =>
     conditions.every(
-      ([told, unmet]) => told === 'claim' || unmet({ state, group, node, now, candidates }).length === 0,
+      ([advice, unmet]) => advice === 'claim' || unmet({ state, group, node, now, candidates }).length === 0,
     );
-  // its grant may have been lost on the way; but where another node should have the group by now, that lease is left to run out
+  // the grant may have been lost in transit; but if another node now ranks first, the lease is left to expire
   if (isOwnLease(state, group, report))
-    return allow(OF_THE_GROUP) && chosen(rank(state, group, now)) === node ? 'now' : 'never';
+    return allow(GROUP_CONDITIONS) && chosen(rank(state, group, now)) === node ? 'now' : 'never';
   if (!allow(CONDITIONS)) return 'never';
   return freeAtOnce(group.lease) ? 'now' : 'after';
 }
 
 /**
- * @returns who could take the group over from its owner, best first. C7: an owner by old data, of which a later epoch was seen, has to be granted the
- * group anew like everybody else; it is where nobody else can take it.
+ * @returns the candidates to succeed the owner, best first. C7: an owner in stale data, whose epoch is superseded,
+ * needs a new grant like any other node, and is a candidate only if no other node is eligible.
  */
 export function successors(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
   const others = rank(state, group, now, { exceptOwner: true });
   return chosen(others) === undefined && isSuperseded(state, group) ? rank(state, group, now) : others;
 }
 
-/** Every node that reports is told of every group: the replies of one commit share this. */
+/** Memoized: every reply covers every group, so the replies of one commit share the ranking. */
 const successorsOf = memoized((state, name, now): readonly Candidate[] => {
   const group = state.durable.groups[name];
   return group === undefined ? [] : successors(state, group, now);
@@ -102,7 +102,7 @@ export function claimRefusal(claimant: Claimant): ReturnType<Condition> {
   return [];
 }
 
-/** Is this the lease of the group, granted to this very incarnation? */
+/** True if the group's lease was granted to the reporting incarnation and still stands. */
 function isOwnLease(
   state: ClusterState,
   group: GroupRecord,
@@ -114,8 +114,8 @@ function isOwnLease(
 }
 
 /**
- * Is the claim answered by the same grant again, because the first answer was lost? C7: not while somebody else may have been granted the group since,
- * by data that is lost. Nor where the lease has run out, and what the group may not run beside has come to the node meanwhile.
+ * True if the claim gets the same grant again, because the first reply was lost. C7: false while lost data may hold a
+ * later grant to another node. Also false if the lease has expired and a constraint such as `apart` now bars the node.
  */
 export function isRepeated(
   state: ClusterState,
@@ -143,7 +143,7 @@ function isStopped({ group }: Claimant): Reason[] {
   return group.desired === 'stopped' ? [{ rule: 'group-stopped' }] : [];
 }
 
-function isKeptDown({ state, group, now }: Claimant): Reason[] {
+function isStartBlocked({ state, group, now }: Claimant): Reason[] {
   return listed(startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now)); // mutant: first-owner/refused
 }
 
@@ -151,9 +151,9 @@ function isRestored({ state }: Claimant): Reason[] {
   return state.durable.restored === null ? [] : [{ rule: 'restored', ...missingSinceRestore(state) }];
 }
 
-/** C7: a lease that this data does not know of may still begin. */
+/** C7: a lease that is missing from this data may still begin. */
 function mayHaveUnknownLease({ state, group, now }: Claimant): Reason[] {
-  return freeAtOnce(group.lease) ? unheard(state, now, unheardInDoubt(state, now)) : [];
+  return freeAtOnce(group.lease) ? awaitingReports(state, now, unheardInDoubt(state, now)) : [];
 }
 
 /** C8, `after`, `with`. */
@@ -166,15 +166,13 @@ function isLeased({ state, group, now, claim }: Claimant): Reason[] {
   return listed(claimProblem(group, state.volatile.renewals[group.name], claim, timingOf(state), now));
 }
 
-/**
- * C8: by a document that was lost, the owner of any other group may have been given something of this one. A lease that has run out covers nothing.
- */
+/** C8: a lost document may have moved a resource of this group to any other. An expired lease covers nothing. */
 function mayRunElsewhereInParts({ state, group, now }: Claimant): Reason[] {
   const leases = Object.values(state.durable.groups).flatMap(({ name, lease }) =>
     name === group.name || lease === null || lease.released || lease.expired === true ? [] : [lease],
   );
   const owners = unheardInDoubt(state, now).filter((node) => leases.some(({ owner }) => owner === node));
-  return unheard(state, now, owners);
+  return awaitingReports(state, now, owners);
 }
 
 function runsOnPromises({ state, group, now }: Claimant): Reason[] {
@@ -198,19 +196,19 @@ function isNotBest({ node, candidates }: Claimant): readonly Reason[] {
   return own.eligible && best !== undefined ? [{ rule: 'better-candidate', node: best }] : own.reasons;
 }
 
-/** The best node may be one that another group has yet to leave for this one. */
+/** The best node may still run a group that has yet to yield. */
 function isNotApart({ state, group, node, now }: Claimant): Reason[] {
   return apartOn(state, group.name, node, now).map((other) => ({ rule: 'not-apart', group: other }));
 }
 
-/** It never had an owner, and may run somewhere all the same; so may a group that it goes by. */
+/** A group that never had an owner may be running anyway, and so may a group that its placement depends on. */
 function mayRunUnleased({ state, group, now }: Claimant): Reason[] {
   return listed(yetToLook(state, group, now) ?? othersYetToChoose(state, group, now));
 }
 
 const listed = (reason: Reason | undefined): Reason[] => (reason === undefined ? [] : [reason]);
 
-function unheard({ volatile }: ClusterState, now: number, waitingFor: string[]): Reason[] {
+function awaitingReports({ volatile }: ClusterState, now: number, waitingFor: string[]): Reason[] {
   return waitingFor.length === 0 ? [] : [{ rule: 'instance-new', waitingFor, remainingMs: volatile.doubtUntil - now }];
 }
 
@@ -225,7 +223,7 @@ export type Wait =
   /** A resource has moved there from the waiting group, and does not run yet. */
   | { readonly for: 'moved-resource'; readonly group: string; readonly from: string };
 
-/** @param node the one that is to run the group; by default any. */
+/** @param node the prospective owner; by default any node. */
 export function waitsOf(state: ClusterState, name: string, now: number, node?: string): Wait[] {
   const group = state.durable.groups[name];
   const held = group === undefined ? [] : coveredElsewhere(state, group, now, node);

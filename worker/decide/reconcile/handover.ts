@@ -1,7 +1,8 @@
 /**
- * A planned change of the primary loses no write. The primary goes on until a standby has reached a position that it had after the change was asked for.
- * Only then is it released: its node demotes it, and keeps the lease until the standby has the rest. If either wait runs out, the move or drain is called
- * off, and the primary goes on or is promoted again. A document or a rolling change cannot be called off, so for those the wait restarts.
+ * A planned switchover loses no write. The primary keeps running until a standby reaches a position that the primary
+ * had after the request. Then its node demotes it, and keeps the lease until the standby has the remaining writes. If
+ * either wait times out, the move or drain is aborted, and the primary continues or is promoted again. A document or a
+ * rolling change cannot be aborted, so for those the wait restarts.
  */
 import { formatDuration } from '../../../schemas/duration.ts';
 import { inTurn } from '../../../schemas/in-turn.ts';
@@ -46,18 +47,18 @@ interface Subject {
 export function followHandover(state: ClusterState, database: Database, now: number): Outcome {
   const { roles } = database;
   const promoter = promoterOf(state, database.name);
-  // while no group promotes them, only a stop of the instances gives their data up
+  // without a promoting group, only a stop of the instances discards their data
   const subject = { state, promoter: promoter ?? database, database, primary: roles.writer ?? '', now };
   const handover = lastCopyFailure(subject) ?? (promoter && nextPhase(subject));
   const begins = handover?.phase === 'preparing' && roles.handover?.phase !== 'preparing';
   const next = isEqual(handover, roles.handover) ? roles : { ...(begins ? withPoll(roles) : roles), handover };
   const stored = withRoles(state, database, next);
   if (handover?.phase !== 'failed') return stored;
-  const undone = callOff({ ...subject, state: stored.state }, handover.node ?? subject.primary);
-  return { state: undone.state, effects: [...stored.effects, ...undone.effects] };
+  const aborted = abortOperations({ ...subject, state: stored.state }, handover.node ?? subject.primary);
+  return { state: aborted.state, effects: [...stored.effects, ...aborted.effects] };
 }
 
-/** Without a primary there is no handover to wait for, but a drain must not end the last copy either. */
+/** Without a primary there is no handover to wait for, but a drain must still not stop the last replica. */
 function lastCopyFailure({ state, promoter, database, now }: Subject): Handover | undefined {
   const isWanted = promoter.desired === 'started' && database.desired === 'started';
   const node =
@@ -70,7 +71,7 @@ function nextPhase(subject: Subject): Handover | undefined {
   const { state, promoter, database, primary, now } = subject;
   const { handover, promotion } = database.roles;
   if (handover?.phase === 'demoting' && promotion?.hasEnded === true) {
-    // a primary that has failed meanwhile is taken over as any other
+    // if the primary has failed meanwhile, normal failover applies
     if (promotion.demotion?.isPlanned !== true || catchUpOf(state, database, now) === 'reached') return undefined;
     const lagging = namesText(successorsOf(state, promoter, primary, now));
     const missed = lagging === '' ? 'no standby has received' : `${lagging} did not receive`;
@@ -121,9 +122,9 @@ function positionSincePoll({ state, database }: Subject, node: string): number |
 function problemOf(subject: Subject, node: string, mark: number | undefined, isOverdue: boolean): string | undefined {
   const { state, database, primary, now } = subject;
   if (!isRunning(state, database, node, now)) return 'its instance does not run';
-  const objection = objectionToPromotion({ ...subject, node });
-  const isExcused = objection?.kind === 'score' && isOverdue && mayBeScoredLater(subject, node);
-  if (objection !== undefined && !isExcused) return causeText(objection);
+  const violation = objectionToPromotion({ ...subject, node });
+  const isExcused = violation?.kind === 'score' && isOverdue && mayBeScoredLater(subject, node);
+  if (violation !== undefined && !isExcused) return causeText(violation);
   const { members } = database.roles;
   if (members[node]?.probe === undefined || members[primary]?.probe === undefined) return undefined;
   if (mark === undefined) return `the position of ${primary} is unknown`;
@@ -139,8 +140,8 @@ function mayBeScoredLater({ promoter, database: { roles } }: Subject, node: stri
   return isStreaming && isAsynchronous && promoter.target === null;
 }
 
-/** Ends the moves and the drain that wait for the handover. Their operations fail by that. */
-function callOff({ state: before, promoter, now }: Subject, drained: string): Outcome {
+/** Aborts the moves and the drain that wait for the handover, which fails their operations. */
+function abortOperations({ state: before, promoter, now }: Subject, drained: string): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const isWaiting = group.name === promoter.name || waitsFor(before, group.name, promoter.name, now);
@@ -158,7 +159,7 @@ function waitsFor(state: ClusterState, name: string, promoter: string, now: numb
   return leavingFirst(state, name, now).some((first) => first === promoter || waitsFor(state, first, promoter, now));
 }
 
-/** When the waits for standbys run out. */
+/** When the waits for standbys time out. */
 export function handoverTimes({ durable }: ClusterState, now: number): number[] {
   return Object.values(durable.groups).flatMap((group) => {
     const handover = group.roles?.handover;
@@ -173,7 +174,7 @@ export function isPreparingHandover({ durable }: ClusterState): boolean {
   return Object.values(durable.groups).some(({ roles }) => roles?.handover?.phase === 'preparing');
 }
 
-/** Why a handover has just failed. @param about the node of the primary, or the group of the instances; left out: any. */
+/** Why a handover has just failed. @param about filters by the primary's node or by the group of the instances. */
 export function handoverFailure(
   state: ClusterState,
   about: { readonly node?: string | null; readonly instances?: string } = {},
@@ -187,7 +188,7 @@ export function handoverFailure(
   return undefined;
 }
 
-/** Why the instance on this node, a primary, is not taken down for a rolling change, where that does not pass in a moment. */
+/** A lasting reason why a rolling change does not restart the primary on this node. */
 export function successorProblem(
   state: ClusterState,
   instances: GroupRecord,
@@ -200,13 +201,13 @@ export function successorProblem(
   const { members } = instances.roles;
   if (hasLastCopy(state, instances, node, now)) {
     const { persistence, error } = members[node]?.probe ?? {};
-    const giveUp = `\`holdfast group stop ${instances.name}\` gives it up`;
+    const discardHint = `\`holdfast group stop ${instances.name}\` gives it up`;
     if (persistence === undefined)
       return error === undefined
         ? undefined
-        : `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${giveUp}`;
+        : `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${discardHint}`;
     if (promoterOf(state, instances.name)?.desired !== 'started')
-      return `its data is only in memory, and there is no primary; ${giveUp}`;
+      return `its data is only in memory, and there is no primary; ${discardHint}`;
   }
   const standbys = Object.keys(members).filter((other) => other !== node && isRunning(state, instances, other, now));
   if (standbys.length === 0)
@@ -228,7 +229,7 @@ function moveProblem(state: ClusterState, instances: GroupRecord, node: string, 
     : undefined;
 }
 
-/** Why the last wait for a standby ran out, while the primary waits again. */
+/** Why the last wait for a standby timed out, while the primary waits again. */
 export function handoverProblem(state: ClusterState, promoter: string): string | undefined {
   const problems = databasesOf(state, promoter).map(({ roles: { handover } }) =>
     handover?.phase === 'demoting' ? undefined : handover?.problem,
@@ -236,7 +237,7 @@ export function handoverProblem(state: ClusterState, promoter: string): string |
   return problems.find((problem) => problem !== undefined);
 }
 
-// The conclusions that are drawn for each database after every event.
+// Reconciles each database after every event.
 
 export function followDatabases(before: ClusterState, now: number): Outcome {
   return inTurn(before, Object.values(before.durable.groups).filter(isDatabase), (current, { name }) => {
@@ -248,7 +249,7 @@ export function followDatabases(before: ClusterState, now: number): Outcome {
   });
 }
 
-/** Ends a promotion whose node does not report its end, once the lease proves it. Until then the primary may live on promises. */
+/** Ends the promotion of a silent node once the lease proves it over. Until then the primary may run on promises. */
 function endSilentPromotion(state: ClusterState, database: Database, now: number): Outcome {
   const hasEnded = state.durable.restored === null && isEndProven(state, database, now);
   return withRoles(state, database, hasEnded ? withEnd(database.roles, true) : database.roles);
@@ -264,7 +265,7 @@ function isEndProven(state: ClusterState, database: Database, now: number): bool
       !isReporting(state, database, primary, now) &&
       (promoter.lease.owner !== primary || isOver(state, promoter, now))
     );
-  // a restore, or a node that was the primary, shows that there was a promotion of which there is no record
+  // a restore, or a former primary, implies an unrecorded promotion
   const members = Object.values(roles.members);
   const isUnrecorded = roles.promotion === undefined && (roles.isDoubted || members.some(({ isHeld }) => isHeld));
   const owner = promoter && currentOwner(state, promoter, now);

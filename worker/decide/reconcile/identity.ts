@@ -1,4 +1,4 @@
-/** Which incarnation may report as a node, and whether a report is the newest of it. */
+/** Decides which incarnation may report as a node, and detects reports that arrive out of order. */
 
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import {
@@ -22,21 +22,21 @@ import type { ClusterState, Lease, NodeLive, NodeRecord } from '../model/state.t
 import { foundAfter } from '../placement/already-running.ts';
 import { standingsAfter } from '../placement/needs.ts';
 
-/** Was a later report handled already? Then only the leases, releases and claims of this one count. */
+/** True if a later report was already handled. Only the leases, releases and claims of this one then count. */
 export function overtaken(before: ClusterState, report: Report): boolean {
   const live = before.volatile.nodes[report.node];
   if (live === undefined || live.incarnation !== report.incarnation || report.sentMs === undefined) return false;
   return report.sentMs < live.sentMs;
 }
 
-/** C8: does the report say what the node has, in answer to this instance? Agents of older versions do not name the instance. */
-function tellsNow({ volatile }: ClusterState, { epochs, newestOnly, coordinator }: Report): boolean {
+/** C8: true if the report lists the node's epochs in reply to this instance. Older agents name no instance. */
+function reportsCurrentEpochs({ volatile }: ClusterState, { epochs, newestOnly, coordinator }: Report): boolean {
   return epochs !== undefined && (newestOnly !== true || coordinator?.instance === volatile.instance);
 }
 
 const NO_PROMISES: NodeLive['promised'] = [];
 
-/** The facts kept in one place that the report changes. @param report undefined: it was overtaken. */
+/** The facts of one storage class that the report changes. @param report undefined if it arrived out of order. */
 function changedFacts<Kept extends 'memory' | 'record'>(
   kept: Kept,
   known: { readonly [Name in Fact]?: unknown },
@@ -54,8 +54,8 @@ interface Identified extends Outcome {
 }
 
 /**
- * The only incarnation that may report as this node now: the one that reports, or else the one that may still have a lease; of several, the last that was
- * granted any. Undefined: any may. C7: so may one with a lease that was granted after this data was saved.
+ * The only incarnation that may report as this node: the live one, or else the holder of the newest lease that may
+ * still be valid. Undefined if any may. C7: a report with a lease newer than this data overrides the stored leases.
  */
 function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now: number): string | undefined {
   const timing = timingOf(state);
@@ -65,7 +65,7 @@ function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now:
   let last: Lease | undefined;
   for (const { name, lease } of Object.values(state.durable.groups)) {
     if (lease === null || lease.owner !== node || lease.released || lease.provenDeadAt !== null) continue;
-    // a machine that starts anew does not have to wait for the end of a pause
+    // a rebooted machine need not wait for the end of a pause
     if (freedom(withRest(lease, undefined, false), state.volatile.renewals[name], timing, now).free) continue;
     // mutant: one-incarnation/lease, one-incarnation/newest
     if (last === undefined || lease.grantedAt > last.grantedAt) last = lease;
@@ -74,7 +74,7 @@ function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now:
 }
 
 /** The last reported fencing counts, unless another incarnation or version of the agent reports none. */
-function fuseNow(record: NodeRecord, report: Report, incarnation: string | undefined): NodeRecord['fuse'] {
+function currentFencing(record: NodeRecord, report: Report, incarnation: string | undefined): NodeRecord['fuse'] {
   if (report.fuse !== undefined) return report.fuse;
   const another = incarnation !== undefined && incarnation !== report.incarnation;
   return another || report.agentVersion !== record.agentVersion ? undefined : record.fuse; // mutant: fence/forgotten
@@ -118,7 +118,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     );
   }
   const live = before.volatile.nodes[report.node];
-  /** What is known of the incarnation that reports. */
+  /** The live state of the reporting incarnation. */
   const own = live?.incarnation === report.incarnation ? live : undefined;
   const rightful = rightfulIncarnation(before, report, now);
   // mutant: one-incarnation
@@ -163,7 +163,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
     epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
     deadPredecessors: deadPredecessorsOf(record, live, report),
-    hasTold: (newest === undefined && tellsNow(before, report)) || own?.hasTold === true,
+    hasTold: (newest === undefined && reportsCurrentEpochs(before, report)) || own?.hasTold === true,
     newestOnly:
       (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||
       own?.newestOnly === true,
@@ -177,7 +177,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     rival: rival === null ? null : { ...rival, told: true },
   });
   const facts = changedFacts('record', record, current);
-  const fuse = newest === undefined ? fuseNow(record, report, live?.incarnation) : record.fuse;
+  const fuse = newest === undefined ? currentFencing(record, report, live?.incarnation) : record.fuse;
   const { fuse: _before, ...rest } = record;
   const seen: NodeRecord = {
     ...rest,

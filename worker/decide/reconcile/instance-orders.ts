@@ -1,4 +1,4 @@
-/** What a node is told to do with groups that run everywhere, with each reply. */
+/** The orders for everywhere groups that a node gets with each reply. */
 
 import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
@@ -17,12 +17,12 @@ import { awaitedOn, isStopping } from '../placement/instance-order.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { reasonToLeave } from './release.ts';
 
-/** @returns undefined: it is told nothing, and goes on by its last orders. */
+/** @returns undefined to send no orders: the node keeps following its last ones. */
 export function ordersFor(state: ClusterState, node: string, now: number): EverywhereOrder[] | undefined {
-  // C7: by restored data an operator's latest orders may be missing
+  // C7: restored data may lack an operator's latest orders
   if (!canRunEverywhere(state, node) || state.durable.restored !== null) return undefined;
   const mayBeOld = oldDataBlocker(state, now) !== undefined;
-  const isAble = supports(state.durable.nodes[node], RESTARTS);
+  const supportsRestarts = supports(state.durable.nodes[node], RESTARTS);
   return Object.values(state.durable.groups).flatMap((group) => {
     const { everywhere, restart, cleanups, name } = group;
     if (everywhere?.nodes[node] === undefined) return [];
@@ -31,37 +31,37 @@ export function ordersFor(state: ClusterState, node: string, now: number): Every
       {
         group: asNodesSay(state.durable, name),
         order,
-        // the turn itself goes on until the node has run well for a while
+        // the node keeps the rollout slot itself until it has been healthy for a while
         turn: order === 'run' && !mayBeOld && hasTurn(state, group, node) && !hasChanged(state, group, node, now),
-        ...(restart === undefined || !isAble ? {} : { restart }),
+        ...(restart === undefined || !supportsRestarts ? {} : { restart }),
         cleanups,
       },
     ];
   });
 }
 
-/** Has its turn begun, for everything that it is told with these orders? */
+/** True if the node's rollout slot is active for the current revision and restart count. */
 export function hasTurn({ durable }: ClusterState, { everywhere, restart }: GroupRecord, node: string): boolean {
-  const { begun, node: whose } = everywhere?.turn ?? {};
-  return whose === node && begun?.revision === durable.revision && begun.restarts === (restart?.count ?? 0);
+  const { begun, node: holder } = everywhere?.turn ?? {};
+  return holder === node && begun?.revision === durable.revision && begun.restarts === (restart?.count ?? 0);
 }
 
-/** Has the node taken up everything that its turn is for, and is it well? */
+/** True if the node has applied all changes of its rollout slot and is healthy. */
 export function hasChanged(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   const { begun } = group.everywhere?.turn ?? {};
-  const told = instanceOn(state, group.name, node, now);
-  if (begun === undefined || told?.revision === undefined || !isWellOn(state, group, node, now)) return false;
-  if (documentRevision(told.revision) < begun.revision) return false;
-  if (!hasRestarted(state, node, begun.restarts, told.restarts)) return false;
-  // all of the newest document, also what had to wait for another group
-  return !hasTurn(state, group, node) || (told.waits !== true && told.revision === revisionFor(state, node));
+  const instance = instanceOn(state, group.name, node, now);
+  if (begun === undefined || instance?.revision === undefined || !isWellOn(state, group, node, now)) return false;
+  if (documentRevision(instance.revision) < begun.revision) return false;
+  if (!hasRestarted(state, node, begun.restarts, instance.restarts)) return false;
+  // the newest document must be fully applied, including parts that waited for another group
+  return !hasTurn(state, group, node) || (instance.waits !== true && instance.revision === revisionFor(state, node));
 }
 
 export function hasRestarted({ durable }: ClusterState, node: string, ordered: number, done = 0): boolean {
   return done >= ordered || !supports(durable.nodes[node], RESTARTS);
 }
 
-/** Leaving aside whose turn it is. */
+/** The order for the instance, regardless of the rollout slot. */
 export function orderFor(state: ClusterState, group: GroupRecord, node: string, now: number): EverywhereOrder['order'] {
   if (liveNode(state, node)?.leaving === true) return stopAfterOthers(state, group, node, now);
   if (inForce(group.pause, now) !== null || maintenance(state, node, now) !== null) return 'pause';
@@ -77,7 +77,7 @@ function stopAfterOthers(state: ClusterState, group: GroupRecord, node: string, 
   return isLeftFirst(state, group, node, now) ? 'run' : 'stop';
 }
 
-/** Is something that runs with it about to leave the node? Until then nothing is taken down there. */
+/** True if a group that runs `with` this one is about to leave the node. The instance keeps running until then. */
 export function isLeftFirst(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
   return relationsOf(state, name).dependants.some((dependant) => {
     const group = state.durable.groups[dependant];
@@ -86,11 +86,11 @@ export function isLeftFirst(state: ClusterState, { name }: GroupRecord, node: st
   });
 }
 
-/** Is the instance to stop, and has a group that is `after` it yet to stop on this node? */
+/** True if the instance must stop, but a dependant has yet to stop on this node. */
 function stopsLater(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   const { stopFirst } = relationsOf(state, group.name);
   if (stopFirst.length === 0 || !isStopping(state, group, node, now)) return false;
-  // `run` would start again what has begun to stop
+  // `run` would restart an instance that is already stopping
   if (instanceOn(state, group.name, node, now)?.state === 'stopping') return false;
   return stopFirst.some((name) => {
     const other = state.durable.groups[name];

@@ -1,4 +1,4 @@
-/** Whether a change matters to other nodes than the one that reported it. */
+/** Decides whether a change concerns nodes other than the one that reported it. */
 import { ordersOf } from '../../../schemas/document/relations.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import type { ClusterState, GroupRecord, NodeLive, NodeRecord } from '../model/state.ts';
@@ -6,7 +6,7 @@ import { isFoundNews } from '../placement/already-running.ts';
 import { isStoppingAnywhere } from '../placement/instance-order.ts';
 import { isUp, relationsOf } from '../placement/relations.ts';
 
-/** Fields that decide who takes a group. */
+/** The fields that affect placement. */
 const CANDIDATE: readonly (keyof NodeLive)[] = [
   'incarnation',
   'ended',
@@ -37,14 +37,14 @@ function differs<T extends object>(before: T | undefined, after: T, keys: readon
   return before === undefined || keys.some((key) => before[key] !== after[key]);
 }
 
-/** Is the node as fit to take a group as before its report? Then the report needs no further conclusions. */
+/** True if the report left the node's placement inputs unchanged, so that it needs no reconciliation. */
 export function sameCandidate(before: ClusterState, after: ClusterState, node: string): boolean {
   const live = after.volatile.nodes[node];
   if (live === undefined) return before.volatile.nodes[node] === undefined;
   return !differs(before.volatile.nodes[node], live, CANDIDATE);
 }
 
-/** Should other nodes report now, instead of with their next renewal? */
+/** True if other nodes should report now instead of at their next renewal. */
 export function concernsOthers(before: ClusterState, after: ClusterState, now: number): boolean {
   const a = before.durable;
   const b = after.durable;
@@ -53,7 +53,7 @@ export function concernsOthers(before: ClusterState, after: ClusterState, now: n
     a.restored !== b.restored ||
     Object.values(b.groups).some((group) => groupConcerns(a.groups[group.name], group)) ||
     Object.values(b.nodes).some((node) => differs(a.nodes[node.name], node, NODE)) ||
-    someoneLeaves(before, after) ||
+    hasNodeOrOrphanLeft(before, after) ||
     isFoundNews(before, after) ||
     Object.entries(after.volatile.expired).some(([group, epoch]) => before.volatile.expired[group] !== epoch) ||
     freesDependants(before, after, now)
@@ -73,15 +73,15 @@ function groupConcerns(old: GroupRecord | undefined, group: GroupRecord): boolea
   );
 }
 
-function someoneLeaves(before: ClusterState, after: ClusterState): boolean {
+function hasNodeOrOrphanLeft(before: ClusterState, after: ClusterState): boolean {
   return Object.entries(after.volatile.nodes).some(([name, live]) => {
     const old = before.volatile.nodes[name];
-    const letsGo = live.leftovers.length < (old?.leftovers.length ?? 0);
-    return letsGo || live.ended !== (old?.ended ?? null) || live.leaving !== (old?.leaving ?? false);
+    const hasStoppedOrphan = live.leftovers.length < (old?.leftovers.length ?? 0);
+    return hasStoppedOrphan || live.ended !== (old?.ended ?? null) || live.leaving !== (old?.leaving ?? false);
   });
 }
 
-/** Has a group started, or got another owner, that others depend on? */
+/** True if a group with dependants has started or changed its owner. */
 function freesDependants(before: ClusterState, after: ClusterState, now: number): boolean {
   return Object.values(after.durable.groups).some((group) => {
     const old = before.durable.groups[group.name];
@@ -95,7 +95,7 @@ function freesDependants(before: ClusterState, after: ClusterState, now: number)
   });
 }
 
-/** Is a group that runs everywhere down by now, so that those that it is `after` may stop? */
+/** True if an everywhere group has just finished stopping, so that the groups in its `after` may stop. */
 function hasStoppedFirst(before: ClusterState, after: ClusterState, group: GroupRecord, now: number): boolean {
   const config = after.durable.config?.groups[group.name];
   if (config?.everywhere !== true || ordersOf(config).length === 0) return false;

@@ -5,7 +5,7 @@ import { nextTick } from '../controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { clusterRunning, documentOf, renewals } from '../testing/things.ts';
 
-/** Everybody reports, and nobody claims unless told to. */
+/** Every node reports, and claims only if the test says so. */
 function waits(cluster: TestCluster, ms: number, nodes: readonly string[] = ['alice', 'bob', 'carol']): void {
   for (const until = cluster.now + ms; cluster.now < until; ) {
     cluster.tickAfter(Math.min(1_000, until - cluster.now), nodes);
@@ -21,21 +21,21 @@ const moving = () => {
 };
 const mayClaim = (cluster: TestCluster, node: string) => cluster.report(node).observed[0]?.claim;
 
-describe('a node that is to take a group and does not', () => {
-  test('ends the move after its time, and the next node may take the group', () => {
+describe('a chosen node that does not claim its group', () => {
+  test('fails the move after the timeout, and the next node may take the group', () => {
     const cluster = moving();
     waits(cluster, TAKE_PATIENCE_MS - 1);
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'alice')], ['now', 'never']);
     equal((nextTick(cluster.state, cluster.now) ?? 0) <= cluster.now + 1, true);
     waits(cluster, 1);
-    const told = cluster.events.find(({ kind }) => kind === 'group.failed-on-node');
-    match(told?.detail ?? '', /^it reports, and for 30s it has not taken the group/);
+    const emitted = cluster.events.find(({ kind }) => kind === 'group.failed-on-node');
+    match(emitted?.detail ?? '', /^it reports, and for 30s it has not taken the group/);
     equal(cluster.state.durable.operations.m, undefined);
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'alice')], ['never', 'now']);
     equal(cluster.claim('alice').grants.length, 1);
   });
 
-  test('is left alone where no other node could take it, and while the group is not to start', () => {
+  test('does not time out if no other node is eligible, or while the group must not start', () => {
     const alone = new TestCluster(config({ db: ['alice'] }));
     waits(alone, 2 * TAKE_PATIENCE_MS);
     equal(alone.claim('alice').grants.length, 1);
@@ -45,7 +45,7 @@ describe('a node that is to take a group and does not', () => {
     deepEqual(paused.group().failures, {});
   });
 
-  test('is left alone while another node still has something of the group (C8)', () => {
+  test('does not time out while another node still holds a resource of the group (C8)', () => {
     const cluster = clusterRunning({ db: 'alice: disk mysql' }, { alice: ['db'] });
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', sql: 'bob carol: mysql' }) });
     for (let seconds = 0; seconds < 60; seconds++) {
@@ -55,7 +55,7 @@ describe('a node that is to take a group and does not', () => {
     deepEqual(cluster.group('sql').failures, {});
   });
 
-  test('may have learned of the last renewal late: it is given the whole wait for the lease', () => {
+  test('also gets the full takeover wait, as it may have seen the last renewal late', () => {
     const cluster = TestCluster.running('alice');
     waits(cluster, TAKEOVER_MS, ['bob', 'carol']);
     equal(cluster.lease().expired, true);
@@ -65,7 +65,7 @@ describe('a node that is to take a group and does not', () => {
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'carol')], ['never', 'after']);
   });
 
-  test('is given its whole time again when the coordinator stood still or its clock leapt', () => {
+  test('gets a new timeout when the coordinator stalls or its clock steps', () => {
     const cluster = moving();
     waits(cluster, TAKE_PATIENCE_MS - 2);
     cluster.now += 60_000;

@@ -14,7 +14,7 @@ import { firstOwnerBlocker } from '../placement/first-owner.ts';
 import { rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 
-/** Records a failure for each node that has had enough time to claim its group. */
+/** Records a failure for each chosen node that has not claimed its group in time. */
 export function passOver(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
@@ -24,14 +24,14 @@ export function passOver(before: ClusterState, now: number): Outcome {
     if (node === undefined) continue;
     const known = before.volatile.awaited[group.name];
     const one = known?.node === node && known.since <= now ? known : { node, since: now };
-    const patienceMs = patience(before, group);
-    if (now - one.since < patienceMs) {
+    const timeoutMs = claimTimeoutMs(before, group);
+    if (now - one.since < timeoutMs) {
       awaited[group.name] = one;
       continue;
     }
-    const failure = { resource: 'agent', severity: 'soft', reason: unclaimedText(patienceMs) } as const;
+    const failure = { resource: 'agent', severity: 'soft', reason: unclaimedText(timeoutMs) } as const;
     state = withGroup(state, { ...group, failures: withFailure(group, node, failure, now) });
-    effects.push(event(now, 'group.failed-on-node/unclaimed', { node, group: group.name, forMs: patienceMs }));
+    effects.push(event(now, 'group.failed-on-node/unclaimed', { node, group: group.name, forMs: timeoutMs }));
   }
   return {
     state: haveSameEntries(awaited, before.volatile.awaited) ? state : withVolatile(state, { awaited }),
@@ -39,21 +39,21 @@ export function passOver(before: ClusterState, now: number): Outcome {
   };
 }
 
-/** @returns when the next node is passed over, ms of the coordinator's clock. */
+/** @returns when the claim timeouts expire, ms of the coordinator's clock. */
 export function passOverTimes(state: ClusterState): number[] {
   return Object.entries(state.volatile.awaited).flatMap(([name, { since }]) => {
     const group = state.durable.groups[name];
-    return group === undefined ? [] : [since + patience(state, group)];
+    return group === undefined ? [] : [since + claimTimeoutMs(state, group)];
   });
 }
 
 /** Where the lease has expired, the claimant first waits T_C by its own clock. */
-function patience(state: ClusterState, { lease }: GroupRecord): number {
+function claimTimeoutMs(state: ClusterState, { lease }: GroupRecord): number {
   const timing = timingOf(state);
   return TAKE_PATIENCE_MS + (lease === null || freeAtOnce(lease) ? 0 : takeoverMs(lease, timing));
 }
 
-/** @returns the node that should claim the group now; undefined: none, or no other node could. */
+/** @returns the node that should claim the group now; undefined if there is none, or no alternative to it. */
 function awaitedNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const config = state.durable.config?.groups[group.name];
   if (group.desired === 'stopped' || config === undefined || config.everywhere === true) return undefined;
@@ -61,11 +61,11 @@ function awaitedNode(state: ClusterState, group: GroupRecord, now: number): stri
   if (startBlocker(state, group, now) !== undefined || firstOwnerBlocker(state, group, now) !== undefined)
     return undefined;
   if (state.durable.restored !== null || unheardInDoubt(state, now).length > 0) return undefined;
-  // voters keep out for its owner, which runs it on
+  // the owner keeps running the group on its voters' promises
   if (promisingNodes(state, group, now).length > 0) return undefined;
   if (notReady(state, group.name, now).length > 0) return undefined;
   const [best, next] = rank(state, group, now, { exceptOwner: true });
   if (best?.chosen !== true || next?.eligible !== true) return undefined;
-  // C8: it has to wait for another group
+  // C8: the node has to wait for another group
   return coveredElsewhere(state, group, now, best.node).length > 0 ? undefined : best.node;
 }

@@ -1,4 +1,4 @@
-/** When the owner of a group must give it back, and in which order groups leave: a group leaves before those that it is `after` or `with`. */
+/** When an owner must release a group, and in which order: a group leaves before those in its `after` and `with`. */
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
@@ -12,14 +12,14 @@ import { isAway, leadersOf, notReady, relationsOf } from '../placement/relations
 import { awaitedHandover } from '../placement/succession.ts';
 import { displacedBy } from '../placement/yielding.ts';
 
-/** @returns why the owner must stop the group and release it now; undefined: it is not to, or not yet. */
+/** @returns why the owner must stop and release the group now; undefined if it need not, or not yet. */
 export function releaseOrder(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const why = reasonToLeave(state, group.name, now);
   if (why === undefined || leavingFirst(state, group.name, now).length > 0) return undefined;
   return awaitsStandby(state, group.name, now) ? undefined : why; // mutant: promotion/handover
 }
 
-/** True if the group, or one that it runs `with`, is the primary of a database and goes on until a standby has caught up. */
+/** True if the group, or a group in its `with`, is a database primary that waits for a standby to catch up. */
 export function awaitsStandby(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
   if (group === undefined || reasonToLeave(state, name, now) === undefined) return false;
@@ -38,7 +38,7 @@ export function leavingFirst(state: ClusterState, name: string, now: number): st
   });
 }
 
-/** @returns why the group is to leave its owner, now or after others have left; undefined: it stays. */
+/** @returns why the group must leave its owner, now or after its dependants; undefined if it stays. */
 export const reasonToLeave = memoized((state, name, now): string | undefined => {
   const group = state.durable.groups[name];
   if (group === undefined || group.lease === null || staysAsItIs(state, group, now)) return undefined;
@@ -56,7 +56,7 @@ function displaced(state: ClusterState, { name, lease }: GroupRecord, now: numbe
   return claimant === undefined ? undefined : `it gives way to ${claimant}, which needs ${lease?.owner}`;
 }
 
-/** `with`: the group follows the other one. */
+/** `with`: the group follows its leader. */
 function followed(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
   if (owner === undefined) return undefined;
@@ -74,8 +74,8 @@ function followed(state: ClusterState, group: GroupRecord, now: number): string 
 }
 
 /**
- * `apart`, of two groups on one node: the group that has the rule leaves, if another node can take it. If both have it, the one with the later name
- * leaves.
+ * Separates two `apart` groups on one node. The group that declares the constraint leaves, if another node is eligible.
+ * If both declare it, the group whose name sorts last leaves.
  */
 const separated = memoized((state, name, now): string | undefined => {
   const rules = state.durable.config?.groups;
@@ -90,17 +90,17 @@ const separated = memoized((state, name, now): string | undefined => {
   });
   const place = here.length === 0 ? undefined : elsewhere(state, name, now);
   if (place === undefined || isTaken(state, group, place, now)) return undefined;
-  const makesWay = (other: string) => {
+  const leavesInstead = (other: string) => {
     const both = rules?.[other]?.apart.includes(name) === true;
     return both && other > name && elsewhere(state, other, now) !== undefined;
   };
-  const other = here.find((one) => !makesWay(one));
+  const other = here.find((one) => !leavesInstead(one));
   return other === undefined ? undefined : `it is kept apart from ${other}, which runs here; ${place} can take it`;
 });
 
 /**
- * Is another group that this one is kept apart from about to take the place? Either it is on its way there, or it leaves the same node: then they go one
- * after the other, by their names.
+ * True if an `apart` group is about to take the destination: it is either heading there, or leaving the same node. In
+ * the latter case the groups move one at a time, in order of name.
  */
 function isTaken(state: ClusterState, group: GroupRecord, place: string, now: number): boolean {
   return relationsOf(state, group.name).apart.some((name) => {
@@ -120,7 +120,7 @@ const nextPlace = memoized((state, name, now): string | undefined => {
 const elsewhere = memoized((state, name, now): string | undefined => {
   const group = state.durable.groups[name];
   if (group === undefined || notReady(state, name, now).length > 0) return undefined;
-  // `failover: manual` is about failures, and this group would leave in order
+  // `failover: manual` applies to failures, and this would be a clean release
   const candidates = rank(state, group, now, { asked: true });
   const free = ({ node, eligible }: Candidate) => eligible && coveredElsewhere(state, group, now, node).length === 0;
   return candidates.find((candidate) => candidate.node !== group.lease?.owner && free(candidate))?.node;

@@ -1,4 +1,4 @@
-/** What a node is sent of the other instances and the attributes, with each reply. */
+/** The view of instance roles and attributes that a node gets with each reply. */
 import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
 import { MAX_REPLICATION_TEXT, type ReplicationView } from '../../../schemas/wire/replication.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
@@ -33,7 +33,7 @@ interface Subject {
   readonly now: number;
 }
 
-/** Only a node that reports roles gets any, so an older agent never does. C7: not before the node has had the chance to show that this data is old. */
+/** Sent only to nodes that report roles, so never to older agents. C7: not before the node has reported its epochs. */
 export function rolesFor(state: ClusterState, report: Report, now: number): Pick<Reply, 'roles'> {
   if (state.volatile.nodes[report.node]?.epochsKnown !== true) return {};
   // `mayFollow` is stored only with the roles of a current report
@@ -42,20 +42,20 @@ export function rolesFor(state: ClusterState, report: Report, now: number): Pick
   return views.length === 0 ? {} : { roles: views };
 }
 
-/** @param group as nodes call it. */
+/** @param group the name by which nodes know the group. */
 function viewOf(
   state: ClusterState,
   group: string,
-  { node: asker, abilities }: Report,
+  { node: recipient, abilities }: Report,
   now: number,
 ): RoleView | undefined {
   const database = groupOfLease(state.durable, group);
-  const own = database?.roles?.members[asker];
+  const own = database?.roles?.members[recipient];
   if (!isDatabase(database) || own === undefined) return undefined;
   const promoter = promoterOf(state, database.name);
   const owner = promoter === undefined ? undefined : currentOwner(state, promoter, now);
   const subject = { state, database, promoter, owner, now };
-  if (isIncomplete(subject, asker)) return undefined; // mutant: promotion/partial-view
+  if (isIncomplete(subject, recipient)) return undefined; // mutant: promotion/partial-view
   const { life, version, attributes, writer, members } = database.roles;
   const instances = instanceNodes(state, database).map((node): InstanceRole => {
     const { since = 0, prepared = 0 } = members[node] ?? {};
@@ -78,17 +78,17 @@ function viewOf(
     stored: own.stored,
     refused: own.refused,
     ...(isHandedOver ? { handedOverBy: writer } : {}),
-    ...(abilities?.includes(PROBES_REPLICATION) === true ? { replication: replicationFor(subject, asker) } : {}),
+    ...(abilities?.includes(PROBES_REPLICATION) === true ? { replication: replicationFor(subject, recipient) } : {}),
   };
 }
 
 /**
- * After a restore the roles and attributes come back one report at a time. A standby keeps its last view until the primary has written its own again:
- * by a view without them its agent would stop following it.
+ * After a restore, roles and attributes return one report at a time. A standby keeps its last view until the primary
+ * has reported its own again, because a view without them would make the standby's agent stop replicating.
  */
-function isIncomplete({ state, database, promoter }: Subject, asker: string): boolean {
+function isIncomplete({ state, database, promoter }: Subject, recipient: string): boolean {
   const { isDoubted, promotion, members } = database.roles;
-  if (!isDoubted || members[asker]?.role === 'promoted' || promotion?.hasEnded === true) return false;
+  if (!isDoubted || members[recipient]?.role === 'promoted' || promotion?.hasEnded === true) return false;
   const mayBePromoted = promoter?.lease?.released === false && members[promoter.lease.owner]?.role === undefined;
   return (
     state.durable.restored !== null || promotion !== undefined || (mayBePromoted && promoter.lease?.expired !== true)
@@ -99,40 +99,40 @@ function roleShown(subject: Subject, node: string): Role {
   const { state, database, owner, now } = subject;
   const { role = 'stopped', probe } = database.roles.members[node] ?? {};
   if (node !== owner && !isReporting(state, database, node, now)) return 'stopped'; // mutant: promotion/notification
-  // nobody is notified of a promotion before it is allowed, and without that it does not take place
-  if (role === 'promoting' && objectionToPromoting(subject, node) !== undefined) return 'unpromoted';
-  // its standbys would follow a stray
+  // a promotion needs a notification, so withholding the role blocks it until it is allowed
+  if (role === 'promoting' && promotingViolation(subject, node) !== undefined) return 'unpromoted';
+  // standbys would otherwise follow an orphaned primary
   if (role === 'promoted' && database.roles.promotion !== undefined && primaryOf(database.roles) !== node)
     return 'unpromoted';
-  // an agent would try to join it
+  // an agent would otherwise try to join the partitioned instance
   return role === 'promoted' && probe?.condition?.kind === 'partitioned' ? 'unpromoted' : role;
 }
 
-/** The lease is not enough: its grant may be older than the last writes, and an owner also promotes after a restart, a pause or a new document. */
-function objectionToPromoting({ state, database, promoter, now }: Subject, node: string): Objection | undefined {
+/** The lease is not enough: it may predate the last writes, and owners also promote after a restart, pause or edit. */
+function promotingViolation({ state, database, promoter, now }: Subject, node: string): Objection | undefined {
   const { writer, members, promotion } = database.roles;
   if (promoter === undefined) return undefined;
   const primary = primaryOf(database.roles);
   if (primary !== undefined && primary !== node) return { kind: 'pending', node: primary };
-  const objection = objectionToPromotion({ state, promoter, database, node, now });
-  // a restart in place: the agent has taken the score away with the demote
+  const violation = objectionToPromotion({ state, promoter, database, node, now });
+  // a restart in place: the agent cleared the score when it demoted
   const isRestart = node === writer && (promotion === undefined || members[node]?.standing !== 'suspect');
-  return isRestart && objection?.kind === 'score' ? undefined : objection;
+  return isRestart && violation?.kind === 'score' ? undefined : violation;
 }
 
-function replicationFor(subject: Subject, asker: string): ReplicationView {
+function replicationFor(subject: Subject, recipient: string): ReplicationView {
   const { state, database, promoter, now } = subject;
   const { members, promotion, handover, poll = 0 } = database.roles;
-  const isPaused = inForce(database.pause, now) !== null || maintenance(state, asker, now) !== null;
+  const isPaused = inForce(database.pause, now) !== null || maintenance(state, recipient, now) !== null;
   if (isMultiPrimary(state, database.name))
     return { poll, ...(!isPaused && mustRestart(state, database, now) ? { restart: true } : {}) };
-  const followers = followersShown(subject, asker);
+  const followers = followersShown(subject, recipient);
   if (promotion?.hasEnded === true)
-    return { poll, detach: true, ...(followers && { followers }), ...refusalFor(subject, asker) };
+    return { poll, detach: true, ...(followers && { followers }), ...refusalFor(subject, recipient) };
   const stale = isPaused ? [] : instanceNodes(state, database).filter((node) => members[node]?.standing === 'stale');
-  const isPrimary = primaryOf(database.roles) === asker;
-  const followedBy = isPrimary ? [] : followersOfStandby(subject, asker);
-  const mayStart = followedBy.length > 0 && hasPrimaryOutlived(state, database, asker);
+  const isPrimary = primaryOf(database.roles) === recipient;
+  const followedBy = isPrimary ? [] : followersOfStandby(subject, recipient);
+  const mayStart = followedBy.length > 0 && hasPrimaryOutlived(state, database, recipient);
   const catchUp = isPrimary ? catchUpOf(state, database, now) : undefined;
   return {
     poll,
@@ -142,23 +142,24 @@ function replicationFor(subject: Subject, asker: string): ReplicationView {
     ...(stale.length === 0 ? {} : { stale }),
     ...(isPrimary && promoter !== undefined && hasFailedNeed(state, promoter) ? { isUrgent: true } : {}),
     ...(catchUp === undefined ? {} : { catchUp: catchUp === 'wait' ? 'wait' : 'done' }), // mutant: promotion/catch-up
-    ...refusalFor(subject, asker),
+    ...refusalFor(subject, recipient),
   };
 }
 
-function followersShown({ state, database, promoter, owner, now }: Subject, asker: string): string[] | undefined {
-  if (asker === owner || asker === primaryOf(database.roles) || !isPrimaryGone(state, database, now)) return undefined;
-  return promoter !== undefined && acceptsLoss(promoter, asker) ? [] : followersOf(state, database, asker, now);
+function followersShown({ state, database, promoter, owner, now }: Subject, recipient: string): string[] | undefined {
+  if (recipient === owner || recipient === primaryOf(database.roles) || !isPrimaryGone(state, database, now))
+    return undefined;
+  return promoter !== undefined && acceptsLoss(promoter, recipient) ? [] : followersOf(state, database, recipient, now);
 }
 
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
-function followersOfStandby({ state, database, now }: Subject, asker: string): string[] {
+function followersOfStandby({ state, database, now }: Subject, recipient: string): string[] {
   const { members, promotion } = database.roles;
-  const own = members[asker]?.probe;
-  // without a promotion on record, the asker may itself be the primary
+  const own = members[recipient]?.probe;
+  // without a promotion on record, the recipient may itself be the primary
   if (promotion === undefined || own?.persistence === 'crash') return [];
-  const sources = withRelays(state, database, asker);
-  return otherCopies(state, database, asker).filter((other) => {
+  const sources = withRelays(state, database, recipient);
+  return otherCopies(state, database, recipient).filter((other) => {
     const { role, probe, mayFollow } = members[other] ?? {};
     const isStopped = role === 'stopped' && isReporting(state, database, other, now);
     if (other === primaryOf(database.roles) || isStopped) return false;
@@ -168,7 +169,7 @@ function followersOfStandby({ state, database, now }: Subject, asker: string): s
   });
 }
 
-/** True if this instance has stopped, and the primary has been probed since or has no probe. Until then it may be down without being known as lost. */
+/** True if the primary has no probe, or was probed since this instance stopped. Else it may be down undetected. */
 function hasPrimaryOutlived(state: ClusterState, database: Database, node: string): boolean {
   const { roles } = database;
   const { role, since = 0 } = roles.members[node] ?? {};
@@ -177,9 +178,9 @@ function hasPrimaryOutlived(state: ClusterState, database: Database, node: strin
   return roles.promotion?.isProbed !== true || versionSeen(roles, probed) >= since;
 }
 
-function refusalFor(subject: Subject, asker: string): Pick<ReplicationView, 'refusal'> {
-  const isPromoting = subject.database.roles.members[asker]?.role === 'promoting';
-  const objection = isPromoting ? objectionToPromoting(subject, asker) : undefined;
-  if (objection === undefined || objection.kind === 'pending') return {};
-  return { refusal: causeText(objection).slice(0, MAX_REPLICATION_TEXT) };
+function refusalFor(subject: Subject, recipient: string): Pick<ReplicationView, 'refusal'> {
+  const isPromoting = subject.database.roles.members[recipient]?.role === 'promoting';
+  const violation = isPromoting ? promotingViolation(subject, recipient) : undefined;
+  if (violation === undefined || violation.kind === 'pending') return {};
+  return { refusal: causeText(violation).slice(0, MAX_REPLICATION_TEXT) };
 }

@@ -12,14 +12,14 @@ const web = (version: number) => ({
   resources: [declare({ type: 'service', id: 'web', unit: `web-${version}-.service` })],
 });
 
-/** An address where it is served: it leaves a node before a change takes that down. */
+/** An address that runs with the group. It leaves a node before a change stops the instance there. */
 const entry = { with: ['web'] };
 
 class Chaos {
   readonly cluster: ClusterWithAgents = settledEverywhere({ web: web(0), entry });
   readonly #chance: () => number;
   #version = 0;
-  /** What each node told in this round and in those before it; `away`: it did not report. */
+  /** Each node’s reported state in this and earlier rounds; `away` if it did not report. */
   #told: ReadonlyMap<string, string>[] = [];
 
   constructor(seed: number) {
@@ -56,28 +56,30 @@ class Chaos {
     const { cluster } = this;
     if (this.#chance() < 0.05) this.#upset();
     const before = this.#states();
-    const told = NODES.map((node) => [node, cluster.agent(node).alive ? (before.get(node) ?? '') : 'away'] as const);
-    this.#told = [new Map(told), ...this.#told].slice(0, 3);
+    const reported = NODES.map(
+      (node) => [node, cluster.agent(node).alive ? (before.get(node) ?? '') : 'away'] as const,
+    );
+    this.#told = [new Map(reported), ...this.#told].slice(0, 3);
     const done = new Map(NODES.map((node) => [node, cluster.agent(node).instances.takenDown.length]));
     cluster.round(300);
     const down = NODES.filter((node) => cluster.agent(node).instances.takenDown.length > (done.get(node) ?? 0));
     for (const node of down.filter((one) => before.get(one) === 'running')) {
       const others = NODES.filter((one) => one !== node && this.#counts(one));
-      const unwell = others.filter((one) =>
-        this.#told.every((told) => !['running', 'away'].includes(told.get(one) ?? 'away')),
+      const unhealthy = others.filter((one) =>
+        this.#told.every((reported) => !['running', 'away'].includes(reported.get(one) ?? 'away')),
       );
-      deepEqual(unwell, [], `${node} is taken down`);
+      deepEqual(unhealthy, [], `${node} is taken down`);
     }
     const turns = NODES.filter((node) => cluster.agent(node).instances.hasTurn('web'));
     equal(turns.length <= 1, true, `${turns.join(' and ')} have the turn`);
   }
 
-  /** A node that is away, or that an operator has set aside, keeps no other from its turn. */
+  /** A node that is away or out of service does not block the rollout. */
   #counts(node: string): boolean {
     return this.cluster.agent(node).alive && this.cluster.state.durable.nodes[node]?.mode === 'ready';
   }
 
-  /** Nothing is wrong any more. */
+  /** Repairs all faults. */
   calm(): void {
     for (const node of NODES) {
       const agent = this.cluster.agent(node);
@@ -94,7 +96,7 @@ class Chaos {
 }
 
 for (let seed = 1; seed <= 20; seed++)
-  test(`seed ${seed}: one node has the turn, none is taken down while another is not well, and in the end all have changed`, () => {
+  test(`seed ${seed}: one node holds the slot, none stops while another is unhealthy, and all are updated in the end`, () => {
     const chaos = new Chaos(seed);
     for (let step = 0; step < STEPS; step++) chaos.step();
     chaos.calm();

@@ -1,9 +1,9 @@
 /**
- * Rolling changes of groups that run everywhere. To take up a new document or an ordered restart, a node may have to take down what serves. It waits for its
- * turn then, and one node at a time has it: from when it is chosen here until it reports that it works by the newest document, has restarted, and is well.
+ * Rolling changes of everywhere groups. A node that must interrupt service to apply a document or a restart waits for
+ * the rollout slot (`turn`). One node at a time holds it, until it reports the change applied and its instance healthy.
  *
- * A node that falls silent in its turn keeps it, because nobody knows what it has taken down. One that is not well after the change keeps it as well: the
- * others go on serving as they are, and the next document goes to that node first.
+ * A node that falls silent keeps the slot, because what it has stopped is unknown. So does a node that is unhealthy
+ * after the change: the others keep serving unchanged, and the next document goes to that node first.
  */
 import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from '../instances/instances.ts';
@@ -20,7 +20,7 @@ import type { Changes, ClusterState, Everywhere, GroupRecord, InstanceReport } f
 import { relationsOf } from '../placement/relations.ts';
 import { hasChanged, hasRestarted, hasTurn, isLeftFirst, orderFor } from './instance-orders.ts';
 
-type Turn = NonNullable<Everywhere['turn']>;
+type RolloutSlot = NonNullable<Everywhere['turn']>;
 
 export function updateTurns(before: ClusterState, now: number): Outcome {
   let state = before;
@@ -36,8 +36,8 @@ export function updateTurns(before: ClusterState, now: number): Outcome {
 }
 
 /**
- * Begins turns, for all changes that there are now. From then on the node may take down what runs, and its turn is not given to another before it is done. A
- * change that comes later belongs to the turn only if the node is not well anyway, or all others are.
+ * Activates assigned slots for all current changes. The node may then stop resources, and keeps the slot until it is
+ * done. A later change joins the slot only if the node is unhealthy anyway, or all other nodes are healthy.
  */
 export function beginTurns(before: ClusterState, now: number): Outcome {
   let state = before;
@@ -47,7 +47,7 @@ export function beginTurns(before: ClusterState, now: number): Outcome {
     if (everywhere === undefined || turn === null || hasTurn(before, group, turn.node)) continue;
     const { node } = turn;
     if (oldDataBlocker(before, now) !== undefined || instanceOn(before, group.name, node, now) === undefined) continue;
-    // what runs with it has been told to leave by now
+    // groups that run `with` this one have their release order by now
     if (isLeftFirst(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
     if (!mayChange(before, group, node, now) || awaitsSuccessor(before, group, node, now)) continue;
     if (promoterInMemory(before, group, node, now) !== undefined) continue;
@@ -57,18 +57,18 @@ export function beginTurns(before: ClusterState, now: number): Outcome {
   return { state, effects: [] };
 }
 
-/** @returns when what a turn has started may have run for long enough, ms of the coordinator's clock. */
+/** @returns when the slot holders will have been stable for long enough, ms of the coordinator's clock. */
 export function turnTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.groups).flatMap((group) => {
     const { node } = group.everywhere?.turn ?? {};
-    const told = node === undefined ? undefined : instanceOn(state, group.name, node, now);
-    const inMs = told === undefined ? 0 : steadyInMs(told, now);
+    const instance = node === undefined ? undefined : instanceOn(state, group.name, node, now);
+    const inMs = instance === undefined ? 0 : steadyInMs(instance, now);
     return inMs === 0 ? [] : [now + inMs];
   });
 }
 
-function isOver(state: ClusterState, group: GroupRecord, turn: Turn, now: number): boolean {
-  // C7: by data that is lost another node may have the turn, and the reports will show what it has taken down
+function isOver(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now: number): boolean {
+  // C7: lost data may have given the slot to another node; the reports will show what that node has stopped
   if (state.durable.restored !== null) return true; // mutant: everywhere/silent-turn
   const { node } = turn;
   const { nodes = {} } = group.everywhere ?? {};
@@ -76,16 +76,16 @@ function isOver(state: ClusterState, group: GroupRecord, turn: Turn, now: number
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed || !isListed(state, group.name, node)) return true;
   if (isDone(state, group, turn, now) || isUnused(state, group, turn, now)) return true;
-  // what an operator has taken out of service holds up nobody, and neither does a node that cannot take up the change
+  // neither a drained node nor a node that refuses the change blocks the rollout
   const isStopped = instanceOn(state, group.name, node, now)?.state === 'stopped';
   if (isRefusedBy(state, node, group.name)) return isStopped || isWellOn(state, group, node, now);
   return record.mode === 'standby' && isStopped;
 }
 
-/** Has the node run well by what its turn was for, and for long enough? */
-function isDone(state: ClusterState, group: GroupRecord, { node }: Turn, now: number): boolean {
-  const told = instanceOn(state, group.name, node, now);
-  return told !== undefined && hasChanged(state, group, node, now) && steadyInMs(told, now) === 0;
+/** True if the node has applied the changes of its slot and has been healthy for long enough. */
+function isDone(state: ClusterState, group: GroupRecord, { node }: RolloutSlot, now: number): boolean {
+  const instance = instanceOn(state, group.name, node, now);
+  return instance !== undefined && hasChanged(state, group, node, now) && steadyInMs(instance, now) === 0;
 }
 
 /** A time in the future was written before the clock stepped back. */
@@ -93,21 +93,21 @@ function steadyInMs({ since }: Pick<InstanceReport, 'since'>, now: number): numb
   return since > now ? 0 : Math.max(0, since + CHANGE_STEADY_MS - now);
 }
 
-/** The node is not told of its turn now and has taken down nothing, and another may be worse off by now. */
-function isUnused(state: ClusterState, group: GroupRecord, turn: Turn, now: number): boolean {
+/** True if the slot can be withdrawn: it is inactive, the node has stopped nothing, and another may need it more. */
+function isUnused(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now: number): boolean {
   const { node } = turn;
-  const isTold = hasTurn(state, group, node) && oldDataBlocker(state, now) === undefined;
-  if (isTold && orderFor(state, group, node, now) !== 'pause') return false;
+  const isActive = hasTurn(state, group, node) && oldDataBlocker(state, now) === undefined;
+  if (isActive && orderFor(state, group, node, now) !== 'pause') return false;
   const isUntouched = turn.begun === undefined || instanceOn(state, group.name, node, now)?.waits === true;
-  // what is left alone does not say that it waits
+  // an instance under maintenance does not report `waits`
   if (maintenance(state, node, now) !== null) return isUntouched || isWellOn(state, group, node, now);
   return isUntouched && !mayChange(state, group, node, now);
 }
 
-/** Is every other node still well, or this one not, so that its change costs nothing? */
+/** True if all nodes are healthy, or this node is unhealthy so that changing it costs nothing. */
 function mayChange(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
-  const unwell = countedNodes(state, group, now).filter((one) => !isWellOn(state, group, one, now));
-  return unwell.length === 0 || unwell.includes(node);
+  const unhealthy = countedNodes(state, group, now).filter((one) => !isWellOn(state, group, one, now));
+  return unhealthy.length === 0 || unhealthy.includes(node);
 }
 
 function isListed({ durable }: ClusterState, group: string, node: string): boolean {
@@ -118,7 +118,7 @@ function changesNow({ durable }: ClusterState, { restart }: GroupRecord): Change
   return { revision: durable.revision, restarts: restart?.count ?? 0 };
 }
 
-/** Nodes whose instance counts for the others: not those that are lost, that an operator has set aside, or that refuse the group and have nothing of it. */
+/** The nodes whose health gates a rollout. Excludes lost and out-of-service nodes, and stopped ones that refuse. */
 export function countedNodes(state: ClusterState, group: GroupRecord, now: number): string[] {
   return (state.durable.config?.groups[group.name]?.on ?? []).filter((node) => {
     const record = state.durable.nodes[node];
@@ -132,33 +132,36 @@ export function countedNodes(state: ClusterState, group: GroupRecord, now: numbe
   });
 }
 
-/** @returns the node that is to have the turn now: first one that is not well, as its change costs nothing; then the others, while all are well. */
+/** The next slot holder: an unhealthy node first, as that costs nothing; the others only while all are healthy. */
 function nextNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   if (!runsEverywhere(state, group.name) || group.desired === 'stopped' || inForce(group.pause, now) !== null)
     return undefined;
   if (oldDataBlocker(state, now) !== undefined) return undefined;
   const counted = countedNodes(state, group, now);
   const waiting = counted.filter((node) => instanceOn(state, group.name, node, now)?.waits === true);
-  const unwell = counted.filter((node) => !isWellOn(state, group, node, now));
-  const first = waiting.find((node) => unwell.includes(node));
-  if (first !== undefined || unwell.length > 0) return first;
-  // who has not heard of the change yet may have to wait for a turn as well, and can take nothing over
+  const unhealthy = counted.filter((node) => !isWellOn(state, group, node, now));
+  const first = waiting.find((node) => unhealthy.includes(node));
+  if (first !== undefined || unhealthy.length > 0) return first;
+  // a node that has not received the change may need the slot too, and cannot take over any group
   if (!counted.every((node) => knowsChange(state, group, node, now))) return undefined;
-  // what runs with it has to move once then, and to a node that is done
-  return waiting.find((node) => !hasCompany(state, group, node, now)) ?? waiting[0];
+  // nodes with dependants go last, so that those move only once, to an updated node
+  return waiting.find((node) => !ownsDependant(state, group, node, now)) ?? waiting[0];
 }
 
-/** Does the node go by the newest document and order, wait for its turn to do so, or refuse to? */
+/** True if the node has applied the newest document and restart, waits for the slot to do so, or refuses. */
 function knowsChange(state: ClusterState, { name, restart }: GroupRecord, node: string, now: number): boolean {
-  const told = instanceOn(state, name, node, now);
-  if (told === undefined || told.waits === true) return true;
-  if (told.revision === revisionFor(state, node) && hasRestarted(state, node, restart?.count ?? 0, told.restarts))
+  const instance = instanceOn(state, name, node, now);
+  if (instance === undefined || instance.waits === true) return true;
+  if (
+    instance.revision === revisionFor(state, node) &&
+    hasRestarted(state, node, restart?.count ?? 0, instance.restarts)
+  )
     return true;
   return isRefusedBy(state, node, name);
 }
 
-/** Does a group run there that is `with` this one? */
-function hasCompany(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
+/** True if the node owns a group that depends on this group. */
+function ownsDependant(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
   return relationsOf(state, name).dependants.some((dependant) => {
     const group = state.durable.groups[dependant];
     return group !== undefined && currentOwner(state, group, now) === node;
