@@ -4,7 +4,7 @@ import type { NodeConfig } from '../../../schemas/wire/reply.ts';
 import type { Lacking, Refusal, Report } from '../../../schemas/wire/report.ts';
 import type { Judged } from '../documents/examine.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { lacksOf } from '../placement/lacks.ts';
+import { lacksOf } from '../placement/scores.ts';
 
 type Changes = Pick<Report, 'refusals' | 'lacks' | 'standings'>;
 type Preflight = ReadonlyMap<string, Judged>;

@@ -6,7 +6,7 @@ import { holdsFor } from '../../../schemas/document/relations.ts';
 import { FAILURE_WINDOW_MS, RETRY_FORGET_MS, retryMs } from '../../../schemas/limits.ts';
 import type { Release, Report } from '../../../schemas/wire/report.ts';
 import type { Outcome } from '../model/events.ts';
-import { isEqual, withGroup, withoutKeys } from '../model/records.ts';
+import { isEqual, mapValues, withGroup, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Failure, GroupRecord } from '../model/state.ts';
 
 type ReleaseFailure = NonNullable<Release['failure']>;
@@ -58,10 +58,8 @@ export function forgetFailures(before: ClusterState, now: number): Outcome {
     const upSince = dependenciesUpSince(before, group.name);
     const isRepaired = ({ at, until }: Failure) => now < until && at < upSince;
     if (expired.length === 0 && !Object.values(failures).some(isRepaired)) continue;
-    const ended = Object.entries(failures).map(
-      ([node, failure]) => [node, isRepaired(failure) ? { ...failure, until: now } : failure] as const,
-    );
-    state = withGroup(state, { ...group, failures: Object.fromEntries(ended) });
+    const ended = mapValues(failures, (failure) => (isRepaired(failure) ? { ...failure, until: now } : failure));
+    state = withGroup(state, { ...group, failures: ended });
   }
   return { state, effects: [] };
 }

@@ -42,14 +42,11 @@ type NeedsMove = Volatile['givesWay'][string];
 
 const NO_NEEDS: Fitness = { is: 'fit', since: 0 };
 
-/** @returns undefined if the group has no condition of this kind. */
-type Source = (state: ClusterState, group: string, node: string) => Fitness | undefined;
-
-const SOURCES: readonly Source[] = [byReportedNeeds, byCompanions];
-
 /** Whether the node meets all needs of the group. `since` is the last transition, by the coordinator's clock. */
 export function fitness(state: ClusterState, group: string, node: string): Fitness {
-  const found = SOURCES.flatMap((source) => source(state, group, node) ?? []);
+  const found = [byReportedNeeds(state, group, node), byCompanions(state, group, node)].filter(
+    (one) => one !== undefined,
+  );
   if (found.length < 2) return found[0] ?? NO_NEEDS;
   const unfit = found.filter((one) => one.is === 'unfit');
   if (unfit.length > 0) {
@@ -76,19 +73,9 @@ const groupsWithNeedsIn = computedOnce((config: Config): readonly GroupConfig[] 
   ),
 );
 
-function hasConditions({ durable }: ClusterState, group: string): boolean {
-  return (durable.config?.groups[group]?.needs ?? []).length > 0;
-}
-
-/** The everywhere groups in the group's `with`. It runs only where they are served. */
-function companionsOf(state: ClusterState, group: string): string[] {
-  const { with: leaders = [] } = state.durable.config?.groups[group] ?? {};
-  return leaders.filter((leader) => runsEverywhere(state, leader));
-}
-
-/** Evaluates `needs` from the node's report. */
+/** Evaluates `needs` from the node's report; undefined if the group has none. */
 function byReportedNeeds(state: ClusterState, group: string, node: string): Fitness | undefined {
-  if (!hasConditions(state, group)) return undefined;
+  if ((state.durable.config?.groups[group]?.needs ?? []).length === 0) return undefined;
   const reported = state.volatile.nodes[node]?.standings?.[group];
   // another revision of the document may have declared other needs
   // mutant: needs/document
@@ -114,9 +101,9 @@ export function hasYetToTell(state: ClusterState, group: string, node: string): 
   return byReportedNeeds(state, group, node)?.is === 'unknown' && reportsNeeds(state, node);
 }
 
-/** Evaluates `with` on everywhere groups from the instances that the node reports. */
+/** A group runs only where the everywhere groups in its `with` are served. Undefined if there are none. */
 function byCompanions(state: ClusterState, name: string, node: string): Fitness | undefined {
-  const companions = companionsOf(state, name);
+  const companions = (state.durable.config?.groups[name]?.with ?? []).filter((leader) => runsEverywhere(state, leader));
   if (companions.length === 0) return undefined;
   const now = state.volatile.lastEventAt;
   const unmet: NodeCondition[] = [];

@@ -91,13 +91,11 @@ export function isAway(state: ClusterState, name: string, node: string, now: num
 export function isUpAnyway(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
   if (runsEverywhere(state, name)) return group?.desired === 'started' && servingNodes(state, name, now).length > 0;
-  const lease = group?.lease;
-  if (group === undefined || lease === null || lease === undefined || currentOwner(state, group, now) === undefined)
-    return false;
+  if (group?.lease == null || currentOwner(state, group, now) === undefined) return false;
+  const { lease } = group;
   if (group.run?.epoch !== lease.epoch || !isServed(group.run.state) || isIncomplete(state, group, now)) return false;
-  const { owner } = lease;
-  if (isGone(state, owner, now)) return false;
-  const live = state.volatile.nodes[owner];
+  if (isGone(state, lease.owner, now)) return false;
+  const live = state.volatile.nodes[lease.owner];
   return (live === undefined || live.incarnation === lease.incarnation) && !isLeavingAnyway(state, name, now);
 }
 

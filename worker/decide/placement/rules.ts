@@ -200,12 +200,10 @@ export function merits(
   if (runs.length > 0) found.push({ rule: 'owner', weight: ownerWeight, runs }); // mutant: first-owner/runs
   if (isNear) found.push(...nearWeights(state, name, node, now, projection));
   if (precedenceOf(state).order.length > 0) found.push(...inFavourByWay(state, name, node, now, projection));
-  const preferred = config === undefined ? undefined : preference(state, config, node);
-  if (preferred !== undefined) found.push(preferred);
-  const copy = config === undefined ? undefined : inFavourByCopy(state, config, node);
-  if (copy !== undefined) found.push(copy);
-  const score = config === undefined ? undefined : inFavourByScore(state, group, config, node, now);
-  if (score !== undefined) found.push(score);
+  const preferred = config && preference(state, config, node);
+  const replica = config && inFavourByCopy(state, config, node);
+  const score = config && inFavourByScore(state, group, config, node, now);
+  for (const reason of [preferred, replica, score]) if (reason !== undefined) found.push(reason);
   found.push({ rule: 'preference', position, weight: MAX_NODES - position + 1 });
   return found;
 }
@@ -252,7 +250,7 @@ export const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'leaving']
 
 export function against(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
   const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => INSTANCE_RULES.has(rule));
-  const isHere = found.length === 0 || found.every(({ rule }) => ASIDE.has(rule));
+  const isHere = found.every(({ rule }) => ASIDE.has(rule));
   if (isHere && !canRunEverywhere(state, node) && currentOwner(state, group, now) !== node)
     found.push(refuses('agent-too-old', 'everywhere', 'its agent is too old to run it without a lease; upgrade it'));
   return found;

@@ -2,12 +2,13 @@
 
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
+import type { NodeCondition } from '../../../schemas/wire/conditions.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
 import { objectionByVoters } from '../leases/voters.ts';
+import { conditionsOf, isDeclaredOn } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { lacksOf } from './lacks.ts';
 import { gaveWay, isByNeeds } from './needs.ts';
 import { type Asked, hasRules, merits, objections, objectionsByGroups, objectionsOfNode } from './rules.ts';
 
@@ -59,6 +60,11 @@ export function rankBy(
   }));
 }
 
+/** The non-critical resources of the group that would not start on the node. They do not affect placement. */
+export function lacksOf(state: ClusterState, group: string, node: string): NodeCondition[] {
+  return conditionsOf(state, node, group).filter((one) => one.effect === 'degrades' && isDeclaredOn(state, node, one));
+}
+
 export function sum(reasons: readonly Reason[]): number {
   let total = 0;
   for (const reason of reasons) if ('weight' in reason) total += reason.weight ?? 0;
@@ -86,10 +92,6 @@ export function runsWhereItMayNot(
   const [against] = objections(state, group, first.node, now, options);
   if (against === undefined || CONSTRAINTS.includes(against.rule)) return undefined;
   const detail = reasonText(against, { group: group.name, node: first.node });
-  return {
-    rule: 'better-candidate',
-    node: first.node,
-    runs: [...alreadyRunning(state, group, first.node, now)],
-    detail,
-  };
+  const runs = [...alreadyRunning(state, group, first.node, now)];
+  return { rule: 'better-candidate', node: first.node, runs, detail };
 }

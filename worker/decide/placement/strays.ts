@@ -70,7 +70,7 @@ export function onStrays(before: ClusterState, report: Report, now: number): Out
   const leftovers = (report.leftovers ?? NONE).map((orphan) => {
     const old = live.leftovers.find(({ group }) => group === orphan.group);
     const told = old?.told === true || emitOrphanEvent(before, report, orphan, now, effects);
-    return old !== undefined && old.told === told && old.resource === orphan.resource && old.reason === orphan.reason
+    return old?.told === told && old.resource === orphan.resource && old.reason === orphan.reason
       ? old
       : { ...orphan, told };
   });

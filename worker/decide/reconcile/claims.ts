@@ -1,7 +1,7 @@
 /** C2: grants a group to the node that claims it, or refuses the claim and records why. */
 
 import { reasonText } from '../../../messages/reasons.ts';
-import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
+import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Grant } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { freedom, lastHeldAt, nextEpoch, timingOf } from '../leases/lease.ts';
@@ -9,10 +9,10 @@ import { baseAfter, firstVoters, newestVoters } from '../leases/voters.ts';
 import type { NewDecision, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { withGroup, withLease, withRenewal } from '../model/records.ts';
-import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
+import type { ClusterState, Lease, Volatile } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
 import type { Wait } from './grant-conditions.ts';
-import { claimRefusal, isRepeated, successors } from './grant-conditions.ts';
+import { type Claimant, claimRefusal, isRepeated, successors } from './grant-conditions.ts';
 
 type ClaimOutcome = Outcome & {
   readonly grant?: Grant;
@@ -21,13 +21,13 @@ type ClaimOutcome = Outcome & {
   readonly record?: { readonly key: string; readonly signature: string };
 };
 
-/** @param recorded see `Volatile.lastRefusals`. @param explain describes a wait for the record of a refusal. */
+/** @param explain describes a wait for the record of a refusal. */
 export function onClaim(
   before: ClusterState,
   report: Report,
   claim: Claim,
   now: number,
-  recorded: Readonly<Record<string, string>>,
+  recorded: Volatile['lastRefusals'],
   explain: (wait: Wait) => Reason,
 ): ClaimOutcome {
   const group = before.durable.groups[claim.group];
@@ -47,12 +47,10 @@ export function onClaim(
   const candidates = successors(before, group, now);
   const claimant = { state: before, group, node: report.node, now, candidates: () => candidates, claim };
   const reasons = claimRefusal(claimant).map((unmet) => ('for' in unmet ? explain(unmet) : unmet));
-  if (reasons.length > 0) return refusal(before, group, report, reasons, candidates, now, recorded);
+  if (reasons.length > 0) return refuse(claimant, reasons, recorded);
 
   const { lease } = group;
-  const timing = timingOf(before);
-  const renewal = before.volatile.renewals[group.name];
-  const state = freedom(lease, renewal, timing, now);
+  const state = freedom(lease, before.volatile.renewals[group.name], timingOf(before), now);
   const cause = state.free ? state.cause : 'lease-expired';
   const granted: Lease = {
     owner: report.node,
@@ -105,21 +103,15 @@ function grantOf(lease: Lease, group: string): Grant {
 }
 
 /** A node repeats a refused claim every second: it is recorded again when the reasons change. */
-function refusal(
-  state: ClusterState,
-  group: GroupRecord,
-  report: Report,
-  reasons: readonly Reason[],
-  candidates: readonly Candidate[],
-  now: number,
-  recorded: Readonly<Record<string, string>>,
-): ClaimOutcome {
+function refuse(claimant: Claimant, reasons: readonly Reason[], recorded: Volatile['lastRefusals']): ClaimOutcome {
+  const { state, group, node, now } = claimant;
   const text = reasons.map((reason) => reasonText(reason)).join('; ');
-  const key = `${group.name}/${report.node}`;
+  const key = `${group.name}/${node}`;
   const signature = `${group.lease?.epoch ?? 0} ${reasons.map((reason) => reason.rule).join(' ')}`;
   if (recorded[key] === signature) return { state, effects: [], refusal: text };
-  const about = { group: group.name, node: report.node, epoch: group.lease?.epoch ?? 0 };
+  const about = { group: group.name, node, epoch: group.lease?.epoch ?? 0 };
   const lastRenewalAt = lastHeldAt(state, group);
+  const candidates = claimant.candidates();
   const decision: NewDecision = { ...about, kind: 'refusal', reasons, candidates, lastRenewalAt, at: now };
   return { state, record: { key, signature }, effects: [{ kind: 'decision', decision }], refusal: text };
 }

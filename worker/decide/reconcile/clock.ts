@@ -131,13 +131,11 @@ export function shiftTimes(before: ClusterState, backMs: (since: number) => numb
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const pause = moved(group.pause);
-    const late = Object.entries(group.failures).filter(([, failure]) => backMs(failure.at) > 0);
-    if (pause === group.pause && late.length === 0) continue;
-    const failures = { ...group.failures };
-    for (const [node, failure] of late) {
+    if (pause === group.pause && !Object.values(group.failures).some(({ at }) => backMs(at) > 0)) continue;
+    const failures = mapValues(group.failures, (failure) => {
       const ms = backMs(failure.at);
-      failures[node] = { ...failure, at: failure.at - ms, until: failure.until - ms };
-    }
+      return ms > 0 ? { ...failure, at: failure.at - ms, until: failure.until - ms } : failure;
+    });
     state = withGroup(state, { ...group, pause, failures });
   }
   for (const node of Object.values(before.durable.nodes)) {

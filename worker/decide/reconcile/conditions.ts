@@ -6,7 +6,7 @@ import { MAX_GROUPS, NEEDS_CALM_MS, NEEDS_STEADY_MS, REFUSAL_FORGET_MS } from '.
 import { EXAMINES } from '../../../schemas/wire/abilities.ts';
 import { type NodeCondition, toCondition } from '../../../schemas/wire/conditions.ts';
 import type { Refusal, Report } from '../../../schemas/wire/report.ts';
-import { liveNode, lostSince } from '../leases/liveness.ts';
+import { lostSince } from '../leases/liveness.ts';
 import { acceptsAgain, isDeclaredOn } from '../model/conditions.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -119,7 +119,7 @@ export function tellUnmet(before: ClusterState, now: number): Outcome {
     const { name: node, unmet = NONE } = record;
     const groups = groupsWithNeedsOn(before, node);
     if (groups.length === 0 && unmet.length === 0) continue;
-    const isReporting = liveNode(before, node) !== undefined && lostSince(before, node, now) === undefined;
+    const isReporting = lostSince(before, node, now) === undefined;
     const due = isReporting
       ? groups.filter((group) => (dueAt(before, record, group) ?? Number.POSITIVE_INFINITY) <= now)
       : [];
@@ -142,7 +142,7 @@ export function tellUnmet(before: ClusterState, now: number): Outcome {
 /** @returns when the next event is due, ms of the coordinator's clock. */
 export function unmetTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.nodes).flatMap((record) => {
-    if (liveNode(state, record.name) === undefined || lostSince(state, record.name, now) !== undefined) return [];
+    if (lostSince(state, record.name, now) !== undefined) return [];
     return groupsWithNeedsOn(state, record.name).flatMap((group) => {
       const found = fitness(state, group, record.name);
       // from then on its group counts as degraded

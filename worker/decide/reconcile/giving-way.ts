@@ -62,9 +62,7 @@ export function replacement(state: ClusterState, group: GroupRecord, now: number
     if (coveredElsewhere(state, group, now, node).length > 0) return [];
     return [{ node, from: found.since + wait, why, foreseen }];
   });
-  const [first] = candidates;
-  if (first === undefined) return undefined;
-  return candidates.find(({ from }) => from <= now) ?? candidates.reduce((a, b) => (b.from < a.from ? b : a), first);
+  return candidates.find(({ from }) => from <= now) ?? candidates.toSorted((a, b) => a.from - b.from)[0];
 }
 
 /**
@@ -99,8 +97,7 @@ export function giveWay(before: ClusterState, now: number, reporter?: string): O
 export function giveWayTimes(state: ClusterState, now: number): number[] {
   return groupsWithNeeds(state).flatMap(({ name }) => {
     const group = state.durable.groups[name];
-    if (group === undefined) return [];
-    const next = wayGiven(state, group) !== undefined ? undefined : replacement(state, group, now);
-    return next === undefined ? [] : [next.from];
+    if (group === undefined || wayGiven(state, group) !== undefined) return [];
+    return replacement(state, group, now)?.from ?? [];
   });
 }

@@ -23,7 +23,7 @@ import { chosen, rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 import { objectionsByGroups } from '../placement/rules.ts';
 
-interface Claimant {
+export interface Claimant {
   readonly state: ClusterState;
   readonly group: GroupRecord;
   readonly node: string;
@@ -127,12 +127,8 @@ export function isRepeated(
   // mutant: restored/repeat
   if (state.durable.restored !== null || unheardInDoubt(state, now, { repeated: true }).length > 0) return false;
   if (currentOwner(state, group, now) !== undefined) return true;
-  const { node } = report;
-  return (
-    objectionsByGroups(state, group, node, now, { outlook: outlookOf(state, now) }).length +
-      apartOn(state, group.name, node, now).length ===
-    0
-  );
+  const violations = objectionsByGroups(state, group, report.node, now, { outlook: outlookOf(state, now) });
+  return violations.length === 0 && apartOn(state, group.name, report.node, now).length === 0;
 }
 
 function needsNoLease({ state, group }: Claimant): Reason[] {
@@ -183,8 +179,7 @@ function runsOnPromises({ state, group, now }: Claimant): Reason[] {
 
 /** C3, C6. */
 function isNoVoter({ group, node }: Claimant): Reason[] {
-  const objection = objectionByVoters(group.lease, node);
-  return objection === undefined ? [] : [objection];
+  return listed(objectionByVoters(group.lease, node));
 }
 
 function isNotBest({ node, candidates }: Claimant): readonly Reason[] {
@@ -238,7 +233,5 @@ export function waitsOf(state: ClusterState, name: string, now: number, node?: s
 export function movedResourceWaits(state: ClusterState, from: string, now: number): Wait[] {
   const { groups } = state.durable;
   const awaited = groups[from] === undefined ? [] : awaitedGroups(state, groups[from], now);
-  return awaited
-    .filter((group) => groups[group] !== undefined)
-    .map((group) => ({ for: 'moved-resource', group, from }));
+  return awaited.map((group) => ({ for: 'moved-resource', group, from }));
 }

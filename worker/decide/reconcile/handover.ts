@@ -44,7 +44,7 @@ interface Subject {
   readonly now: number;
 }
 
-export function followHandover(state: ClusterState, database: Database, now: number): Outcome {
+function followHandover(state: ClusterState, database: Database, now: number): Outcome {
   const { roles } = database;
   const promoter = promoterOf(state, database.name);
   // without a promoting group, only a stop of the instances discards their data

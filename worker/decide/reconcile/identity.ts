@@ -25,8 +25,7 @@ import { standingsAfter } from '../placement/needs.ts';
 /** True if a later report was already handled. Only the leases, releases and claims of this one then count. */
 export function overtaken(before: ClusterState, report: Report): boolean {
   const live = before.volatile.nodes[report.node];
-  if (live === undefined || live.incarnation !== report.incarnation || report.sentMs === undefined) return false;
-  return report.sentMs < live.sentMs;
+  return live?.incarnation === report.incarnation && report.sentMs !== undefined && report.sentMs < live.sentMs;
 }
 
 /** C8: true if the report lists the node's epochs in reply to this instance. Older agents name no instance. */

@@ -5,7 +5,7 @@ import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from '../instances/instances.ts';
 import { oldDataBlocker } from '../leases/history.ts';
-import { currentOwner } from '../leases/lease.ts';
+import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { revisionFor } from '../leases/things.ts';
@@ -27,16 +27,14 @@ export function ordersFor(state: ClusterState, node: string, now: number): Every
     const { everywhere, restart, cleanups, name } = group;
     if (everywhere?.nodes[node] === undefined) return [];
     const order = orderFor(state, group, node, now);
-    return [
-      {
-        group: asNodesSay(state.durable, name),
-        order,
-        // the node keeps the rollout slot itself until it has been healthy for a while
-        turn: order === 'run' && !mayBeOld && hasTurn(state, group, node) && !hasChanged(state, group, node, now),
-        ...(restart === undefined || !supportsRestarts ? {} : { restart }),
-        cleanups,
-      },
-    ];
+    return {
+      group: asNodesSay(state.durable, name),
+      order,
+      // the node keeps the rollout slot itself until it has been healthy for a while
+      turn: order === 'run' && !mayBeOld && hasTurn(state, group, node) && !hasChanged(state, group, node, now),
+      ...(restart === undefined || !supportsRestarts ? {} : { restart }),
+      cleanups,
+    };
   });
 }
 
@@ -80,9 +78,8 @@ function stopAfterOthers(state: ClusterState, group: GroupRecord, node: string, 
 /** True if a group that runs `with` this one is about to leave the node. The instance keeps running until then. */
 export function isLeftFirst(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
   return relationsOf(state, name).dependants.some((dependant) => {
-    const group = state.durable.groups[dependant];
-    if (group === undefined || state.durable.config?.groups[dependant]?.with.includes(name) !== true) return false;
-    return currentOwner(state, group, now) === node && reasonToLeave(state, dependant, now) !== undefined;
+    if (state.durable.config?.groups[dependant]?.with.includes(name) !== true) return false;
+    return ownerNamed(state, dependant, now) === node && reasonToLeave(state, dependant, now) !== undefined;
   });
 }
 

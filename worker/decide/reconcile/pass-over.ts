@@ -58,8 +58,7 @@ function awaitedNode(state: ClusterState, group: GroupRecord, now: number): stri
   const config = state.durable.config?.groups[group.name];
   if (group.desired === 'stopped' || config === undefined || config.everywhere === true) return undefined;
   if (currentOwner(state, group, now) !== undefined) return undefined;
-  if (startBlocker(state, group, now) !== undefined || firstOwnerBlocker(state, group, now) !== undefined)
-    return undefined;
+  if ((startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now)) !== undefined) return undefined;
   if (state.durable.restored !== null || unheardInDoubt(state, now).length > 0) return undefined;
   // the owner keeps running the group on its voters' promises
   if (promisingNodes(state, group, now).length > 0) return undefined;

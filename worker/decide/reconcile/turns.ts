@@ -9,14 +9,14 @@ import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from '../instances/instances.ts';
 import { awaitsSuccessor, promoterInMemory } from '../instances/rolling.ts';
 import { oldDataBlocker } from '../leases/history.ts';
-import { currentOwner } from '../leases/lease.ts';
+import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { revisionFor } from '../leases/things.ts';
 import { isRefusedBy } from '../model/conditions.ts';
 import type { Outcome } from '../model/events.ts';
 import { withGroup } from '../model/records.ts';
-import type { Changes, ClusterState, Everywhere, GroupRecord, InstanceReport } from '../model/state.ts';
+import type { ClusterState, Everywhere, GroupRecord, InstanceReport } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { hasChanged, hasRestarted, hasTurn, isLeftFirst, orderFor } from './instance-orders.ts';
 
@@ -51,7 +51,7 @@ export function beginTurns(before: ClusterState, now: number): Outcome {
     if (isLeftFirst(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
     if (!mayChange(before, group, node, now) || awaitsSuccessor(before, group, node, now)) continue;
     if (promoterInMemory(before, group, node, now) !== undefined) continue;
-    const begun = changesNow(before, group);
+    const begun = { revision: before.durable.revision, restarts: group.restart?.count ?? 0 };
     state = withGroup(state, { ...group, everywhere: { ...everywhere, turn: { ...turn, begun } } });
   }
   return { state, effects: [] };
@@ -74,7 +74,8 @@ function isOver(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now:
   const { nodes = {} } = group.everywhere ?? {};
   if (!runsEverywhere(state, group.name) || group.desired === 'stopped' || nodes[node] === undefined) return true;
   const record = state.durable.nodes[node];
-  if (record === undefined || record.removed || !isListed(state, group.name, node)) return true;
+  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+  if (record === undefined || record.removed || !on.includes(node)) return true;
   if (isDone(state, group, turn, now) || isUnused(state, group, turn, now)) return true;
   // neither a drained node nor a node that refuses the change blocks the rollout
   const isStopped = instanceOn(state, group.name, node, now)?.state === 'stopped';
@@ -108,14 +109,6 @@ function isUnused(state: ClusterState, group: GroupRecord, turn: RolloutSlot, no
 function mayChange(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   const unhealthy = countedNodes(state, group, now).filter((one) => !isWellOn(state, group, one, now));
   return unhealthy.length === 0 || unhealthy.includes(node);
-}
-
-function isListed({ durable }: ClusterState, group: string, node: string): boolean {
-  return durable.config?.groups[group]?.on.includes(node) === true;
-}
-
-function changesNow({ durable }: ClusterState, { restart }: GroupRecord): Changes {
-  return { revision: durable.revision, restarts: restart?.count ?? 0 };
 }
 
 /** The nodes whose health gates a rollout. Excludes lost and out-of-service nodes, and stopped ones that refuse. */
@@ -162,8 +155,5 @@ function knowsChange(state: ClusterState, { name, restart }: GroupRecord, node: 
 
 /** True if the node owns a group that depends on this group. */
 function ownsDependant(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
-  return relationsOf(state, name).dependants.some((dependant) => {
-    const group = state.durable.groups[dependant];
-    return group !== undefined && currentOwner(state, group, now) === node;
-  });
+  return relationsOf(state, name).dependants.some((dependant) => ownerNamed(state, dependant, now) === node);
 }
