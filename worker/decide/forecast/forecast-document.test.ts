@@ -28,7 +28,7 @@ describe('a new document', () => {
     deepEqual([how, after], ['restarts', { state: 'running', owner: 'alice' }]);
     equal(interruptedMs, null);
     match(interruption, /at least 0\.7 s/);
-    ok(simulation.warnings.some((warning) => /what is new in db is known only once it is applied/.test(warning)));
+    ok(simulation.warnings.some((warning) => /the changes to db is unknown until they are applied/.test(warning)));
   });
 
   test('that changes a resource interrupts it for its stop and its start', () => {

@@ -39,5 +39,5 @@ test('whose isolated owner has missed the end of the pause is not waited for bey
   cluster.handle({ type: 'resume', group: 'db' });
   const { how, after } = db(simulate(cluster, {}));
   equal(how, 'down');
-  match(after?.reason ?? '', /its lease runs out at .*`holdfast confirm-dead alice`/);
+  match(after?.reason ?? '', /its lease expires at .*`holdfast confirm-dead alice`/);
 });

@@ -1,8 +1,9 @@
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Config } from '../../../schemas/document/config.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
+import { violationsIn } from '../placement/testing/reasons.ts';
 import { config } from '../testing/cluster.ts';
 import { db, endpoint, measured, promised, running, simulate } from '../testing/forecast.ts';
 
@@ -36,7 +37,7 @@ describe('the coordinator goes away', () => {
     deepEqual([simulation.down, db(simulation).after?.owner], [['db'], null]);
     match(
       db(simulation).after?.reason ?? '',
-      /the coordinator is away.*not all of bob and carol have promised alice to keep out/,
+      /the coordinator is unreachable.*not all of bob and carol have promised alice not to take over/,
     );
     equal(db(simulation).interruption, 'until the coordinator is back');
   });
@@ -52,7 +53,7 @@ describe('the coordinator goes away', () => {
     const on = ['alice', 'bob'];
     const lost = simulate(promised(true, config({ db: on })), { down: ['bob'], coordinatorDown: true });
     deepEqual([lost.down, lost.simulatedMs], [['db'], T.leaseMs - T.stopMs]);
-    match(db(lost).after?.reason ?? '', /bob, a voter of it, does not answer alice/);
+    match(db(lost).after?.reason ?? '', /bob, one of its voters, does not answer alice/);
     const other = simulate(promised(true, config({ db: on })), { down: ['carol'], coordinatorDown: true });
     deepEqual([db(other).how, other.down], ['stays', []]);
   });
@@ -72,7 +73,7 @@ describe('the coordinator goes away', () => {
     }
     const simulation = simulate(cluster, { coordinatorDown: true });
     deepEqual(simulation.down, ['db']);
-    ok(simulation.warnings.some((warning) => /bob has missed its renewals/.test(warning)));
+    ok(simulation.warnings.some((warning) => /bob has just missed its renewals/.test(warning)));
   });
 
   test('an owner that is the only voter keeps its group', () => {
@@ -140,7 +141,7 @@ describe('an owner that does not reach the coordinator', () => {
     const simulation = simulate(unheard(), { down: ['carol'] });
     const { before, after, how } = db(simulation);
     deepEqual([before, how], [{ state: 'degraded', owner: 'alice' }, 'stays']);
-    match(after?.reason ?? '', /alice does not reach the coordinator and runs it on by the promise of bob/);
+    match(after?.reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);
   });
 
   test('and fails is replaced by a voter once the last promise expires', () => {
@@ -182,7 +183,7 @@ describe('a node that is not a voter', () => {
     cluster.wait(T.leaseMs + 1, ['bob', 'carol']);
     const simulation = simulate(cluster, { down: ['carol'] });
     deepEqual(simulation.down, ['db']);
-    match(db(simulation).after?.reason ?? '', /bob was no voter when the owner was last heard of \(alice\)/);
+    partialDeepStrictEqual(violationsIn(db(simulation).candidates), { bob: { rule: 'not-voter', voters: ['alice'] } });
   });
 
   test('becomes a voter again soon after its return, in a forecast too', () => {
@@ -210,7 +211,7 @@ describe('where all agents can abstain', () => {
     const simulation = simulate(able(), { down: ['bob'], coordinatorDown: true });
     deepEqual([db(simulation).how, simulation.down], ['stays', []]);
     deepEqual(simulation.warnings, [
-      'bob is taken to be lost at least 30s after the coordinator; any earlier, db may stop',
+      'bob is assumed to be lost at least 30s after the coordinator; any earlier, db may stop',
     ]);
   });
 

@@ -1,10 +1,11 @@
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Simulation } from '../../../schemas/api/api.ts';
 import { LEASE_PROFILES, MAX_GROUPS, MAX_NODES } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
 import { cpuMs } from '../../../test/cost.ts';
+import { violationsIn } from '../placement/testing/reasons.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { db, measured, nothing, running, simulate } from '../testing/forecast.ts';
@@ -32,7 +33,7 @@ describe('a node dies', () => {
     deepEqual(after, { state: 'running', owner: 'bob' });
     equal(how, 'fails-over');
     ok(interruptedMs !== null && interruptedMs >= TAKEOVER_MS + 700 && interruptedMs < TAKEOVER_MS + 800, interruption);
-    match(interruption, /at most 4\.2 s until its lease has run out.*0\.7 s when last measured/);
+    match(interruption, /at most 4\.2 s until its lease has expired.*0\.7 s when last measured/);
     deepEqual(
       candidates.map(({ node, eligible, chosen }) => [node, eligible, chosen]),
       [
@@ -41,7 +42,7 @@ describe('a node dies', () => {
         ['alice', false, false],
       ],
     );
-    match(candidates[2]?.reasons.map((reason) => reasonText(reason)).join() ?? '', /is lost/);
+    partialDeepStrictEqual(candidates[2]?.reasons, [{ rule: 'lost' }]);
     deepEqual([simulation.down, simulation.warnings], [[], []]);
   });
 
@@ -49,7 +50,7 @@ describe('a node dies', () => {
     const cluster = TestCluster.running('alice');
     const { interruptedMs, interruption, after } = db(simulate(cluster, { down: ['alice'] }));
     deepEqual([interruptedMs, after?.owner], [null, 'bob']);
-    match(interruption, /its starts, whose time is not known/);
+    match(interruption, /its start, of unknown duration/);
   });
 
   test('a pause that ends within a minute is waited for, and a longer one is reported', () => {
@@ -85,7 +86,11 @@ describe('a node dies', () => {
     const simulation = simulate(running(), { down: ['alice', 'bob', 'carol'] });
     deepEqual([db(simulation).how, db(simulation).interruptedMs], ['down', null]);
     deepEqual(simulation.down, ['db']);
-    match(db(simulation).after?.reason ?? '', /alice is lost.*bob is lost.*carol is lost/);
+    partialDeepStrictEqual(violationsIn(db(simulation).candidates), {
+      alice: { rule: 'lost' },
+      bob: { rule: 'lost' },
+      carol: { rule: 'lost' },
+    });
   });
 
   test('while the others are in standby or lost already: down, and those that are lost stay lost', () => {
@@ -96,7 +101,10 @@ describe('a node dies', () => {
     cluster.report('bob');
     const simulation = simulate(cluster, { down: ['alice'] });
     deepEqual(simulation.down, ['db']);
-    match(db(simulation).after?.reason ?? '', /bob is drained.*carol is lost/);
+    partialDeepStrictEqual(violationsIn(db(simulation).candidates), {
+      bob: { rule: 'standby' },
+      carol: { rule: 'lost' },
+    });
   });
 
   test('a node that is already lost: nothing changes, with a warning', () => {
@@ -106,7 +114,7 @@ describe('a node dies', () => {
     cluster.report('bob');
     const simulation = simulate(cluster, { down: ['carol'] });
     equal(db(simulation).how, 'stays');
-    ok(simulation.warnings.includes('carol does not report now: that it is down changes nothing'));
+    ok(simulation.warnings.includes('carol is already not reporting, so its failure changes nothing'));
   });
 
   test('an owner that has just fallen silent is assumed lost in every forecast', () => {
@@ -116,7 +124,7 @@ describe('a node dies', () => {
     const { how, after, interruptedMs } = db(simulation);
     deepEqual([how, after?.owner], ['fails-over', 'bob']);
     ok((interruptedMs ?? 0) < TAKEOVER_MS - 3_000 + 800, `most of the wait is over: ${interruptedMs}`);
-    ok(simulation.warnings.some((warning) => /alice has missed its renewals.*taken for lost/.test(warning)));
+    ok(simulation.warnings.some((warning) => /alice has just missed its renewals.*assumed lost/.test(warning)));
   });
 });
 
@@ -155,10 +163,7 @@ describe('a drain', () => {
     const { how, after, interruptedMs, interruption, candidates } = db(simulate(running(), { standby: ['alice'] }));
     deepEqual([how, after?.owner], ['moves', 'bob']);
     equal(interruptedMs, null, 'nobody has measured its stop');
-    match(
-      interruption,
-      /at least 0\.7 s \(its starts when last measured\), and what its stop takes, which is not known/,
-    );
+    match(interruption, /at least 0\.7 s \(its start when last measured\), plus its stop, of unknown duration/);
     match(
       candidates
         .find(({ node }) => node === 'alice')
@@ -172,14 +177,14 @@ describe('a drain', () => {
     const drained = (times: { readonly startMs?: number; readonly stopMs?: number }) =>
       db(simulate(running(undefined, [{ id: 'ip', state: 'running', ...times }]), { standby: ['alice'] }));
     const { interruptedMs, interruption } = drained({ startMs: 700, stopMs: 2_000 });
-    equal(interruption, 'its stop, 2.0 s, and its starts, 0.7 s when last measured');
+    equal(interruption, 'its stop, 2.0 s, and its start, 0.7 s when last measured');
     ok(interruptedMs !== null && interruptedMs >= 2_700 && interruptedMs < 2_800, `${interruptedMs} ms`);
     const { interruptedMs: unknown, interruption: least } = drained({ stopMs: 2_000 });
     equal(unknown, null);
     equal(drained({ stopMs: 2_000 }).minInterruptedMs, 2_000);
     equal(drained({ startMs: 700 }).minInterruptedMs, 700);
     equal(drained({}).minInterruptedMs, undefined);
-    match(least, /at least 2\.0 s \(its stop when last measured\), and what its starts take, which is not known/);
+    match(least, /at least 2\.0 s \(its stop when last measured\), plus its start, of unknown duration/);
   });
 
   test('of every node at once stops the group, and it is down', () => {
@@ -205,7 +210,7 @@ test('right after the coordinator’s start, nodes that have not reported are as
   cluster.restart();
   const simulation = simulate(cluster, { down: ['alice'] });
   deepEqual([db(simulation).how, db(simulation).after?.owner], ['fails-over', 'bob']);
-  ok(simulation.warnings.some((warning) => /has not heard from bob: it is taken for alive/.test(warning)));
+  ok(simulation.warnings.some((warning) => /has no report from bob, which is assumed alive/.test(warning)));
 });
 
 test('an unknown node is refused, with the nearest name', () => {

@@ -230,16 +230,15 @@ export class Forecast {
     const lease = now?.lease;
     if (now === undefined || lease == null || isLeftAlone(this.#state, now, this.#now)) return undefined;
     if (this.#backs(owner, group, lease.epoch, lease.voters.names)) return undefined;
-    if (this.#state.durable.config?.groups[group]?.requires === 'uplink')
-      return 'it asks for that (`requires: uplink`)';
+    if (this.#state.durable.config?.groups[group]?.requires === 'uplink') return 'the group has `requires: uplink`';
     const dead = lease.voters.names.filter(
       (node) => node !== owner && this.#dead.has(node) && !this.#abstains(owner, node),
     );
     if (dead.length > 0)
-      return `${dead.join(' and ')}, ${dead.length === 1 ? 'a voter of it, does' : 'voters of it, do'} not answer ${owner}`;
+      return `${dead.join(' and ')}, ${dead.length === 1 ? 'one of its voters, does' : 'its voters, do'} not answer ${owner}`;
     const record = this.#original.durable.groups[group];
     const reason = record === undefined ? undefined : outageOf(this.#original, record, this.#beganAt).reason;
-    return reason ?? `its voters have not all promised ${owner} to keep out`;
+    return reason ?? `not all of its voters have given ${owner} a promise`;
   }
 
   /** The coordinator goes away: groups go on if their voters promise to keep out, and stop with their leases otherwise. */
@@ -254,14 +253,14 @@ export class Forecast {
         if (why !== undefined) ends.set(group, why);
       }
     for (const [group, owner] of this.#isolatedOwners) {
-      const why = this.#dead.has(owner) ? `${owner}, which had it, is down` : this.#whyItEnds(group, owner);
+      const why = this.#dead.has(owner) ? `${owner}, its owner, is down` : this.#whyItEnds(group, owner);
       if (why === undefined) continue;
       ends.set(group, why);
       this.#ledger.stops(group, stoppedAt);
     }
     for (const { name, lease } of Object.values(this.#state.durable.groups))
       if (lease !== null && !lease.released && this.#whatIf.down.includes(lease.owner) && !ends.has(name))
-        ends.set(name, `${lease.owner}, which had it, is down`);
+        ends.set(name, `${lease.owner}, its owner, is down`);
     for (const agent of this.#agents)
       for (const group of agent.groups) if (ends.has(group)) agent.loseLease(group, stoppedAt);
     const phases = new Map(this.#agents.flatMap((agent) => [...agent.held]));

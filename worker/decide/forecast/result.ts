@@ -94,7 +94,7 @@ function withoutCoordinator(
     if (durable.groups[name]?.desired === 'stopped') return { ...alone, state: 'stopped' };
     const why = ends.get(name);
     const because = why === undefined ? '' : `; ${why}`;
-    const reason = `the coordinator is away: no lease is renewed or granted${because}`;
+    const reason = `the coordinator is unreachable: no lease is renewed or granted${because}`;
     return { ...alone, state: 'waiting', reason };
   };
   return Object.fromEntries(
@@ -141,7 +141,7 @@ function listed(names: readonly string[]): string {
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 
 function starts({ startsKnown, startedMs }: Downtime): string {
-  return startsKnown ? `its starts, ${seconds(startedMs)} when last measured` : 'its starts, whose time is not known';
+  return startsKnown ? `its start, ${seconds(startedMs)} when last measured` : 'its start, of unknown duration';
 }
 
 /** A shorter wait is message latency, and is not mentioned. */
@@ -158,10 +158,10 @@ function stopAndStarts(entry: Downtime): Interruption {
       interruption: `${wait}its stop, ${seconds(stoppedMs)}, and ${starts(entry)}`,
     };
   if (!stopsKnown && !startsKnown)
-    return { interruptedMs: null, interruption: 'what its stop and its starts take, which is not known' };
+    return { interruptedMs: null, interruption: 'its stop and start, of unknown duration' };
   const interruption = startsKnown
-    ? `at least ${seconds(startedMs)} (its starts when last measured), and what its stop takes, which is not known`
-    : `at least ${seconds(stoppedMs)} (its stop when last measured), and what its starts take, which is not known`;
+    ? `at least ${seconds(startedMs)} (its start when last measured), plus its stop, of unknown duration`
+    : `at least ${seconds(stoppedMs)} (its stop when last measured), plus its start, of unknown duration`;
   return { interruptedMs: null, minInterruptedMs: startsKnown ? startedMs : stoppedMs, interruption };
 }
 
@@ -181,15 +181,15 @@ function interruptionOf(
     case 'fails-over':
       return {
         interruptedMs: entry.startsKnown ? entry.waitedMs + entry.startedMs : null,
-        interruption: `at most ${seconds(entry.waitedMs)} until its lease has run out and a node can take it, and ${starts(entry)}`,
+        interruption: `at most ${seconds(entry.waitedMs)} until its lease has expired and a node can take it, and ${starts(entry)}`,
       };
     case 'starts':
       return notKnown(`not served now; served after ${seconds(entry.waitedMs)} and ${starts(entry)}`);
     case 'stops':
-      return notKnown('stopped, as is wanted');
+      return notKnown('stopped as requested');
     case 'down': {
       const lease = before.durable.groups[name]?.lease;
-      if (!whatIf.coordinatorDown) return notKnown('until something is done, or a wait has ended');
+      if (!whatIf.coordinatorDown) return notKnown('until an operator intervenes or a wait ends');
       const afterMs = windowsOfGroups(after, [name]).windows?.failoverWithinMs ?? null;
       if (lease == null || !whatIf.down.includes(lease.owner) || afterMs === null)
         return notKnown('until the coordinator is back');
@@ -210,10 +210,10 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
   return [
     ...whatIf.down
       .filter((name) => alive.get(name) === undefined || alive.get(name) === 'gone')
-      .map((name) => `${name} does not report now: that it is down changes nothing`),
-    ...assumedLost.map((name) => `${name} has missed its renewals a moment ago: it is taken for lost`),
+      .map((name) => `${name} is already not reporting, so its failure changes nothing`),
+    ...assumedLost.map((name) => `${name} has just missed its renewals and is assumed lost`),
     ...assumedAlive.map(
-      (name) => `the coordinator has just started and has not heard from ${name}: it is taken for alive`,
+      (name) => `the coordinator has just started and has no report from ${name}, which is assumed alive`,
     ),
     ...(whatIf.coordinatorDown ? lostLater(ending) : lastNodes(groups, after)),
     ...notYetJoined(ending),
@@ -222,7 +222,7 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
     ...(how === 'settled' ? [] : [unfinished(ending)]),
     ...(before.durable.restored === null
       ? []
-      : ['the coordinator’s data was restored: what the nodes know beyond it is not simulated']),
+      : ['the coordinator’s data was restored: newer state on the nodes is not simulated']),
   ];
 }
 
@@ -234,7 +234,7 @@ function lostLater({ whatIf, after, outage }: Ending): string[] {
     const delayMs = abstentionDelayMs(after, node);
     if (names.length === 0 || delayMs === null) return [];
     return [
-      `${node} is taken to be lost at least ${formatDuration(delayMs)} after the coordinator; any earlier, ${names.join(', ')} may stop`,
+      `${node} is assumed to be lost at least ${formatDuration(delayMs)} after the coordinator; any earlier, ${names.join(', ')} may stop`,
     ];
   });
 }
@@ -269,7 +269,7 @@ function unknownPolicies({ whatIf, before }: Ending): string[] {
   });
   if (changed.length === 0) return [];
   const names = listed(changed.map(({ name }) => name));
-  return [`whether the nodes may and can run what is new in ${names} is known only once it is applied`];
+  return [`whether the nodes allow and can run the changes to ${names} is unknown until they are applied`];
 }
 
 /** Moves that are due only after the forecast. */
@@ -285,6 +285,6 @@ function failbacks({ after }: Ending): string[] {
 function unfinished({ how, beganAt, endedAt }: Ending): string {
   const reached = `after ${seconds(endedAt - beganAt)}`;
   return how === 'horizon'
-    ? `something still changes ${reached}, which is as far as is looked ahead`
-    : `the simulation was ended ${reached}, because the cluster is large: what comes later is not in it`;
+    ? `the cluster has not settled ${reached}, the time limit of the simulation`
+    : `the simulation stopped ${reached} because the cluster is large: later events are not included`;
 }

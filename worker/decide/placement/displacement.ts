@@ -118,5 +118,5 @@ export function inFavourByWay(
   }
   const { nodes = [], groups = {} } = state.durable.config ?? {};
   const isUnranked = groups[name]?.failbackMs === null && groups[name].on.join() === nodes.join();
-  return isUnranked ? [{ rule: 'prefer', entry: 'nothing has to give way there', weight: FREE }] : [];
+  return isUnranked ? [{ rule: 'prefer', entry: 'no group has to give way there', weight: FREE }] : [];
 }

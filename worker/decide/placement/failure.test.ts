@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
   FAILURE_WINDOW_MS,
@@ -13,13 +13,14 @@ import { statusOf, whyOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
+import { eventOf, violationsOf } from './testing/reasons.ts';
 
 const { renewMs } = LEASE_PROFILES.default;
 const ALL = ['alice', 'bob', 'carol'];
 const soft = { resource: 'ip', severity: 'soft', reason: 'no carrier' } as const;
 
 /** The node acquires the group and releases it with a failure. */
-function gives(cluster: TestCluster, node: string, failure: Partial<Release['failure']> = {}): void {
+function failsOn(cluster: TestCluster, node: string, failure: Partial<Release['failure']> = {}): void {
   const epoch = cluster.runOn(node);
   cluster.report(node, { releases: [{ group: 'db', epoch, failure: { ...soft, ...failure } }] });
 }
@@ -60,7 +61,7 @@ describe('a node on which a group has failed', () => {
     ]);
     const cluster = alone();
     for (const count of [1, 2, 3]) {
-      gives(cluster, 'alice');
+      failsOn(cluster, 'alice');
       equal(cluster.group().failures.alice?.count, count);
       equal(cluster.group().failures.alice?.until, cluster.now + retryMs(count));
       lasts(cluster, retryMs(count));
@@ -69,7 +70,7 @@ describe('a node on which a group has failed', () => {
 
   test('is ineligible during its backoff, and becomes eligible automatically', () => {
     const cluster = new TestCluster();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     lasts(cluster, RETRY_FIRST_MS - 1);
     equal(away(cluster, 'alice')?.until, new Date(cluster.now + 1).toISOString());
     const before = cluster.state.durable.groups.db;
@@ -81,7 +82,7 @@ describe('a node on which a group has failed', () => {
 
   test('is eligible at once when the files of the failed resource change, but not those of another', () => {
     const cluster = alone();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     cluster.report('alice', { mended: [{ group: 'db', resource: 'mount' }] });
     equal(away(cluster, 'alice')?.rule, 'failed-here');
     cluster.report('alice', { mended: [{ group: 'db', resource: 'ip' }] });
@@ -91,9 +92,9 @@ describe('a node on which a group has failed', () => {
 
   test('gets no backoff from a failure on another node', () => {
     const cluster = new TestCluster();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     deepEqual(Object.keys(cluster.group().failures), ['alice']);
-    gives(cluster, 'bob', { severity: 'fatal' });
+    failsOn(cluster, 'bob', { severity: 'fatal' });
     deepEqual(
       Object.entries(cluster.group().failures).map(([node, { count, severity }]) => [node, count, severity]),
       [
@@ -109,7 +110,7 @@ describe('a node on which a group has failed', () => {
       [FAILURE_WINDOW_MS, 1],
     ] as const) {
       const cluster = alone();
-      gives(cluster, 'alice');
+      failsOn(cluster, 'alice');
       lasts(cluster, RETRY_FIRST_MS);
       const epoch = cluster.runOn('alice');
       lasts(cluster, ranMs, { node: 'alice', epoch });
@@ -121,7 +122,7 @@ describe('a node on which a group has failed', () => {
 
   test('has its failure cleared an hour after the backoff, if it has not run the group since', () => {
     const cluster = new TestCluster();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     cluster.tickAfter(RETRY_FIRST_MS + RETRY_FORGET_MS - 1, ALL);
     equal(cluster.group().failures.alice?.count, 1);
     cluster.tickAfter(1);
@@ -131,7 +132,7 @@ describe('a node on which a group has failed', () => {
   test('does not back off longer when the clock steps back, with or without a coordinator restart', () => {
     for (const restarts of [false, true]) {
       const cluster = new TestCluster();
-      gives(cluster, 'alice');
+      failsOn(cluster, 'alice');
       cluster.now -= 24 * 3_600_000;
       if (restarts) cluster.restart();
       for (const node of ALL) cluster.report(node);
@@ -145,12 +146,11 @@ describe('a node on which a group has failed', () => {
 describe('a group that failed on every node', () => {
   test('shows the time of the next retry, and is retried then', () => {
     const cluster = alone();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     equal(shown(cluster)?.state, 'failed');
-    match(
-      shown(cluster)?.reason ?? '',
-      new RegExp(`tries again at ${new Date(cluster.now + RETRY_FIRST_MS).toISOString()}`),
-    );
+    const until = new Date(cluster.now + RETRY_FIRST_MS).toISOString();
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), { alice: { rule: 'failed-here', until } });
+    ok(shown(cluster)?.reason?.includes(until));
     ok((nextTick(cluster.state, cluster.now) ?? Number.POSITIVE_INFINITY) <= cluster.now + RETRY_FIRST_MS);
     const kinds = lasts(cluster, RETRY_FIRST_MS);
     deepEqual(
@@ -164,14 +164,14 @@ describe('a group that failed on every node', () => {
   test('is retried by the node whose backoff ends first, which is woken at once', () => {
     const cluster = new TestCluster();
     for (const node of ALL) {
-      gives(cluster, node);
+      failsOn(cluster, node);
       lasts(cluster, 2 * renewMs);
     }
     equal(shown(cluster)?.state, 'failed');
     cluster.tickAfter(RETRY_FIRST_MS - 6 * renewMs, ALL);
     const [event] = cluster.events;
     deepEqual([event?.kind, event?.node, event?.group], ['group.retried', 'alice', 'db']);
-    match(event?.detail ?? '', /alice may try again; it gave it up once, last at .*: no carrier/);
+    partialDeepStrictEqual(event?.params, { failures: 1, reason: 'no carrier' });
     deepEqual(cluster.nudged, ALL);
     equal(cluster.report('alice').observed[0]?.claim, 'now');
     equal(cluster.report('bob').observed[0]?.claim, 'never');
@@ -179,7 +179,7 @@ describe('a group that failed on every node', () => {
 
   test('emits the retry event even if the claim arrives before any tick', () => {
     const cluster = alone();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     cluster.wait(RETRY_FIRST_MS);
     equal(cluster.report('alice').observed[0]?.claim, 'now');
     equal(cluster.claim('alice').grants.length, 1);
@@ -188,7 +188,7 @@ describe('a group that failed on every node', () => {
 
   test('emits no retry event after a cleanup', () => {
     const cluster = alone();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     cluster.handle({ type: 'cleanup', group: 'db' });
     deepEqual(cluster.eventKinds, ['group.cleaned-up']);
     equal(shown(cluster)?.state, 'starting');
@@ -199,7 +199,7 @@ describe('a group that failed on every node', () => {
 describe('a failure with the policy stop', () => {
   const stopped = () => {
     const cluster = new TestCluster();
-    gives(cluster, 'alice', { verdict: 'stop' });
+    failsOn(cluster, 'alice', { verdict: 'stop' });
     return cluster;
   };
 
@@ -209,7 +209,11 @@ describe('a failure with the policy stop', () => {
     deepEqual([shown(cluster)?.state, shown(cluster)?.halted?.kind], ['failed', 'stop']);
     match(shown(cluster)?.reason ?? '', /ip failed on alice .*: no carrier; .*`holdfast group cleanup db`/);
     equal(cluster.report('bob').observed[0]?.claim, 'never');
-    match(cluster.claim('bob').refused[0]?.reason ?? '', /by its policy a person decides/);
+    cluster.claim('bob');
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ rule: 'group-halted', node: 'alice', resource: 'ip' }],
+    });
     lasts(cluster, RETRY_FIRST_MS);
     equal(shown(cluster)?.state, 'failed', 'time alone does not end it');
     equal(whyOf(cluster.state, 'db', cluster.now, { lastGrant: null, refusals: [] })?.halted?.node, 'alice');
@@ -220,14 +224,16 @@ describe('a failure with the policy stop', () => {
     const { refused } = cluster.handle({ type: 'move', group: 'db', to: null, operation: 'o' });
     match(refused?.detail ?? '', /`holdfast group cleanup db` first/);
     equal(cluster.handle({ type: 'group-stop', group: 'db', operation: 'o' }).refused, undefined);
-    equal(shown(cluster)?.halted?.kind, 'stop', 'to stop it decides nothing about what failed');
+    equal(shown(cluster)?.halted?.kind, 'stop', 'a stop does not clear the failure');
   });
 
   test('is cleared by an operator’s start, with an event', () => {
     const cluster = stopped();
     equal(cluster.handle({ type: 'group-start', group: 'db', operation: 'o' }).refused, undefined);
     deepEqual(cluster.eventKinds, ['group.start-requested', 'group.cleaned-up']);
-    match(cluster.events[1]?.detail ?? '', /^forgiven: alice \(ip\), ip on alice, which a person was to decide on$/);
+    partialDeepStrictEqual(eventOf(cluster, 'group.cleaned-up'), {
+      params: { failures: [{ node: 'alice', resource: 'ip' }], halt: { node: 'alice', resource: 'ip' } },
+    });
     deepEqual([cluster.group().halt, cluster.group().failures, cluster.group().cleanups], [null, {}, 1]);
     equal(cluster.claim('alice').grants.length, 1);
   });
@@ -242,7 +248,7 @@ describe('a failure with the policy stop', () => {
 
   test('a start of a running group clears and changes nothing', () => {
     const cluster = new TestCluster();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     cluster.runOn('bob');
     cluster.handle({ type: 'group-start', group: 'db', operation: 'o' });
     deepEqual([Object.keys(cluster.group().failures), cluster.group().cleanups], [['alice'], 0]);
@@ -254,7 +260,9 @@ describe('a failure with the policy stop', () => {
     cluster.wait(TAKEOVER_MS, ALL);
     equal(shown(cluster)?.state, 'failed');
     cluster.handle({ type: 'cleanup', group: 'db' });
-    match(cluster.events[0]?.detail ?? '', /ip on alice, which a person was to decide on/);
+    partialDeepStrictEqual(eventOf(cluster, 'group.cleaned-up'), {
+      params: { halt: { node: 'alice', resource: 'ip' } },
+    });
     equal(cluster.claim('alice').grants.length, 1);
   });
 });
@@ -266,7 +274,7 @@ describe('a failure with the policy hold', () => {
     const resources = [{ id: 'ip', state: 'failed', reason: 'no carrier' } as const];
     const reported = { group: 'db', epoch, state: 'held', forMs: 0, resources } as const;
     cluster.renew('alice', epoch, { groups: [reported] });
-    return { cluster, epoch, told: reported };
+    return { cluster, epoch, reported };
   };
   const order = (cluster: TestCluster, epoch: number) => {
     const [answer] = cluster.renew('alice', epoch).leases;
@@ -274,7 +282,7 @@ describe('a failure with the policy hold', () => {
   };
 
   test('emits one error event, and the owner leaves the resources untouched', () => {
-    const { cluster, epoch, told: reported } = held();
+    const { cluster, epoch, reported } = held();
     deepEqual(cluster.eventKinds, ['group.held']);
     equal(cluster.events[0]?.severity, 'error');
     deepEqual(
@@ -321,11 +329,11 @@ describe('a failure with the policy hold', () => {
   });
 
   test('ends with a cleanup, which reaches the owner with its next renewal', () => {
-    const { cluster, epoch, told: reported } = held();
+    const { cluster, epoch, reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
     deepEqual([cluster.eventKinds, cluster.nudged], [['group.cleaned-up'], ALL]);
     const [answer] = cluster.renew('alice', epoch, {
-      groups: [{ ...reported, reason: 'said before it heard' }],
+      groups: [{ ...reported, reason: 'reported before the cleanup' }],
     }).leases;
     deepEqual(answer, { verdict: 'renewed', group: 'db', epoch, order: 'run', cleanups: 1 });
     equal(cluster.group().halt, null);
@@ -333,10 +341,10 @@ describe('a failure with the policy hold', () => {
   });
 
   test('emits another event when it recurs after a cleanup, even with no report in between', () => {
-    const { cluster, epoch, told: reported } = held();
+    const { cluster, epoch, reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
     cluster.renew('alice', epoch, { groups: [{ ...reported, cleanups: 0 }] });
-    equal(cluster.group().halt, null, 'said before it heard');
+    equal(cluster.group().halt, null, 'reported before the cleanup');
     for (const times of ['once', 'not twice']) {
       cluster.renew('alice', epoch, { groups: [{ ...reported, cleanups: 1 }] });
       deepEqual(cluster.eventKinds, times === 'once' ? ['group.held'] : [], times);
@@ -345,7 +353,7 @@ describe('a failure with the policy hold', () => {
   });
 
   test('is ignored if it was cleared before it was reported, unless its node still holds it', () => {
-    const { cluster, epoch, told: reported } = held();
+    const { cluster, epoch, reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
     cluster.renew('alice', epoch, { groups: [{ ...reported, state: 'running', resources: [] }] });
     cluster.handle({ type: 'cleanup', group: 'db' });
@@ -406,10 +414,8 @@ describe('a group that is up without all of its resources', () => {
     const epoch = cluster.claim('alice').grants[0]?.epoch ?? 0;
     reported(cluster, epoch, 'degraded');
     equal(cluster.state.durable.operations.start, undefined);
-    match(
-      cluster.events.find(({ kind }) => kind === 'operation.finished')?.detail ?? '',
-      /start succeeded: runs degraded/,
-    );
+    partialDeepStrictEqual(eventOf(cluster, 'operation.finished'), { params: { type: 'start', state: 'succeeded' } });
+    match(eventOf(cluster, 'operation.finished')?.detail ?? '', /degraded/);
 
     cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });
@@ -428,7 +434,7 @@ describe('the cause of a failure is repaired', () => {
 
   test('by a corrected document: the group is retried at once; an unrelated edit changes nothing', () => {
     const cluster = alone();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     const before = config({ db: ['alice'] });
     const { db } = before.groups;
     ok(db);
@@ -452,7 +458,7 @@ describe('the cause of a failure is repaired', () => {
       return { ...grant, leases };
     };
     const { epoch } = comesUp();
-    gives(cluster, 'alice');
+    failsOn(cluster, 'alice');
     ok(isAway(cluster, 'db'));
     cluster.now += 1_000;
     cluster.report('bob', { releases: [{ group: 'disk', epoch }] });

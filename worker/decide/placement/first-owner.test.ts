@@ -1,30 +1,35 @@
 /** The first owner of a group whose resources may already run on a node. */
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
+import { eventOf } from './testing/reasons.ts';
 
 const runs = (...resources: string[]): Partial<Report> => ({ found: [{ group: 'db', resources }] });
-const looksAtNothing: Partial<Report> = { found: [] };
+const noProbeResults: Partial<Report> = { found: [] };
 const reasonOf = (cluster: TestCluster) => statusOf(cluster.state, cluster.now).groups.db?.reason ?? '';
 
 /** Agents that support the initial probe but have not run it yet. */
 function probing(): TestCluster {
   const cluster = new TestCluster();
-  for (const node of ['alice', 'bob', 'carol']) cluster.report(node, looksAtNothing);
+  for (const node of ['alice', 'bob', 'carol']) cluster.report(node, noProbeResults);
   return cluster;
 }
 
 describe('the first grant', () => {
   test('waits until every live node has probed, and then follows the `on` list', () => {
     const cluster = probing();
-    match(cluster.claim('alice', {}, runs()).refused[0]?.reason ?? '', /^bob, carol may run it already and has yet to/);
+    cluster.claim('alice', {}, runs());
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ rule: 'instance-new', waitingFor: ['bob', 'carol'], looking: true }],
+    });
     cluster.report('bob', runs());
     deepEqual(cluster.claim('alice').grants, []);
     cluster.report('carol', runs());
-    deepEqual(cluster.nudged, ['alice', 'bob', 'carol'], 'who waits for that hears of it');
+    deepEqual(cluster.nudged, ['alice', 'bob', 'carol'], 'the waiting nodes are woken');
     equal(cluster.claim('alice').grants.length, 1);
   });
 
@@ -49,9 +54,13 @@ describe('the first grant', () => {
     cluster.report('alice', runs());
     const seen = cluster.report('carol', runs('mysql')).observed[0];
     deepEqual([seen?.claim, seen?.renewal], ['now', null]);
-    match(cluster.claim('alice').refused[0]?.reason ?? '', /carol ranks higher/);
+    cluster.claim('alice');
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ rule: 'better-candidate', node: 'carol' }],
+    });
     equal(cluster.claim('carol').grants.length, 1);
-    match(cluster.events[0]?.detail ?? '', /as it is: mysql of it runs there already/);
+    partialDeepStrictEqual(eventOf(cluster, 'group.granted'), { params: { adopted: ['mysql'] } });
   });
 
   test('goes to the first of the `on` list where it runs on several', () => {
@@ -85,10 +94,11 @@ describe('a group that runs only on an ineligible node', () => {
   test('is granted to nobody, and the reason says what to do', () => {
     const cluster = refused();
     equal(cluster.claim('alice').grants.length, 0);
-    match(
-      reasonOf(cluster),
-      /^mysql of it runs on bob already, which refuses mysql: mysql.service is enabled at boot; mend/,
-    );
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ rule: 'better-candidate', node: 'bob', runs: ['mysql'] }],
+    });
+    match(reasonOf(cluster), /bob.*mysql.service is enabled at boot; \w+/);
     cluster.wait(10 * FIRST_LOOK_MS, ['alice', 'bob', 'carol']);
     equal(cluster.claim('alice').grants.length, 0, 'however long that takes');
   });

@@ -45,7 +45,7 @@ export function othersYetToChoose(state: ClusterState, group: GroupRecord, now: 
     const other = state.durable.groups[name];
     if (other?.desired !== 'started' || runsEverywhere(state, name)) continue;
     if (yetToLook(state, other, now) !== undefined || isUndecided(state, name, now))
-      return { rule: 'waits-for', group: name, state: other.shown, detail: 'it chooses its node first' };
+      return { rule: 'waits-for', group: name, state: other.shown, detail: 'it is placed first' };
   }
   return undefined;
 }

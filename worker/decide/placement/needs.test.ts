@@ -1,28 +1,26 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonsText } from '../../../messages/reasons.ts';
 import { NEEDS_CALM_MS, NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
-import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
-import { type ClusterWithAgents, reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
+import { reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
 import { Conditions, unmet } from '../testing/conditions.ts';
 import { random } from '../testing/random.ts';
+import { violationsOf } from './testing/reasons.ts';
 
 const MINUTE_MS = 60_000;
 
-const against = (cluster: ClusterWithAgents, node: string, group = 'db') => {
-  const shown = statusOf(cluster.state, cluster.now).groups[group]?.candidates.find((one) => one.node === node);
-  return shown?.eligible === true ? '' : reasonsText(shown?.reasons.slice(0, 1) ?? [], { group, node });
-};
+const UNMET = { code: 'need-unmet', resource: 'service haproxy', detail: 'it is inactive' };
+const UNREPORTED = { code: 'needs-unknown', detail: 'has not reported yet whether it meets them' };
 
 describe('needs of a group', () => {
   test('the group starts on the first node that meets them', () => {
     const { cluster } = new Conditions().set({ alice: false, bob: true, carol: true });
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob');
-    match(against(cluster, 'alice'), /^does not meet `service haproxy` since 20.*: it is inactive$/);
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), { alice: UNMET });
+    match(JSON.stringify(violationsOf(cluster).alice), /"since":"20/);
   });
 
   test('the first node of `on` gets the group, even if another probed sooner', () => {
@@ -43,7 +41,8 @@ describe('needs of a group', () => {
     const { cluster } = conditions;
     cluster.runFor(MINUTE_MS);
     equal(cluster.place('db'), '');
-    match(reasonOf(cluster, 'db'), /alice does not meet .*bob does not meet .*carol does not meet /);
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), { alice: UNMET, bob: UNMET, carol: UNMET });
+    match(reasonOf(cluster, 'db'), /alice .*bob .*carol /);
     conditions.set({ carol: true });
     cluster.runFor(300);
     equal(cluster.place('db'), 'carol');
@@ -55,8 +54,10 @@ describe('needs of a group', () => {
     cluster.agent('bob').told = { abilities: [TELLS_NEEDS] };
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), '');
-    match(against(cluster, 'alice'), /its agent does not know `needs`; upgrade it/);
-    match(against(cluster, 'bob'), /has not said yet/);
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), {
+      alice: { code: 'needs-unknown', detail: 'its agent does not support `needs`; upgrade it' },
+    });
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), { bob: UNREPORTED });
   });
 
   test('an owner that reports unmet needs gets the release order in the reply', () => {
@@ -235,15 +236,15 @@ describe('needs of a group', () => {
     conditions.set({ alice: false });
     cluster.runFor(MINUTE_MS);
     const alice = cluster.agent('alice');
-    const unwell = alice.told;
-    alice.told = { ...unwell, standings: (unwell.standings ?? []).map((one) => ({ ...one, wavers: true })) };
+    const unhealthy = alice.told;
+    alice.told = { ...unhealthy, standings: (unhealthy.standings ?? []).map((one) => ({ ...one, wavers: true })) };
     cluster.round();
     conditions.set({ bob: true });
     cluster.runFor(1_000);
     equal(cluster.place('db'), 'alice');
-    alice.told = unwell;
+    alice.told = unhealthy;
     cluster.runFor(SOON_MS);
-    equal(cluster.place('db'), 'bob', 'the next look was bad');
+    equal(cluster.place('db'), 'bob', 'the next probe failed');
   });
 
   test('a status reported for an earlier document is ignored: the needs may have differed', () => {
@@ -255,7 +256,7 @@ describe('needs of a group', () => {
     if (config === null) throw new Error('no document');
     cluster.handle({ type: 'apply', config });
     cluster.runFor(SOON_MS);
-    match(against(cluster, 'bob'), /has not said yet/);
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), { bob: UNREPORTED });
     equal(cluster.place('db'), 'alice');
   });
 
@@ -264,7 +265,8 @@ describe('needs of a group', () => {
     conditions.set({ bob: false });
     conditions.cluster.round();
     const { refused } = conditions.cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'm1' });
-    match(refused?.detail ?? '', /bob cannot take db: it does not meet `service haproxy` since .*: it is inactive/);
+    equal(refused?.code, 'not-possible');
+    match(refused?.detail ?? '', /bob .*`service haproxy`.*it is inactive/);
   });
 
   test('after the death of its owner only a node that meets them takes it over', () => {
@@ -351,7 +353,7 @@ describe('needs of a group', () => {
     const { cluster } = conditions;
     cluster.runFor(MINUTE_MS);
     cluster.restart();
-    equal(against(cluster, 'alice').includes('meet'), false);
+    equal(violationsOf(cluster).alice?.rule, 'unheard');
     conditions.set({ alice: false });
     // no grant is possible yet
     cluster.runFor(1_000);
@@ -386,19 +388,19 @@ describe('needs of a group', () => {
   test('one event marks unmet needs, and another the recovery', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
-    const events: string[] = [];
+    const events: unknown[] = [];
     const run = (ms: number) => {
       for (const until = cluster.now + ms; cluster.now < until; ) {
         cluster.round(500);
-        events.push(...cluster.events.map(({ kind, node, detail }) => `${kind} ${node}: ${detail}`));
+        events.push(...cluster.events.map(({ code, node, params }) => [code, node, params]));
       }
     };
     conditions.set({ bob: false });
     run(MINUTE_MS);
-    deepEqual(events, ['node.refuses bob: does not meet `service haproxy`: it is inactive']);
+    deepEqual(events, [['node.refuses/needs', 'bob', { unmet: '`service haproxy`: it is inactive' }]]);
     conditions.set({ bob: true });
     run(NEEDS_CALM_MS + 1_000);
-    deepEqual(events.slice(1), ['node.accepts bob: meets the needs of its groups again']);
+    deepEqual(events.slice(1), [['node.accepts/needs', 'bob', {}]]);
   });
 });
 

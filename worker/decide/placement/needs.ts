@@ -89,8 +89,8 @@ function byReportedNeeds(state: ClusterState, group: string, node: string): Fitn
       : { is: 'unfit', since: reported.at, unmet, ...wavers };
   }
   const why = reportsNeeds(state, node)
-    ? 'has not said yet whether it meets them'
-    : 'its agent does not know `needs`; upgrade it';
+    ? 'has not reported yet whether it meets them'
+    : 'its agent does not support `needs`; upgrade it';
   return { is: 'unknown', why };
 }
 
@@ -117,13 +117,13 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
     if (group !== undefined && isServedOn(state, group, node, now)) {
       const isNext =
         group.everywhere?.turn?.node === node && reported?.waits === true && !awaitsSuccessor(state, group, node, now);
-      if (isNext) unmet.push(down('a change is about to take it down there'));
+      if (isNext) unmet.push(down('a rolling change is about to stop it there'));
       continue;
     }
     foreseen = false;
     const isHere = state.durable.config?.groups[companion]?.on.includes(node) === true && canRunEverywhere(state, node);
     if (reported === undefined && isHere)
-      return { is: 'unknown', why: `has not said yet whether ${companion} runs there` };
+      return { is: 'unknown', why: `has not reported yet whether ${companion} runs there` };
     const outside = group && outsideOfQuorum(group, node);
     const running = outside && (outside === 'partitioned' ? 'has no quorum there' : 'is catching up there');
     const reason = reported === undefined ? 'does not run there' : (running ?? instanceStateText(reported, ' there'));

@@ -1,7 +1,6 @@
 /** Refusals by a node emit one event, and another only when they change. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonText } from '../../../messages/reasons.ts';
 import { ANY_START } from '../../../messages/refusals.ts';
 import { REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -35,16 +34,16 @@ test('a node-wide refusal is emitted and shown once, and applies to every group'
   const refusals = [ANY_START, ...idle].map((of) => ({ ...of, reason: 'no space left', ofNode: true }));
   cluster.report('alice', { refusals });
   deepEqual(
-    cluster.events.map(({ kind, group, detail }) => [kind, group, detail]),
-    [['node.refuses', undefined, 'could start nothing: no space left']],
+    cluster.events.map(({ code, group, params }) => [code, group, params?.reason]),
+    [['node.refuses/all', undefined, 'no space left']],
   );
   const { nodes, groups } = statusOf(cluster.state, cluster.now);
   deepEqual(nodes.alice?.refusals, refusals.slice(0, 1));
   for (const { candidates } of Object.values(groups)) {
     const reasons = candidates.find(({ node }) => node === 'alice')?.reasons.filter(({ rule }) => rule === 'refuses');
     deepEqual(
-      reasons?.map((reason) => reasonText(reason, { group: 'db', node: 'alice' })),
-      ['could start nothing: no space left'],
+      reasons?.map((reason) => reason.rule === 'refuses' && [reason.code, reason.detail]),
+      [['node-unavailable', 'no space left']],
     );
   }
 });
@@ -64,17 +63,13 @@ describe('non-critical resources that are missing on a node', () => {
     const cluster = new TestCluster();
     cluster.report('bob', lacks('ip'));
     deepEqual(
-      cluster.events.map(({ kind, group, resource, detail }) => [kind, group, resource, detail]),
-      [['node.refuses', 'db', 'ip', `db would run there without it: ${reason}`]],
+      cluster.events.map(({ code, group, resource, params }) => [code, group, resource, params]),
+      [['node.refuses/non-critical', 'db', 'ip', { reason }]],
     );
     deepEqual(shown(cluster), [['bob', true]]);
     cluster.report('bob', lacks('ip'));
     cluster.report('bob', { lacks: [] });
-    deepEqual(
-      [cluster.eventKinds, shown(cluster)],
-      [[], [['bob', true]]],
-      'of a group that is not named nothing is said',
-    );
+    deepEqual([cluster.eventKinds, shown(cluster)], [[], [['bob', true]]], 'an omitted group keeps its entries');
     cluster.report('bob', lacks());
     deepEqual([cluster.eventKinds, shown(cluster)], [['node.accepts'], []]);
   });
@@ -124,7 +119,7 @@ describe('non-critical resources that are missing on a node', () => {
 describe('alternating refusals', () => {
   const by = (reason: string) => ({ refusals: [{ group: 'db', resource: 'ip', reason }] });
   const emitted = (cluster: TestCluster) =>
-    cluster.events.filter(({ kind }) => kind === 'node.refuses').map(({ detail }) => detail);
+    cluster.events.filter(({ kind }) => kind === 'node.refuses').map(({ params }) => params?.reason);
 
   test('emit one event each, however often they alternate', () => {
     const cluster = new TestCluster();
@@ -135,7 +130,7 @@ describe('alternating refusals', () => {
       cluster.wait(5_000);
     }
     deepEqual(all, ['busy', 'timed out']);
-    deepEqual(cluster.state.durable.nodes.alice?.refusals, by('timed out').refusals, 'the present one stands');
+    deepEqual(cluster.state.durable.nodes.alice?.refusals, by('timed out').refusals, 'the latest refusal is stored');
     cluster.report('alice', by('no such device'));
     deepEqual(emitted(cluster), ['no such device']);
   });
@@ -146,7 +141,7 @@ describe('alternating refusals', () => {
     cluster.wait(REFUSAL_FORGET_MS);
     cluster.report('alice', by('timed out'));
     cluster.report('alice', by('busy'));
-    deepEqual(emitted(cluster), [], 'it stood until a moment ago');
+    deepEqual(emitted(cluster), [], 'the refusal was active until just now');
     cluster.wait(REFUSAL_FORGET_MS);
     cluster.report('alice', by('timed out'));
     deepEqual(emitted(cluster), ['timed out']);

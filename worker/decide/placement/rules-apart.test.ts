@@ -1,8 +1,9 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
-import { reasonOf, ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import { ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { rank } from './ranking.ts';
+import { violationsOf } from './testing/reasons.ts';
 
 describe('apart', () => {
   test('two groups that start at the same instant take different nodes', () => {
@@ -23,7 +24,7 @@ describe('apart', () => {
       cluster.kill('bob');
       cluster.runFor(TAKEOVERS_MS);
       deepEqual(cluster.places, { web: 'alice', batch: '' });
-      match(reasonOf(cluster, 'batch'), /alice runs web, from which it is kept apart/);
+      deepEqual(violationsOf(cluster, 'batch').alice, { rule: 'not-apart', group: 'web' });
       cluster.reboot('bob');
       cluster.runFor(TAKEOVERS_MS);
       deepEqual(cluster.places, { web: 'alice', batch: 'bob' });
@@ -89,7 +90,8 @@ describe('apart', () => {
   test('a move to the other one’s node is refused with what to do first', () => {
     const cluster = settled({ web: { apart: ['batch'] }, batch: { on: ['bob', 'carol'] } });
     const { refused } = cluster.handle({ type: 'move', group: 'web', to: 'bob', operation: 'm' });
-    match(refused?.detail ?? '', /^bob cannot take web: it runs batch.*move batch away first: `holdfast move batch`/);
+    equal(refused?.code, 'not-possible');
+    match(refused?.detail ?? '', /^bob .*batch.*move batch away first: `holdfast move batch`/);
   });
 });
 

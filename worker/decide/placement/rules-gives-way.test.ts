@@ -1,11 +1,11 @@
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonsText } from '../../../messages/reasons.ts';
 import { strandedByDrain } from '../operations/stranded.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ClusterWithAgents, reasonOf, ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { simulate } from '../testing/forecast.ts';
 import { rank } from './ranking.ts';
+import { eventOf, violationsOf } from './testing/reasons.ts';
 
 const on = ['alice', 'bob'];
 const givesWay = { apart: ['db'], givesWayTo: ['db'] };
@@ -24,7 +24,11 @@ function withoutAlice(cluster: ClusterWithAgents): string[] {
 describe('apart with givesWay', () => {
   test('on a cold start the named group chooses first, although the other one claims first', () => {
     const cluster = new TestCluster(ruled(pair));
-    match(cluster.report('alice', claimOf('batch')).refused[0]?.reason ?? '', /^is about to run db, to which it gives/);
+    cluster.report('alice', claimOf('batch'));
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ rule: 'not-apart', group: 'db', givesWay: 'comes' }],
+    });
     equal(cluster.report('bob', claimOf('batch')).grants.length, 1);
     equal(cluster.report('alice', claimOf('db')).grants.length, 1);
   });
@@ -32,7 +36,7 @@ describe('apart with givesWay', () => {
   test('the yielding group and its followers stop first, wait, and start when a node returns', () => {
     const cluster = settled({ ...pair, feed: { on, with: ['batch'] } });
     deepEqual(withoutAlice(cluster), ['-feed bob', '-batch bob', '+db bob']);
-    match(reasonOf(cluster, 'batch'), /bob runs db, to which it gives way/);
+    deepEqual(violationsOf(cluster, 'batch').bob, { rule: 'not-apart', group: 'db', givesWay: 'runs' });
     cluster.reboot('alice');
     cluster.runFor(SOON_MS);
     deepEqual(cluster.places, { batch: 'alice', db: 'bob', feed: 'alice' });
@@ -44,14 +48,14 @@ describe('apart with givesWay', () => {
     deepEqual(withoutAlice(cluster), []);
     equal(reasonOf(cluster, 'db'), 'waits for batch, which is stopping (it gives way to db, which needs bob)');
     const [best] = rank(cluster.state, cluster.group('db'), cluster.now);
-    match(reasonsText(best?.reasons ?? [], {}), /^batch gives way to it there; number 2/);
+    partialDeepStrictEqual(best?.reasons, [
+      { rule: 'prefer', displaces: ['batch'], weight: 0 },
+      { rule: 'preference', position: 2 },
+    ]);
     const { epoch } = cluster.lease('batch');
     deepEqual(cluster.claim('bob', {}, { leases: [{ group: 'batch', epoch }] }).grants, []);
     cluster.report('bob', { releases: [{ group: 'batch', epoch }] });
-    match(
-      cluster.events.find(({ kind }) => kind === 'group.released')?.detail ?? '',
-      /gave way to db, which needs bob$/,
-    );
+    partialDeepStrictEqual(eventOf(cluster, 'group.released'), { node: 'bob', params: { preemptedBy: 'db' } });
   });
 
   test('nothing is stopped while the lease of a silent owner runs: it may be back in time', () => {
@@ -87,7 +91,7 @@ describe('apart with givesWay', () => {
     const needing = settled({ ...pair, db: { on, after: ['batch'] } });
     deepEqual(needing.places, { batch: 'bob', db: 'alice' });
     deepEqual(withoutAlice(needing), []);
-    match(reasonOf(needing, 'db'), /bob runs batch/);
+    deepEqual(violationsOf(needing, 'db').bob, { rule: 'not-apart', group: 'batch' });
   });
 
   test('nothing is stopped until the `after` groups of the named group are up', () => {
@@ -112,7 +116,7 @@ describe('apart with givesWay', () => {
       const cluster = settled({ ...pair, feed: { on, with: ['batch'] } });
       cluster.handle({ type: 'pause', group, forMs: 600_000, reason: 'a backup' });
       deepEqual(withoutAlice(cluster), []);
-      match(reasonOf(cluster, 'db'), /bob runs batch, from which it is kept apart/);
+      deepEqual(violationsOf(cluster, 'db').bob, { rule: 'not-apart', group: 'batch' });
       cluster.handle({ type: 'resume', group });
       cluster.runFor(SOON_MS);
       equal(cluster.place('db'), 'bob');
@@ -148,14 +152,14 @@ describe('apart with givesWay', () => {
   });
 
   test('nothing is stopped for a new group while a free node has yet to receive or probe it', () => {
-    const looked = (...resources: string[]) => ({ found: [{ group: 'db', resources }] });
+    const probed = (...resources: string[]) => ({ found: [{ group: 'db', resources }] });
     const cases = [
       { on: ['bob', 'alice'], first: { revision: 1 }, later: {} },
-      { on: ['alice', 'bob'], first: { found: [] }, later: looked('ip') },
+      { on: ['alice', 'bob'], first: { found: [] }, later: probed('ip') },
     ];
     for (const { on: nodes, first, later } of cases) {
       const cluster = settled({ batch: { on } });
-      cluster.agent('alice').told = looked();
+      cluster.agent('alice').told = probed();
       cluster.agent('bob').told = first;
       cluster.report('bob', first);
       cluster.handle({ type: 'apply', config: ruled({ ...pair, db: { on: nodes } }) });

@@ -1,6 +1,7 @@
-import { equal, match } from 'node:assert/strict';
+import { equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonOf, SOON_MS, settled, stateOf, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import { violationsOf } from './testing/reasons.ts';
 
 describe('failover: manual', () => {
   const manual = { db: { failover: 'manual' } } as const;
@@ -11,7 +12,8 @@ describe('failover: manual', () => {
     cluster.runFor(TAKEOVERS_MS);
     equal(cluster.place('db'), '');
     equal(stateOf(cluster, 'db'), 'waiting');
-    match(reasonOf(cluster, 'db'), /bob takes it only by `holdfast move db --to bob` \(failover: manual\)/);
+    partialDeepStrictEqual(violationsOf(cluster, 'db'), { bob: { rule: 'manual-failover' } });
+    match(reasonOf(cluster, 'db'), /`holdfast move db --to bob`/);
     equal(cluster.handle({ type: 'move', group: 'db', to: null, operation: 'm' }).refused, undefined);
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob');

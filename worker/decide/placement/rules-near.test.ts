@@ -1,6 +1,5 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonsText } from '../../../messages/reasons.ts';
 import { successor } from '../../../messages/takeover.ts';
 import { statusOf } from '../cluster-status.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
@@ -16,7 +15,10 @@ describe('near', () => {
     const cluster = new TestCluster(ruled({ app: { ...near('db'), prefer: ['alice'] }, db: { on: ['carol', 'bob'] } }));
     deepEqual(cluster.report('alice', claim).grants, []);
     equal(cluster.report('carol', claim).grants.length, 1);
-    match(reasonsText(cluster.decision?.reasons ?? [], {}), /^preferred \(near db\) \+1000; number 3/);
+    partialDeepStrictEqual(cluster.decision?.reasons, [
+      { rule: 'prefer', entry: 'near db', near: 'db', weight: 1000 },
+      { rule: 'preference', position: 3 },
+    ]);
   });
 
   test('a first start waits while a node probes the other group', () => {

@@ -102,7 +102,7 @@ describe('`after` of a group that runs everywhere', () => {
     equal(
       orderFor(cluster.state, cluster.group('proxy'), 'alice', cluster.now),
       'pause',
-      'it has not told what it runs',
+      'the node has not reported its instances',
     );
     cluster.runFor(TAKEOVERS_MS);
     deepEqual(serving(cluster), ['alice', 'carol']);

@@ -2,6 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { whyOf } from '../cluster-status.ts';
 import { reasonOf, ruled, SOON_MS, settled, stateOf, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import { violationsOf } from './testing/reasons.ts';
 
 describe('with', () => {
   const pair = { web: { with: ['db'] }, db: {} };
@@ -49,10 +50,10 @@ describe('with', () => {
     cluster.standby('alice');
     cluster.runFor(SOON_MS);
     deepEqual(cluster.places, { web: '', db: 'bob' });
-    match(reasonOf(cluster, 'web'), /^alice is drained$/);
+    deepEqual(violationsOf(cluster, 'web'), { alice: { rule: 'standby' } });
     cluster.handle({ type: 'node-ready', node: 'alice' });
     cluster.runFor(SOON_MS);
-    match(reasonOf(cluster, 'web'), /^alice is not where db runs \(bob\)$/);
+    deepEqual(violationsOf(cluster, 'web'), { alice: { rule: 'not-with', group: 'db', owner: 'bob' } });
   });
 
   test('a failure of the follower does not move the leader', () => {
@@ -73,10 +74,8 @@ describe('with', () => {
   test('a move of the follower is refused with what to do instead', () => {
     const cluster = settled(pair);
     const to = cluster.handle({ type: 'move', group: 'web', to: 'bob', operation: 'm' }).refused;
-    match(
-      to?.detail ?? '',
-      /^bob cannot take web: it is not where db runs \(alice\); move db instead.*move db --to bob`$/,
-    );
+    equal(to?.code, 'not-possible');
+    match(to?.detail ?? '', /^bob .*db.*alice.*; move db instead.*move db --to bob`$/);
     const anywhere = cluster.handle({ type: 'move', group: 'web', to: null, operation: 'm' }).refused;
     match(anywhere?.detail ?? '', /^no other node can take web: .*move db instead, .*`holdfast move db`$/);
   });

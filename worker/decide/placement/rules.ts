@@ -117,8 +117,8 @@ function fencingViolation(config: GroupConfig | undefined, { fuse, abilities }: 
   if (config.resetAlways !== true || abilities?.includes(RESETS_ALWAYS) === true) return undefined;
   const detail =
     abilities === undefined
-      ? 'its agent does not know `fence: always`; upgrade it'
-      : 'its guard is older than its agent and does not know `fence: always`; replace it while the node is empty (docs/operations.md, Upgrade)';
+      ? 'its agent does not support `fence: always`; upgrade it'
+      : 'its guard is older than its agent and does not support `fence: always`; replace it while the node is empty (docs/operations.md, Upgrade)';
   return refuses('reset-unsupported', 'fence', detail);
 }
 
@@ -221,7 +221,7 @@ function preference(state: ClusterState, { prefer }: GroupConfig, node: string):
 export function adviceFor(reason: Reason, to: string | null): string | undefined {
   switch (reason.rule) {
     case 'not-with':
-      return `move ${reason.group} instead, what runs with it follows: \`holdfast move ${reason.group}${to === null ? '' : ` --to ${to}`}\``;
+      return `move ${reason.group} instead, and the groups that run with it follow: \`holdfast move ${reason.group}${to === null ? '' : ` --to ${to}`}\``;
     case 'not-apart':
       if (reason.givesWay === 'comes') return `wait until ${reason.group} has started`;
       return `move ${reason.group} away first: \`holdfast move ${reason.group}\``;

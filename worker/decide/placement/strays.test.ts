@@ -1,7 +1,8 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
+import { eventOf } from './testing/reasons.ts';
 
 const left = { leftovers: [{ group: 'db', resource: 'pool', reason: 'its stop has not ended yet' }] };
 
@@ -23,12 +24,13 @@ describe('an orphan', () => {
     const cluster = lostByAlice();
     const { refused, grants } = cluster.claim('bob');
     equal(grants.length, 0);
-    match(refused[0]?.reason ?? '', /^has to wait for alice, which still has pool of the group without a lease/);
+    equal(refused.length, 1);
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ code: 'orphan', holder: 'alice', resource: 'pool' }],
+    });
     equal(shown(cluster)?.state, 'waiting');
-    match(
-      shown(cluster)?.reason ?? '',
-      /^alice still has pool of db without a lease \(its stop has not ended yet\); stop it there; or .*confirm-dead alice/,
-    );
+    match(shown(cluster)?.reason ?? '', /^alice .*pool.*its stop has not ended yet.*stop it.*confirm-dead alice/);
     deepEqual(statusOf(cluster.state, cluster.now).nodes.alice?.leftovers, left.leftovers);
   });
 
@@ -60,12 +62,12 @@ describe('an orphan', () => {
   test('emits one error event, and only after the lease has expired', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('alice', left);
-    deepEqual(cluster.events, [], 'its own lease still runs: most are done by the end of that');
+    deepEqual(cluster.events, [], 'the lease is still valid, and most orphans stop before it ends');
     cluster.wait(TAKEOVER_MS, ['bob', 'carol']);
     cluster.report('alice', left);
-    const told = cluster.events.filter(({ kind }) => kind === 'resource.stop-failed');
+    const emitted = cluster.events.filter(({ kind }) => kind === 'resource.stop-failed');
     deepEqual(
-      told.map(({ severity, node, resource }) => [severity, node, resource]),
+      emitted.map(({ severity, node, resource }) => [severity, node, resource]),
       [['error', 'alice', 'pool']],
     );
     cluster.report('alice', { leftovers: [{ ...left.leftovers[0], group: 'db', resource: 'pool', reason: 'error' }] });
@@ -77,8 +79,10 @@ describe('an orphan', () => {
     cluster.wait(TAKEOVER_MS + 1, ['bob', 'carol']);
     cluster.runOn('bob');
     cluster.report('alice', left);
-    match(cluster.events.find(({ kind }) => kind === 'resource.stop-failed')?.detail ?? '', /; bob RUNS IT AS WELL$/);
-    equal(cluster.renew('bob', 2).leases[0]?.verdict, 'renewed', 'who has it keeps it');
+    partialDeepStrictEqual(eventOf(cluster, 'resource.stop-failed/orphan'), {
+      params: { owner: 'bob', ownerServes: true },
+    });
+    equal(cluster.renew('bob', 2).leases[0]?.verdict, 'renewed', 'the owner keeps the group');
   });
 
   test('is not also recorded as the refusal that its agent sends with it', () => {

@@ -56,8 +56,8 @@ function formerInstanceViolation(state: ClusterState, name: string, now: number)
   if (holder === undefined) return undefined;
   const [resource] = state.durable.config?.groups[name]?.resources ?? [];
   const detail = isGone(state, holder, now)
-    ? 'it ran everywhere until now, and this node is lost: it may run it on'
-    : 'it ran everywhere until now, and is being stopped';
+    ? 'the group ran everywhere until now, and this lost node may still be running it'
+    : 'the group ran everywhere until now, and is being stopped';
   return { ...refuses('orphan', resource?.id ?? name, detail), holder };
 }
 

@@ -44,7 +44,7 @@ export function wayToBeGiven(state: ClusterState, name: string, now: number): st
   const node = ownerNamed(state, name, now);
   if (node === undefined || !canGiveWay(state, name, now)) return undefined;
   const claimant = claimantOf(state, name, node, outlookOf(state, now));
-  if (claimant !== undefined) return `it gives way to ${claimant} as soon as that can start on ${node}`;
+  if (claimant !== undefined) return `it gives way to ${claimant} as soon as that group can start on ${node}`;
   for (const leader of leadersOf(state, name)) {
     const why = wayToBeGiven(state, leader, now);
     if (why !== undefined) return `it runs with ${leader}: ${why}`;

@@ -50,7 +50,8 @@ export function onClaim(
   if (reasons.length > 0) return refuse(claimant, reasons, recorded);
 
   const { lease } = group;
-  const state = freedom(lease, before.volatile.renewals[group.name], timingOf(before), now);
+  const timing = timingOf(before);
+  const state = freedom(lease, before.volatile.renewals[group.name], timing, now);
   const cause = state.free ? state.cause : 'lease-expired';
   const granted: Lease = {
     owner: report.node,

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
@@ -14,16 +14,16 @@ describe('a very late tick', () => {
     cluster.handle({ type: 'late', byMs });
     const emitted = cluster.events;
     cluster.handle({ type: 'tick' });
-    return { cluster, epoch, renewal, told: emitted };
+    return { cluster, epoch, renewal, emitted };
   };
 
   test('emits an event, and infers nothing from silence during the stall', () => {
-    const { cluster, told: emitted } = leapt();
+    const { cluster, emitted } = leapt();
     deepEqual(
       emitted.map(({ kind, severity }) => [kind, severity]),
       [['coordinator.clock-stepped', 'warning']],
     );
-    match(emitted[0]?.detail ?? '', /stood still, or its clock leapt forward, for 60000 ms or more/);
+    partialDeepStrictEqual(emitted[0], { code: 'coordinator.clock-stepped/forward', params: { byMs: 60_000 } });
     deepEqual(cluster.eventKinds, [], 'nobody is lost, nothing has expired');
   });
 
@@ -32,7 +32,11 @@ describe('a very late tick', () => {
     equal(cluster.report('bob').observed[0]?.renewal, renewal);
     const claim = { claims: [{ group: 'db', renewal: renewal ?? null, seenForMs: TAKEOVER_MS }] };
     cluster.wait(TAKEOVER_MS - 1, ['bob']);
-    match(cluster.report('bob', claim).refused[0]?.reason ?? '', /may run for another 1 ms by the coordinator’s clock/);
+    cluster.report('bob', claim);
+    partialDeepStrictEqual(cluster.decision, {
+      kind: 'refusal',
+      reasons: [{ rule: 'lease-runs', remainingMs: 1, clock: 'coordinator' }],
+    });
     equal(cluster.renew('alice', epoch).leases[0]?.verdict, 'renewed');
   });
 

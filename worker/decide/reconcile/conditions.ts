@@ -34,15 +34,15 @@ function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
     resource === group && report.leftovers?.some((left) => left.group === group) === true;
   const refusals = report.refusals.filter((refusal) => !isOrphan(refusal));
   if (isEqual(record.refusals, refusals)) return { state, effects: [] };
-  const told = recentlyEmitted(state, record, now);
+  const emitted = recentlyEmitted(state, record, now);
   const effects: Effect[] = refusalsShown(refusals)
-    .filter((refusal) => told[JSON.stringify(refusal)] === undefined)
+    .filter((refusal) => emitted[JSON.stringify(refusal)] === undefined)
     .map((refusal) => refusesEvent(state, report.node, toCondition(refusal, 'refusals'), now));
   const refuses = withRefusesSince(withNode(state, { ...record, refusals }), report.node, refusals, now);
   if (refusals.length === 0)
     effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
   const current = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
-  const emittedNow = refusals.length === 0 ? {} : { ...told, ...current };
+  const emittedNow = refusals.length === 0 ? {} : { ...emitted, ...current };
   const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: emittedNow };
   return { state: withVolatile(refuses, { toldRefusals }), effects };
 }
@@ -70,16 +70,16 @@ function isStillMissing(state: ClusterState, node: string, missing: Refusal): bo
 }
 
 /** A report may omit groups, such as those that the node runs. Their last reported value is kept. */
-function onMissingResources(state: ClusterState, { node, lacks: told }: Report, now: number): Outcome {
+function onMissingResources(state: ClusterState, { node, lacks: reported }: Report, now: number): Outcome {
   const record = state.durable.nodes[node];
   const { lacks: known = [] } = record ?? {};
-  if (record === undefined || (told === undefined && known.length === 0)) return { state, effects: [] };
+  if (record === undefined || (reported === undefined && known.length === 0)) return { state, effects: [] };
   // an older agent never reports `lacks`, so after a downgrade the stored entries would never clear
-  const before = told === undefined && !supports(record, EXAMINES) ? [] : known;
-  const reportedGroups = new Set(told?.map(({ group }) => group));
+  const before = reported === undefined && !supports(record, EXAMINES) ? [] : known;
+  const reportedGroups = new Set(reported?.map(({ group }) => group));
   const lacks = [
     ...before.filter((missing) => !reportedGroups.has(missing.group) && isStillMissing(state, node, missing)),
-    ...(told ?? [])
+    ...(reported ?? [])
       .flatMap(({ group, parts }) => parts.map((part) => ({ group, ...part })))
       .filter((missing) => isDeclaredOn(state, node, missing)),
   ];

@@ -1,6 +1,7 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { nextTick } from '../controllers.ts';
+import { eventOf } from '../placement/testing/reasons.ts';
 import { ClusterWithAgents, ruled } from '../testing/cluster-with-agents.ts';
 
 const SOON_MS = 2_000;
@@ -38,10 +39,10 @@ describe('failback', () => {
     equal(due + MINUTE_MS - cluster.now <= 200, true);
     cluster.now = due + MINUTE_MS;
     cluster.handle({ type: 'tick' });
-    match(
-      cluster.events.find(({ kind }) => kind === 'group.move-requested')?.detail ?? '',
-      /^from bob to alice: it is the better node and could run it for 1m \(failback\)$/,
-    );
+    partialDeepStrictEqual(eventOf(cluster, 'group.move-requested/failback'), {
+      node: 'alice',
+      params: { from: 'bob', afterMs: 60_000 },
+    });
     const [operation] = Object.values(cluster.state.durable.operations);
     deepEqual([operation?.id, operation?.kind, operation?.node], ['failback-db-2', 'move', 'alice']);
     cluster.runFor(SOON_MS);

@@ -103,7 +103,7 @@ function whilePreparing(subject: Subject, handover: Extract<Handover, { phase: '
   const problems = successors.map((node) => problemOf(subject, node, mark, isOverdue));
   if (problems.includes(undefined)) return { phase: 'demoting' };
   if (!isOverdue) return { ...handover, since, ...(mark === undefined ? {} : { mark }) };
-  const none = `the data of ${database.name} is only in the memory of ${primary}, and no standby is there; \`holdfast group stop ${promoter.name}\` gives it up`;
+  const none = `the data of ${database.name} is only in the memory of ${primary}, and there is no standby; \`holdfast group stop ${promoter.name}\` gives it up`;
   const why = successors.map(
     (node, index) => `${node} did not catch up within ${formatDuration(CATCH_UP_MS)}: ${problems[index]}`,
   );

@@ -131,7 +131,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     const learned = learnOfOlder(state, report, now); // mutant: restored/refused
     return refuse(
       'identity-conflict',
-      `another incarnation of ${report.node} is alive or may still hold a lease; this one may act when that has ended`,
+      `another incarnation of ${report.node} is alive or may still hold a lease; this incarnation is accepted once that one has ended`,
       learned,
     );
   }

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
 import { nextTick } from '../controllers.ts';
@@ -29,7 +29,7 @@ describe('a chosen node that does not claim its group', () => {
     equal((nextTick(cluster.state, cluster.now) ?? 0) <= cluster.now + 1, true);
     waits(cluster, 1);
     const emitted = cluster.events.find(({ kind }) => kind === 'group.failed-on-node');
-    match(emitted?.detail ?? '', /^it reports, and for 30s it has not taken the group/);
+    partialDeepStrictEqual(emitted, { code: 'group.failed-on-node/unclaimed', params: { forMs: 30_000 } });
     equal(cluster.state.durable.operations.m, undefined);
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'alice')], ['never', 'now']);
     equal(cluster.claim('alice').grants.length, 1);

@@ -20,7 +20,7 @@ class Chaos {
   readonly #chance: () => number;
   #version = 0;
   /** Each node’s reported state in this and earlier rounds; `away` if it did not report. */
-  #told: ReadonlyMap<string, string>[] = [];
+  #reported: ReadonlyMap<string, string>[] = [];
 
   constructor(seed: number) {
     this.#chance = random(seed);
@@ -59,19 +59,19 @@ class Chaos {
     const reported = NODES.map(
       (node) => [node, cluster.agent(node).alive ? (before.get(node) ?? '') : 'away'] as const,
     );
-    this.#told = [new Map(reported), ...this.#told].slice(0, 3);
+    this.#reported = [new Map(reported), ...this.#reported].slice(0, 3);
     const done = new Map(NODES.map((node) => [node, cluster.agent(node).instances.takenDown.length]));
     cluster.round(300);
     const down = NODES.filter((node) => cluster.agent(node).instances.takenDown.length > (done.get(node) ?? 0));
     for (const node of down.filter((one) => before.get(one) === 'running')) {
       const others = NODES.filter((one) => one !== node && this.#counts(one));
       const unhealthy = others.filter((one) =>
-        this.#told.every((reported) => !['running', 'away'].includes(reported.get(one) ?? 'away')),
+        this.#reported.every((reported) => !['running', 'away'].includes(reported.get(one) ?? 'away')),
       );
       deepEqual(unhealthy, [], `${node} is taken down`);
     }
     const turns = NODES.filter((node) => cluster.agent(node).instances.hasTurn('web'));
-    equal(turns.length <= 1, true, `${turns.join(' and ')} have the turn`);
+    equal(turns.length <= 1, true, `${turns.join(' and ')} hold the slot`);
   }
 
   /** A node that is away or out of service does not block the rollout. */
