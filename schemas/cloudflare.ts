@@ -9,7 +9,6 @@ export type Measure = (typeof MEASURES)[number];
 export type Amounts = Readonly<Record<Measure, number>>;
 
 export const PLANS = ['free', 'paid'] as const;
-export type CloudflarePlan = (typeof PLANS)[number];
 
 export const DAY_MS = 86_400_000;
 

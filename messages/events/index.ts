@@ -26,14 +26,16 @@ export function newEvent<Code extends EventCode>(at: number, code: Code, facts: 
   const { node, group, resource, epoch, severity = entry.severity, ...rest }: Subject = facts;
   const kind = code.split('/')[0] as EventKind;
   const detail = truncate(entry.text(facts as never));
-  const params: ClusterEvent['params'] = JSON.parse(
-    JSON.stringify(rest, (_, value) => (typeof value === 'string' ? truncate(value) : value)),
-  );
+  // a resource's output is in `detail` only: it would double the size of the stored event
+  const bounded = (key: string, value: unknown) =>
+    key === 'output' ? undefined : typeof value === 'string' ? truncate(value) : value;
+  const params: ClusterEvent['params'] = JSON.parse(JSON.stringify(rest, bounded));
   return { at, kind, severity, node, group, resource, epoch, code, params, detail };
 }
 
+/** Any cut, also an earlier one, may split a surrogate pair, which strict JSON parsers reject. */
 function truncate(text: string): string {
-  return text.length <= MAX_DETAIL_LENGTH ? text : `${text.slice(0, MAX_DETAIL_LENGTH - 1)}…`;
+  return (text.length <= MAX_DETAIL_LENGTH ? text : `${text.slice(0, MAX_DETAIL_LENGTH - 1)}…`).toWellFormed();
 }
 
 /** The parameters of an event if it has this code. An event that an earlier release stored may lack any of them. */

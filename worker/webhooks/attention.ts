@@ -106,7 +106,12 @@ function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: 
     drained === undefined || service === 'changing' ? '' : `: \`holdfast node ready ${drained}\` lets it run there`;
   return {
     kind: 'alert',
-    notice: withSummary({ ...notice, severity: 'error', detail: `${detail ?? notice.detail}${fix}` }),
+    notice: withSummary({
+      ...notice,
+      params: undefined,
+      severity: 'error',
+      detail: `${detail ?? notice.detail}${fix}`,
+    }),
   };
 }
 
@@ -132,7 +137,7 @@ function lostNode(notice: Notice, status: Status, now: number): Judgement {
       ? `does not come back; ${what}`
       : `does not reach the coordinator; ${namesText(there)} ${there.length === 1 ? 'keeps' : 'keep'} running there; ${what}`;
   const severity = names.length === 0 ? 'warning' : notice.severity;
-  return { kind: 'alert', notice: withSummary({ ...notice, severity, detail }) };
+  return { kind: 'alert', notice: withSummary({ ...notice, params: undefined, severity, detail }) };
 }
 
 /** Notices with the same key are sent as one chat message. */
@@ -159,7 +164,7 @@ export function joined(notices: readonly [Notice, ...Notice[]]): Notice {
       )}: ${detail}`,
   );
   const detail = reasons.size === 1 ? first.detail : named.join('; ');
-  return withSummary({ ...first, detail, groups: notices.flatMap(({ group }) => group ?? []) });
+  return withSummary({ ...first, params: undefined, detail, groups: notices.flatMap(({ group }) => group ?? []) });
 }
 
 /** The notice that resolves an alert. Its title is enough as a summary. */

@@ -1,7 +1,7 @@
 /**
  * A drill predicts the effect of a coordinator outage without downtime: a client polls every 20 ms while a voter's LAN
  * is cut.
- * Covers: worker/decide/operations/drill node-agent/leases/keeper/drill node-agent/agent/drills cli/commands/drill cli/text/drill
+ * Covers: worker/decide/operations/drill node-agent/leases/keeper/drill node-agent/agent/tasks cli/commands/drill cli/text/drill
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import type { Operation } from '../../../../schemas/api/api.ts';

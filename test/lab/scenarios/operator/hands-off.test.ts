@@ -1,6 +1,6 @@
 /**
  * Paused groups and nodes in maintenance are unmanaged: their state is reported, but repaired only afterwards.
- * Covers: worker/decide/operations/pause-actions worker/decide/leases/maintenance node-agent/groups/runner/unmanaged node-agent/groups/runner cli/commands/pause
+ * Covers: worker/decide/operations/actions worker/decide/leases/maintenance node-agent/groups/runner/unmanaged node-agent/groups/runner cli/commands/pause
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
