@@ -1,18 +1,19 @@
 /** The agent's only `drbdsetup events2` process, shared by all DRBD resources. It runs while it has listeners. */
 import { type Followed, followLines } from '../../system/index.ts';
-import type { Drbd } from './command.ts';
 import { type DrbdResourceState, type DrbdState, drbdLine, NOTHING_TOLD } from './state.ts';
 
 /** Called when the resource has changed, and when events begin again. */
 export type DrbdListener = (resource: DrbdResourceState | undefined) => void;
 
+type Tools = { readonly env: Readonly<Record<string, string>>; path(tool: 'drbdsetup'): string | undefined };
+
 export class DrbdWatch {
-  readonly #drbd: Drbd;
+  readonly #drbd: Tools;
   readonly #listeners = new Map<string, Set<DrbdListener>>();
   #state: DrbdState = NOTHING_TOLD;
   #followed: Followed | undefined;
 
-  constructor(drbd: Drbd) {
+  constructor(drbd: Tools) {
     this.#drbd = drbd;
   }
 

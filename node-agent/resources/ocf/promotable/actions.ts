@@ -1,6 +1,16 @@
 /** Serializes the actions of one instance, which come from its own resource and from the `promote` resource. */
 import type { Clock } from '../../../system/index.ts';
-import type { Caller } from './tool-answers.ts';
+
+/** The action that runs now. */
+export interface Caller {
+  /** Fires when the action has ended. */
+  readonly ended: AbortSignal;
+  /** True for a recurring monitor, which repeats the same writes. */
+  readonly isMonitor: boolean;
+  /** Settles as the promise does; the action may be cut short meanwhile. */
+  waitFor<T>(coordinator: Promise<T>): Promise<T>;
+  onRefused(): void;
+}
 
 /** How long a monitor or a notification waits for the coordinator to store a write. */
 const WRITE_TIMEOUT_MS = 3_000;

@@ -9,12 +9,12 @@ import {
   type RoleView,
   scoreName,
 } from '../../../../schemas/wire/roles.ts';
-import { aborted, anySignal, type Cgroup, type Clock, type Log, textOf } from '../../../system/index.ts';
+import { aborted, anySignal, type Cgroup, textOf } from '../../../system/index.ts';
 import { fail, type Outcome, type Probe } from '../../resource.ts';
 import { Actions } from './actions.ts';
-import type { Agent } from './agent.ts';
 import { Attributes } from './attributes.ts';
 import { Demoter } from './demoter.ts';
+import type { InstanceDeps } from './deps.ts';
 import { DurableState } from './durable.ts';
 import type { InstanceMachine } from './machine.ts';
 import { Memory, type Remembered } from './memory.ts';
@@ -29,19 +29,6 @@ import { forceStop, join, type Parts, promoteAlone, start, stop } from './transi
 
 const OK: Outcome = { ok: true };
 const NOT_RUNNING = fail('its instance does not run here', 'hard');
-
-/** The dependencies that the parts of an instance share. */
-export interface InstanceDeps {
-  readonly node: string;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly memory: Memory;
-  readonly actions: Actions;
-  /** The OCF agent as currently declared. */
-  readonly agent: () => Agent;
-  /** Called when the report has changed and should be sent to the coordinator now. */
-  readonly onChange: () => void;
-}
 
 export interface InstanceOptions extends Pick<InstanceDeps, 'node' | 'log' | 'agent' | 'onChange'> {
   readonly group: string;

@@ -5,7 +5,7 @@
  */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
 import { anySignal, type Cgroup, textOf } from '../../../system/index.ts';
-import type { InstanceDeps } from './instance.ts';
+import type { InstanceDeps } from './deps.ts';
 import type { Remembered } from './memory.ts';
 import { beforePromotion, type Notice, noticesBetween, variablesOf, withPromotionDue } from './notices.ts';
 

@@ -6,7 +6,7 @@ import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
 import type { Action, Answer } from '../action.ts';
 import { monitorResult } from '../codes.ts';
 import type { Agent } from './agent.ts';
-import type { InstanceDeps } from './instance.ts';
+import type { InstanceDeps } from './deps.ts';
 import { Processes } from './processes.ts';
 import type { Prober, Transition } from './replication/prober.ts';
 

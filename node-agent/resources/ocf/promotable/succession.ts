@@ -8,7 +8,7 @@ import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/w
 import { anySignal } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
-import type { InstanceDeps } from './instance.ts';
+import type { InstanceDeps } from './deps.ts';
 import type { Memory, Remembered } from './memory.ts';
 
 /** How long a rebooted standby waits for the coordinator before it starts from the stored view. */

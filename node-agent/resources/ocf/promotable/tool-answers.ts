@@ -3,7 +3,7 @@ import type { InstanceRole, Stamp } from '../../../../schemas/wire/roles.ts';
 import { BASE_ENVIRONMENT } from '../agents.ts';
 import type { Attributes, Written } from './attributes.ts';
 import type { Call, Said } from './calls.ts';
-import type { InstanceDeps } from './instance.ts';
+import type { InstanceDeps } from './deps.ts';
 import { requestOf } from './tools.ts';
 
 /** The CRM feature set of Pacemaker 2.1.5. OCF agents choose tool options by it. */
@@ -16,17 +16,6 @@ const NOT_WRITTEN: Readonly<Record<Exclude<Written, 'written'>, string>> = {
   refused: 'the coordinator has refused it; only the node with the lease writes about other nodes',
   full: 'there is no room for more attributes',
 };
-
-/** The action that runs now. */
-export interface Caller {
-  /** Fires when the action has ended. */
-  readonly ended: AbortSignal;
-  /** True for a recurring monitor, which repeats the same writes. */
-  readonly isMonitor: boolean;
-  /** Settles as the promise does; the action may be cut short meanwhile. */
-  waitFor<T>(coordinator: Promise<T>): Promise<T>;
-  onRefused(): void;
-}
 
 export interface ToolAnswersOptions extends Omit<InstanceDeps, 'clock' | 'onChange'> {
   readonly attributes: Attributes;

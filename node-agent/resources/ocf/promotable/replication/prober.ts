@@ -7,7 +7,7 @@ import { REPLICATION_PROBE_MS, REPLICATION_WATCH_MS } from '../../../../../schem
 import { MAX_REPLICATION_TEXT, type ReplicationReport, sampleSchema } from '../../../../../schemas/wire/replication.ts';
 import type { RoleReport, RoleView, Stamp } from '../../../../../schemas/wire/roles.ts';
 import { type Timer, textOf } from '../../../../system/index.ts';
-import type { InstanceDeps } from '../instance.ts';
+import type { InstanceDeps } from '../deps.ts';
 import type { Remembered } from '../memory.ts';
 import type { Notifier } from '../notifier.ts';
 import type { Reading } from './driver.ts';

@@ -1,0 +1,17 @@
+/** The dependencies that the parts of an instance share. */
+import type { Clock, Log } from '../../../system/index.ts';
+import type { Actions } from './actions.ts';
+import type { Agent } from './agent.ts';
+import type { Memory } from './memory.ts';
+
+export interface InstanceDeps {
+  readonly node: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly memory: Memory;
+  readonly actions: Actions;
+  /** The OCF agent as currently declared. */
+  readonly agent: () => Agent;
+  /** Called when the report has changed and should be sent to the coordinator now. */
+  readonly onChange: () => void;
+}
