@@ -55,10 +55,7 @@ export class Actions {
           timeoutMs + OUTER_TIMEOUT_MARGIN_MS,
           async (resource, signal) => {
             if (!this.#own(slot)) return { type: 'probed', key, probe: { state: 'stopped' } };
-            const found = this.#ignoreIfOwnedElsewhere(
-              slot,
-              await this.#probe(resource, effect.recurring, wasFailed, signal),
-            );
+            const found = this.#unlessForeign(slot, await this.#probe(resource, effect.recurring, wasFailed, signal));
             const isHealthy = !effect.recurring || found.state === 'running';
             const probe = effect.recurring ? slot.checkUp.judge(found) : found;
             return { type: 'probed', key, probe, ...(isHealthy ? {} : await blockerOf(resource)) };
@@ -169,7 +166,7 @@ export class Actions {
       const times = find()?.times;
       if (controller.signal.aborted || times === undefined) return;
       const signal = this.#limited(controller.signal, times.monitorMs + OUTER_TIMEOUT_MARGIN_MS);
-      const probe = this.#ignoreIfOwnedElsewhere(slot, await slot.resource.probe({ recurring: false, signal }));
+      const probe = this.#unlessForeign(slot, await slot.resource.probe({ recurring: false, signal }));
       if (controller.signal.aborted) return;
       apply({ type: 'idle-probed', key, probe });
       const now = find()?.state;
@@ -187,7 +184,7 @@ export class Actions {
   }
 
   /** Counts another local group's resource as stopped: two groups may declare one agent with the same parameters. */
-  #ignoreIfOwnedElsewhere(slot: Slot, probe: Probe): Probe {
+  #unlessForeign(slot: Slot, probe: Probe): Probe {
     if (this.#options.state().leased || probe.state === 'stopped') return probe;
     return this.#options.isElsewhere?.(slot.things, false) === true ? { state: 'stopped' } : probe;
   }

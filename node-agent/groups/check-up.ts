@@ -129,9 +129,8 @@ export class CheckUp {
 
   get report(): Pick<ResourceReport, 'check' | 'reason' | 'wasUp'> {
     if (this.#end === undefined) return {};
-    const latest = this.#verdict?.is === 'bad' ? this.#verdict : this.#lastResult;
-    const reason =
-      latest !== undefined && 'reason' in latest ? { reason: latest.reason.slice(0, MAX_REPORTED_REASON) } : {};
+    const last = this.#verdict?.is === 'bad' ? this.#verdict : this.#lastResult;
+    const reason = last !== undefined && 'reason' in last ? { reason: last.reason.slice(0, MAX_REPORTED_REASON) } : {};
     if (this.#verdict === undefined)
       return { check: 'warming', ...reason, ...(this.#isTrusted ? { wasUp: true } : {}) };
     return { check: 'reason' in reason ? 'failing' : 'well', ...reason };

@@ -346,10 +346,8 @@ export class Group {
   }
 
   /** True if the first probe of such a resource is under way. */
-  isProbing(exclusiveKeys: readonly string[]): boolean {
-    return this.#state.resources.some(
-      ({ key, state }) => state.is === 'probing' && this.#slots.owns(key, exclusiveKeys),
-    );
+  isProbing(keys: readonly string[]): boolean {
+    return this.#state.resources.some(({ key, state }) => state.is === 'probing' && this.#slots.owns(key, keys));
   }
 
   /** The exclusive keys of every resource that the group has here or is declared to start. */

@@ -92,14 +92,11 @@ export async function planGroup(
       refuse(declared.id, `${where}: ${verdict.reason}`);
       continue;
     }
-    const exclusive = group.everywhere === true ? belongsToOne(declared) : undefined;
+    const only = group.everywhere === true ? belongsToOne(declared) : undefined;
     // mutant: policy/without-lease
-    if (exclusive !== undefined) {
+    if (only !== undefined) {
       isForbidden = true;
-      refuse(
-        declared.id,
-        `${exclusive} belongs to one node at a time, and this group runs everywhere, without a lease`,
-      );
+      refuse(declared.id, `${only} belongs to one node at a time, and this group runs everywhere, without a lease`);
       continue;
     }
     const created = await create(declared);

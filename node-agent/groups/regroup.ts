@@ -97,14 +97,11 @@ export class Regroup {
    * only a group without a lease yields, and only to a group with a lease.
    * @param isLeased the asking group has a lease.
    */
-  #ownerOf(name: string, exclusiveKeys: readonly string[], isLeased: boolean): Group | undefined {
-    const isShared = (other: Group) => this.#declares(name, exclusiveKeys) && this.#declares(other.name, exclusiveKeys);
+  #ownerOf(name: string, keys: readonly string[], isLeased: boolean): Group | undefined {
+    const isShared = (other: Group) => this.#declares(name, keys) && this.#declares(other.name, keys);
     return this.#options
       .groups()
-      .find(
-        (other) =>
-          other.name !== name && other.has(exclusiveKeys) && (!isShared(other) || (other.hasLease && !isLeased)),
-      );
+      .find((other) => other.name !== name && other.has(keys) && (!isShared(other) || (other.hasLease && !isLeased)));
   }
 
   /** Settles when the group owns the resource, handed over or stopped, or no longer wants it. */

@@ -16,7 +16,7 @@ import type { GiveUp, ResourceEvent } from '../runner/runner.ts';
 import { next, type Step } from './next.ts';
 
 /** The retry delay after a blocker, which may clear at any time. */
-const BLOCKER_RETRY_MS = 10_000;
+const BLOCKED_MS = 10_000;
 /** Stands for the whole group among the keys of resources to retry. */
 const WHOLE_GROUP = '';
 
@@ -65,7 +65,7 @@ export class Member {
   #isIncomplete: boolean;
   #begun = false;
   /** The group is stopping for shutdown. The next agent must not mistake this for a stop order. */
-  #isShuttingDown = false;
+  #isEnding = false;
   #seen = false;
   #isKnown = false;
   #startedMs = 0;
@@ -143,8 +143,8 @@ export class Member {
 
   /** Stops the group because the host or Holdfast shuts down. The next agent starts it again. */
   end(): void {
-    if (this.#isShuttingDown) return;
-    this.#isShuttingDown = true;
+    if (this.#isEnding) return;
+    this.#isEnding = true;
     this.#scheduleStep();
   }
 
@@ -241,7 +241,7 @@ export class Member {
     if (group.isUp && order !== 'stop') group.pause(order === 'pause');
     const isRestarted = this.#noteRestart();
     const mayRun =
-      order !== 'stop' || (this.#exclusion === 'unfit' && this.#orders.order !== 'stop' && !this.#isShuttingDown);
+      order !== 'stop' || (this.#exclusion === 'unfit' && this.#orders.order !== 'stop' && !this.#isEnding);
     group.tolerate(mayRun ? 'unowned' : undefined);
     if (!this.#seen && this.#failure !== undefined && this.#staysDown && order === 'run') {
       // restore the previous agent's failure; if the group runs by now, it is adopted below
@@ -270,7 +270,7 @@ export class Member {
 
   /** The last order, limited to what this node may and can do. */
   get #order(): Orders['order'] {
-    const order = this.#isShuttingDown ? 'stop' : this.#orders.order;
+    const order = this.#isEnding ? 'stop' : this.#orders.order;
     if (this.#exclusion === 'no' || order === 'stop') return order;
     if (this.#exclusion !== 'unfit') return 'stop';
     if (this.#seen && !this.group.isUp) return 'stop';
@@ -330,8 +330,7 @@ export class Member {
     const nowMs = this.#clock.bootMs();
     const wasStable = nowMs - this.#startedMs >= FAILURE_WINDOW_MS;
     const count = wasStable ? 1 : (this.#failure?.count ?? 0) + 1;
-    const waitMs =
-      verdict === 'stop' ? Number.POSITIVE_INFINITY : obstacle === true ? BLOCKER_RETRY_MS : retryMs(count);
+    const waitMs = verdict === 'stop' ? Number.POSITIVE_INFINITY : obstacle === true ? BLOCKED_MS : retryMs(count);
     this.#failure = { resource, reason, count, untilMs: nowMs + waitMs };
     this.#clock.clear(this.#timer);
     if (verdict === 'stop') {

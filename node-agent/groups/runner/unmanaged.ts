@@ -11,7 +11,7 @@ import {
   whyUnmanaged,
 } from './state.ts';
 
-const NO_ACTION: Readonly<Record<'ignored' | 'held' | 'paused', string>> = {
+const TEXTS: Readonly<Record<'ignored' | 'held' | 'paused', string>> = {
   ignored: 'the failure is ignored',
   held: 'the group is on hold, so no action is taken',
   paused: 'the group is paused, so no action is taken',
@@ -39,11 +39,8 @@ export function leaveAlone(
   if (resource.isReported) return { state: next, effects: [] };
   const effects =
     why === 'ignored'
-      ? [
-          ...tellFailure(resource, failure),
-          resourceEvent('resource.ignored', 'warning', resource.id, NO_ACTION.ignored),
-        ]
-      : [resourceEvent('resource.failed', 'error', resource.id, `${NO_ACTION[why]}: ${fullReason(failure)}`)];
+      ? [...tellFailure(resource, failure), resourceEvent('resource.ignored', 'warning', resource.id, TEXTS.ignored)]
+      : [resourceEvent('resource.failed', 'error', resource.id, `${TEXTS[why]}: ${fullReason(failure)}`)];
   return { state: next, effects };
 }
 
