@@ -69,7 +69,7 @@ export function whyUnreadable(error: unknown): string {
       return 'it is a directory';
     case 'EACCES':
     case 'EPERM':
-      return 'this user may not';
+      return 'permission denied';
     default:
       return code ?? String(error);
   }

@@ -50,7 +50,7 @@ main(process.argv.slice(2)).then(
       process.exitCode = error.exit;
     } else {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      report(`Error: this is a mistake in Holdfast itself, please report it.\n${text}`);
+      report(`Error: this is a bug in Holdfast, please report it.\n${text}`);
       process.exitCode = 70;
     }
   },

@@ -14,7 +14,7 @@ const WRITTEN =
 
 export const AT_OPTION = [
   '--at <time>',
-  'not now but then: "Sun 04:00", "2027-01-03 04:00 UTC", "+30m"; by this machine’s time zone',
+  'schedule it for: "Sun 04:00", "2027-01-03 04:00 UTC", "+30m"; in this machine’s time zone',
 ] as const;
 
 type Clock = Pick<Io, 'now' | 'env'>;
@@ -36,15 +36,15 @@ type Refuse = (why: string, next?: string) => CliError;
 
 function momentOf(text: string, clock: Clock, refused: Refuse): number {
   const { word, date, hour, minute, second = '0', zone: named } = WRITTEN.exec(text)?.groups ?? {};
-  if (hour === undefined) throw refused('this is no time');
+  if (hour === undefined) throw refused('this is not a time');
   if (date === undefined && /\d[+-]\d[\d:]*$/.test(text))
-    throw refused('this may be a span of hours or a zone', 'name the beginning alone, or put a space before the zone');
+    throw refused('this may be a span of hours or a zone', 'give only the start time, or put a space before the zone');
   if (/^[ap]\.?m\.?$/i.test(named ?? '')) throw refused('hours count from 0 to 23, without am and pm');
   if (Number(hour) > 23 || Number(minute) > 59 || Number(second) >= 60) throw refused('a day has no such time');
   const zone = named === undefined ? localZone(clock) : zoneOf(named);
   if (zone === undefined)
     throw refused(
-      named === undefined ? 'this machine’s time zone is unknown' : `${named} is no time zone, or may mean several`,
+      named === undefined ? 'this machine’s time zone is unknown' : `${named} is not a time zone, or is ambiguous`,
       'name the zone as in Europe/Berlin, UTC or +01:00',
     );
   const now = clock.now();
@@ -55,7 +55,8 @@ function momentOf(text: string, clock: Clock, refused: Refuse): number {
   const offsets = new Set([offsetMs(zone, wall - DAY_MS), offsetMs(zone, wall + DAY_MS)]);
   const moments = [...offsets].map((offset) => wall - offset).filter((at) => at + offsetMs(zone, at) === wall);
   const [only, other] = moments;
-  if (only === undefined) throw refused(`${zone} skips that time, because the clocks go forward`, 'take another hour');
+  if (only === undefined)
+    throw refused(`${zone} skips that time, because the clocks go forward`, 'choose another hour');
   if (other === undefined) return only;
   const both = moments.map((at) => `"${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC"`);
   throw refused(`${zone} has that time twice, because the clocks go back`, `say which: ${both.join(' or ')}`);
@@ -82,7 +83,7 @@ function dayOf(
   }
   if (word === 'today') return today;
   if (word === 'tomorrow') return today + DAY_MS;
-  if (word !== undefined && weekday < 0) throw refused(`${word} is no day`);
+  if (word !== undefined && weekday < 0) throw refused(`${word} is not a day`);
   const first = today + timeMs > wallNow ? today : today + DAY_MS;
   return word === undefined ? first : first + ((weekday - new Date(first).getUTCDay() + 7) % 7) * DAY_MS;
 }

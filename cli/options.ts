@@ -15,7 +15,7 @@ export function durationOption(text: string, option: string): number {
   });
 }
 
-export const CONFIRM = ['--confirm <cluster>', 'the name of the cluster again, in place of the question'] as const;
+export const CONFIRM = ['--confirm <cluster>', 'the name of the cluster, to skip the confirmation prompt'] as const;
 
 /**
  * Commands that destroy a cluster's data make the operator repeat its name. Call this before the first request.
@@ -40,7 +40,7 @@ export async function askForName(io: Io, name: string, what: string, lines: read
     });
   io.note([`${what}:`, ...lines].join('\n'));
   // Ctrl-C and Ctrl-D abort the question
-  const answer = await io.ask('Type the name of the cluster to go on: ').catch((error: unknown) => {
+  const answer = await io.ask('Type the name of the cluster to continue: ').catch((error: unknown) => {
     if (error instanceof Error && error.name === 'AbortError') return '';
     throw error;
   });

@@ -67,7 +67,7 @@ test('a pipe without a reader is reported if a token is lost', async () => {
   const child = holdfast('token create ci', 'pipe');
   child.stdout?.destroy();
   const { code, err } = await ended(child);
-  match(err, /could not be written: nobody reads it.*\nNext: the token is lost/);
+  match(err, /could not be written: broken pipe.*\nNext: the token is lost/);
   deepEqual(code, 74);
 });
 

@@ -33,11 +33,11 @@ export function watchOutput({ isDaemon }: { readonly isDaemon: boolean }): void 
     if (error.code === 'EPIPE' && arrived && remedy === undefined) process.exit(EXIT.ok);
     const reason =
       error.code === 'EPIPE'
-        ? 'nobody reads it'
+        ? 'broken pipe'
         : error.errno === undefined
           ? error.message
           : getSystemErrorMessage(error.errno);
-    const message = `the output could not be written: ${reason}; whatever the command has changed stays so`;
+    const message = `the output could not be written: ${reason}; any changes made by the command remain in effect`;
     process.stderr.write(`${errorText(new CliError(EXIT.unwritten, message, { next: remedy }))}\n`);
     process.exit(EXIT.unwritten);
   });

@@ -83,7 +83,7 @@ export function buildProgram(io: Io): Command {
     .helpCommand(false)
     .option('--url <url>', 'the coordinator (HOLDFAST_URL)')
     .option('--cluster <name>', 'the cluster (HOLDFAST_CLUSTER)')
-    .option('--token-file <file>', 'holds the token; - is standard input (HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE)')
+    .option('--token-file <file>', 'file with the token; - is standard input (HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE)')
     .option('--json', 'print one object with a `schema`, or one object a line')
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({
@@ -112,7 +112,7 @@ export function buildProgram(io: Io): Command {
     .helpOption(false)
     .action(() => {
       throw new CliError(EXIT.usage, '`holdfast local` is not in this version', {
-        next: 'holdfast --help lists what is',
+        next: 'holdfast --help lists the available commands',
       });
     });
   withoutHelpCommand(program);

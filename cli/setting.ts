@@ -23,7 +23,7 @@ export interface Setting {
 /** An option of every read-only command. */
 export const NODE_HERE = [
   '--state-dir <dir>',
-  'of the node here: its key is used when no token is given, and its agent asked when the coordinator does not answer',
+  'state directory of the local node: its key is used when no token is given, and its agent is queried when the coordinator does not answer',
   DEFAULT_STATE_DIR,
 ] as const;
 

@@ -17,7 +17,7 @@ export interface CommandHelp {
 export function commandReference(): string {
   const head = `# Command reference
 
-Every command as \`--help\` explains it, generated from the command line itself (\`npm run schema\`). The global options stand behind any
+Every command as \`--help\` explains it, generated from the command line itself (\`npm run schema\`). The global options may follow any
 command; exit codes are in the [handbook](../handbook.md#exit-codes).`;
   const sections = commandHelps(WIDTH).map(({ path, help }) => `## ${path}\n\n\`\`\`text\n${help}\n\`\`\``);
   return `${[head, ...sections].join('\n\n')}\n`;

@@ -119,7 +119,7 @@ Every key of the document, generated from the schema that reads it (\`npm run sc
 [configuration.md](../configuration.md). The schema for editors: [config.v1.json](../schema/config.v1.json).
 
 - A **name** is lower-case letters, digits, \`-\`, \`_\` and \`.\`, beginning and ending with a letter or digit, at most ${MAX_NAME_LENGTH} characters.
-- A **duration** is a number with its unit: \`250ms\`, \`5s\`, \`2m\`, \`1h30m\`. The words of systemd are taken as well: \`5 min\`, \`90 sec\`.
+- A **duration** is a number with its unit: \`250ms\`, \`5s\`, \`2m\`, \`1h30m\`. The unit names of systemd are accepted too: \`5 min\`, \`90 sec\`.
 - A **text** is one line of at most ${MAX_VALUE_LENGTH} characters.
 - The whole document is at most ${MAX_BODY_BYTES / 1024} KiB. A key that is not listed here is refused.`;
 

@@ -39,7 +39,7 @@ export async function currentRelease(): Promise<Release> {
 async function sourceDate(): Promise<number> {
   const given = process.env.SOURCE_DATE_EPOCH;
   if (given !== undefined) {
-    if (!/^\d{1,11}$/.test(given)) throw new Error(`SOURCE_DATE_EPOCH is no number of seconds: ${given}`);
+    if (!/^\d{1,11}$/.test(given)) throw new Error(`SOURCE_DATE_EPOCH is not a number of seconds: ${given}`);
     return Number(given);
   }
   try {

@@ -100,7 +100,7 @@ async function main(args: string[]): Promise<void> {
   if ((key !== undefined) === throwaway)
     throw new BuildError(`a release is signed: give either --key or --throwaway-key\n${USAGE}`);
   if (url !== undefined && !(/^https?:\/\/\S+$/.test(url) && URL.canParse(url)))
-    throw new BuildError(`--url ${url} is no URL like https://example.org/holdfast`);
+    throw new BuildError(`--url ${url} is not a URL like https://example.org/holdfast`);
   const folder = out === undefined ? join(root, 'dist/release') : resolve(process.env.INIT_CWD ?? '.', out);
   await using signer = key === undefined ? await Signer.throwaway() : await Signer.named(key);
   await checkFolder(folder, signer);

@@ -112,13 +112,10 @@ function parametersOf(route: Route) {
   const text = { type: 'string' };
   const [condition, meaning] =
     route.method === 'GET'
-      ? ['If-None-Match', 'The revision that is known, as `ETag` said it: it is not sent again.']
-      : [
-          'If-Match',
-          'The revision that is replaced, as `ETag` of the configuration says it, or `*` for any; not needed for a dry run.',
-        ];
-  const again = 'Asked for again with the same key, the action is not done again, and answered as the first time.';
-  const newest = 'Of a stream: the newest event that is known.';
+      ? ['If-None-Match', 'The `ETag` of the revision that the client has: that revision is not sent again.']
+      : ['If-Match', 'The `ETag` of the configuration revision to replace, or `*` for any; not needed for a dry run.'];
+  const again = 'A request repeated with the same key gets the first response and does not repeat the action.';
+  const newest = 'For a stream: the last event that the client received.';
   return [
     ...partsOf(route).map((name) =>
       parameter('path', name, NAMES.includes(name) ? { ...text, pattern: namePattern.source } : text),
@@ -164,13 +161,13 @@ function answersOf(route: Route) {
   const problems = [...byStatus].sort(([a], [b]) => a - b);
   return {
     [status]: {
-      description: 'Done, or as asked for.',
+      description: 'Success.',
       ...(headers.length === 0
         ? {}
         : { headers: Object.fromEntries(headers.map((name) => [name, { schema: { type: 'string' } }])) }),
       content: contentOf(route),
     },
-    ...(route.method === 'GET' && conditional ? { 304: { description: 'It is still the one that is known.' } } : {}),
+    ...(route.method === 'GET' && conditional ? { 304: { description: 'Not modified.' } } : {}),
     ...Object.fromEntries(
       problems.map(([code, names]) => [
         code,

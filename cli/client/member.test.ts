@@ -88,7 +88,7 @@ test('reports an older coordinator, and an agent that does not respond', async (
 
 test('a removed node reports its removal and falls back to the local status', async (t) => {
   const { here, stateDir } = await node(t, (_, asked) => {
-    const refusal = problem('unauthorized', 401, 'node alice is no member of this cluster');
+    const refusal = problem('unauthorized', 401, 'node alice is not a member of this cluster');
     return authentic(asked, refusal, { status: 401, code: 'unauthorized' });
   });
   const known = { cluster: 'shop', node: 'alice', removed: true, groups: [] };
@@ -97,7 +97,7 @@ test('a removed node reports its removal and falls back to the local status', as
   t.after(() => agent.close());
   const { exit, out, err } = await ran(['status', ...here]);
   assert.equal(exit, 77);
-  assert.match(err, /node alice is no member of this cluster/);
+  assert.match(err, /node alice is not a member of this cluster/);
   assert.match(out, /this machine was removed from cluster shop/);
 });
 
@@ -105,7 +105,7 @@ test('a moved coordinator or a recreated cluster is not mistaken for the old one
   const moved = await node(t, () => ({ status: 301, headers: { location: 'https://new.example.org/' } }));
   const { exit, err } = await ran(['events', ...moved.here]);
   assert.deepEqual([exit, /redirects to https:\/\/new\.example\.org/.test(err)], [69, true], err);
-  const rejoined = await node(t, () => ({ status: 401, body: problem('unauthorized', 401, 'alice is no member') }));
+  const rejoined = await node(t, () => ({ status: 401, body: problem('unauthorized', 401, 'alice is not a member') }));
   assert.match((await ran(['status', ...rejoined.here])).err, /does not have the key of this cluster/);
 });
 

@@ -202,8 +202,8 @@ const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly 
   ],
   [
     'a device that is none',
-    { device: { is: 'other', what: '/dev/x is no block device' }, content: undefined },
-    [/^error .*no block device/, /name a block device/],
+    { device: { is: 'other', what: '/dev/x is not a block device' }, content: undefined },
+    [/^error .*not a block device/, /name a block device/],
   ],
   ['an empty device', { content: { nothing: true } }, [/^error .*has no file system/, /mkfs\.ext4 \/dev\/sdb1$/]],
   ['another type', { content: { type: 'xfs' } }, [/^error .*has a xfs on it, not ext4/, /write xfs/]],

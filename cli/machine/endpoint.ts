@@ -51,7 +51,7 @@ export function urlsOf(endpoint: Endpoint): [URL, ...URL[]] {
   const { scheme, host, port, pin, name } = endpoint;
   if (lacksName(endpoint))
     throw new CliError(EXIT.notSetUp, `the coordinator’s certificate is for ${name}, so its URL is not known here`, {
-      next: `give --url https://NAME:${port}, with a name that the certificate covers and that leads to this machine`,
+      next: `give --url https://NAME:${port}, with a name that the certificate covers and that resolves to this machine`,
     });
   const [first = host, ...others] = name === undefined ? hostsOf(host) : [name];
   const urlAt = (one: string) => withPin(new URL(`${scheme}://${one}:${port}/`), pin);

@@ -31,7 +31,7 @@ export function listenAddress(given: string, env: Io['env']): string {
     throw new CliError(EXIT.usage, `--listen: “${given}” is not ADDRESS:PORT`, {
       next: 'for example --listen 127.0.0.1:8787 or --listen [::]:8787',
     });
-  const wrong = given === '' ? 'is not set, or in a line that systemd leaves out' : `is “${given}”, not ADDRESS:PORT`;
+  const wrong = given === '' ? 'is not set, or is on a line that systemd ignores' : `is “${given}”, not ADDRESS:PORT`;
   throw new CliError(EXIT.usage, `HOLDFAST_LISTEN in ${COORDINATOR_FILE} ${wrong}`, {
     next: `write it there as HOLDFAST_LISTEN=127.0.0.1:8443, without \`export\` and in a file without a byte order mark; then systemctl restart holdfast-coordinator`,
   });
@@ -68,7 +68,7 @@ export function tlsChoice(given: TlsArguments, env: Io['env']): TlsChoice | unde
   const { cert = set('HOLDFAST_TLS_CERT'), key = set('HOLDFAST_TLS_KEY') } = given;
   if ((cert === undefined) !== (key === undefined))
     throw new CliError(EXIT.usage, 'a certificate and its key go together', {
-      next: `give both --cert and --key (HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY in ${COORDINATOR_FILE}), or --tls alone for a certificate that it makes itself`,
+      next: `give both --cert and --key (HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY in ${COORDINATOR_FILE}), or --tls alone for a self-signed certificate`,
     });
   const files = cert === undefined || key === undefined ? undefined : { cert, key };
   const wanted = given.tls ?? (given.cert === undefined ? isOn('HOLDFAST_TLS') : true) ?? files !== undefined;
@@ -79,5 +79,5 @@ export function tlsChoice(given: TlsArguments, env: Io['env']): TlsChoice | unde
 export function agentOptionsPlace(env: Io['env']): string | undefined {
   const options = variable(env, 'HOLDFAST_AGENT_OPTIONS');
   if (options === undefined) return undefined;
-  return `HOLDFAST_AGENT_OPTIONS in ${AGENT_FILE} is “${options}”; mend it there, and systemctl restart holdfast`;
+  return `HOLDFAST_AGENT_OPTIONS in ${AGENT_FILE} is “${options}”; fix it there, and systemctl restart holdfast`;
 }

@@ -23,14 +23,14 @@ for (const [text, expected] of [
   it(`${text} is accepted`, () => assert.deepEqual(lanAddress(text, here), expected));
 
 for (const [text, why] of [
-  ['192.0.2.9', /is no address of this machine/],
-  ['alice', /is no IP address/],
-  ['', /is no IP address/],
-  ['192.0.2.7:0', /“0” is no port/],
-  ['192.0.2.7:70000', /“70000” is no port/],
-  ['192.0.2.7:', /“” is no port/],
-  ['[2001:db8::7]:x', /“x” is no port/],
-  ['192.0.2.7/24', /is no IP address/],
+  ['192.0.2.9', /is not an address of this machine/],
+  ['alice', /is not an IP address/],
+  ['', /is not an IP address/],
+  ['192.0.2.7:0', /“0” is not a port/],
+  ['192.0.2.7:70000', /“70000” is not a port/],
+  ['192.0.2.7:', /“” is not a port/],
+  ['[2001:db8::7]:x', /“x” is not a port/],
+  ['192.0.2.7/24', /is not an IP address/],
   ['fe80::1', /link-local/],
   ['fe80::1%eth0', /link-local/],
 ] as const)
@@ -41,7 +41,7 @@ for (const [text, why] of [
         assert.ok(error instanceof CliError);
         assert.equal(error.exit, EXIT.usage);
         assert.match(error.message, why);
-        assert.match(error.next ?? '', /this machine has 127\.0\.0\.1, 192\.0\.2\.7, 2001:db8::7; .*leave it out/);
+        assert.match(error.next ?? '', /this machine has 127\.0\.0\.1, 192\.0\.2\.7, 2001:db8::7; .*omit the option/);
         return true;
       },
     );

@@ -18,14 +18,14 @@ export interface LanAddress {
  */
 export function lanAddress(text: string, here: readonly string[] = ownAddresses()): LanAddress {
   const { address, port } = parts(text);
-  if (isIP(address) === 0) throw refused(text, 'is no IP address', here);
+  if (isIP(address) === 0) throw refused(text, 'is not an IP address', here);
   if (address.includes('%') || /^fe[89ab]/i.test(address))
-    throw refused(text, 'a link-local address means something on this machine alone', here);
+    throw refused(text, 'a link-local address is only meaningful on this machine', here);
   if (!/^\d{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535)
-    throw refused(text, `“${port}” is no port (1 to 65535)`, here);
+    throw refused(text, `“${port}” is not a port (1 to 65535)`, here);
   const number = Number(port);
   if (sameAddress(address, '0.0.0.0') || sameAddress(address, '::')) return { port: number };
-  if (!here.some((own) => sameAddress(own, address))) throw refused(text, 'is no address of this machine', here);
+  if (!here.some((own) => sameAddress(own, address))) throw refused(text, 'is not an address of this machine', here);
   return { address, port: number };
 }
 
@@ -41,7 +41,7 @@ function parts(text: string): { address: string; port: string } {
 function refused(text: string, why: string, here: readonly string[]): CliError {
   const known = here.length === 0 ? '' : `this machine has ${here.join(', ')}; `;
   return new CliError(EXIT.usage, `--lan-address ${text}: ${why}`, {
-    next: `${known}give one of its own addresses that the other nodes reach, as IP, IP:PORT or [IPV6]:PORT, or leave it out for all of them`,
+    next: `${known}give one of its own addresses that the other nodes reach, as IP, IP:PORT or [IPV6]:PORT, or omit the option to use all of them`,
   });
 }
 

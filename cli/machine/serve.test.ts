@@ -314,7 +314,7 @@ test('ends with an error when workerd ends', async () => {
   await serve.ready();
   process.kill(await serve.workerd(), 'SIGKILL');
   assert.equal(await serve.ended(), 1);
-  assert.match(serve.stderr, /workerd ended on its own \(SIGKILL\)/);
+  assert.match(serve.stderr, /workerd exited unexpectedly \(SIGKILL\)/);
 });
 
 test('the test hooks open only when they are asked for', async () => {

@@ -115,7 +115,7 @@ async function run({ listen, data, coordinatorDir, standbyOf, tls }: ServeOption
     const { exitCode: code, signalCode: signal } = child;
     if (typeof first === 'number') {
       log(
-        `workerd ended on its own (${code === null ? signal : `exit code ${code}`}); the data in ${dir} is as it was acknowledged. Start again`,
+        `workerd exited unexpectedly (${code === null ? signal : `exit code ${code}`}); all acknowledged writes are in ${dir}. Start the coordinator again`,
       );
     } else {
       await explainStart(code, stderr(), dir, listen);
@@ -259,7 +259,7 @@ async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toStrin
   if ((mode & constants.S_IFMT) !== constants.S_IFREG || uid !== process.getuid?.())
     throw new CliError(
       EXIT.notSetUp,
-      `${file} must be a regular file of the user that serves: chown --reference=${dirname(file)} ${file}`,
+      `${file} must be a regular file owned by the coordinator’s user: chown --reference=${dirname(file)} ${file}`,
     );
   if ((mode & 0o077) !== 0)
     throw new CliError(
@@ -294,7 +294,7 @@ function warnIfPlain(host: string, tls: TlsChoice | undefined): void {
     );
   else if (tls.allowsHttp)
     log(
-      'warning: it takes tokens over plain HTTP too: take --allow-http (HOLDFAST_ALLOW_HTTP) out when every client uses https',
+      'warning: tokens are also accepted over plain HTTP: remove --allow-http (HOLDFAST_ALLOW_HTTP) when every client uses https',
     );
 }
 
@@ -378,7 +378,7 @@ async function explainStart(code: number | null, stderr: string, dir: string, li
     log(`${who} serves ${dir} already: use that one, or stop it first`);
   } else {
     const known = startProblem(stderr, listen);
-    log(known ?? `workerd did not start${code === null ? '' : ` (exit code ${code})`}; what it said stands above`);
+    log(known ?? `workerd did not start${code === null ? '' : ` (exit code ${code})`}; see its output above`);
   }
 }
 
@@ -393,7 +393,7 @@ export function startProblem(stderr: string, listen: string): string | undefined
   if (/getaddrinfo[( ]/.test(stderr))
     return `the host name in ${listen} is not found: give an address of this machine with --listen`;
   if (/No CA certificates were loaded/.test(stderr))
-    return 'this machine has no CA certificates, by which receivers of webhooks are known: install ca-certificates';
+    return 'this machine has no CA certificates, which are needed to verify webhook receivers: install ca-certificates';
   return undefined;
 }
 

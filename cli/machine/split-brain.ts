@@ -38,16 +38,16 @@ export async function resolveSplitBrain(
     });
   if (keepThisCopy === true) {
     if (copy.peers.length > 0 && !copy.peers.some(({ connection }) => connection === 'StandAlone'))
-      return note(`${resource} is already looking for its peer; nothing was changed`);
+      return note(`${resource} is already connecting to its peer; nothing was changed`);
     const failure = await byHand.connect();
     if (failure !== undefined) throw failed(resource, 'connect', failure);
-    return note(`${resource}: connects again, and keeps what is on ${hostname()}`);
+    return note(`${resource}: reconnects, and keeps the data on ${hostname()}`);
   }
   const group = await groupHere(options.stateDir, resource);
   if (copy.role === 'Primary' || group !== undefined)
     throw new CliError(
       EXIT.refused,
-      `${resource} is in use here${group === undefined ? '' : `: this node has ${group}`}; its copy is not given up under a running group`,
+      `${resource} is in use here${group === undefined ? '' : `: this node has ${group}`}; a replica cannot be discarded while its group runs`,
       {
         lines: facts(copy),
         next: `on the other machine, if its writes may be lost: holdfast drbd resolve-split-brain ${resource}; else stop the group first: holdfast group stop ${group ?? 'GROUP'}`,
@@ -56,11 +56,11 @@ export async function resolveSplitBrain(
   if (acceptRisk === undefined)
     throw new CliError(
       EXIT.unsafe,
-      `everything written to ${resource} on ${hostname()} since the two parted would be lost`,
+      `everything written to ${resource} on ${hostname()} since the split would be lost`,
       {
         lines: [
           ...facts(copy),
-          'What the other side has: holdfast why GROUP, which shows both. Save first what may be needed: of the disk below DRBD, or of the files.',
+          'To compare both replicas: holdfast why GROUP. First back up any data that you may need, from the backing disk or from the files.',
         ],
         next: `holdfast drbd resolve-split-brain ${resource} --accept-risk=${DISCARD_RISK}`,
       },
@@ -68,7 +68,7 @@ export async function resolveSplitBrain(
   const failure = await byHand.giveUp();
   if (failure !== undefined) throw failed(resource, 'connect --discard-my-data', failure);
   note(
-    `${resource}: the copy on ${hostname()} is given up and takes over that of its peer as soon as they are connected`,
+    `${resource}: the replica on ${hostname()} is discarded and resyncs from its peer as soon as they are connected`,
   );
   note(
     `Next: on the other machine, unless it connects by itself: holdfast drbd resolve-split-brain ${resource} --keep-this-copy`,
@@ -83,7 +83,7 @@ function facts(copy: CopyHere): string[] {
     `Here: ${role}, ${disk}${known}${wrote}`,
     ...peers.map(
       ({ host, connection, disk: theirs, behindKiB, splitBrain }) =>
-        `Peer ${host}: ${connection}, ${theirs}${splitBrain === true ? ', split brain' : ''}${behindKiB === undefined ? '' : `, ${behindKiB} KiB written here since they parted`}`,
+        `Peer ${host}: ${connection}, ${theirs}${splitBrain === true ? ', split brain' : ''}${behindKiB === undefined ? '' : `, ${behindKiB} KiB written here since the split`}`,
     ),
   ];
 }

@@ -142,7 +142,7 @@ test('an older state, another cluster of the same name and an empty coordinator 
   await primary.apply('restored', documentOf('restored', ['bob']));
   await primary.apply('restored', documentOf('restored', ['carol']));
   await following(async (said) => {
-    await hasSaid(said, /restored is not copied: the data of the coordinator were put back to an older state/);
+    await hasSaid(said, /restored is not copied: the data of the coordinator was rolled back to an older state/);
   });
   assert.equal(await contentOf(standby, 'restored'), copy);
 });
@@ -198,7 +198,8 @@ test('a node has the standby take over: the copy is the cluster, which is copied
 
   await standby.evict('shop', 'close');
   await following(async (said) => {
-    const isOwn = () => said.some((line) => /this is the coordinator of shop now, and copies it no more/.test(line));
+    const isOwn = () =>
+      said.some((line) => /this is the coordinator of shop now, and no longer replicates it/.test(line));
     await until(isOwn, { deadlineMs: DEADLINE_MS, what: 'an end of the copies' });
   });
   assert.notEqual((await standby.admin('GET', '/v1/clusters/shop/status')).body.restored, undefined);

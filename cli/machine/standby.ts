@@ -45,10 +45,11 @@ const ADVICE =
   'the copies stay as they are. If that coordinator is lost for good: `holdfast coordinator adopt URL`, on a node, with the URL of this one';
 
 const TAKE_OUT =
-  'take --standby-of (HOLDFAST_STANDBY_OF) out; or, if it is to stand by again, start it with an empty data directory';
+  'remove --standby-of (HOLDFAST_STANDBY_OF); or, to make it a standby again, start it with an empty data directory';
 
 function refusedText(cluster: string, { message, problem }: Refused): string {
-  const whose = problem.code === 'unauthorized' ? ': a standby needs the administrator’s of that coordinator' : '';
+  const whose =
+    problem.code === 'unauthorized' ? ': a standby needs the administrator’s token of that coordinator' : '';
   return `${cluster === '' ? 'nothing is copied' : `${cluster} is not copied`}: ${message}${whose}`;
 }
 
@@ -92,7 +93,7 @@ class Standby {
       if (names?.length === 0) this.#warnEmpty();
       // this coordinator may have replaced a lost primary before its own restart
       if (names === undefined && (await this.#hasTakenOver().catch(() => false))) {
-        this.#options.say(`this is the coordinator itself now, and stands by no more: ${TAKE_OUT}`);
+        this.#options.say(`this is the coordinator itself now, and no longer a standby: ${TAKE_OUT}`);
         return;
       }
       for (const name of names ?? []) {
@@ -118,7 +119,7 @@ class Standby {
     const { say, from } = this.#options;
     if (this.#warnedEmpty) return;
     this.#warnedEmpty = true;
-    say(`${from.url.origin} has no cluster: nothing is copied yet. If it should have one, look at the URL`);
+    say(`${from.url.origin} has no cluster: nothing is copied yet. If it should have one, check the URL`);
   }
 
   /** True if this coordinator has clusters, and none of them is a copy. */
@@ -135,7 +136,9 @@ class Standby {
     while (!this.#options.signal.aborted) {
       const isOwn = await this.#attempt(cluster, () => this.#isOwn(cluster));
       if (isOwn === true) {
-        say(`this is the coordinator of ${cluster} now, and copies it no more from ${from.url.origin}: ${TAKE_OUT}`);
+        say(
+          `this is the coordinator of ${cluster} now, and no longer replicates it from ${from.url.origin}: ${TAKE_OUT}`,
+        );
         return;
       }
       const read = isOwn === undefined ? undefined : await this.#attempt(cluster, () => this.#read(cluster, after));

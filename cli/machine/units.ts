@@ -78,13 +78,9 @@ export async function removeUnits(): Promise<readonly string[]> {
   const script = (name: string) => ['/bin/sh', join(LOCAL_PROGRAMS, 'units/holdfast', name), 'remove'] as const;
   await must(script('prerm'), STOP_MS);
   if (systemdRuns() && (await failureOf([SYSTEMCTL, '--quiet', 'is-active', GUARD_UNIT])) === undefined)
-    throw new CliError(
-      EXIT.tryAgain,
-      'the agent is stopped, but the guard still guards something; nothing was deleted',
-      {
-        next: `journalctl -u holdfast says what did not stop; then ${AGAIN}`,
-      },
-    );
+    throw new CliError(EXIT.tryAgain, 'the agent is stopped, but the guard is still armed; nothing was deleted', {
+      next: `journalctl -u holdfast says what did not stop; then ${AGAIN}`,
+    });
   const services = units.filter((unit) => unit !== GUARD_UNIT);
   await must([SYSTEMCTL, '--quiet', 'disable', ...(systemdRuns() ? ['--now'] : []), ...services]);
   for (const unit of units) await writing(() => rm(join(LOCAL_UNITS, unit)));
@@ -118,7 +114,7 @@ async function checkInstallable(): Promise<void> {
     });
   const own = UNITS.map((unit) => `/etc/systemd/system/${unit}`).filter((path) => existsSync(path));
   if (own.length > 0)
-    throw new CliError(EXIT.refused, `systemd would go on using ${own.join(' and ')}`, {
+    throw new CliError(EXIT.refused, `systemd would keep using ${own.join(' and ')}`, {
       next: `systemctl disable that unit and delete the file, which stops nothing; then ${AGAIN}`,
     });
   if (lstatSync(LOCAL_PROGRAMS, { throwIfNoEntry: false })?.isSymbolicLink() === false)
@@ -170,14 +166,14 @@ async function start(unit: string): Promise<void> {
 
 function notStarted(unit: string, why: string): CliError {
   return new CliError(EXIT.refused, `${unit} is installed, but it does not start: ${why}`, {
-    next: `journalctl -u ${unit} -n 20 says why; when that is mended: systemctl start ${unit}; then ${AGAIN}`,
+    next: `journalctl -u ${unit} -n 20 says why; when that is fixed: systemctl start ${unit}; then ${AGAIN}`,
   });
 }
 
 async function must(command: readonly [string, ...string[]], timeoutMs?: number): Promise<void> {
   const why = await failureOf(command, timeoutMs);
   if (why !== undefined)
-    throw new CliError(EXIT.refused, `${command.join(' ')} failed: ${why}`, { next: `when that is mended, ${AGAIN}` });
+    throw new CliError(EXIT.refused, `${command.join(' ')} failed: ${why}`, { next: `when that is fixed, ${AGAIN}` });
 }
 
 async function writing<Result>(write: () => Promise<Result>): Promise<Result> {
@@ -185,7 +181,7 @@ async function writing<Result>(write: () => Promise<Result>): Promise<Result> {
     return await write();
   } catch (cause) {
     throw new CliError(EXIT.refused, `the files cannot be changed: ${textOf(cause)}`, {
-      next: `see that /usr/local/lib and /etc can be written and have room; then ${AGAIN}`,
+      next: `check that /usr/local/lib and /etc are writable and have free space; then ${AGAIN}`,
       cause,
     });
   }

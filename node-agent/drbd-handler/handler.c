@@ -56,10 +56,10 @@ static const char help[] =
     "    unfence-peer \"/usr/lib/holdfast/holdfast-drbd unfence-peer\";\n"
     "  }\n"
     "\n"
-    "  --state-dir DIR   of the node on this machine (default /var/lib/holdfast)\n"
+    "  --state-dir DIR   state directory of the local node (default /var/lib/holdfast)\n"
     "  --help            print this\n"
     "\n"
-    "Exit: 4 the coordinator keeps the group away from that peer, 6 another node has the lease, 1 nobody could say, 64 usage.\n";
+    "Exit: 4 the coordinator keeps the group away from that peer, 6 another node has the lease, 1 undetermined, 64 usage.\n";
 
 static int64_t now_ms(void)
 {
@@ -175,7 +175,7 @@ static int unfence(const struct sockaddr_un *agent, const char *resource, const 
   static char text[LINE_BYTES];
   const char *problem = query_agent(agent, query, text);
   if (problem != NULL)
-    fprintf(stderr, "the agent gives no answer (%s); it tells of %s when it runs again\n", problem, resource);
+    fprintf(stderr, "the agent gives no answer (%s); it reports %s when it runs again\n", problem, resource);
   return 0;
 }
 

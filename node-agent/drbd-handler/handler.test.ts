@@ -150,7 +150,7 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
     deepEqual(questions, ['{"query":"unfence-peer","resource":"r0"}\n']);
     const without = await called(['--state-dir', root, 'unfence-peer']);
     equal(without.code, 0);
-    match(without.said, /it tells of r0 when it runs again/);
+    match(without.said, /it reports r0 when it runs again/);
   });
 
   it('called by hand it says how it is to be called', async () => {

@@ -75,7 +75,7 @@ _Noreturn static void abort_handover(const char *format, ...)
   vsnprintf(message + 7, sizeof message - 7, format, arguments);
   va_end(arguments);
   notify_service_manager(message);
-  die(1, "the guard that runs goes on: %s", message + 7);
+  die(1, "the running guard is not replaced: %s", message + 7);
 }
 
 /* The next line of an answer, or NULL. */
@@ -158,7 +158,7 @@ static void replay(const char *line)
   snprintf(request, sizeof request, "%s", line); /* parsing modifies the line */
   const char *answer = request_replay(request);
   if (strncmp(answer, "ok", 2) != 0)
-    abort_handover("of what it knows, \"%s\" cannot be taken over: %s", line, answer);
+    abort_handover("its state entry \"%s\" cannot be taken over: %s", line, answer);
 }
 
 /* Imports one line of the answer to `state` or `handover`. Most lines are requests and are replayed unchanged. */
@@ -175,7 +175,7 @@ static void import_line(char *line)
     return;
   }
   if (strcmp(state, "armed") != 0)
-    abort_handover("the group %s has fired there, and its agent has not closed that yet",
+    abort_handover("the group %s has fired there, and its agent has not disarmed it yet",
                    name);          // mutant: handover/fired
   const bool paused = fields == 8; /* the lease of a paused group may have expired long ago */
   snprintf(replayed, sizeof replayed, "arm %s %lld %lld %lld %s", name, epoch, paused ? renewed_ms : deadline_ms,
@@ -224,7 +224,7 @@ void take_over(void)
   char message[40];
   snprintf(message, sizeof message, "MAINPID=%d\nSTATUS=", getpid());
   if (!notify_service_manager(message))
-    abort_handover("the service manager cannot be told of another one: %s", strerror(errno));
+    abort_handover("the service manager cannot be notified of the new guard: %s", strerror(errno));
   process_signal(old.pidfd, SIGKILL);
   wait_for_old_exit();
   close(old.pidfd);

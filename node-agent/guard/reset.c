@@ -56,7 +56,7 @@ const char *reset_adopt(const char *report, pid_t pid, int pidfd)
   int seconds;
   long long milliseconds;
   if (sscanf(report, "ok %463s %7s %d %lld", what, state, &seconds, &milliseconds) != 4)
-    return "what resets the machine is not understood";
+    return "its reset method is not understood";
   // mutant: handover/watchdog
   if (sscanf(what, "watchdog:%*d:%*d:%*[^:]:%399s", path) != 1) {
     reset_start(strcmp(what, "sysrq") == 0 ? RESET_SYSRQ : RESET_NONE, NULL);

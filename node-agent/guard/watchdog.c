@@ -120,7 +120,7 @@ static const char *holder(void)
 static const char *in_use(void)
 {
   const char *who = holder();
-  return reply("%s is in use by %s%s", device, who != NULL ? who : "something that cannot be found",
+  return reply("%s is in use by %s%s", device, who != NULL ? who : "an unknown process",
                who != NULL && strncmp(who, "systemd ", 8) == 0
                    ? "; RuntimeWatchdogSec=off in /etc/systemd/system.conf frees it"
                    : "");
@@ -157,7 +157,7 @@ void watchdog_start(const char *path)
   if (watchdog_no_way_out())
     fprintf(
         stderr,
-        "holdfast-guard: %s cannot be stopped once it is armed (nowayout): from the first lease on, the end of this guard is a reset\n",
+        "holdfast-guard: %s cannot be stopped once it is armed (nowayout): from the first lease on, the machine resets if this guard exits\n",
         path);
 }
 
@@ -199,7 +199,7 @@ static const char *why_unsuitable(void)
                     : !is_core_driver() && ipmi_has(IPMI "action", "none")
                         ? "its module has action=none and resets nothing"
                         : NULL;
-  return why == NULL ? NULL : reply("%s (%.31s) is no watchdog for this: %s", device, (const char *)info.identity, why);
+  return why == NULL ? NULL : reply("%s (%.31s) is not suitable for fencing: %s", device, (const char *)info.identity, why);
 }
 
 const char *watchdog_open(int seconds)

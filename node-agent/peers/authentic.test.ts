@@ -81,7 +81,7 @@ describe('an unauthenticated datagram', () => {
     bob.nowMs += 60_000;
     await say('what', 2);
     assert.equal(bob.lines.length, 3);
-    assert.match(bob.lines[2] ?? '', /no message of this format \(and 4 times more/);
+    assert.match(bob.lines[2] ?? '', /unknown message format \(and 4 more times/);
     await alice.speaksWith('bob');
   });
 

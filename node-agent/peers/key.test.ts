@@ -42,7 +42,7 @@ describe('the peer key', () => {
       assert.equal(error.reason, 'too-open');
       assert.match(
         error.message,
-        /peer\.key can be read by others \(mode 640\).*remove it and start the agent again.*chmod 600/,
+        /peer\.key can be read by others \(mode 640\).*remove it and restart the agent.*chmod 600/,
       );
       return true;
     });

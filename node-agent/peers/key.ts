@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { readKey } from '../link/index.ts';
 import { writeFileDurably } from '../system/index.ts';
 
-const REMEDY = 'remove it and start the agent again, which makes a new one and tells the peers through the coordinator';
+const REMEDY =
+  'remove it and restart the agent, which generates a new key and announces it to the peers through the coordinator';
 
 /**
  * Reads the key; makes it at the first use.

@@ -36,7 +36,7 @@ test('a busy port is retried and logged once; until it is free the node has no e
   t.after(() => lan.close());
   await lan.start();
   equal(lan.endpoint(), null);
-  match(lines.join(), /no promises: .*another process has it.*it is tried again/);
+  match(lines.join(), /no promises: .*another process has it.*retrying/);
   await new Promise((resolve) => setTimeout(resolve, 100)); // five tries: what must not happen has no condition to wait for
   equal(lines.length, 1, 'the same is not said again');
   taker.close();

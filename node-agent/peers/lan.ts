@@ -79,7 +79,7 @@ export class Lan {
       const problem = textOf(error);
       if (problem !== before)
         this.#options.log.warn(
-          `no promises: ${problem}; it is tried again. Until this is mended the groups here stop when the coordinator is away for longer than a lease`,
+          `no promises: ${problem}; retrying. Until this is fixed, the groups on this node stop when the coordinator is unreachable for longer than a lease`,
         );
       const { listenAgainMs = LISTEN_AGAIN_MS } = this.#options;
       this.#again = this.#clock.setTimeout(() => void this.#listen(problem), listenAgainMs);

@@ -26,7 +26,7 @@ describe('replay protection', () => {
     await bob.dropped('replayed');
     assert.equal(bob.asks.length, asks);
     assert.equal(wire.passed.length, passed);
-    assert.match(bob.lines.join(), /no newer than what has been heard of its sender/);
+    assert.match(bob.lines.join(), /not newer than the sender’s earlier messages/);
     await alice.speaksWith('bob');
   });
 

@@ -84,13 +84,13 @@ export type Dropped = Undecodable | 'replayed' | 'spare' | 'unasked';
 
 /** The other reasons are not logged: they are normal when a message goes to several addresses. */
 const DROP_MESSAGES: Readonly<Partial<Record<Dropped, string>>> = {
-  'too-long': 'longer than a message may be',
-  malformed: 'no message of this format',
-  'unknown-sender': 'from no node that this one knows as a peer',
+  'too-long': 'the message is too long',
+  malformed: 'unknown message format',
+  'unknown-sender': 'the sender is not a known peer',
   forged: 'not authenticated by the key of the peer that it names',
   misdirected: 'for another node',
-  replayed: 'no newer than what has been heard of its sender: recorded and repeated, or long overtaken',
-  unasked: 'answers to nothing that is being asked',
+  replayed: 'not newer than the sender’s earlier messages: replayed, or long delayed',
+  unasked: 'a reply that matches no pending request',
 };
 
 interface Source {
@@ -138,7 +138,7 @@ export class Peers {
     }
     if (this.#closed) return this.close();
     this.#socket.on('message', (datagram, source) => this.#onDatagram(datagram, source));
-    this.#socket.on('error', (error) => this.#warn('socket', `the socket to the other nodes: ${textOf(error)}`));
+    this.#socket.on('error', (error) => this.#warn('socket', `peer socket: ${textOf(error)}`));
   }
 
   /** Closes the socket permanently. */
@@ -353,8 +353,7 @@ export class Peers {
   #drop(reason: Dropped, { address }: Source): void {
     this.#dropped.set(reason, (this.#dropped.get(reason) ?? 0) + 1);
     const message = DROP_MESSAGES[reason];
-    if (message !== undefined)
-      this.#warn(reason, `dropped what ${address} sent to the port for the other nodes: ${message}`);
+    if (message !== undefined) this.#warn(reason, `dropped a packet from ${address} on the peer port: ${message}`);
   }
 
   /** Logs each kind of problem at most once a minute, whatever its source. */
@@ -366,7 +365,7 @@ export class Peers {
       return;
     }
     const more =
-      last === undefined || last.count === 0 ? '' : ` (and ${last.count} times more since this was last said)`;
+      last === undefined || last.count === 0 ? '' : ` (and ${last.count} more times since this was last logged)`;
     this.#warned.set(kind, { atMs: nowMs, count: 0 });
     this.#options.log.warn(`${text}${more}`);
   }

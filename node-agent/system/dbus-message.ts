@@ -197,9 +197,9 @@ class Reader {
     while (this.#at < end) {
       const before = this.#at;
       items.push(this.value(signature, index + 1, depth + 1)[0]);
-      if (this.#at === before) throw new DbusFormatError('an array of nothing');
+      if (this.#at === before) throw new DbusFormatError('an array has elements of zero size');
     }
-    if (this.#at !== end) throw new DbusFormatError('an array does not end where it said');
+    if (this.#at !== end) throw new DbusFormatError('an array does not match its declared length');
     return [items, next];
   }
 
@@ -250,8 +250,7 @@ function endOfType(signature: string, index: number): number {
 export function decodeMessage(data: Buffer): { readonly message: DbusMessage; readonly size: number } | undefined {
   if (data.length < 16) return undefined;
   const order = data[0];
-  if ((order !== 0x6c && order !== 0x42) || data[3] !== 1)
-    throw new DbusFormatError('what answers does not speak D-Bus');
+  if ((order !== 0x6c && order !== 0x42) || data[3] !== 1) throw new DbusFormatError('the server does not speak D-Bus');
   const little = order === 0x6c;
   const head = new Reader(data, little, 4);
   const bodySize = head.uint32();

@@ -130,7 +130,10 @@ test('a refused, silent, foreign or broken connection gives a specific error', a
   const [silent, one] = await serving(() => undefined);
   await assert.rejects(DbusConnection.open(silent, options({ timeoutMs: 50 })), isError('timeout', /no answer/));
   const [refusing, two] = await serving((socket) => socket.write('REJECTED EXTERNAL\r\n'));
-  await assert.rejects(DbusConnection.open(refusing, options()), isError('lost', /not let in \(REJECTED EXTERNAL\)/));
+  await assert.rejects(
+    DbusConnection.open(refusing, options()),
+    isError('lost', /authentication rejected \(REJECTED EXTERNAL\)/),
+  );
   const lost = Promise.withResolvers<string>();
   const [breaking, three] = await serving((socket, _data, nth) => {
     if (nth === 0) socket.write('OK x\r\n');

@@ -156,12 +156,12 @@ async function authenticate(socket: Socket, timeoutMs: number): Promise<Buffer> 
     received = Buffer.concat([received, chunk]);
     const end = received.indexOf('\r\n');
     if (end === -1) {
-      if (received.length > MAX_AUTH_BYTES) fail('lost', 'what answers does not speak D-Bus');
+      if (received.length > MAX_AUTH_BYTES) fail('lost', 'the server does not speak D-Bus');
       return;
     }
     const line = received.toString('latin1', 0, end);
     if (line.startsWith('OK ')) resolve(received.subarray(end + 2));
-    else fail('lost', `not let in (${line.slice(0, 100)})`);
+    else fail('lost', `authentication rejected (${line.slice(0, 100)})`);
   });
   return await promise.finally(() => socket.removeAllListeners());
 }

@@ -43,7 +43,7 @@ export class IpBatch {
   run(command: readonly string[], { signal, cgroup }: Within = {}): Promise<IpOutcome> {
     const wrong = command.find((word) => UNSAFE_ARGUMENT.test(word));
     if (wrong !== undefined)
-      return Promise.resolve({ ok: false, reason: `${JSON.stringify(wrong)} is no word for ip` });
+      return Promise.resolve({ ok: false, reason: `${JSON.stringify(wrong)} is not a valid argument for ip` });
     return new Promise((resolve) => {
       const key = cgroup?.path ?? '';
       const waiting = this.#waiting.get(key);
@@ -119,6 +119,6 @@ export function ipProblem(result: RunResult, timeoutMs: number): string {
   if (result.notStarted !== undefined) return result.notStarted;
   if (result.timedOut) return `no answer from ip within ${timeoutMs} ms`;
   if (result.aborted) return ABORTED;
-  if (result.truncated) return 'more output than fits';
+  if (result.truncated) return 'too much output';
   return result.output.trim().split('\n').at(-1) || `ip ended with ${result.signal ?? result.code}`;
 }

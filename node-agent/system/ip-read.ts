@@ -37,7 +37,7 @@ export class IpMonitor {
         onLine,
         // when the kernel's buffer overflows, `ip` prints an error and continues
         onError: onGap,
-        onEnd: (why) => log.warn(`ip monitor ended (${why}); it is started again`),
+        onEnd: (why) => log.warn(`ip monitor ended (${why}); restarting it`),
         // only a restart leaves a gap
         onStart: () => this.#running !== undefined && onGap(),
       });

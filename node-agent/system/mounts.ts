@@ -111,13 +111,13 @@ export function findDevice(path: string): FoundDevice {
   try {
     const real = realpathSync(path);
     const found = statSync(real);
-    if (!found.isBlockDevice()) return { is: 'other', what: `${real} is no block device` };
+    if (!found.isBlockDevice()) return { is: 'other', what: `${real} is not a block device` };
     if (!real.startsWith('/dev/')) return { is: 'other', what: `${path} leads to ${real}, which is not under /dev` };
     return { is: 'device', number: deviceNumber(found.rdev), path: real };
   } catch (error) {
     const code = errnoOf(error);
     if (code === 'ENOENT' || code === 'ENXIO' || code === 'ENODEV') return { is: 'missing' };
-    return { is: 'other', what: `${path} cannot be looked at (${code ?? String(error)})` };
+    return { is: 'other', what: `${path} cannot be accessed (${code ?? String(error)})` };
   }
 }
 

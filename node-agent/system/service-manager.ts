@@ -34,7 +34,7 @@ export async function tellServiceManager(
     timeoutMs: NOTIFY_TIMEOUT_MS,
   });
   if (result.code === 0) return undefined;
-  const why = result.notStarted ?? (result.timedOut ? `no end within ${NOTIFY_TIMEOUT_MS} ms` : result.output.trim());
+  const why = result.notStarted ?? (result.timedOut ? `timed out after ${NOTIFY_TIMEOUT_MS} ms` : result.output.trim());
   return `systemd-notify failed: ${why || `exit code ${result.code ?? result.signal}`}`;
 }
 

@@ -247,7 +247,7 @@ export class Systemd {
   #match(connection: DbusConnection, path: string): void {
     connection
       .match(`type='signal',sender='org.freedesktop.systemd1',path='${path}'`, CALL_MS)
-      .catch((error: unknown) => this.#log.warn(`systemd: no news of ${path}: ${textOf(error)}`));
+      .catch((error: unknown) => this.#log.warn(`systemd: cannot subscribe to signals of ${path}: ${textOf(error)}`));
   }
 
   async #call(call: DbusCall, timeoutMs = CALL_MS): Promise<readonly DbusValue[]> {
@@ -340,7 +340,7 @@ export class Systemd {
         first ??= error;
       }
     }
-    throw first ?? new DbusError('lost', 'there is no socket of systemd');
+    throw first ?? new DbusError('lost', 'systemd’s socket was not found');
   }
 
   #onSignal(signal: DbusMessage): void {

@@ -28,7 +28,7 @@ test('a connection error is explained, with what to check', () => {
     [
       'DEPTH_ZERO_SELF_SIGNED_CERT',
       'https://ha.example.org/',
-      'its certificate is of an authority that is not known here (DEPTH_ZERO_SELF_SIGNED_CERT); if the coordinator made it itself, use the URL with the fingerprint, which `holdfast coordinator url` prints on its machine; otherwise the system’s store or NODE_EXTRA_CA_CERTS=FILE in the environment adds one',
+      'its certificate is signed by an unknown authority (DEPTH_ZERO_SELF_SIGNED_CERT); if it is self-signed, use the URL with the fingerprint, which `holdfast coordinator url` prints on the coordinator’s machine; otherwise the system’s store or NODE_EXTRA_CA_CERTS=FILE in the environment adds one',
     ],
     [
       'CERT_NOT_YET_VALID',

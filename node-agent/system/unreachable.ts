@@ -9,7 +9,7 @@ const BY_DATE: Readonly<Record<string, string>> = {
 };
 
 const OWN_CERTIFICATE =
-  'if the coordinator made it itself, use the URL with the fingerprint, which `holdfast coordinator url` prints on its machine; otherwise ';
+  'if it is self-signed, use the URL with the fingerprint, which `holdfast coordinator url` prints on the coordinator’s machine; otherwise ';
 
 /** @returns whether the clock of this machine may be the cause. */
 export function isByDate(error: unknown): boolean {
@@ -51,7 +51,7 @@ export function unreachableBecause(error: unknown, url: URL, now = new Date()): 
   if (NOT_TLS.includes(code)) return 'it does not speak TLS there; is it http://?';
   if (UNKNOWN_AUTHORITY.includes(code)) {
     const own = code === 'DEPTH_ZERO_SELF_SIGNED_CERT' ? OWN_CERTIFICATE : '';
-    return `its certificate is of an authority that is not known here (${code}); ${own}the system’s store or NODE_EXTRA_CA_CERTS=FILE in the environment adds one`;
+    return `its certificate is signed by an unknown authority (${code}); ${own}the system’s store or NODE_EXTRA_CA_CERTS=FILE in the environment adds one`;
   }
   const byDate = BY_DATE[code];
   if (byDate !== undefined)

@@ -100,7 +100,7 @@ export class WaysOfAddress {
         if (added.ok || !/File exists/.test(added.reason)) return { ...added, added: added.ok };
         if (known || way.kind === 'rule') return { ok: true };
         const ours = await this.#routesTo(way, 'proto', PROTOCOL);
-        if (ours.length === 0) return { ok: false, reason: 'the host has such a route by itself' };
+        if (ours.length === 0) return { ok: false, reason: 'the host has such a route of its own' };
         // the existing route belongs to another address, or to an earlier start
         const beside = await this.#changes.run(commandOf('append', way), within);
         return beside.ok || /File exists/.test(beside.reason) ? { ok: true } : beside;
@@ -161,7 +161,7 @@ export class WaysOfAddress {
       const usual = this.#family === '-6' ? 1024 : 0;
       const metric = Number(wordAfter(way.words, 'metric') ?? usual);
       const isTaken = there.some((one) => one.protocol !== PROTOCOL && (one.metric ?? 0) === metric);
-      return way.kind === 'route' && isTaken ? 'the host has such a route by itself' : undefined;
+      return way.kind === 'route' && isTaken ? 'the host has such a route of its own' : undefined;
     } catch (error) {
       // `ip` also fails for an empty table, which is usable
       const isUnknown = NO_TABLE.test(textOf(error));

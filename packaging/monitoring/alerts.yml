@@ -16,8 +16,8 @@ groups:
           summary: >-
             Prometheus gets no answer from Holdfast's coordinator{{ with $labels.instance }} at {{ . }}{{ end }}
           description: >-
-            What runs goes on, and while the coordinator is down nothing fails over. On its machine: systemctl status
-            holdfast-coordinator. If it runs, Prometheus cannot reach it, its token has ended, or the name of no job begins
+            Groups keep running, but while the coordinator is down nothing fails over. On its machine: systemctl status
+            holdfast-coordinator. If it runs, Prometheus cannot reach it, its token has expired, or no job name begins
             with holdfast: the page of targets in Prometheus says which.
           runbook_url: /usr/share/doc/holdfast/docs/operations.md#the-coordinator-is-away
 
@@ -44,7 +44,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: {{ $labels.group }} has not run yet, or its node is not heard"
+          summary: "{{ $labels.cluster }}: {{ $labels.group }} has not run yet, or its node does not report"
           description: "holdfast why {{ $labels.group }} says what it waits for."
           runbook_url: >-
             http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance
@@ -58,7 +58,7 @@ groups:
           summary: "{{ $labels.cluster }}: {{ $labels.group }} was down {{ $value }} times within an hour"
           description: >-
             Each time it came back, so no other alert lasts. holdfast incident list shows them, holdfast incident show
-            last tells why.
+            last shows the cause.
           runbook_url: >-
             http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance
             }}/#/{{ $labels.cluster }}/incidents
@@ -75,7 +75,7 @@ groups:
           summary: >-
             {{ $labels.cluster }}: {{ $labels.subject }} is served, and {{ if eq $labels.kind "outage" }}an outage of the
             coordinator would stop it{{ else }}no other node could take it over{{ end }}
-          description: "The next failure is an outage. holdfast why {{ $labels.subject }} says what is in the way."
+          description: "The next failure is an outage. holdfast why {{ $labels.subject }} shows the blocker."
           runbook_url: >-
             http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance
             }}/#/{{ $labels.cluster }}/groups/{{ $labels.subject }}
@@ -88,7 +88,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: nothing is heard of the node {{ $labels.subject }}"
+          summary: "{{ $labels.cluster }}: no contact with the node {{ $labels.subject }}"
           description: >-
             Is the machine on? Then holdfast status, on {{ $labels.subject }}, says whether it reaches the coordinator. For
             planned work: holdfast node drain {{ $labels.subject }}.
@@ -117,7 +117,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: the webhook {{ $labels.webhook }} does not deliver, so nobody is told by it"
+          summary: "{{ $labels.cluster }}: the webhook {{ $labels.webhook }} does not deliver, so it notifies nobody"
           description: >-
             holdfast webhook deliveries {{ $labels.webhook }} shows what the receiver answers. If it was disabled:
             holdfast webhook enable {{ $labels.webhook }}.
@@ -129,7 +129,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: the token {{ $labels.token }}, by which Prometheus reads, ends in {{ humanizeDuration $value }}"
+          summary: "{{ $labels.cluster }}: the token {{ $labels.token }}, which Prometheus uses, expires in {{ humanizeDuration $value }}"
           description: >-
             Then the coordinator looks as if it were down. holdfast token revoke {{ $labels.token }}, holdfast token
             create {{ $labels.token }}, and write the new one to the credentials_file of the job.
@@ -146,6 +146,6 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: holdfast status warns{{ with $labels.subject }} of {{ . }}{{ end }} ({{ $labels.kind }})"
-          description: holdfast status says what it is, and the command that mends it.
+          description: holdfast status shows the warning and the command that fixes it.
           runbook_url: >-
             http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance }}/#/{{ $labels.cluster }}

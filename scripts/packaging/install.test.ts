@@ -46,7 +46,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     const sandbox = await Sandbox.make();
     const { code, text } = sandbox.dpkg('-i', ...debs.old);
     equal(code, 0, text);
-    match(text, /this machine is no node yet\. Next: holdfast join/);
+    match(text, /this machine is not a node yet\. Next: holdfast join/);
     match(text, /the administrator's token is \/var\/lib\/holdfast-coordinator\/admin\.token/);
     return sandbox;
   }
@@ -116,7 +116,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     must(sandbox, 'systemctl', 'disable', 'holdfast-coordinator.service');
     const { code, text } = sandbox.dpkg('-i', ...debs.new);
     equal(code, 0, text);
-    doesNotMatch(text, /no node yet|admin\.token/);
+    doesNotMatch(text, /not a node yet|admin\.token/);
     equal(sandbox.read(`${STATE}/node.json`), '{}');
     match(sandbox.read('/etc/default/holdfast'), /--reset=none/);
     equal(sandbox.read('/etc/default/holdfast-coordinator'), 'HOLDFAST_LISTEN=192.0.2.1:8443\n');
@@ -177,7 +177,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     const { code, text } = sandbox.dpkg('-r', 'holdfast-coordinator', 'holdfast');
     equal(code, 0, text);
     equal(sandbox.inside('test', '-d', `/proc/${pid}`).code, 1, 'it has ended');
-    doesNotMatch(text, /still guards/);
+    doesNotMatch(text, /still armed/);
   });
 
   test('purging leaves the data to the units of an installation by npm', async () => {
@@ -236,7 +236,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     equal(sandbox.dpkg('-r', 'holdfast-coordinator', 'holdfast').code, 0);
     const { code, text } = sandbox.dpkg('-i', ...debs.new);
     equal(code, 0, text);
-    doesNotMatch(text, /no node yet/);
+    doesNotMatch(text, /not a node yet/);
     ok(sandbox.has(`${LINKS}/holdfast.service`));
     ok(sandbox.has(`${LINKS}/holdfast-coordinator.service`));
   });

@@ -11,16 +11,16 @@ const EXIT_MEANS: Readonly<Record<keyof typeof EXIT, string>> = {
   refused: 'refused or failed; nothing was changed',
   planChanges: 'plan \\-\\-detailed\\-exitcode: there are changes',
   wouldBeDown: 'simulate: a group would not be served',
-  usage: 'wrong use of the command',
+  usage: 'usage error',
   badConfiguration: 'the document is refused',
   unreachable: 'the coordinator cannot be reached',
   unwritten: 'done, but the output could not be written',
-  tryAgain: 'not now: try again',
+  tryAgain: 'temporary failure: try again',
   notAllowed: 'the token does not allow it',
-  notSetUp: 'something has to be set up first',
+  notSetUp: 'setup is required first',
   unsafe: 'unsafe, and the risk was not accepted by its name',
-  outcomeUnknown: 'the answer did not come: it may have been done',
-  timedOut: 'not at its end in the time given',
+  outcomeUnknown: 'no response: the action may have been carried out',
+  timedOut: 'not finished within the timeout',
 };
 
 /**

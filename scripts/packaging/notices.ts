@@ -47,6 +47,6 @@ function onlyMatch(root: string, pattern: string): string {
   const found = globSync(pattern, { cwd: root });
   const [only] = found;
   if (only === undefined || found.length > 1)
-    throw new Error(`${pattern} fits ${found.length} files, not one: run npm rebuild node`);
+    throw new Error(`${pattern} matches ${found.length} files, not one: run npm rebuild node`);
   return join(root, only);
 }

@@ -28,12 +28,12 @@ export class Signer implements AsyncDisposable {
   static async named(key: string, home?: string): Promise<Signer> {
     await output('gpg', ['--version']);
     const listing = await gpg(home, ['--with-colons', '--list-secret-keys', '--', key]).catch((cause: unknown) => {
-      throw new BuildError(`gpg has no secret key ${key}. This lists those that it has: gpg --list-secret-keys`, {
+      throw new BuildError(`gpg has no secret key ${key}. To list the secret keys: gpg --list-secret-keys`, {
         cause,
       });
     });
     const [primary, ...others] = records(listing).filter((record) => record[FIELD.type] === 'sec');
-    if (others.length > 0) throw new BuildError(`${others.length + 1} keys fit ${key}: name one by its fingerprint`);
+    if (others.length > 0) throw new BuildError(`${others.length + 1} keys match ${key}: name one by its fingerprint`);
     const fingerprint = firstFingerprint(listing);
     // a capital S: the key, or a subkey, can sign today
     if (fingerprint === undefined || primary?.[FIELD.capabilities]?.includes('S') !== true)

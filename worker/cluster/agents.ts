@@ -100,7 +100,7 @@ export class Agents extends RpcTarget {
   #open(): Result<Open> {
     const engine = this.#engine();
     if (!engine.ok) return engine;
-    if (this.#authentication === undefined) return refuse('internal', 'the object has not begun');
+    if (this.#authentication === undefined) return refuse('internal', 'the Durable Object is not initialized');
     return done({ engine: engine.value, authentication: this.#authentication });
   }
 
@@ -119,7 +119,7 @@ export class Agents extends RpcTarget {
    * that a group runs although it no longer does. A node that is alive reports again.
    */
   lost(node: string): void {
-    this.#sockets.close(node, CLOSE.silent, 'nothing was heard for a whole lease');
+    this.#sockets.close(node, CLOSE.silent, 'no report for a whole lease');
     this.#authentication?.lost(node);
   }
 

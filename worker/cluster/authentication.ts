@@ -120,14 +120,14 @@ export class Authentication {
     if (!good || !isIncarnation(incarnation))
       return refusal(
         'signature-invalid',
-        `the signature does not fit the key of node ${node}: another machine has joined under this name since, or its key was changed`,
+        `the signature does not match the key of node ${node}: another machine has joined under this name since, or its key was changed`,
       );
     // consume the nonce only after the signature verifies
     if (!this.#nonces.use(user, request.nonce)) return refusal('nonce-stale', stale);
     if (request.clusterKey !== this.#keys.fingerprint)
       return refusal(
         'key-unknown',
-        `this node knows the cluster by key ${request.clusterKey}, and its key is ${this.#keys.fingerprint}: a node that trusted the one before follows by itself, any other joins again`,
+        `this node knows the cluster by key ${request.clusterKey}, and its key is ${this.#keys.fingerprint}: a node that trusted the previous key switches automatically, any other must join again`,
       );
     return { ok: true, sender: { node, incarnation }, publicKey, ...(recall === undefined ? {} : { recall }) };
   }
@@ -175,6 +175,6 @@ function notMember(node: string) {
     'unauthorized',
     node === ''
       ? 'the request names no node'
-      : `node ${node} is no member of this cluster: it never joined, or was removed; to join it again: holdfast node token create --node ${node}`,
+      : `node ${node} is not a member of this cluster: it never joined, or was removed; to join it again: holdfast node token create --node ${node}`,
   );
 }

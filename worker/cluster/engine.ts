@@ -313,7 +313,7 @@ export class Engine {
       // after an error the rows may still be on disk
       // mutant: one-instance/failed-write
       this.#around.abandon(
-        `storage failed, reading it anew: ${error instanceof Error ? error.message : String(error)}`,
+        `storage failed, reloading from disk: ${error instanceof Error ? error.message : String(error)}`,
       );
       throw error;
     }

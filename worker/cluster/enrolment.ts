@@ -43,7 +43,7 @@ export async function enrol(
   keys: ClusterKeys,
   { node, publicKey, token, proof }: Enrolment,
 ): Promise<Result<{ answer: Enrolled; newKey: boolean }>> {
-  if (!isPublicKey(publicKey)) return refuse('invalid-value', 'publicKey is no raw Ed25519 public key in base64url');
+  if (!isPublicKey(publicKey)) return refuse('invalid-value', 'publicKey is not a raw Ed25519 public key in base64url');
   const read = await readToken(token);
   if (!read.ok) return read;
   // Await nothing from here on: the token is checked, used and the node enrolled in one turn of the event loop.
@@ -57,7 +57,7 @@ export async function enrol(
     );
   const { cluster } = engine.state.durable;
   if (!isSignedBy(publicKey, proof, joinText(cluster, node, publicKey, token)))
-    return refuse('signature-invalid', 'the proof does not fit the public key that was offered');
+    return refuse('signature-invalid', 'the proof does not match the public key that was offered');
   const before = engine.state.durable.nodes;
   const known = Object.hasOwn(before, node) ? before[node] : undefined;
   const member = known !== undefined && !known.removed && known.publicKey === publicKey;
@@ -85,7 +85,7 @@ export function rekey(engine: Engine, node: string, body: Uint8Array): Result<bo
   const { publicKey, proof } = read.data;
   const { cluster, nodes } = engine.state.durable;
   if (!isSignedBy(publicKey, proof, rekeyText(cluster, node, publicKey)))
-    return refuse('signature-invalid', 'the proof does not fit the public key that was offered'); // mutant: rekey/proof
+    return refuse('signature-invalid', 'the proof does not match the public key that was offered'); // mutant: rekey/proof
   if (nodes[node]?.publicKey === publicKey) return done(false);
   const outcome = engine.perform({ type: 'rekey', node, publicKey });
   return outcome.refused === undefined ? done(true) : { ok: false, problem: outcome.refused };

@@ -54,7 +54,7 @@ export class Examinations {
     if (first === undefined || accepted === UNABLE_RISK)
       return done({ found: Object.keys(doubts).length === 0 ? {} : { doubts }, foretold });
     const more = refused.length > 1 ? ` (and ${refused.length - 1} more)` : '';
-    const detail = `no node can run ${first.path}: ${first.detail}${more}; nothing was changed. Who knows better accepts it by the risk ${UNABLE_RISK}`;
+    const detail = `no node can run ${first.path}: ${first.detail}${more}; nothing was changed. To apply it anyway, accept the risk ${UNABLE_RISK}`;
     return { ok: false, problem: { code: 'invalid-configuration', detail, errors: refused } };
   }
 

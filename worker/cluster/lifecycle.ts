@@ -236,5 +236,5 @@ async function readBackup(body: ReadableStream<Uint8Array>): Promise<Result<Back
   const read = backupSchema.safeParse(value);
   if (read.success) return done(read.data);
   const [issue] = read.error.issues;
-  return refuse('invalid-value', `this is no backup: ${issue?.path.join('.') || 'the body'}: ${issue?.message}`);
+  return refuse('invalid-value', `this is not a backup: ${issue?.path.join('.') || 'the body'}: ${issue?.message}`);
 }

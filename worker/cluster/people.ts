@@ -72,7 +72,7 @@ export class People extends RpcTarget {
       if (repeated.answer !== null) return done({ given: repeated.answer });
       return refuse(
         'not-possible',
-        'an action of this Idempotency-Key was begun and its end is not known (yet): ask again, or look at the status and take another key',
+        'an action with this Idempotency-Key has started and its result is not known (yet): retry, or check the status and use another key',
       );
     });
   }

@@ -21,7 +21,7 @@ interface Readable {
 export async function answerRead(cluster: Readable, body: Uint8Array): Promise<Result<string>> {
   const asked = readSchema.safeParse(jsonIn(body));
   if (!asked.success)
-    return refuse('malformed-body', `this is no question of a node: ${asked.error.issues[0]?.message}`);
+    return refuse('malformed-body', `this is not a valid read request: ${asked.error.issues[0]?.message}`);
   const answered = await answer(cluster, asked.data);
   return answered.ok ? done(JSON.stringify(answered.value)) : answered;
 }

@@ -48,7 +48,7 @@ export function readReport(text: string, sender: Sender): ReadReport {
     return {
       kind: 'malformed',
       id,
-      detail: `the report is of ${report.node} (${report.incarnation}), the signature of ${sender.node} (${sender.incarnation})`,
+      detail: `the report is from ${report.node} (${report.incarnation}), but signed by ${sender.node} (${sender.incarnation})`,
     };
   }
   return { kind: 'report', report };

@@ -92,7 +92,7 @@ export class Simulations {
       if (this.#cached !== undefined && this.#cached.asked >= mine) return done(this.#cached.answer);
       const left = until - Date.now();
       if (left <= 0)
-        return refuse('too-many-requests', 'to look at every failure of this cluster takes longer; ask again');
+        return refuse('too-many-requests', 'simulating every failure of this cluster needs more time; ask again');
       const woken = this.#waiting.wait(ALL, Math.min(left, RETRY_MS));
       let failed: { readonly error: unknown } | undefined;
       // a no-op if a run is in progress; the run finishes for other callers even if this request ends

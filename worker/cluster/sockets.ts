@@ -76,7 +76,7 @@ export class AgentSockets {
     try {
       seals = sealsOf(own.key, sessionKey, text);
     } catch {
-      return refuse('invalid-value', 'the session key is no X25519 public key');
+      return refuse('invalid-value', 'the session key is not an X25519 public key');
     }
     const sender = { node, incarnation };
     for (const socket of this.#ctx.getWebSockets(node))

@@ -27,7 +27,7 @@ export async function readToken(token: string): Promise<Result<{ presented: Pres
   if (presented !== null && clusterKey !== undefined) return done({ presented, clusterKey });
   return refuse(
     'token-invalid',
-    'this is no complete join token (its checksum does not fit): copy the whole line that `holdfast node token create` printed',
+    'this is not a complete join token (its checksum does not match): copy the whole line that `holdfast node token create` printed',
   );
 }
 

@@ -52,7 +52,7 @@ export class UrlOrders {
     if (standing === undefined) return { state: 'too-old' };
     if (standing.done === number) return { state: 'moved' };
     if (standing.done > number)
-      return { state: 'stays', problem: 'it has carried out a later order; run the command again' };
+      return { state: 'stays', problem: 'it has applied a later URL change; run the command again' };
     return standing.failed?.number === number
       ? { state: 'stays', problem: standing.failed.problem }
       : { state: 'waiting' };

@@ -57,7 +57,7 @@ describe('the coordinator’s own certificate', () => {
   test('is never replaced because its key is damaged or readable by others', async () => {
     await at('192.0.2.1');
     await writeFile(join(dir, 'tls.key'), 'half');
-    await rejects(at('192.0.2.1'), /tls\.key is no P-256 private key: restore it/);
+    await rejects(at('192.0.2.1'), /tls\.key is not a P-256 private key: restore it/);
     await chmod(join(dir, 'tls.key'), 0o644);
     await rejects(at('192.0.2.1'), /can be read by others.*chmod 600/);
   });
@@ -107,7 +107,7 @@ describe('the administrator’s certificate', () => {
   for (const [what, spoil, expected] of [
     ['a key that does not match', async () => (await issue(2)).link('key'), /is not the key of the first certificate/],
     ['a missing file', () => rm(files().key), /cannot read .*privkey\.pem/],
-    ['an empty file', () => writeFile(files().cert, ''), /is no certificate in PEM/],
+    ['an empty file', () => writeFile(files().cert, ''), /is not a PEM certificate/],
     ['an expired one', async () => (await issue(2, -9, -1)).link('cert', 'key'), /has expired/],
     ['one that is not valid yet', async () => (await issue(2, 1, 9)).link('cert', 'key'), /is not valid before/],
   ] as const)

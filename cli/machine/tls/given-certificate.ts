@@ -70,7 +70,7 @@ export class GivenCertificate {
       // warn only at the second failure: one poll may fall between the replacements of the two files
       const lasts = this.#failure?.text === error.message;
       if (lasts && this.#failure?.isLogged === false)
-        this.#log(`warning: ${error.message}; it goes on with the certificate that is valid until ${endOf(before)}`);
+        this.#log(`warning: ${error.message}; still using the certificate that is valid until ${endOf(before)}`);
       this.#failure = { text: error.message, isLogged: lasts };
     }
     this.#warnOfDates(now);
@@ -121,14 +121,14 @@ function invalidity(loaded: Loaded, now: number): string | undefined {
 async function readPair(files: CertificateFiles): Promise<KeyPair> {
   const read = (file: string) =>
     readFile(file, 'utf8').catch((error: unknown) => {
-      throw new CertificateError(`cannot read ${file} as the user that serves: ${whyUnreadable(error)}`);
+      throw new CertificateError(`cannot read ${file} as the coordinator’s user: ${whyUnreadable(error)}`);
     });
   return { cert: await read(files.cert), key: await read(files.key) };
 }
 
 function checked(files: CertificateFiles, pair: KeyPair): Loaded {
-  const leaf = parsed(() => new X509Certificate(pair.cert), `${files.cert} is no certificate in PEM`);
-  const key = parsed(() => createPrivateKey(pair.key), `${files.key} is no private key in PEM without a passphrase`);
+  const leaf = parsed(() => new X509Certificate(pair.cert), `${files.cert} is not a PEM certificate`);
+  const key = parsed(() => createPrivateKey(pair.key), `${files.key} is not a PEM private key without a passphrase`);
   if (!leaf.checkPrivateKey(key))
     throw new CertificateError(`${files.key} is not the key of the first certificate in ${files.cert}`);
   parsed(() => createSecureContext(pair), `${files.cert} cannot be used for TLS`);

@@ -42,7 +42,7 @@ export async function ownCertificate(dir: string, hosts: Hosts, log: (text: stri
     key = generateKeyPairSync('ec', { namedCurve: CURVE }).privateKey;
     await writeFileDurably(keyFile, pemOf(key), 0o600);
     if (stored !== undefined)
-      log(`made a new ${keyFile}: nodes pin the one before until \`holdfast node set-url\` gives them the new URL`);
+      log(`made a new ${keyFile}: nodes pin the previous key until \`holdfast node set-url\` gives them the new URL`);
   }
   if (stored !== undefined && fits(stored, key, hosts.main)) return own(key, stored);
   const cert = selfSigned(key, [...new Set([hosts.main, ...hosts.others])]);
@@ -69,7 +69,7 @@ async function readKey(file: string): Promise<KeyObject | undefined> {
     // the same advice as for a key of another type
   }
   throw new CertificateError(
-    `${file} is no P-256 private key: restore it from a backup; or remove it for a new one, which nodes do not pin yet. A certificate of your own goes into --cert and --key`,
+    `${file} is not a P-256 private key: restore it from a backup; or remove it for a new one, which nodes do not pin yet. A certificate of your own goes into --cert and --key`,
   );
 }
 

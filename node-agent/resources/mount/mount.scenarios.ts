@@ -66,7 +66,7 @@ export const scenarios: Scenarios = {
     assert.match((await resource.obstacle())?.reason ?? '', /^the device \/dev\/disk0 is not there/);
     assert.equal(await (await make({}, { comesLate: () => true })).obstacle(), undefined, 'DRBD may bring it');
     const never = await make({ device: '/dev/null' }, { comesLate: () => true });
-    assert.match((await never.obstacle())?.reason ?? '', /is no block device/);
+    assert.match((await never.obstacle())?.reason ?? '', /is not a block device/);
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     const [major = '', minor = ''] = number.split(':');
     sh('mknod', disk, 'b', major, minor);
@@ -86,7 +86,7 @@ export const scenarios: Scenarios = {
     writeFileSync('/dev/file', '');
     assert.match(
       reasonOf(await (await make({ device: '/dev/file' })).start(signal())),
-      /^hard: \/dev\/file is no block device/,
+      /^hard: \/dev\/file is not a block device/,
     );
     symlinkSync(join(root, 'elsewhere'), '/dev/out');
     sh('cp', '-a', disk, join(root, 'elsewhere'));

@@ -98,7 +98,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
   'a conflicting route of the host is left alone, and the start fails': async () => {
     ip('route', 'add', 'default', 'via', '192.0.2.3', 'table', '100');
     const resource = await routed(`${V4}/24`, TABLE);
-    assert.match((await resource.obstacle())?.reason ?? '', /the host has such a route by itself$/);
+    assert.match((await resource.obstacle())?.reason ?? '', /the host has such a route of its own$/);
     const [route = { to: 'default' }] = TABLE.routes;
     const beside = await routed(`${V4}/24`, { routes: [{ ...route, metric: 7 }] });
     assert.equal(await beside.obstacle(), undefined);
@@ -106,7 +106,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     const outcome = await resource.start(signal());
     assert.match(
       outcome.ok ? '' : outcome.reason,
-      /^the route “default via 192\.0\.2\.2 table 100” could not be added: the host has such a route by itself$/,
+      /^the route “default via 192\.0\.2\.2 table 100” could not be added: the host has such a route of its own$/,
     );
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.match(table().join('\n'), /^default via 192\.0\.2\.3 dev lan0 table 100 *$/);

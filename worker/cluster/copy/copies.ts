@@ -50,12 +50,12 @@ export class Copies extends RpcTarget {
   /** Writes pages of a copy. */
   async take(body: ReadableStream): Promise<Result<null>> {
     const read = takenPagesSchema.safeParse(await new Response(body).json().catch(() => undefined));
-    if (!read.success) return refuse('malformed-body', 'these are no pages of a copy');
+    if (!read.success) return refuse('malformed-body', 'the body does not contain snapshot pages');
     try {
       return this.#options.write(read.data);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      return refuse('internal', `the copy could not be written, and is as it was: ${reason}`);
+      return refuse('internal', `the copy could not be written, and is unchanged: ${reason}`);
     }
   }
 

@@ -41,7 +41,7 @@ export function writeCopy(database: Database, pages: readonly CopyPage[], at: nu
     );
   const copy = copyIn(sql);
   const anew = pages.some((page) => page.anew);
-  if (copy === null && !anew) return refuse('not-possible', 'there is no copy yet, to which this could be added');
+  if (copy === null && !anew) return refuse('not-possible', 'there is no copy yet to apply these changes to');
   const reason = copy === null || !anew ? undefined : divergence(sql, pages);
   if (reason !== undefined)
     return refuse(
@@ -90,7 +90,7 @@ export function newerThanCopy(sql: Sql, spare: Spare): Result<Spare> {
 function divergence(sql: Sql, pages: readonly CopyPage[]): string | undefined {
   const [cluster] = rowsIn(pages, 'cluster', 'id');
   if (cluster?.history !== historyIn(sql))
-    return 'the coordinator has another cluster of this name, which was created anew';
+    return 'the coordinator has another cluster of this name, which was recreated';
   const [last] = select<{ seq: number; at: number }>(sql, 'SELECT seq, at FROM event ORDER BY seq DESC LIMIT 1');
   if (last === undefined) return undefined;
   const eventTimes = new Map(rowsIn(pages, 'event', 'seq').map(({ seq, at }) => [Number(seq), at]));
@@ -98,7 +98,7 @@ function divergence(sql: Sql, pages: readonly CopyPage[]): string | undefined {
   const isForgotten = at === undefined && Math.max(0, ...eventTimes.keys()) - last.seq >= MAX_STORED_EVENTS;
   return at === last.at || isForgotten
     ? undefined
-    : 'the data of the coordinator were put back to an older state, and the copy has more';
+    : 'the coordinator’s data was rolled back to an older state, and the copy is newer';
 }
 
 export const historyIn = (sql: Sql) => select<{ history: string }>(sql, 'SELECT history FROM cluster')[0]?.history;

@@ -55,7 +55,7 @@ export function planRestore(database: Database, name: string, pages: readonly Co
   if (opened.kind !== 'absent' && !isSame && !isEmpty)
     return refuse(
       'cluster-exists',
-      `the backup is of another cluster with the name ${name}, and the nodes of this one are strangers to it: \`holdfast cluster delete ${name}\` first, or restore onto another coordinator`,
+      `the backup is of another cluster with the name ${name}, and does not know this cluster’s nodes: \`holdfast cluster delete ${name}\` first, or restore onto another coordinator`,
     );
   const present = isSame ? existing : null;
   const newest = newestIn(pages, 'event');

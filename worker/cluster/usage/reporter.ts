@@ -100,7 +100,7 @@ export class Reporter {
       this.#countedSince = sentAt;
       this.#hasFailed = false;
     } catch (error) {
-      console.warn('usage cannot be entered:', error instanceof Error ? error.message : error);
+      console.warn('usage cannot be recorded:', error instanceof Error ? error.message : error);
       // retry with the next report; if the ledger already has the amounts, counting twice errs on the safe side
       this.meter.add(amounts);
       this.#hasFailed = true;
