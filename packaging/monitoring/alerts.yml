@@ -2,7 +2,7 @@
 # `holdfast`.
 #
 # A failover or a planned move is over before any of them fires. `critical`: clients notice it, or would after one more failure.
-# `warning`: by day.
+# `warning`: can wait for working hours.
 groups:
   - name: holdfast
     rules:
@@ -22,7 +22,7 @@ groups:
           runbook_url: /usr/share/doc/holdfast/docs/operations.md#the-coordinator-is-away
 
       - alert: HoldfastGroupNotServed
-        # Without `for`: a scrape that fails neither ends nor delays it. What moves, or starts on another node, gets 5 minutes.
+        # No `for`, so a failed scrape neither resolves nor delays the alert. A moving or starting group gets 5 minutes.
         expr: >-
           last_over_time(holdfast_group_unserved_seconds[5m]) > 60
           unless on (cluster, group) (
@@ -38,7 +38,7 @@ groups:
             }}/#/{{ $labels.cluster }}/groups/{{ $labels.group }}
 
       - alert: HoldfastGroupNeverServed
-        # all that the rule above leaves out: it has yet to run for the first time, or nobody knows
+        # the cases that the rule above omits: the group has never run, or its state is unknown
         expr: holdfast_group_served == 0 and on (cluster, group) holdfast_group_unserved_seconds == 0
         for: 1h
         labels:
@@ -137,7 +137,7 @@ groups:
             http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance }}/#/{{ $labels.cluster }}/alerts
 
       - alert: HoldfastWarning
-        # the others have a rule above, pass by themselves, or were asked for
+        # the excluded kinds have a rule above, are transient, or were requested by an operator
         expr: >-
           holdfast_status_notes{kind!~"down|halted|unheard|silent|starting|stopping|moving|no-takeover|outage|lost|not-joined|not-started|paused|maintenance"}
           > 0 unless on (cluster, subject) label_replace(holdfast_group_aside_info, "subject", "$1", "node", "(.*)")

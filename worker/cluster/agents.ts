@@ -1,6 +1,6 @@
 /**
- * What the agents of a cluster talk to: joining, keys, reports over a socket or by HTTP, and nudges. The routes call it through the cluster's
- * object (`cluster.agents`), in one call.
+ * The coordinator's endpoint for agents: joining, keys, reports over a socket or HTTP, and wake-ups. Routes reach it
+ * in one RPC through the Durable Object (`cluster.agents`).
  */
 import { RpcTarget } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
@@ -42,7 +42,7 @@ interface Open {
 }
 
 /** Why a socket is closed when a message on it cannot be read. */
-const UNHEARD = {
+const UNREADABLE = {
   'no-cluster': { code: CLOSE.notMember, reason: 'there is no such cluster' },
   'not-text': { code: CLOSE.notText, reason: 'reports are text' },
   'too-large': { code: CLOSE.tooLarge, reason: 'the message is too large' },
@@ -60,17 +60,17 @@ export class Agents extends RpcTarget {
   /** One long poll per node: a newer one ends the older. */
   readonly #polls: Waiters;
   /** By node, a key that it trusts and that this cluster never had. */
-  readonly #astray = new Map<string, string>();
+  readonly #unknownKeys = new Map<string, string>();
   readonly examinations: Examinations = new Examinations((node) => this.nudge(node));
   readonly spares: Spares;
-  /** Nodes to nudge as soon as they connect. */
-  readonly #nudged = new Set<string>();
+  /** Nodes to wake as soon as they connect. */
+  readonly #pendingWakes = new Set<string>();
 
   readonly #read: (question: Uint8Array) => Promise<Result<string>>;
 
   /**
-   * @param engine of the cluster, or why there is none.
-   * @param read answers what people on a node ask (reads.ts).
+   * @param engine returns the cluster's engine, or why there is none.
+   * @param read serves read requests from operators on a node (reads.ts).
    * @param time for the timers of long polls.
    */
   constructor(
@@ -91,7 +91,7 @@ export class Agents extends RpcTarget {
     this.#engine = engine;
   }
 
-  /** The object has read or made its cluster. @param instance a name that no engine of the cluster had before. */
+  /** Call once the cluster is loaded or created. @param instance an id that no earlier engine of the cluster had. */
   begin(engine: Engine, instance: string): void {
     this.#keys.open(engine.state.durable.cluster, now());
     this.#authentication = new Authentication(instance, () => engine.state, this.#keys);
@@ -107,7 +107,7 @@ export class Agents extends RpcTarget {
   /** Makes a node report at once; if it is not connected, as soon as it is. */
   nudge(node: string): void {
     const reached = this.#sockets.nudge(node) + this.#polls.wake(node);
-    if (reached === 0) this.#nudged.add(node);
+    if (reached === 0) this.#pendingWakes.add(node);
   }
 
   tell(node: string, message: Renewals): void {
@@ -115,17 +115,17 @@ export class Agents extends RpcTarget {
   }
 
   /**
-   * A node is lost: closes its sockets and refuses what it has signed so far. The network may deliver an old report minutes later, which says
-   * that a group runs although it no longer does. A node that is alive reports again.
+   * Closes a lost node's sockets and invalidates the requests that it has signed so far. Otherwise a report delayed by
+   * minutes could claim that a stopped group still runs. A live node reports again.
    */
   lost(node: string): void {
     this.#sockets.close(node, CLOSE.silent, 'no report for a whole lease');
     this.#authentication?.lost(node);
   }
 
-  /** A node was removed. */
+  /** Disconnects a node that was removed from the cluster. */
   removed(node: string): void {
-    this.#dismiss(node, 'the node was removed from the cluster');
+    this.#disconnect(node, 'the node was removed from the cluster');
   }
 
   async createToken(node: string, ttlMs: number): Promise<Result<NewToken>> {
@@ -140,7 +140,7 @@ export class Agents extends RpcTarget {
     return open.ok ? done(this.#keys.list()) : open;
   }
 
-  /** Makes the next key. The present key signs it, so that nodes accept it. */
+  /** Generates the next key. The current key signs it, so that nodes accept it. */
   async rotateKey(): Promise<Result<ListedKeys['keys']>> {
     const open = this.#open();
     if (!open.ok) return open;
@@ -151,7 +151,7 @@ export class Agents extends RpcTarget {
     return done(this.#keys.list());
   }
 
-  /** Tells every node to reach this coordinator at another URL. */
+  /** Orders every node to switch to another URL of this coordinator. */
   async setUrl(url: string): Promise<Result<null>> {
     const open = this.#open();
     if (!open.ok) return open;
@@ -171,7 +171,7 @@ export class Agents extends RpcTarget {
     if (!open.ok) return open;
     const enrolled = await enrol(open.value.engine, this.#tokens, this.#keys, request);
     if (!enrolled.ok) return enrolled;
-    if (enrolled.value.newKey) this.#dismiss(request.node, 'the node joined again with another key');
+    if (enrolled.value.newKey) this.#disconnect(request.node, 'the node joined again with another key');
     return done(enrolled.value.answer);
   }
 
@@ -197,12 +197,12 @@ export class Agents extends RpcTarget {
 
   async wait(request: SignedRequest): Promise<AgentAnswer> {
     return await this.#authenticated(request, async (_, { node }) => {
-      const nudge = this.#nudged.delete(node) || (await this.#polls.wait(node, LONG_POLL_MS));
+      const nudge = this.#pendingWakes.delete(node) || (await this.#polls.wait(node, LONG_POLL_MS));
       return done(JSON.stringify({ nudge }));
     });
   }
 
-  /** Gives a node another key. The request is signed with its present one. */
+  /** Replaces a node's key. The request is signed with the current key. */
   async rekey(request: SignedRequest): Promise<AgentAnswer> {
     return await this.#authenticated(request, ({ engine }, { node }) => {
       const changed = rekey(engine, node, request.body);
@@ -215,7 +215,7 @@ export class Agents extends RpcTarget {
     });
   }
 
-  /** People on a node ask with its key. It says nothing about the node: only a report does. */
+  /** An operator's read request, signed with a node's key. Unlike a report, it is no sign that the node is alive. */
   async read(request: SignedRequest): Promise<AgentAnswer> {
     return await this.#authenticated(request, () => this.#read(request.body), `people on ${request.node}`);
   }
@@ -230,7 +230,7 @@ export class Agents extends RpcTarget {
     const { authentication } = open.value;
     const verified = authentication.verify(request, user);
     if (!verified.ok) {
-      this.#notice(open.value, request, verified.problem.code);
+      this.#recordUnknownKey(open.value, request, verified.problem.code);
       return authentication.answer(request, verified, verified.nextNonce);
     }
     const recalled = this.#recall(open.value, verified);
@@ -238,7 +238,7 @@ export class Agents extends RpcTarget {
     return authentication.answer(request, result, authentication.nextNonce());
   }
 
-  /** C7: takes up a member that this data does not know, being older. */
+  /** C7: adopts a member that joined after the coordinator's data was saved. */
   #recall({ engine }: Open, { sender: { node }, recall }: Extract<Verified, { ok: true }>): Result<void> {
     if (recall === undefined) return done(undefined);
     const { publicKey, since } = recall;
@@ -246,7 +246,7 @@ export class Agents extends RpcTarget {
     return refused === undefined ? done(undefined) : { ok: false, problem: refused };
   }
 
-  /** The proof that the node is a member, for a coordinator that will have older data. */
+  /** The node's proof of membership, to present to a coordinator that is restored from older data. */
   #memberOf({ engine }: Open, node: string): Member | undefined {
     const { cluster, nodes } = engine.state.durable;
     const record = nodes[node];
@@ -255,18 +255,18 @@ export class Agents extends RpcTarget {
     return { ...member, signature: this.#keys.sign(memberText(cluster, node, member)) };
   }
 
-  /** Stores an event, once, about a member that trusts a key which this cluster never had: only a person can help. */
-  #notice({ engine }: Open, { node, clusterKey }: AgentRequest, code: string): void {
+  /** Stores an event, once, if a member trusts a key that this cluster never had. Only an operator can fix that. */
+  #recordUnknownKey({ engine }: Open, { node, clusterKey }: AgentRequest, code: string): void {
     if (code !== 'key-unknown' || this.#keys.successorOf(clusterKey) !== null) return;
-    if (this.#astray.get(node) === clusterKey) return;
-    this.#astray.set(node, clusterKey);
+    if (this.#unknownKeys.get(node) === clusterKey) return;
+    this.#unknownKeys.set(node, clusterKey);
     engine.note(newEvent(now(), 'node.trusts-another-key', { node, key: clusterKey }), () => {});
   }
 
   /** @param clusterKey fingerprint of the key that the node trusts. */
   #report(open: Open, report: Report, clusterKey: string, answer: (reply: Reply) => void): void {
     const { engine } = open;
-    // an examination has a timeout, so its result does not wait for the commit
+    // a preflight has a timeout, so its result does not wait for the commit
     if (report.examined !== undefined) this.examinations.answered(report.node, report.examined);
     engine.report(report, (reply) => {
       const successor = this.#keys.successorOf(clusterKey);
@@ -291,7 +291,7 @@ export class Agents extends RpcTarget {
     return { ...tasks, ...(member && { member }), ...(spare && { spare }) };
   }
 
-  /** The upgrade to an agent's socket. A refusal is answered as JSON of {@link Refused}. */
+  /** Handles an agent's WebSocket upgrade. If it is refused, the response body is a {@link Refused}. */
   upgrade(request: Request): Response {
     const asked = agentRequest({
       method: request.method,
@@ -307,7 +307,7 @@ export class Agents extends RpcTarget {
     const successor = this.#keys.successorOf(asked.clusterKey);
     if (successor !== null) headers.set(SIGNATURE_HEADERS.successor, successorHeader(successor));
     if (!verified.ok) {
-      this.#notice(open.value, asked, verified.problem.code);
+      this.#recordUnknownKey(open.value, asked, verified.problem.code);
       return Response.json(verified.problem, { status: 400, headers });
     }
     const recalled = this.#recall(open.value, verified);
@@ -325,12 +325,12 @@ export class Agents extends RpcTarget {
     if (open.ok && received.kind === 'text') {
       this.#onReport(open.value, socket, received);
     } else if (received.kind !== 'text') {
-      const { code, reason } = UNHEARD[received.kind];
+      const { code, reason } = UNREADABLE[received.kind];
       this.#sockets.closeOne(socket, code, reason);
     }
   }
 
-  /** Opens a message. A session ends when its node gets another key. */
+  /** Authenticates a message. A session ends when its node's key changes. */
   #receive(
     { authentication }: Open,
     socket: WebSocket,
@@ -365,9 +365,9 @@ export class Agents extends RpcTarget {
   }
 
   /** Ends all connections of a node that was removed or joined with another key. */
-  #dismiss(node: string, why: string): void {
+  #disconnect(node: string, why: string): void {
     this.#sockets.close(node, CLOSE.notMember, why);
     this.#polls.wake(node);
-    this.#nudged.delete(node);
+    this.#pendingWakes.delete(node);
   }
 }

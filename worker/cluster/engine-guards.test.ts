@@ -20,7 +20,7 @@ import { Nonces } from './nonces.ts';
 import { readReport } from './reports.ts';
 import { newDatabase, store } from './testing/storage.ts';
 
-/** Time that passes when a test says so. */
+/** A clock that the test advances. */
 class TestTime implements Time {
   #now = 1_700_000_000_000;
   #timers: { readonly at: number; readonly act: () => void }[] = [];
@@ -129,10 +129,10 @@ function reportOf(id: string, changes: Partial<Report> = {}): { readonly report:
 
 const claim = { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] };
 const renewal = { leases: [{ group: 'web', epoch: 1, voters: 1 }] };
-/** Longer than a renewal is gathered. */
+/** Longer than a renewal waits for its batch. */
 const GATHERED_MS = 100;
 
-describe('an answer', () => {
+describe('a reply', () => {
   test('that grants leaves after the write that it depends on', () => {
     const { log, hears, answers } = desk();
     hears(claim);
@@ -172,7 +172,7 @@ test('reports that come together are answered after one write', () => {
   deepEqual(log, ['written, a tick', 'answered', 'answered']);
 });
 
-test('the decisions hear of a late tick before anything else', () => {
+test('a late tick is decided before any other event', () => {
   const { time, log, hears } = desk();
   hears(claim);
   log.length = 0;

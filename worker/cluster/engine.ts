@@ -1,12 +1,12 @@
 /**
- * The shell around the coordinator's decisions. It has the state of a cluster, and handles every event in the same order: decide, store, then
- * answer and carry out effects. The runtime's output gate holds back all messages until the write is on disk.
+ * The shell around the coordinator's decisions. It owns a cluster's state and handles every event in the same order:
+ * decide, store, reply, run effects. The runtime's output gate holds back all messages until the write is on disk.
  *
- * A renewal is decided when it arrives and answered after a commit that it shares with others (gathering.ts). Every other event commits at
- * once, together with the renewals that wait.
+ * A renewal is decided on arrival, and its reply follows a batched commit (gathering.ts). Every other event commits at
+ * once, together with the pending renewals.
  *
- * A timer calls for the next tick. Where timers cost money, the engine sets none while it expects a report before that tick, and leaves
- * a far tick to the stored alarm (sleep.ts).
+ * A timer triggers the next tick. Where timers cost money, the engine sets none while it expects a report before that
+ * tick, and leaves a distant tick to the stored alarm (sleep.ts).
  */
 import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 import type { Renewals, Reply } from '../../schemas/wire/reply.ts';
@@ -35,13 +35,10 @@ import { Gathering } from './gathering.ts';
 import { ALARM_AHEAD_MS, isFar, KEEPS_MEMORY_MS, Sleep, sleepAlarmMs } from './sleep.ts';
 import type { ClusterStorage } from './storage.ts';
 
-/**
- * The shortest pause before a tick. It doubles with every tick that changed nothing, so that decisions which ask for ticks in vain cost one
- * a second and not a busy loop.
- */
+/** The minimum delay before a tick. It doubles with every tick that changed nothing, to prevent a busy loop. */
 const TICK_PAUSE_FIRST_MS = 5;
 const TICK_PAUSE_LAST_MS = 1_000;
-/** A tick that is later than this means that the process stood still or the clock stepped. */
+/** A tick later than this means that the process stalled or the clock stepped. */
 const TICK_LATE_MS = TICK_PAUSE_LAST_MS + 200;
 /** A longer timer would overflow (a signed 32-bit number of ms) and fire at once. The tick is then early, which does no harm. */
 const TICK_LONGEST_MS = 24 * 3_600_000;
@@ -53,23 +50,23 @@ export interface Decisions {
   readonly buildReply: typeof buildReply;
 }
 
-/** What the engine needs of the Durable Object around it, or of the simulator (test/sim/coordinator.ts). */
+/** The engine's dependencies, provided by the Durable Object or the simulator (test/sim/coordinator.ts). */
 export interface Surroundings {
   readonly time: Time;
   readonly storage: Pick<ClusterStorage, 'transaction' | 'save'>;
-  /** Only the simulator sets these: it watches the decisions, and takes guards out of them. */
+  /** Set only by the simulator, to observe the decisions and to disable safety checks in them. */
   readonly decisions?: Decisions;
-  /** The platform bills for the time in which a timer is pending, and may end an object that has none. */
+  /** True if the platform bills while a timer is pending, and may evict an object that has none. */
   readonly sleeps?: boolean;
   nudge(node: string): void;
   tell(node: string, message: Renewals): void;
-  /** The node was silent for a whole lease: what it sent before must be refused if it still arrives. */
+  /** The node was silent for a whole lease: its earlier messages must be refused if they still arrive. */
   lost(node: string): void;
-  /** Events or operations were stored: wakes whoever waits for them. */
+  /** Events or operations were stored: wakes the requests that wait for them. */
   stored(): void;
   /** Sets the stored alarm this many milliseconds from now. */
   setAlarm(afterMs: number): void;
-  /** A write failed, so that nobody knows what is on disk: ends this instance. The next one reads the disk. */
+  /** Aborts this instance after a failed write, since the state on disk is unknown. The next instance reloads it. */
   abandon(reason: string): void;
 }
 
@@ -81,7 +78,7 @@ interface PendingReply {
   readonly answer: (reply: Reply) => void;
 }
 
-/** More to store in the transaction of an event. */
+/** Additional data to store in an event's transaction. */
 interface Extra {
   readonly document?: string;
   /** Further writes in the same transaction. */
@@ -89,16 +86,16 @@ interface Extra {
 }
 
 export class Engine {
-  readonly #around: Surroundings;
+  readonly #deps: Surroundings;
   readonly #time: Time;
   readonly #decisions: Decisions;
-  readonly #gathering = new Gathering();
+  readonly #batching = new Gathering();
   readonly #sleep = new Sleep();
   #state: ClusterState;
   #stored: Durable;
   #effects: Effect[] = [];
-  /** The renewals that all connected nodes were told. */
-  #told: ClusterState['volatile']['renewals'] = {};
+  /** The renewals already sent to all connected nodes. */
+  #sentRenewals: ClusterState['volatile']['renewals'] = {};
   #pending: PendingReply[] = [];
   #commitTimer: { readonly cancel: () => void; readonly due: number } | null = null;
   #tick: { readonly cancel: () => void; readonly at: number } | null = null;
@@ -108,7 +105,7 @@ export class Engine {
   #tickPauseMs = TICK_PAUSE_FIRST_MS;
   /** A tick is due, and no timer is set for it. */
   #isAsleep = false;
-  /** When the stored alarm fires at the latest, by the clock that never steps; null: none is set. */
+  /** When the stored alarm fires at the latest, on the monotonic clock; null: none is set. */
   #alarmAt: number | null;
   /** The far tick that is left to the stored alarm, and the one for which that alarm was set. */
   #farTick: number | null = null;
@@ -117,33 +114,33 @@ export class Engine {
   #staysInMemory = false;
 
   /**
-   * Begins with a cluster as it was read from disk (C4).
-   * @param instance a name that no engine of this cluster had before.
-   * @param alarmArmed whether an alarm is set already that fires within BACKSTOP_ALARM_MS.
-   * @param heldAt as the storage has it.
+   * Starts with a cluster loaded from disk (C4).
+   * @param instance an id that no earlier engine of this cluster had.
+   * @param alarmArmed whether an alarm is already set to fire within BACKSTOP_ALARM_MS.
+   * @param heldAt the stored result of `allHeldAt`.
    */
-  static resume(around: Surroundings, stored: Durable, instance: string, alarmArmed: boolean, heldAt?: number): Engine {
-    const decisions = around.decisions ?? DECISIONS;
-    const restarted = decisions.restart(stored, instance, around.time.now(), heldAt);
-    const engine = new Engine(around, stored, restarted, alarmArmed);
-    engine.#sleep.disturbed(timingOf(engine.state), around.time.elapsed());
+  static resume(deps: Surroundings, stored: Durable, instance: string, alarmArmed: boolean, heldAt?: number): Engine {
+    const decisions = deps.decisions ?? DECISIONS;
+    const restarted = decisions.restart(stored, instance, deps.time.now(), heldAt);
+    const engine = new Engine(deps, stored, restarted, alarmArmed);
+    engine.#sleep.disturbed(timingOf(engine.state), deps.time.elapsed());
     return engine;
   }
 
-  /** Begins with a cluster that was just made and stored. */
-  static create(around: Surroundings, state: ClusterState): Engine {
-    return new Engine(around, state.durable, { state, effects: [] }, false);
+  /** Starts with a cluster that was just created and stored. */
+  static create(deps: Surroundings, state: ClusterState): Engine {
+    return new Engine(deps, state.durable, { state, effects: [] }, false);
   }
 
   private constructor(
-    around: Surroundings,
+    deps: Surroundings,
     stored: Durable,
     outcome: Pick<Outcome, 'state' | 'effects'>,
     alarmArmed: boolean,
   ) {
-    this.#around = around;
-    this.#time = around.time;
-    this.#decisions = around.decisions ?? DECISIONS;
+    this.#deps = deps;
+    this.#time = deps.time;
+    this.#decisions = deps.decisions ?? DECISIONS;
     this.#stored = stored;
     this.#state = outcome.state;
     this.#effects.push(...outcome.effects);
@@ -182,27 +179,27 @@ export class Engine {
     }
     if (verdicts.problem === undefined) this.#sleep.reported(this.#time.elapsed());
     const answerAndExpect = (reply: Reply) => {
-      if (reply.problem === undefined) this.#gathering.asked(report.node, this.#time.now() + reply.renewInMs);
+      if (reply.problem === undefined) this.#batching.asked(report.node, this.#time.now() + reply.renewInMs);
       answer(reply);
     };
     this.#pending.push({ report, verdicts, answer: answerAndExpect });
-    this.#commitWithin(verdicts.problem === undefined ? this.#gathering.patience(report, outcome, at) : 0);
+    this.#commitWithin(verdicts.problem === undefined ? this.#batching.patience(report, outcome, at) : 0);
     this.#schedule();
   }
 
-  /** Time has passed. */
+  /** Makes the decisions that depend on elapsed time. */
   tick(): void {
     const before = this.#effects.length;
     const { durable } = this.#state;
     this.#decide({ type: 'tick' }, this.#time.now());
-    const fruitful = this.#state.durable !== durable || this.#effects.length > before;
-    this.#tickPauseMs = fruitful ? TICK_PAUSE_FIRST_MS : Math.min(2 * this.#tickPauseMs, TICK_PAUSE_LAST_MS);
-    // a tick that changed nothing needs no commit: the waiting renewals go on waiting for others
-    if (fruitful) this.#commit();
+    const hasChanged = this.#state.durable !== durable || this.#effects.length > before;
+    this.#tickPauseMs = hasChanged ? TICK_PAUSE_FIRST_MS : Math.min(2 * this.#tickPauseMs, TICK_PAUSE_LAST_MS);
+    // a tick that changed nothing needs no commit: pending renewals stay in their batch
+    if (hasChanged) this.#commit();
     this.#schedule();
   }
 
-  /** Somebody reads the state. If the expected report has not come, this sets the timer, so that they see the nodes lost on time. */
+  /** Call when a client reads the state. Sets the timer if a report is overdue, so that lost nodes show on time. */
   watched(): void {
     if (this.#isAsleep && this.#due !== null && this.#due > this.#time.now()) this.#schedule();
   }
@@ -218,7 +215,7 @@ export class Engine {
     }
   }
 
-  /** Stores an event that is no decision, with further writes in the same transaction. */
+  /** Stores an event that does not result from a decision, with further writes in the same transaction. */
   note(event: NewEvent, write: () => void): void {
     this.#effects.push({ kind: 'event', event });
     this.#commit({ write });
@@ -232,12 +229,12 @@ export class Engine {
     const outcome = this.#decisions.decide(this.#state, event, at);
     this.#state = outcome.state;
     this.#effects.push(...outcome.effects);
-    // a routine report or a refused command draws no conclusions, and would cancel the timer of the tick that is due
+    // a routine report or a refused command does not reconcile, and would cancel the timer of the tick that is due
     if (byMs >= 0 && event.type !== 'tick') this.#decide({ type: 'tick' }, at);
     return outcome;
   }
 
-  /** Without a timer, silence looks like a leap of the clock. So an overslept tick makes all waits begin anew, too. */
+  /** Without a timer, silence is indistinguishable from a clock step. So an overslept tick also restarts all waits. */
   #decideLate(byMs: number, at: number): void {
     this.#sleep.disturbed(timingOf(this.#state), this.#time.elapsed());
     this.#decide({ type: 'late', byMs, slept: this.#isAsleep }, at);
@@ -247,16 +244,16 @@ export class Engine {
     return this.#state.durable !== this.#stored || this.#effects.length > 0;
   }
 
-  /** Commits within this time, or sooner if a report that waits is more urgent. 0: now. */
-  #commitWithin(patienceMs: number): void {
-    if (patienceMs === 0) {
+  /** Commits within this time, or sooner if a pending report is more urgent. 0: now. */
+  #commitWithin(maxWaitMs: number): void {
+    if (maxWaitMs === 0) {
       this.#commit();
       return;
     }
-    const due = this.#time.elapsed() + patienceMs;
+    const due = this.#time.elapsed() + maxWaitMs;
     if (this.#commitTimer !== null && this.#commitTimer.due <= due) return;
     this.#commitTimer?.cancel();
-    this.#commitTimer = { cancel: this.#time.after(patienceMs, () => this.#commit()), due };
+    this.#commitTimer = { cancel: this.#time.after(maxWaitMs, () => this.#commit()), due };
   }
 
   #commit(extra: Extra = {}): void {
@@ -270,31 +267,31 @@ export class Engine {
     const at = this.#time.now();
     for (const { report, verdicts, answer } of pending)
       answer(this.#decisions.buildReply(this.#state, report, verdicts, at));
-    this.#tellOthers(new Set(pending.map(({ report }) => report.node)));
-    const nudged = new Set(effects.flatMap((effect) => (effect.kind === 'nudge' ? [effect.node] : [])));
-    for (const node of nudged) this.#around.nudge(node);
+    this.#broadcastRenewals(new Set(pending.map(({ report }) => report.node)));
+    const toWake = new Set(effects.flatMap((effect) => (effect.kind === 'nudge' ? [effect.node] : [])));
+    for (const node of toWake) this.#deps.nudge(node);
     for (const effect of effects)
       if (effect.kind === 'event' && effect.event.kind === 'node.lost' && effect.event.node !== undefined)
-        this.#around.lost(effect.event.node);
-    if (effects.length > nudged.size) this.#around.stored();
+        this.#deps.lost(effect.event.node);
+    if (effects.length > toWake.size) this.#deps.stored();
     this.#armAlarm();
   }
 
-  /** Tells the renewals of a commit to nodes that get no reply from it: they count from now how long those leases last. */
-  #tellOthers(answered: ReadonlySet<string>): void {
-    const before = this.#told;
-    this.#told = this.#state.volatile.renewals;
-    if (this.#told === before) return;
-    const renewed = Object.keys(this.#told).filter((group) => this.#told[group] !== before[group]);
+  /** Sends a commit's renewals to the nodes that get no reply from it. They time those leases from now. */
+  #broadcastRenewals(answered: ReadonlySet<string>): void {
+    const before = this.#sentRenewals;
+    this.#sentRenewals = this.#state.volatile.renewals;
+    if (this.#sentRenewals === before) return;
+    const renewed = Object.keys(this.#sentRenewals).filter((group) => this.#sentRenewals[group] !== before[group]);
     for (const node of Object.keys(this.#state.volatile.nodes)) {
       if (answered.has(node)) continue;
       const renewals = newestRenewals(this.#state, renewed, node);
-      if (renewals.length > 0) this.#around.tell(node, { type: 'renewals', renewals });
+      if (renewals.length > 0) this.#deps.tell(node, { type: 'renewals', renewals });
     }
   }
 
   #store(effects: readonly Effect[], tick: boolean, { document, write }: Extra): void {
-    const { storage } = this.#around;
+    const { storage } = this.#deps;
     const before = this.#stored;
     const after = this.#state.durable;
     try {
@@ -312,7 +309,7 @@ export class Engine {
     } catch (error) {
       // after an error the rows may still be on disk
       // mutant: one-instance/failed-write
-      this.#around.abandon(
+      this.#deps.abandon(
         `storage failed, reloading from disk: ${error instanceof Error ? error.message : String(error)}`,
       );
       throw error;
@@ -320,12 +317,12 @@ export class Engine {
     this.#stored = after;
   }
 
-  /** Sets the timer for the next tick. It is exact, but gone when the object ends. */
+  /** Sets the timer for the next tick. The timer is exact, but does not survive the object's eviction. */
   #schedule(): void {
     const now = this.#time.now();
     // a deadline may have passed during the commit
     this.#due = nextTick(this.#state, Math.min(now, this.#decidedAt));
-    if (this.#around.sleeps === true) this.#considerSleep(this.#due, now);
+    if (this.#deps.sleeps === true) this.#considerSleep(this.#due, now);
     const at = this.#isAsleep ? null : this.#due;
     // a report that arrives just before an overdue timer fires must not postpone the tick by the pause
     if (at !== null && this.#tick !== null && (at === this.#tick.at || (this.#tick.at <= now && at <= now + 1))) return;
@@ -342,42 +339,42 @@ export class Engine {
 
   #considerSleep(due: number | null, now: number): void {
     const isExpected = due !== null && this.#sleep.allows(timingOf(this.#state), due - now, this.#time.elapsed());
-    const isDeserted = due !== null && !isExpected && isFar(due - now) && hasOnlyDeadlines(this.#state, now);
-    // a new instance carries out no operation before it has heard a node (`isVouchedFor`), so one that has must stay in memory
-    const hasHeard = Object.keys(this.#state.volatile.nodes).length > 0;
+    const isIdle = due !== null && !isExpected && isFar(due - now) && hasOnlyDeadlines(this.#state, now);
+    // a new instance runs no operation until a node reports (`isVouchedFor`), so one with reports must stay in memory
+    const hasReports = Object.keys(this.#state.volatile.nodes).length > 0;
     // a document on trial may silence all nodes at once
-    this.#staysInMemory = hasHeard && (isDeserted || onTrial(this.#state.durable) !== undefined);
-    this.#farTick = isDeserted && !this.#staysInMemory ? due : null;
-    this.#isAsleep = isExpected || isDeserted;
+    this.#staysInMemory = hasReports && (isIdle || onTrial(this.#state.durable) !== undefined);
+    this.#farTick = isIdle && !this.#staysInMemory ? due : null;
+    this.#isAsleep = isExpected || isIdle;
     this.#armAlarm();
   }
 
-  /** Sets the stored alarm, which also wakes an object that has ended. It costs a row, so it is set rarely. */
+  /** Sets the stored alarm, which also wakes an evicted object. It costs a row write, so it is set rarely. */
   #armAlarm(): void {
     if (this.#farTick === null) this.#armBackstop();
     else if (this.#alarmFor !== this.#farTick) {
-      // this puts an earlier alarm off: it would start the object anew, which would set the next
+      // this postpones an earlier alarm, which would only restart the object to set the next alarm
       this.#alarmFor = this.#farTick;
-      this.#around.setAlarm(Math.max(0, this.#farTick - ALARM_AHEAD_MS - this.#time.now()));
+      this.#deps.setAlarm(Math.max(0, this.#farTick - ALARM_AHEAD_MS - this.#time.now()));
     }
   }
 
-  /** Keeps an alarm near while the engine sleeps or a lease may expire; and while an operation waits for its time in an object that may be ended. */
+  /** Keeps an alarm near while the engine sleeps, a lease may expire, or eviction could make an operation late. */
   #armBackstop(): void {
     const now = this.#time.elapsed();
     const asleepMs = this.#staysInMemory ? KEEPS_MEMORY_MS : sleepAlarmMs(timingOf(this.#state));
     const afterMs = this.#isAsleep ? asleepMs : BACKSTOP_ALARM_MS;
     const alarmAt = this.#alarmFor === null ? this.#alarmAt : null;
-    // the platform gives an alarm up after some failures: one that is long overdue is set anew
+    // the platform drops an alarm after repeated failures, so a long overdue alarm is set again
     if (alarmAt !== null && alarmAt <= now + afterMs && alarmAt > now - BACKSTOP_ALARM_MS) return;
     const { durable, volatile } = this.#state;
     const mayExpire = Object.values(durable.groups).some(
       ({ name, lease }) => lease !== null && !lease.released && volatile.expired[name] !== lease.epoch,
     );
-    const mayMiss = this.#around.sleeps === true && hasDeadline(this.#state, this.#time.now());
+    const mayMiss = this.#deps.sleeps === true && hasDeadline(this.#state, this.#time.now());
     if (!mayExpire && !this.#isAsleep && !mayMiss) return;
     this.#alarmFor = null;
     this.#alarmAt = now + afterMs;
-    this.#around.setAlarm(afterMs);
+    this.#deps.setAlarm(afterMs);
   }
 }

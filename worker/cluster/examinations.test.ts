@@ -1,4 +1,4 @@
-/** A document is shown to the nodes before it is put in force, by the API on real workerd. */
+/** Preflight of a document on the nodes before it is applied, through the API on real workerd. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -30,10 +30,10 @@ const knowsNginx: Judge = ({ groups }) => ({
 
 const started: Agent[] = [];
 
-/** So often an agent reports when nothing nudges it: one that is silent is lost, and its socket with it. */
+/** The report interval without wake-ups. A silent agent counts as lost, and its socket is closed. */
 const REPORT_EVERY_MS = 1_000;
 
-/** An agent that reports when it is nudged, and says what it is asked. */
+/** An agent that reports when woken and replies to preflight questions. */
 class Agent {
   readonly questions: Question[] = [];
   readonly replies: Reply[] = [];
@@ -103,7 +103,7 @@ describe('a document that no node can run', () => {
   const type = { 'content-type': 'application/yaml' };
   before(() => cluster('typo', { alice: knowsNginx, bob: knowsNginx }));
 
-  test('is refused by apply, dry run, plan and simulate, at its line and with what was meant', async () => {
+  test('is refused by apply, dry run, plan and simulate, with its line and a suggestion', async () => {
     const answers = await Promise.all([
       coordinator.apply('typo', text),
       coordinator.admin('PUT', `${path('typo')}?dryRun=1`, text, type),
@@ -121,7 +121,7 @@ describe('a document that no node can run', () => {
     assert.equal((await coordinator.admin('GET', path('typo'))).body.revision, 1);
   });
 
-  test('is taken with the risk by its name, and by no other', async () => {
+  test('is applied only if the matching risk is accepted by name', async () => {
     const other = await coordinator.admin('POST', `${path('typo')}/plan?acceptRisk=all`, text, type);
     assert.deepEqual([other.status, other.body.errors[0].path], [422, 'acceptRisk']);
     const planned = await coordinator.admin('POST', `${path('typo')}/plan?acceptRisk=may-not-start`, text, type);
@@ -139,7 +139,7 @@ describe('a document that no node can run', () => {
   });
 });
 
-test('what one node can run is taken, with the names of those that cannot', async () => {
+test('a document that only one node can run is accepted, and the other nodes are named', async () => {
   await cluster('some', { alice: knowsNginx, bob: () => ({ refusals: [] }) });
   const document = documentOf('some', ['alice', 'bob'], 'more');
   const foretold = await coordinator.admin('POST', '/v1/clusters/some/simulate', { document });
@@ -158,7 +158,7 @@ test('what one node can run is taken, with the names of those that cannot', asyn
   });
 });
 
-test('agents of older versions are asked nothing and told nothing new, and a node that has not joined is no reason to wait', async () => {
+test('older agents get no question and no new field, and a node that has not joined is not awaited', async () => {
   const agents = await cluster('older', { alice: undefined, bob: undefined });
   const applied = await coordinator.apply('older', documentOf('older', ['alice', 'bob', 'carol'], 'ngnix'));
   assert.deepEqual([applied.status, applied.body.doubts], [200, undefined]);

@@ -1,6 +1,6 @@
 /**
- * Asks nodes whether they could run a document. The question goes out with the reply to a report, the answer comes with the next report. A
- * restart of the object loses both, and the request that waits for them.
+ * Preflight: asks nodes whether they could run a document. The question goes out in the reply to a report, and the
+ * result arrives in the next report. A restart of the object loses both, and the request that waits for them.
  */
 import type { Plan } from '../../schemas/api/api.ts';
 import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
@@ -15,37 +15,37 @@ import { done, type Result } from './result.ts';
 /** The sender's consent to apply a document although no node can run one of its groups. */
 export type AcceptedRisk = typeof UNABLE_RISK | undefined;
 
-/** The result of an examination. */
+/** The result of a preflight. */
 export interface Examined {
-  /** For the plan that people see. */
+  /** For the plan shown to the operator. */
   readonly found: Pick<Plan, 'doubts'>;
   /** For a forecast. */
   readonly foretold: Foretold;
 }
 
-interface Examination {
+interface Preflight {
   readonly id: string;
   readonly questions: Inquiry['questions'];
   readonly free: Inquiry['free'];
   readonly answers: Map<string, Answer>;
   readonly end: () => void;
-  /** One of its nodes has said something, and is asked next. */
-  readonly goOn: () => void;
+  /** Restarts the idle timeout: one of its nodes has finished another preflight. */
+  readonly extend: () => void;
 }
 
 export class Examinations {
   /** Oldest first: a node gets one question at a time. */
-  readonly #open = new Set<Examination>();
-  readonly #nudge: (node: string) => void;
+  readonly #open = new Set<Preflight>();
+  readonly #wake: (node: string) => void;
 
-  /** @param nudge makes a node report at once. */
-  constructor(nudge: (node: string) => void) {
-    this.#nudge = nudge;
+  /** @param wake makes a node report at once. */
+  constructor(wake: (node: string) => void) {
+    this.#wake = wake;
   }
 
   /**
-   * Asks the nodes about what is new or changed in a document.
-   * @returns their objections; or a refusal, if no node can run one of the groups and the sender has not accepted that.
+   * Asks the nodes about the new and changed parts of a document.
+   * @returns their findings; or a refusal, if no node can run some group and the sender has not accepted that risk.
    */
   async examine(state: ClusterState, config: Config, accepted: AcceptedRisk): Promise<Result<Examined>> {
     const inquiry = inquire(state, config, now());
@@ -58,24 +58,24 @@ export class Examinations {
     return { ok: false, problem: { code: 'invalid-configuration', detail, errors: refused } };
   }
 
-  /** The answers by node. Resolves when all have answered, or when those that have not were silent for a while. */
+  /** The results by node. Resolves when all nodes have replied, or at the idle or overall timeout. */
   async #ask({ questions, free }: Inquiry): Promise<ReadonlyMap<string, Answer>> {
     const answers = new Map<string, Answer>();
     if (questions.size === 0) return answers;
     const { promise, resolve } = Promise.withResolvers<void>();
-    let silence = setTimeout(resolve, EXAMINE_ANSWER_MS);
-    const goOn = () => {
-      clearTimeout(silence);
-      silence = setTimeout(resolve, EXAMINE_ANSWER_MS);
+    let idleTimer = setTimeout(resolve, EXAMINE_ANSWER_MS);
+    const extend = () => {
+      clearTimeout(idleTimer);
+      idleTimer = setTimeout(resolve, EXAMINE_ANSWER_MS);
     };
-    const examination: Examination = { id: randomHex(8), questions, free, answers, end: resolve, goOn };
-    this.#open.add(examination);
+    const preflight: Preflight = { id: randomHex(8), questions, free, answers, end: resolve, extend };
+    this.#open.add(preflight);
     const limit = setTimeout(resolve, EXAMINE_LONGEST_MS);
-    for (const node of questions.keys()) this.#nudge(node);
+    for (const node of questions.keys()) this.#wake(node);
     await promise;
-    clearTimeout(silence);
+    clearTimeout(idleTimer);
     clearTimeout(limit);
-    this.#open.delete(examination);
+    this.#open.delete(preflight);
     return answers;
   }
 
@@ -88,12 +88,12 @@ export class Examinations {
     return undefined;
   }
 
-  /** Ignores an answer that nobody waits for any more. */
+  /** Records a node's result, unless its preflight has already ended. */
   answered(node: string, examined: Answer): void {
-    const examination = [...this.#open].find(({ id }) => id === examined.id);
-    if (examination?.questions.has(node) !== true) return;
-    examination.answers.set(node, examined);
-    if (examination.answers.size === examination.questions.size) examination.end();
-    for (const { questions, answers, goOn } of this.#open) if (questions.has(node) && !answers.has(node)) goOn();
+    const preflight = [...this.#open].find(({ id }) => id === examined.id);
+    if (preflight?.questions.has(node) !== true) return;
+    preflight.answers.set(node, examined);
+    if (preflight.answers.size === preflight.questions.size) preflight.end();
+    for (const { questions, answers, extend } of this.#open) if (questions.has(node) && !answers.has(node)) extend();
   }
 }

@@ -15,7 +15,7 @@ import { incidentOf, type Span, type Story, timelineOf, together } from './incid
 import { type Records, timestamp } from './records.ts';
 import { type Sql, select } from './sql.ts';
 
-/** How many events before the opening one are searched for what led to the incident. */
+/** How many events before the opening event are searched for the incident's cause. */
 const EVENTS_BEFORE = 200;
 /** The timeline of a longer incident is truncated. */
 const MAX_EVENTS = 1_000;
@@ -25,14 +25,14 @@ const MAX_SPANS = 10 * MAX_GROUPS;
 /** A document counts as the cause of an outage that begins within this time after it. */
 const APPLIED_MS = 10_000;
 
-/** The outage of one group, with what was decided meanwhile. */
+/** The outage of one group, with the decisions made during it. */
 interface Outage {
   readonly span: Span;
   readonly incident: Incident;
   readonly decisions: readonly Decision[];
 }
 
-const OFTEN_MS = 3_600_000;
+const RECURRENCE_WINDOW_MS = 3_600_000;
 
 /** An outage that is over. */
 export interface PastOutage {
@@ -52,7 +52,7 @@ export type Outcome =
       readonly incident: Incident | null;
       /** The outages of these groups. */
       readonly each: readonly Incident[];
-      /** How many incidents the same groups had within OFTEN_MS, with this one. */
+      /** How many incidents the same groups had within RECURRENCE_WINDOW_MS, including this one. */
       readonly times: number;
       /** The opening events of all the incident's outages. */
       readonly outages: readonly number[];
@@ -107,7 +107,7 @@ export class Incidents {
     return select<Ended>(this.#sql, query, first, last);
   }
 
-  /** What became of the incident to which this outage belongs. */
+  /** The outcome of the incident to which this outage belongs. */
   outcome(opening: number, now: number): Outcome {
     const incidents = this.#around(opening);
     const rows = incidents.find((one) => one.some((row) => row.opening === opening));
@@ -118,15 +118,15 @@ export class Incidents {
     if (now <= settledAt) return { kind: 'settling', forMs: settledAt - now + 1 };
     const closings = this.#records.eventsBySeq(rows.flatMap(({ closing }) => closing ?? []));
     const closedBy = ({ closing }: TimedSpan) => closings.get(closing ?? 0);
-    const again = rows.filter((row) => closedBy(row)?.kind !== 'group.stopped');
+    const recovered = rows.filter((row) => closedBy(row)?.kind !== 'group.stopped');
     const groups = new Set(rows.map((row) => row.service_group));
     const isRecent = ({ service_group: group, opened_at: at }: TimedSpan) =>
-      groups.has(group) && at <= first.opened_at && at > first.opened_at - OFTEN_MS;
-    const incident = again.length === 0 ? null : { ...this.#incident(again, now), id: `inc_${first.opening}` };
+      groups.has(group) && at <= first.opened_at && at > first.opened_at - RECURRENCE_WINDOW_MS;
+    const incident = recovered.length === 0 ? null : { ...this.#incident(recovered, now), id: `inc_${first.opening}` };
     return {
       kind: 'over',
       incident,
-      each: again.map((row) => this.#outage(row, now).incident),
+      each: recovered.map((row) => this.#outage(row, now).incident),
       times: incidents.filter((one) => one.some(isRecent)).length,
       outages: rows.map((row) => row.opening),
       last: Math.max(...closings.keys()),

@@ -1,6 +1,6 @@
 /**
- * Stores for each incident where it begins and ends in the event log. This is updated with every event, so that nobody has to search the
- * log. An incident is deleted with the event that opened it.
+ * Indexes where each incident begins and ends in the event log. The index is updated with every event, so that reads
+ * need not search the log. An incident is deleted with the event that opened it.
  */
 import type { EventKind } from '../../schemas/events.ts';
 import { INCIDENT_SIGN_MS, INCIDENT_TOGETHER_MS } from '../../schemas/limits.ts';
@@ -23,7 +23,7 @@ const SIGN: EventKind = 'resource.failed';
 /** A failure before one of these events belongs to no later incident. */
 const ALL_CLEAR: readonly string[] = [...CLOSING, 'resource.recovered' satisfies EventKind];
 
-/** An event as its row has it; `at` in milliseconds. */
+/** A row of the event table; `at` in milliseconds. */
 export type Logged = {
   readonly seq: number;
   readonly at: number;
@@ -42,14 +42,15 @@ export function followIncidents(sql: Sql, event: Logged, lastServedAt?: number):
   if (group === null) return;
   // an owner may report a lost lease late, when another node has already served the group
   const isDown = lastServedAt !== undefined && lastServedAt <= at && UNSERVED.includes(kind);
-  if (OPENING.includes(kind) || isByForce(sql, event) || isDown) {
+  if (OPENING.includes(kind) || isForcedTakeover(sql, event) || isDown) {
     const sign = firstSign(sql, { seq, at, group });
     const begun = Math.min(sign ?? at, lastServedAt ?? at);
     // a group has at most one open incident
     const row = { opening: seq, service_group: group, sign_at: begun === at ? sign : begun };
     insert(sql, 'incident', row, 'ON CONFLICT DO NOTHING');
   } else if (CLOSING.includes(kind)) {
-    if (ranOn(sql, event, group)) sql.exec('DELETE FROM incident WHERE service_group = ? AND closing IS NULL', group);
+    if (keptRunning(sql, event, group))
+      sql.exec('DELETE FROM incident WHERE service_group = ? AND closing IS NULL', group);
     else sql.exec('UPDATE incident SET closing = ? WHERE service_group = ? AND closing IS NULL', seq, group);
   }
 }
@@ -58,7 +59,7 @@ export function followIncidents(sql: Sql, event: Logged, lastServedAt?: number):
  * True if the event grants a group that its last owner did not release. No incident is open yet if that owner seemed to
  * run on promises. A group that an operator had stopped has no outage.
  */
-function isByForce(sql: Sql, { seq, kind, severity, service_group: group }: Logged): boolean {
+function isForcedTakeover(sql: Sql, { seq, kind, severity, service_group: group }: Logged): boolean {
   if (kind !== ('group.granted' satisfies EventKind) || severity !== 'warning') return false;
   const [before] = select<{ kind: string }>(
     sql,
@@ -70,8 +71,8 @@ function isByForce(sql: Sql, { seq, kind, severity, service_group: group }: Logg
   return before?.kind !== ('group.stopped' satisfies EventKind);
 }
 
-/** Whether the owner was only silent: it still runs the group by the same grant, and nothing failed. Its clients noticed nothing. */
-function ranOn(sql: Sql, { kind, epoch }: Logged, group: string): boolean {
+/** True if the owner was only silent: it still runs the group under the same grant, and no resource failed. */
+function keptRunning(sql: Sql, { kind, epoch }: Logged, group: string): boolean {
   if (kind === 'group.stopped' || epoch === null) return false;
   const silent = sql.exec(
     `SELECT 1 FROM incident JOIN event ON seq = opening
@@ -157,7 +158,7 @@ function isPartOf(incident: readonly TimedSpan[], span: TimedSpan): boolean {
   );
 }
 
-/** The outage that is not over yet, else the longest. */
+/** An outage that is still open, otherwise the longest. */
 export function longestOf(spans: readonly TimedSpan[]): TimedSpan | undefined {
   const lasted = ({ closed_at, opened_at, sign_at }: TimedSpan) =>
     closed_at === null ? Number.POSITIVE_INFINITY : closed_at - (sign_at ?? opened_at);

@@ -48,7 +48,7 @@ export function incidentOf(span: Span, grants: readonly Decision[]): Incident {
   };
 }
 
-/** One incident of several groups: how it began, and the outage that took longest. */
+/** Merges the outages of several groups into one incident: the trigger of the first, the rest of the longest. */
 export function together(
   first: Incident,
   longest: Incident,
@@ -70,7 +70,7 @@ export function together(
   };
 }
 
-/** When the group ran again: its owner ran it shortly before the event. Webhooks use the same moment. */
+/** When the group was served again, which is shortly before the closing event. Webhooks use the same time. */
 function servedAt(closing: ClusterEvent, ended: Decision | undefined): number {
   const runs = closing.kind !== 'group.stopped' && closing.epoch === ended?.epoch;
   return Date.parse((runs ? ended?.runningAt : null) ?? closing.at);
@@ -78,27 +78,27 @@ function servedAt(closing: ClusterEvent, ended: Decision | undefined): number {
 
 /**
  * The events of an incident: all about the group, and those about its nodes that concern no group.
- * @param calledFirst the group's name when the incident began; by default its current name.
+ * @param initialName the group's name when the incident began; by default its current name.
  */
 export function timelineOf(
   incident: Incident,
   grants: readonly Decision[],
   events: readonly ClusterEvent[],
-  calledFirst = incident.group,
+  initialName = incident.group,
 ): ClusterEvent[] {
   const begun = Date.parse(incident.applied?.at ?? incident.lastServedAt ?? incident.openedAt);
   const nodes = new Set([incident.from, incident.to, ...grants.map(({ node }) => node)]);
-  let called = calledFirst;
+  let name = initialName;
   let renamedAt = '';
   return events.filter((event) => {
     const { at, group, node } = event;
     // released clients reject an incident with a kind that they do not know
     if (event.kind === 'invariant.broken') return false;
     // groups may have swapped names in one document: follow only one step
-    const isRenamed = paramsOf(event, 'config.applied/renamed')?.from === called;
-    if (at !== renamedAt && group !== undefined && isRenamed) [called, renamedAt] = [group, at];
+    const isRenamed = paramsOf(event, 'config.applied/renamed')?.from === name;
+    if (at !== renamedAt && group !== undefined && isRenamed) [name, renamedAt] = [group, at];
     const isOwn = node === undefined ? event.kind === 'config.applied' : nodes.has(node);
-    return Date.parse(at) >= begun && (group === called || (group === undefined && isOwn));
+    return Date.parse(at) >= begun && (group === name || (group === undefined && isOwn));
   });
 }
 

@@ -1,4 +1,4 @@
-/** Reads reports of agents. The version comes first, so that agents of any release get an answer that they understand. */
+/** Parses agents' reports. The version is checked first, so that agents of any release understand the reply. */
 import * as z from 'zod';
 import { MAX_AGENT_MESSAGE_BYTES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';

@@ -7,7 +7,7 @@ const KEY = 'url-order';
 interface Stored extends UrlOrder {
   /** By the coordinator's clock. A node that joins later keeps the URL with which it joined. */
   readonly at: number;
-  /** An order ends when the cluster is made anew or adopted. */
+  /** An order expires when the cluster is recreated or adopted. */
   readonly history: string;
   readonly era: number;
 }
@@ -17,48 +17,46 @@ export class UrlOrders {
   /** Undefined: not read yet. */
   #stored: Stored | null | undefined;
   /** By node, from its newest report to this instance; undefined for an agent that is too old. */
-  readonly #standings = new Map<string, UrlStanding | undefined>();
+  readonly #statuses = new Map<string, UrlStanding | undefined>();
 
   constructor(kv: SyncKvStorage) {
     this.#kv = kv;
   }
 
   give({ history, generation }: Durable, url: string, now: number): void {
-    // the time keeps numbers rising across a restore; the others do so when the clock goes back
-    const before = [...this.#standings.values()].map((standing) => standing?.done ?? 0);
+    // the time keeps numbers rising across a restore; the earlier numbers do so when the clock steps back
+    const before = [...this.#statuses.values()].map((status) => status?.done ?? 0);
     const number = Math.max(Math.floor(now), ...[this.#read()?.number ?? 0, ...before].map((one) => one + 1));
     this.#stored = { number, url, at: now, history, era: eraOf(generation) };
     this.#kv.put(KEY, this.#stored);
   }
 
-  /** Notes how the sender stands. @returns the order that it has still to carry out. */
-  next(durable: Durable, node: string, standing: UrlStanding | undefined): UrlOrder | undefined {
-    this.#standings.set(node, standing);
-    const order = this.#inForce(durable);
-    if (order === undefined || (standing?.done ?? 0) >= order.number) return undefined;
+  /** Records the node's progress. @returns the order that the node has yet to apply. */
+  next(durable: Durable, node: string, status: UrlStanding | undefined): UrlOrder | undefined {
+    this.#statuses.set(node, status);
+    const order = this.#activeOrder(durable);
+    if (order === undefined || (status?.done ?? 0) >= order.number) return undefined;
     return concerns(order, durable.nodes[node]) ? { number: order.number, url: order.url } : undefined;
   }
 
   progress(durable: Durable): Omit<UrlProgress, 'schema'> {
-    const order = this.#inForce(durable);
+    const order = this.#activeOrder(durable);
     if (order === undefined) return { url: null, nodes: {} };
     const names = Object.keys(durable.nodes).filter((name) => concerns(order, durable.nodes[name]));
     return { url: order.url, nodes: Object.fromEntries(names.map((name) => [name, this.#moveOf(name, order)])) };
   }
 
   #moveOf(node: string, { number }: UrlOrder): NodeMove {
-    if (!this.#standings.has(node)) return { state: 'waiting' };
-    const standing = this.#standings.get(node);
-    if (standing === undefined) return { state: 'too-old' };
-    if (standing.done === number) return { state: 'moved' };
-    if (standing.done > number)
+    if (!this.#statuses.has(node)) return { state: 'waiting' };
+    const status = this.#statuses.get(node);
+    if (status === undefined) return { state: 'too-old' };
+    if (status.done === number) return { state: 'moved' };
+    if (status.done > number)
       return { state: 'stays', problem: 'it has applied a later URL change; run the command again' };
-    return standing.failed?.number === number
-      ? { state: 'stays', problem: standing.failed.problem }
-      : { state: 'waiting' };
+    return status.failed?.number === number ? { state: 'stays', problem: status.failed.problem } : { state: 'waiting' };
   }
 
-  #inForce({ history, generation }: Durable): Stored | undefined {
+  #activeOrder({ history, generation }: Durable): Stored | undefined {
     const order = this.#read();
     return order?.history === history && order.era === eraOf(generation) ? order : undefined;
   }
