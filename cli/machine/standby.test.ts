@@ -142,7 +142,7 @@ test('an older state, another cluster of the same name and an empty coordinator 
   await primary.apply('restored', documentOf('restored', ['bob']));
   await primary.apply('restored', documentOf('restored', ['carol']));
   await following(async (said) => {
-    await hasSaid(said, /restored is not copied: the data of the coordinator was rolled back to an older state/);
+    await hasSaid(said, /restored is not copied: the coordinator’s data was rolled back to an older state/);
   });
   assert.equal(await contentOf(standby, 'restored'), copy);
 });

@@ -199,7 +199,8 @@ static const char *why_unsuitable(void)
                     : !is_core_driver() && ipmi_has(IPMI "action", "none")
                         ? "its module has action=none and resets nothing"
                         : NULL;
-  return why == NULL ? NULL : reply("%s (%.31s) is not suitable for fencing: %s", device, (const char *)info.identity, why);
+  return why == NULL ? NULL
+                     : reply("%s (%.31s) is not suitable for fencing: %s", device, (const char *)info.identity, why);
 }
 
 const char *watchdog_open(int seconds)

@@ -15,7 +15,7 @@ describe('an unauthenticated datagram', () => {
     await bob.dropped('forged');
     assert.deepEqual(bob.asks, []);
     assert.equal(bob.peers.lastHeard('alice'), undefined);
-    assert.match(bob.lines.join(), /dropped what 127\.0\.0\.1 sent .*not authenticated by the key of the peer/);
+    assert.match(bob.lines.join(), /dropped a packet from 127\.0\.0\.1 .*not authenticated by the key of the peer/);
   });
 
   it('gets no answer if it is truncated, altered, too long, from an unknown node or spoofed', async () => {

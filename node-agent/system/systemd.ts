@@ -340,7 +340,7 @@ export class Systemd {
         first ??= error;
       }
     }
-    throw first ?? new DbusError('lost', 'systemd’s socket was not found');
+    throw first ?? new DbusError('lost', 'there is no systemd socket');
   }
 
   #onSignal(signal: DbusMessage): void {
