@@ -344,24 +344,14 @@ export class Agents extends RpcTarget {
 
   #onReport(open: Open, socket: WebSocket, { text, sender, clusterKey }: Extract<Received, { kind: 'text' }>): void {
     const read = readReport(text, sender);
-    switch (read.kind) {
-      case 'report':
-        this.#report(open, read.report, clusterKey, (reply) => this.#sockets.send(socket, reply));
-        return;
-      case 'version-unsupported':
-      case 'malformed': {
-        const problem = { code: read.kind, detail: read.detail };
-        if (read.id !== null) this.#sockets.send(socket, problemReply(open.engine.state, read.id, problem));
-        if (read.kind === 'version-unsupported') {
-          this.#sockets.closeOne(socket, CLOSE.versionUnsupported, read.detail);
-        } else if (read.id === null) {
-          this.#sockets.closeOne(socket, CLOSE.notUnderstood, read.detail);
-        }
-        return;
-      }
-      default:
-        read satisfies never;
+    if (read.kind === 'report') {
+      this.#report(open, read.report, clusterKey, (reply) => this.#sockets.send(socket, reply));
+      return;
     }
+    const { kind: code, id, detail } = read;
+    if (id !== null) this.#sockets.send(socket, problemReply(open.engine.state, id, { code, detail }));
+    if (code === 'version-unsupported') this.#sockets.closeOne(socket, CLOSE.versionUnsupported, detail);
+    else if (id === null) this.#sockets.closeOne(socket, CLOSE.notUnderstood, detail);
   }
 
   /** Ends all connections of a node that was removed or joined with another key. */

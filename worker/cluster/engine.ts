@@ -43,12 +43,9 @@ const TICK_LATE_MS = TICK_PAUSE_LAST_MS + 200;
 /** A longer timer would overflow (a signed 32-bit number of ms) and fire at once. The tick is then early, which does no harm. */
 const TICK_LONGEST_MS = 24 * 3_600_000;
 
+const DECISIONS = { decide, restart, buildReply } as const;
 /** The decisions that an engine calls. */
-export interface Decisions {
-  readonly decide: typeof decide;
-  readonly restart: typeof restart;
-  readonly buildReply: typeof buildReply;
-}
+export type Decisions = typeof DECISIONS;
 
 /** The engine's dependencies, provided by the Durable Object or the simulator (test/sim/coordinator.ts). */
 export interface Surroundings {
@@ -69,8 +66,6 @@ export interface Surroundings {
   /** Aborts this instance after a failed write, since the state on disk is unknown. The next instance reloads it. */
   abandon(reason: string): void;
 }
-
-const DECISIONS: Decisions = { decide, restart, buildReply };
 
 interface PendingReply {
   readonly report: Report;

@@ -23,10 +23,8 @@ export interface Examined {
   readonly foretold: Foretold;
 }
 
-interface Preflight {
+interface Preflight extends Pick<Inquiry, 'questions' | 'free'> {
   readonly id: string;
-  readonly questions: Inquiry['questions'];
-  readonly free: Inquiry['free'];
   readonly answers: Map<string, Answer>;
   readonly end: () => void;
   /** Restarts the idle timeout: one of its nodes has finished another preflight. */

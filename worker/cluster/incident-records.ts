@@ -25,13 +25,6 @@ const MAX_SPANS = 10 * MAX_GROUPS;
 /** A document counts as the cause of an outage that begins within this time after it. */
 const APPLIED_MS = 10_000;
 
-/** The outage of one group, with the decisions made during it. */
-interface Outage {
-  readonly span: Span;
-  readonly incident: Incident;
-  readonly decisions: readonly Decision[];
-}
-
 const RECURRENCE_WINDOW_MS = 3_600_000;
 
 /** An outage that is over. */
@@ -177,7 +170,8 @@ export class Incidents {
     };
   }
 
-  #outage(row: TimedSpan, now: number): Outage {
+  /** The outage of one group, with the decisions made during it. */
+  #outage(row: TimedSpan, now: number) {
     const { service_group: group, opening, closing, sign_at: signAt } = row;
     const events = this.#records.eventsBySeq([opening, closing ?? opening]);
     const opened = events.get(opening);

@@ -33,23 +33,17 @@ export function readReport(text: string, sender: Sender): ReadReport {
   const envelope = envelopeSchema.safeParse(value);
   const unsupported = envelope.success ? versionProblem(envelope.data.version) : undefined;
   if (unsupported !== undefined) return { kind: 'version-unsupported', id, detail: unsupported };
+  const malformed = (detail: string): ReadReport => ({ kind: 'malformed', id, detail });
   const parsed = reportSchema.safeParse(value);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    return {
-      kind: 'malformed',
-      id,
-      detail: `${issue?.path.join('.') || 'report'}: ${issue?.message ?? 'not a report'}`,
-    };
+    return malformed(`${issue?.path.join('.') || 'report'}: ${issue?.message ?? 'not a report'}`);
   }
   const report = parsed.data;
   // mutant: signature/report
   if (report.node !== sender.node || report.incarnation !== sender.incarnation) {
-    return {
-      kind: 'malformed',
-      id,
-      detail: `the report is from ${report.node} (${report.incarnation}), but signed by ${sender.node} (${sender.incarnation})`,
-    };
+    const nameOf = ({ node, incarnation }: Sender) => `${node} (${incarnation})`;
+    return malformed(`the report is from ${nameOf(report)}, but signed by ${nameOf(sender)}`);
   }
   return { kind: 'report', report };
 }
