@@ -167,7 +167,7 @@ test('what cannot be written is said, and the copy is as it was', async () => {
       "CREATE TRIGGER full BEFORE INSERT ON event BEGIN SELECT RAISE(ABORT, 'disk on fire'); END",
     );
     await primary.apply('later', documentOf('later', ['alice']));
-    await says(/later is not copied: .* as it was: disk on fire/);
+    await says(/later is not copied: .* unchanged: disk on fire/);
     assert.equal(await contentOf(standby, 'later'), before);
   });
 });
