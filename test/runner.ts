@@ -115,11 +115,14 @@ async function runJob(files: readonly string[], options: RunOptions): Promise<Ta
   const durations: { file: string; ms: number }[] = [];
   // A helper may define the test, but the file that is running is the one to run again.
   let running = files[0] ?? '';
+  const isBatch = files.length > 1 && options.inOneProcess !== true;
+  const unfinished = new Set(isBatch ? files : []);
   const stream = start(files, options);
   stream.on('test:dequeue', ({ name }) => {
     if (files.includes(name)) running = name;
   });
   stream.on('test:pass', ({ name, details, skip, todo }) => {
+    unfinished.delete(name);
     const reason = skip ?? todo;
     if (reason !== undefined && reason !== false)
       skipped.push(`${name}: ${reason === true || reason === '' ? 'no reason given' : reason}`);
@@ -127,9 +130,12 @@ async function runJob(files: readonly string[], options: RunOptions): Promise<Ta
     else if (files.includes(name)) durations.push({ file: name, ms: details.duration_ms });
   });
   stream.on('test:fail', ({ name, details, file = '' }) => {
+    unfinished.delete(name);
     // a failing suite repeats the failure of its tests, unless its own set-up failed
     if (details.type === 'suite' && failureType(details.error) === 'subtestsFailed') return;
-    const where = relative(root, resolve(root, options.inOneProcess === true ? file : running));
+    // any file of a batch may have crashed its process
+    const suspects = isBatch && name === file ? files : [options.inOneProcess === true ? file : running];
+    const where = suspects.map(fromRoot).join(' ');
     const isWholeFile = name === file || name === running;
     failures.push(`${isWholeFile ? where : `${where}: ${name}`}\n  because ${reasonOf(details.error)}`);
   });
@@ -139,6 +145,7 @@ async function runJob(files: readonly string[], options: RunOptions): Promise<Ta
   // the reports of parallel jobs are printed whole, so that they do not interleave
   if (options.atOnce === undefined) for await (const chunk of report) process.stdout.write(chunk);
   else process.stdout.write((await report.toArray()).join(''));
+  for (const file of unfinished) failures.push(`${fromRoot(file)}\n  because its batch ended before it had finished`);
   if (files.length === 1) durations.push({ file: running, ms: performance.now() - startedAt });
   return { passed, failures, skipped, durations };
 }
@@ -168,6 +175,7 @@ export function concluded(tallies: readonly Tally[]): number {
   return failures.length === 0 ? 0 : 1;
 }
 
+const fromRoot = (file: string) => relative(root, resolve(root, file));
 const failureType = (error: unknown) => (error as { failureType?: string }).failureType;
 
 /** The beginning of the error, on one line. The report above has all of it. */

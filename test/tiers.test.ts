@@ -93,6 +93,7 @@ test('closing lines: counts, what was skipped and why, and failures by the file 
     `import { shared } from './helper.mjs';\nshared('ill', () => { throw new Error('first\\n\\nsecond'); });\ndescribe('in', () => { test('well', () => {}); });`,
   );
   write('unloadable.mjs', "throw new Error('no module');");
+  write('exits.mjs', 'process.exit(0);');
   write('c.mjs', 'process.exit(3);');
   write('endless.mjs', `test('well', () => {});\nsetInterval(() => {}, 1_000);`);
   write(
@@ -100,7 +101,7 @@ test('closing lines: counts, what was skipped and why, and failures by the file 
     `const { concluded, runFiles } = await import(${JSON.stringify(join(repoRoot, 'test/runner.ts'))});
      const of = (...names) => names.map((name) => ${JSON.stringify(dir)} + '/' + name + '.mjs');
      const tallies = [await runFiles(of('a', 'b'), { atOnce: 2 }), await runFiles(of('c')), await runFiles([])];
-     tallies.push(await runFiles([of('b', 'unloadable', 'a')]));
+     tallies.push(await runFiles([of('b', 'unloadable', 'a'), of('exits', 'b')]));
      process.env.HOLDFAST_TEST_LIMIT_MS = '2000';
      tallies.push(await runFiles(of('endless')));
      process.stdout.write('\\n---\\n');
@@ -124,9 +125,13 @@ test('closing lines: counts, what was skipped and why, and failures by the file 
       '  because first | second',
       `failed: ${pathOf('unloadable.mjs')}`,
       '  because no module',
+      `failed: ${pathOf('exits.mjs')}`,
+      '  because its batch ended before it had finished',
+      `failed: ${pathOf('b.mjs')}`,
+      '  because its batch ended before it had finished',
       `failed: ${pathOf('endless.mjs')}`,
       '  because test failed',
-      '5 passed, 5 failed, 2 skipped',
+      '6 passed, 7 failed, 2 skipped',
       '',
     ].join('\n'),
     stderr,

@@ -38,10 +38,11 @@ export const NODE_FINDINGS = {
     summary: ({ name, node, status }) =>
       isOneSilent(status) ? () => `${name} has not answered ${silence(node.lastSeenMs)}` : 'not answering',
     redundant: ({ status }, { groups }) => groups.length === 0 && isOneSilent(status),
-    doctor: ({ node }) => ({
-      detail: `has not answered ${silence(node.lastSeenMs, inSeconds(1))}`,
-      fix: 'if that lasts, it is lost: holdfast status',
-    }),
+    doctor: ({ node }) =>
+      node.joined && {
+        detail: `has not answered ${silence(node.lastSeenMs, inSeconds(1))}`,
+        fix: 'if that lasts, it is lost: holdfast status',
+      },
     blocksUpgrade: ({ name, node }) => hasStarted(node) && cannotTakeOver(name),
   }),
 

@@ -1,3 +1,4 @@
+/** The node's own view, for `holdfast status` while the coordinator is unreachable. */
 import { documentRevision } from '../../schemas/wire/revisions.ts';
 import { type KeepState, lastsUntil, livesOnPromises, runningPromise } from '../leases/index.ts';
 import type { Parts } from './parts.ts';

@@ -1,3 +1,4 @@
+/** Stages the files of a package in a directory, with modes and dates that do not depend on the machine. */
 import { chmod, copyFile, lutimes, mkdir, mkdtempDisposable, readdir, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

@@ -163,7 +163,7 @@ export class Cluster extends ClusterWithAgents {
       doctor: findings
         .filter(({ check, level }) => level !== 'ok' && ['coordinator', 'nodes', 'groups'].includes(check))
         // these agents do not vote, which no situation is about
-        .filter(({ detail }) => !detail.startsWith('listens for no other nodes'))
+        .filter(({ detail }) => !detail.startsWith('does not listen for peers'))
         .map(({ level, subject, detail }) => `${level}: ${subject} ${detail}`),
       incident: this.incidents.map(
         (one) => incidentTable([one]).split('\n')[1]?.split(/ {2,}/).slice(2).join('  ') ?? '',

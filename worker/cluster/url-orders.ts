@@ -1,3 +1,7 @@
+/**
+ * The URL at which nodes are to reach this coordinator. It belongs to the coordinator and not to the cluster's data,
+ * so it is stored outside the tables, where neither a standby nor a backup copies it.
+ */
 import { eraOf } from '../../schemas/wire/spare.ts';
 import type { NodeMove, UrlOrder, UrlProgress, UrlStanding } from '../../schemas/wire/url-order.ts';
 import type { Durable } from '../decide/index.ts';

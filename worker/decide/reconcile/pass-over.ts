@@ -1,3 +1,7 @@
+/**
+ * A node may report and still not claim its group, because a stop of the group hangs there. After a timeout the group
+ * counts as failed on that node, provided that another node can take it.
+ */
 import { unclaimedText } from '../../../messages/events/groups.ts';
 import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
 import { unheardInDoubt } from '../leases/history.ts';
