@@ -147,7 +147,7 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
       const reader = await GuardClient.connect(dir);
       t.after(() => reader.close());
       await firedAndClean(reader, 'mail');
-      assert.match(replace(dir).output, /goes on: the group mail has fired/);
+      assert.match(replace(dir).output, /is not replaced: the group mail has fired/);
       assert(isAlive(pid));
     });
   }

@@ -309,8 +309,8 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
 
   it('refuses a lease with a device that would not reset the machine of a killed guard, and leaves none armed', async (t) => {
     const table: readonly [Driver, Readonly<Record<string, string>>, output: RegExp][] = [
-      ['plain', { nowayout: '0' }, /\(fake\) is no watchdog for this: it is stopped whenever it is closed/],
-      ['alarm', { nowayout: '0' }, /\(fake\) is no watchdog for this: it raises an alarm and resets nothing/],
+      ['plain', { nowayout: '0' }, /\(fake\) is not suitable for fencing: it is stopped whenever it is closed/],
+      ['alarm', { nowayout: '0' }, /\(fake\) is not suitable for fencing: it raises an alarm and resets nothing/],
       ['fixed', { nowayout: '0' }, /does not take a time-out of 1 s: it has 60 s/],
     ];
     for (const [driver, attributes, output] of table) {

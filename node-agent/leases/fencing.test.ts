@@ -119,7 +119,7 @@ test('the watchdog’s holder may be unknown; it is not taken while the guard ha
   deepEqual([fencing.report().problem, changes()], [undefined, 0]);
   Object.assign(seen, { busy: false, hidden: true });
   await fencing.look();
-  equal(fencing.report().problem, '/dev/watchdog is in use by something that cannot be found');
+  equal(fencing.report().problem, '/dev/watchdog is in use by an unknown process');
 });
 
 test('a watchdog that is free again may be armed at once, although arming it had failed', async () => {
@@ -181,7 +181,7 @@ test('a nowayout watchdog and a refused timing are logged', async () => {
 
 test('an unsuitable watchdog is reported from the start, and blocks groups that require one', () => {
   const { fencing, logged } = nodeFencing(WATCHDOG, 'watchdog', 'it raises an alarm and resets nothing');
-  const problem = '/dev/watchdog is no watchdog for this: it raises an alarm and resets nothing';
+  const problem = '/dev/watchdog is not suitable for fencing: it raises an alarm and resets nothing';
   deepEqual(fencing.report(), { kind: 'watchdog', problem });
   deepEqual(logged, [`nothing is started here: ${problem}`]);
   equal(fencing.isEnoughFor('watchdog'), false);

@@ -103,7 +103,7 @@ export class NodeFencing {
     const { reset, asked, log, seen } = options;
     const flaw = reset.kind === 'watchdog' ? seen.flaw(reset.device) : undefined;
     if (reset.kind === 'watchdog' && flaw !== undefined) {
-      this.#flaw = `${reset.device} is no watchdog for this: ${flaw}`;
+      this.#flaw = `${reset.device} is not suitable for fencing: ${flaw}`;
       log.warn(`nothing is started here: ${this.#flaw}`);
     }
     if (asked !== reset.kind)
@@ -134,7 +134,7 @@ export class NodeFencing {
     // The guard was asked first, so a device it just closed has stopped. With a lease it may open it at any time.
     const isTaken = !isOpen && seen.runs(device) && isIdle();
     if (isTaken === (this.#taken !== undefined)) return;
-    if (isTaken) this.#onTaken(`${device} is in use by ${seen.holder(device) ?? 'something that cannot be found'}`);
+    if (isTaken) this.#onTaken(`${device} is in use by ${seen.holder(device) ?? 'an unknown process'}`);
     else this.#onFree(device);
     onChange();
   }

@@ -115,7 +115,7 @@ test('the old key stays if the coordinator is unreachable or the node was remove
   const before_ = await key();
   await coordinator.admin('DELETE', `/v1/clusters/shop/nodes/${node}?force=1`);
   await rejects(rekey(stateDir), (error: Error) => {
-    match(error.message, /is no member of this cluster/);
+    match(error.message, /is not a member of this cluster/);
     return true;
   });
   equal(await key(), before_);
