@@ -117,7 +117,7 @@ function stateOf(size: Size, situation: Situation): ClusterState {
     leaving: false,
     revision: 1,
     epochsKnown: true,
-    hasTold: true,
+    hasReportedKeys: true,
     promised: [],
     leftovers: [],
     rival: null,

@@ -19,7 +19,7 @@ import { startKeepalived } from './lib/keepalived.ts';
 import { type BenchOptions, benchOptions, wanted } from './lib/options.ts';
 import { startPacemaker } from './lib/pacemaker.ts';
 import { circumstances, progress, record } from './lib/record.ts';
-import { answersSteadily, killAll, pause, type Stack, startClient, whoAnswers } from './lib/stack.ts';
+import { answersSteadily, killAll, pause, type Stack, servingHost, startClient } from './lib/stack.ts';
 import { summarize } from './lib/summary.ts';
 
 const three = ['alice', 'bob', 'carol'];
@@ -62,7 +62,7 @@ type Scenario = (stack: Stack, client: Client, rhythmMs: number) => Promise<Meas
 
 const scenarios: Record<string, Scenario> = {
   power: async (stack, client, rhythmMs) => {
-    const owner = await whoAnswers(client);
+    const owner = await servingHost(client);
     await pause(Math.random() * rhythmMs);
     const cutMs = monotonicMs();
     await stack.lab.host(owner).powerCut();
@@ -75,7 +75,7 @@ const scenarios: Record<string, Scenario> = {
   },
 
   move: async (stack, client) => {
-    const owner = await whoAnswers(client);
+    const owner = await servingHost(client);
     const to = stack.names.find((name) => name !== owner) ?? owner;
     const movedMs = monotonicMs();
     await stack.move(owner, to);
@@ -87,7 +87,7 @@ const scenarios: Record<string, Scenario> = {
   },
 
   kill: async (stack, client, rhythmMs) => {
-    const owner = await whoAnswers(client);
+    const owner = await servingHost(client);
     await pause(Math.random() * rhythmMs);
     const killedMs = monotonicMs();
     if (killAll(stack.lab.host(owner), 'nginx') === 0) throw new Error(`no nginx runs on ${owner}`);
@@ -95,7 +95,7 @@ const scenarios: Record<string, Scenario> = {
     const startsMs = await stack.ownStarts();
     const outageMs = client.longestGap(killedMs);
     // Reset the fail count, so that repeated kills do not reach the stack's migration threshold.
-    const answering = await whoAnswers(client);
+    const answering = await servingHost(client);
     const to = stack.names.find((name) => name !== answering) ?? answering;
     await stack.move(answering, to);
     await answersSteadily(client, monotonicMs(), 1_000, answering);
@@ -119,7 +119,7 @@ const scenarios: Record<string, Scenario> = {
 };
 
 async function pullCable(stack: Stack, client: Client, rhythmMs: number, link: 'lan' | undefined): Promise<Measured> {
-  const owner = await whoAnswers(client);
+  const owner = await servingHost(client);
   await pause(Math.random() * rhythmMs);
   const cutMs = monotonicMs();
   await stack.lab.host(owner).cut(link);

@@ -1,5 +1,5 @@
 /** Options that several commands share. */
-import { durationMeant, parseDuration } from '../schemas/duration.ts';
+import { parseDuration, suggestDuration } from '../schemas/duration.ts';
 import { CliError, EXIT } from './exit.ts';
 import type { Io } from './io.ts';
 
@@ -9,7 +9,7 @@ export const DEFAULT_WAIT = '60s';
 export function durationOption(text: string, option: string): number {
   const ms = parseDuration(text);
   if (ms !== undefined) return ms;
-  const meant = durationMeant(text);
+  const meant = suggestDuration(text);
   throw new CliError(EXIT.usage, `${option}: “${text}” is not a duration`, {
     next: meant === undefined ? 'write it with its unit: 500ms, 30s, 5m' : `did you mean ${meant}?`,
   });

@@ -77,7 +77,12 @@ export function printTable(
  * @param sent the whole answer, for `--json`. @param ifLost what to do if it cannot be written.
  * @returns whether the output is text for a person, which may be followed by more.
  */
-export async function handOver({ io, json }: Setting, text: string, sent: unknown, ifLost: string): Promise<boolean> {
+export async function printSecret(
+  { io, json }: Setting,
+  text: string,
+  sent: unknown,
+  ifLost: string,
+): Promise<boolean> {
   await io.once(json ? jsonText(sent) : text, ifLost);
   return !json;
 }

@@ -13,13 +13,13 @@ export function checkTitle({ id, check, wasUp }: Pick<ResourceReport, 'id' | 'ch
 }
 
 /** @returns undefined unless the resource's check fails. */
-export function unwellText(resource: ResourceReport): string | undefined {
+export function failingCheckText(resource: ResourceReport): string | undefined {
   return isFailing(resource) ? `${checkTitle(resource)}: ${resource.reason}` : undefined;
 }
 
 /** The text of the first failing check. */
-export function unwellIn(resources: readonly ResourceReport[]): string | undefined {
-  return resources.map(unwellText).find((text) => text !== undefined);
+export function firstFailingCheckText(resources: readonly ResourceReport[]): string | undefined {
+  return resources.map(failingCheckText).find((text) => text !== undefined);
 }
 
 /** The first failing check of a group, with its node if the group runs on several. */

@@ -1,6 +1,6 @@
 /** Texts for the result of a drill. */
 import type { Drilled, DrilledGroup } from '../schemas/api/drill.ts';
-import { lasting } from '../schemas/duration.ts';
+import { formatElapsed } from '../schemas/duration.ts';
 import { because, namesText, someOf } from '../schemas/phrases.ts';
 
 /** Groups that a coordinator outage would have stopped, although the document does not ask for that. */
@@ -9,17 +9,17 @@ export function wouldStop({ groups }: Pick<Drilled, 'groups'>): string[] {
 }
 
 /** Groups for which the drill has no result. */
-export function untold({ groups }: Pick<Drilled, 'groups'>): string[] {
+export function withoutResult({ groups }: Pick<Drilled, 'groups'>): string[] {
   return Object.keys(groups).filter((name) => groups[name]?.verdict === 'unknown');
 }
 
 /** `would have stopped after 12.4s: bob gave no promise` */
-export function fateText({ verdict, afterMs, wanted, reason, needs }: DrilledGroup): string {
+export function drillVerdictText({ verdict, afterMs, wanted, reason, needs }: DrilledGroup): string {
   switch (verdict) {
     case 'goes-on':
       return `keeps running${because(reason)}${needs === undefined ? '' : `; not without ${namesText(needs)}, whose agents are too old to abstain`}`;
     case 'stops': {
-      const after = afterMs === undefined ? '' : ` after ${lasting(afterMs)}`;
+      const after = afterMs === undefined ? '' : ` after ${formatElapsed(afterMs)}`;
       return `${wanted === true ? 'stops' : 'would have stopped'}${after}${because(reason)}`;
     }
     case 'unknown':
@@ -34,9 +34,9 @@ export function fateText({ verdict, afterMs, wanted, reason, needs }: DrilledGro
 /** The result in one sentence, worst group first. */
 export function drilledText(drilled: Pick<Drilled, 'groups'>): string {
   const { groups } = drilled;
-  const lines = [...wouldStop(drilled), ...untold(drilled)].flatMap((name) => {
+  const lines = [...wouldStop(drilled), ...withoutResult(drilled)].flatMap((name) => {
     const group = groups[name];
-    return group === undefined ? [] : [`${name} ${fateText(group)}`];
+    return group === undefined ? [] : [`${name} ${drillVerdictText(group)}`];
   });
   return lines.length === 0 ? 'every group that should survive would have kept running' : someOf(lines, '; ');
 }

@@ -60,7 +60,7 @@ export function unconfirmedText(voters: readonly string[], earlierOwners: readon
 }
 
 /** @returns the command that removes the reason, or undefined if no single command does. */
-export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' }: About = {}): string | undefined {
+export function fixCommand(reason: Reason, { group = 'GROUP', node = 'NODE' }: About = {}): string | undefined {
   switch (reason.rule) {
     case 'not-joined':
     case 'removed':
@@ -98,7 +98,7 @@ export function commandAgainst(reason: Reason, { group = 'GROUP', node = 'NODE' 
 /** @returns the predicate of a sentence about the node: `is drained`. */
 export function reasonText(reason: Reason, about: About = {}): string {
   const { group = 'GROUP', brief } = about;
-  const command = `\`${commandAgainst(reason, about)}\``;
+  const command = `\`${fixCommand(reason, about)}\``;
   switch (reason.rule) {
     case 'not-listed':
       return 'is not in the group’s `on` list';
@@ -225,11 +225,11 @@ export function reasonsText(reasons: readonly Reason[], about: About, isBrief = 
 const SCORING_RULES: ReadonlySet<Reason['rule']> = new Set(['copy', 'owner', 'target', 'prefer', 'preference']);
 
 /** True if the reason rules out a node, or blocks the whole group. */
-export const isObjection = ({ rule }: Reason): boolean => !SCORING_RULES.has(rule);
+export const isViolation = ({ rule }: Reason): boolean => !SCORING_RULES.has(rule);
 
 /** Like {@link reasonsText}, but several violations get a line each, followed by one line for the scores. */
 export function reasonLines(reasons: readonly Reason[], about: About, isBrief?: (reason: Reason) => boolean): string[] {
-  const violations = reasons.filter(isObjection);
+  const violations = reasons.filter(isViolation);
   if (violations.length < 2) return [reasonsText(reasons, about, isBrief)];
   const rest = reasons.filter(({ rule }) => SCORING_RULES.has(rule));
   const lines = [...violations.map((one) => [one]), ...(rest.length === 0 ? [] : [rest])];

@@ -2,7 +2,7 @@
 import type { Why } from '../schemas/api/api.ts';
 import type { Candidate, Reason, RefusalReason } from '../schemas/api/decisions.ts';
 import { refusalCode } from './legacy/reasons.ts';
-import { commandAgainst, unconfirmedText } from './reasons.ts';
+import { fixCommand, unconfirmedText } from './reasons.ts';
 
 /** @returns a line for each unmet condition; none if the node runs the group or is its successor. */
 export function whatWouldChange(why: Why, node: string): string[] {
@@ -32,7 +32,7 @@ function outranked(mine: Candidate, best: Candidate, why: Why): string {
 
 /** @returns undefined for reasons that are not against the node. */
 function remedy(reason: Reason, group: string, node: string): string | undefined {
-  const command = `\`${commandAgainst(reason, { group, node })}\``;
+  const command = `\`${fixCommand(reason, { group, node })}\``;
   switch (reason.rule) {
     case 'not-listed':
       return `${node} has to be in the group’s \`on\` list`;

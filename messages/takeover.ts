@@ -2,7 +2,7 @@
 import type { GroupState, Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
 import type { GroupReport } from '../schemas/wire/report.ts';
-import { isObjection } from './reasons.ts';
+import { isViolation } from './reasons.ts';
 import { hasCode } from './refusals.ts';
 
 type Group = Status['groups'][string];
@@ -55,7 +55,7 @@ export function hasNoTakeover({ owner, candidates, outage }: Group): boolean {
 }
 
 /** True if the candidates are not known yet: the coordinator has just started, or the voters are changing. */
-export function unheard(group: Group): boolean {
+export function areCandidatesUnknown(group: Group): boolean {
   const { settling, abstaining } = group.outage ?? {};
   if (settling === true && (hasNoTakeover(group) || abstaining !== undefined)) return true;
   return group.candidates.some(
@@ -67,24 +67,24 @@ export function unheard(group: Group): boolean {
 /** A node that could run the group if it were not drained. */
 export function drainedFor({ candidates }: Pick<Group, 'candidates'>): string | undefined {
   return candidates.find(({ reasons }) => {
-    const against = reasons.filter(isObjection);
+    const against = reasons.filter(isViolation);
     return against.length > 0 && against.every(({ rule }) => rule === 'standby');
   })?.node;
 }
 
 /** True if the owner cannot reach the coordinator, but keeps running the group on its peers' promises. */
-export const livesOnPromises = ({ owner, state }: Group, nodes: Status['nodes']): boolean =>
+export const runsOnPromises = ({ owner, state }: Group, nodes: Status['nodes']): boolean =>
   state === 'degraded' && owner !== null && nodes[owner]?.state === 'lost';
 
 /** True if a pause or maintenance prevents failover. */
-export function staysPut(group: Group, nodes: Status['nodes']): boolean {
+export function isFailoverSuspended(group: Group, nodes: Status['nodes']): boolean {
   const owner = group.owner === null ? undefined : nodes[group.owner];
   return group.paused !== undefined || owner?.maintenance !== undefined;
 }
 
 /** True if no other node can take over, unless the group has only one node or its own rules are the cause. */
 export function lacksSuccessor(group: Group): boolean {
-  if (group.candidates.length < 2 || successor(group) !== undefined || unheard(group)) return false;
+  if (group.candidates.length < 2 || successor(group) !== undefined || areCandidatesUnknown(group)) return false;
   return ruledOut(group) === undefined;
 }
 

@@ -2,7 +2,7 @@
 import type { KeyObject } from 'node:crypto';
 import { enrolledSchema } from '../schemas/api/api.ts';
 import { type Status, statusSchema } from '../schemas/api/status.ts';
-import { joinText, publicHalf, signText } from '../schemas/wire/session.ts';
+import { joinText, rawPublicKey, signText } from '../schemas/wire/session.ts';
 
 export class Api {
   /** The coordinator's URL, without a trailing slash. */
@@ -34,7 +34,7 @@ export class Api {
   /** Makes a node of the cluster, as `holdfast join` does. */
   async join(node: string, key: KeyObject) {
     const { token } = (await bodyOf(await this.call('POST', `nodes/${node}/token`))) as { token: string };
-    const publicKey = publicHalf(key);
+    const publicKey = rawPublicKey(key);
     const proof = signText(key, joinText(this.#cluster, node, publicKey, token));
     return enrolledSchema.parse(
       await bodyOf(await this.call('POST', 'agent/enrol', { token, node, publicKey, proof })),

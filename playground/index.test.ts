@@ -44,7 +44,7 @@ describe('a cluster of simulated machines', () => {
     const { alice } = shop.machines;
     alice.break('nginx');
     await shop.runs({ web: 'bob' });
-    alice.mend('nginx');
+    alice.repair('nginx');
   });
 
   test('keeps running without its coordinator, which comes back with its data', async () => {

@@ -119,7 +119,8 @@ export async function startPlayground({ document, plan }: PlaygroundOptions = {}
     const [sender, receiver] = [from.address, address].map((one) =>
       Object.values(machines).find((machine) => machine.address === one),
     );
-    if (sender?.isReached === true) world.after(1, () => receiver?.isReached === true && receiver.hear(message));
+    if (sender?.isReachable === true)
+      world.after(1, () => receiver?.isReachable === true && receiver.receiveFromPeer(message));
   };
   try {
     const { url } = await lay();

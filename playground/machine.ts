@@ -3,7 +3,7 @@
  * coordinator by the product's own client, with a key of its own. It executes nothing on this computer.
  */
 import type { Machine as AgentMachine, Link } from '../node-agent/agent/machine.ts';
-import type { LookSurroundings } from '../node-agent/conditions/index.ts';
+import type { ProbeDeps } from '../node-agent/conditions/index.ts';
 import { type Identity, Transport, type TransportOptions } from '../node-agent/link/index.ts';
 import { Policy, type Script } from '../node-agent/policy/index.ts';
 import { type Condition, conditionText } from '../schemas/resources/index.ts';
@@ -48,7 +48,7 @@ export class Machine extends Host {
   }
 
   /** True if the machine can send and receive. */
-  get isReached(): boolean {
+  get isReachable(): boolean {
     return this.powered && this.#isPlugged;
   }
 
@@ -81,9 +81,9 @@ export class Machine extends Host {
     this.crash(name);
   }
 
-  mend(name: string): void {
+  repair(name: string): void {
     this.services.broken.delete(name);
-    this.services.tell(name);
+    this.services.notify(name);
   }
 
   /** Crashes the named resource once. */
@@ -91,7 +91,7 @@ export class Machine extends Host {
     const { referee } = this.world;
     this.services.everywhere.delete(name);
     for (const group of referee.groups) if (referee.isUp(group, name, this.name)) referee.down(group, name, this.name);
-    this.services.tell(name);
+    this.services.notify(name);
   }
 
   protected override newAgent(guard: Guard): Agent {
@@ -123,7 +123,7 @@ class MachineAgent extends Agent {
             notice: () => [],
             script: () => SCRIPT,
           }),
-          looks: { ...groups.looks, ...this.#probes(groups.looks.units) },
+          probes: { ...groups.probes, ...this.#probes(groups.probes.units) },
           create: async (declared, group) => new MadeUpResource(this, this.host.services, declared, group),
         };
       },
@@ -131,12 +131,12 @@ class MachineAgent extends Agent {
   }
 
   /** A condition is met unless its target is marked as broken. No real probe runs. */
-  #probes(units: LookSurroundings['units']): Pick<LookSurroundings, 'looker' | 'units'> {
+  #probes(units: ProbeDeps['units']): Pick<ProbeDeps, 'prober' | 'units'> {
     const { host } = this;
     const nameOf = (condition: Condition) =>
       condition.kind === 'service' ? condition.unit.replace(/\.service$/, '') : conditionText(condition);
     return {
-      looker: (condition) => async () => {
+      prober: (condition) => async () => {
         const name = nameOf(condition);
         return host.services.broken.has(name) ? { ok: false, reason: `${name} does not answer` } : { ok: true };
       },
@@ -161,8 +161,8 @@ class MachineAgent extends Agent {
         options.onReply(reply);
       }),
       onRefused: deliver(options.onRefused),
-      onNudge: deliver(options.onNudge),
-      onOtherWay: deliver(options.onOtherWay),
+      onWake: deliver(options.onWake),
+      onTransportChange: deliver(options.onTransportChange),
       onLost: deliver(options.onLost),
       onRenewals: deliver(options.onRenewals),
       onClusterKey: async (clusterKey) => {
@@ -200,7 +200,7 @@ const SCRIPT: Script = { command: ':' };
 /** Allows everything, because nothing is executed. */
 class OpenPolicy extends Policy {
   constructor() {
-    super({ isSaid: true, lists: {}, agents: new Map(), scripts: new Map() }, {});
+    super({ hasAllowKey: true, lists: {}, agents: new Map(), scripts: new Map() }, {});
   }
 
   override check() {

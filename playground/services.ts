@@ -13,7 +13,7 @@ export class Services {
     return () => this.#watchers.delete(watcher);
   }
 
-  tell(name: string): void {
+  notify(name: string): void {
     for (const watcher of [...this.#watchers]) if (watcher.name === name) watcher.changed();
   }
 }

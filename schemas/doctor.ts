@@ -45,7 +45,7 @@ export interface Finding {
 type MakeFinding = (subject: string, detail: string, fix?: string) => Finding[];
 
 /** @returns a function for each level, which makes a list of one finding of this check. */
-export function sayer(check: Check): Readonly<Record<Level, MakeFinding>> {
+export function findingMaker(check: Check): Readonly<Record<Level, MakeFinding>> {
   const withLevel =
     (level: Level): MakeFinding =>
     (subject, detail, fix) => [{ check, level, subject, detail, ...(fix === undefined ? {} : { fix }) }];

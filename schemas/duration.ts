@@ -32,7 +32,7 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** Suggests a valid duration for a mistyped one. */
-export function durationMeant(text: string): string | undefined {
+export function suggestDuration(text: string): string | undefined {
   const plain = plainValue(text)
     .toLowerCase()
     .replace(/^pt(?=\d)/, '')
@@ -53,7 +53,7 @@ export function formatDuration(ms: number): string {
 }
 
 /** Elapsed time in its two largest units: `0.8s`, `47s`, `3m 10s`, `2h 05m`, `6d 04h`. */
-export function lasting(ms: number): string {
+export function formatElapsed(ms: number): string {
   if (ms < 0) return '0.0s';
   if (ms < 10_000) return `${(ms / 1_000).toFixed(1)}s`;
   const seconds = Math.floor(ms / 1_000);

@@ -5,7 +5,7 @@ interface Outcome<State, Effect> {
 }
 
 /** Folds `step` over the items. @returns the final state, and the effects of all steps. */
-export function inTurn<State, Effect, Item>(
+export function foldSteps<State, Effect, Item>(
   before: State,
   items: Iterable<Item>,
   step: (state: State, item: Item) => Outcome<State, Effect>,

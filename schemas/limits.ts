@@ -19,13 +19,13 @@ export const GUARD_LATENESS_MS = 150;
 /** The usual pause between two stored alarms of the coordinator: each is one row written. */
 export const BACKSTOP_ALARM_MS = 30_000;
 /** How long a tick's renewals are batched, so that one row serves all live nodes. Longer for distant nodes. */
-export const RENEWAL_GATHER_MS = 40;
+export const RENEWAL_BATCH_MS = 40;
 /** The batch window for this timing: short leases need a shorter one. */
-export function gatherMs({ renewMs }: Pick<LeaseTiming, 'renewMs'>): number {
-  return Math.min(RENEWAL_GATHER_MS, Math.floor(renewMs / 8));
+export function batchWindowMs({ renewMs }: Pick<LeaseTiming, 'renewMs'>): number {
+  return Math.min(RENEWAL_BATCH_MS, Math.floor(renewMs / 8));
 }
 /** The batch window for repeated reports: short, because their senders have less time left. */
-export const RETRY_GATHER_MS = 2;
+export const RETRY_BATCH_MS = 2;
 /** A long poll is answered after this time at the latest (the platform ends an incoming request after 30 s). */
 export const LONG_POLL_MS = 25_000;
 
@@ -49,7 +49,7 @@ export const MAX_SPAN_MS = 10 * 365 * 86_400_000;
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 export const MAX_EPOCH = 2 ** 40;
 /** Highest epoch that a node may report: below the maximum, so that a higher one can always be granted. */
-export const MAX_TOLD_EPOCH = 2 ** 39;
+export const MAX_REPORTED_EPOCH = 2 ** 39;
 /** By how much the epoch in a peer's message may exceed the highest that the voter has seen of the group. */
 export const MAX_EPOCH_STEP = 2 ** 20;
 
@@ -57,8 +57,8 @@ export const MAX_NODES = 16;
 export const MAX_GROUPS = 200;
 export const MAX_RESOURCES_PER_GROUP = 32;
 /** Routes, and rules, of one address. */
-export const MAX_WAYS = 16;
-export const MAX_ABILITIES = 32;
+export const MAX_ROUTES_OR_RULES = 16;
+export const MAX_CAPABILITIES = 32;
 export const MAX_NAME_LENGTH = 63;
 export const MAX_PARAMETERS = 64;
 export const MAX_VALUE_LENGTH = 1024;
@@ -97,7 +97,7 @@ export const JOIN_TOKEN_MAX_TTL_MS = 24 * 3_600_000;
 /** The probe interval of a `check`, and the consecutive failures or successes that change its result. */
 export const CHECK_PACE = { everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 1, graceMs: 60_000 };
 /** The default stop timeout of a service whose check failed. It serves nobody, and systemd would wait 90 s. */
-export const UNANSWERING_STOP_MS = 20_000;
+export const UNRESPONSIVE_STOP_MS = 20_000;
 /** As `CHECK_PACE`, for the `needs` of a group. They cost a group its node, not a restart, so they may be quick. */
 export const NEED_PACE = { everyMs: 1_000, timeoutMs: 1_000, fall: 3, rise: 2, graceMs: 0 };
 /**
@@ -141,14 +141,14 @@ export function retryMs(count: number): number {
 /** A refusal is reported as an event again if the node had not repeated it for this time, or had withdrawn it. */
 export const REFUSAL_FORGET_MS = 10 * 60_000;
 /** A node that reports but does not claim its group is passed over after this time, if another node is eligible. */
-export const TAKE_PATIENCE_MS = 30_000;
+export const CLAIM_TIMEOUT_MS = 30_000;
 /** How long a restore waits, from a node's first report, for that of its instances (C7). */
 export const INSTANCE_REPORT_TIMEOUT_MS = 30_000;
 /**
  * The longest wait of a group's first grant for all live nodes in `on` to probe whether it already runs there. Shorter
  * than CLAIM_TIMEOUT_MS.
  */
-export const FIRST_LOOK_MS = 20_000;
+export const INITIAL_PROBE_TIMEOUT_MS = 20_000;
 /** Pause before a resource that is not critical is started again: doubles from the first to the last. */
 export const UNCRITICAL_BACKOFF_FIRST_MS = 2_000;
 export const UNCRITICAL_BACKOFF_LAST_MS = 5 * 60_000;
@@ -160,7 +160,7 @@ export const DRILL_MAX_MS = 14 * 86_400_000;
 export const DRILL_STAY_DEFAULT_MS = 10_000;
 export const DRILL_STAY_MAX_MS = 86_400_000;
 /** How long a group drill waits for groups to recover, and for the move back to become possible. */
-export const DRILL_PATIENCE_MS = 10 * 60_000;
+export const DRILL_TIMEOUT_MS = 10 * 60_000;
 
 /** How far ahead an operation may be scheduled, and how many may wait at once. */
 export const SCHEDULE_MAX_MS = 366 * 86_400_000;
@@ -190,7 +190,7 @@ export const RESTART_BACKOFF_LAST_MS = 5_000;
  * The grace period for an address's link: long enough for a switch port to recover from a briefly unplugged cable. If
  * the link stays down, it delays the failover by as much.
  */
-export const LINK_PATIENCE_MS = 2_000;
+export const LINK_GRACE_MS = 2_000;
 
 /** Address announcements after an acquire (offsets from it), then at the interval for as long as the address is owned. */
 export const ANNOUNCE_AFTER_MS: readonly number[] = [0, 200, 1_000, 2_000, 5_000];
@@ -259,23 +259,23 @@ export const FAILURE_DEMOTE_MS = 5_000;
 export const FAILURE_CATCH_UP_MS = 2_000;
 
 /** DRBD resources of a cluster, and peers of each: their states must fit into a report beside the leases. */
-export const MAX_COPIES = 32;
-export const MAX_COPY_PEERS = 16;
-export const MAX_COPIES_BYTES = 24 * 1024;
+export const MAX_REPLICAS = 32;
+export const MAX_REPLICA_PEERS = 16;
+export const MAX_REPLICAS_BYTES = 24 * 1024;
 /** How often a replica that is not up or not connected is checked, and its configuration read again. */
-export const COPY_LOOK_MS = 10_000;
+export const REPLICA_POLL_MS = 10_000;
 /** How long a DRBD resource that has just been brought up may wait for its peers before it is promoted without them. */
-export const COPY_CONNECT_MS = 4_000;
+export const REPLICA_CONNECT_MS = 4_000;
 /** The timeouts of a document's preflight: on the node, and on the coordinator. */
-export const EXAMINE_MS = 3_000;
-export const EXAMINE_ANSWER_MS = 4_000;
+export const PREFLIGHT_MS = 3_000;
+export const PREFLIGHT_REPLY_MS = 4_000;
 /** The longest wait if a node has several preflights queued. Shorter than the command line's timeout. */
-export const EXAMINE_LONGEST_MS = 12_000;
+export const PREFLIGHT_LONGEST_MS = 12_000;
 /** Limits of a preflight result, which shares a report with the leases: characters and number of reasons. */
-export const MAX_EXAMINED_CHARACTERS = 8_000;
-export const MAX_EXAMINED_REFUSALS = 64;
+export const MAX_PREFLIGHT_CHARACTERS = 8_000;
+export const MAX_PREFLIGHT_REFUSALS = 64;
 /** The retry interval of a fence-peer request. The handler (node-agent/drbd-handler) waits twice as long. */
-export const FENCE_ANSWER_MS = 4_000;
+export const FENCE_REPLY_MS = 4_000;
 
 /** The times of one cluster's leases. Every host measures them on its own CLOCK_BOOTTIME. */
 export interface LeaseTiming {

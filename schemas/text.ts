@@ -77,7 +77,10 @@ export function plainValue(text: string): string {
  * Finds `vip:192.0.2.10/24` and `vip=192.0.2.10/24`, which YAML reads as one word.
  * @param keys the keys that are valid there; default: any.
  */
-export function slipOfPair(text: string, keys?: readonly string[]): { detail: string; suggestion: string } | undefined {
+export function mistypedPair(
+  text: string,
+  keys?: readonly string[],
+): { detail: string; suggestion: string } | undefined {
   const [, key, mark, value] = /^([A-Za-z][\w-]*)(:| *[=\uff1a] *)([^\s:=].*)$/.exec(text) ?? [];
   if (key === undefined || keys?.includes(key) === false) return undefined;
   if (mark === ':' && value?.startsWith('//'))

@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import { StateFile } from '../node-agent/state/state-file.ts';
 import { LEASE_PROFILES } from '../schemas/limits.ts';
 import { declare } from '../schemas/resources/index.ts';
-import { KNOWS_PATIENCE } from '../schemas/wire/abilities.ts';
+import { SUPPORTS_LINK_GRACE } from '../schemas/wire/abilities.ts';
 import type { NodeConfig } from '../schemas/wire/reply.ts';
 import type { Report } from '../schemas/wire/report.ts';
 import { config, TestCluster } from '../worker/decide/testing/cluster.ts';
@@ -65,7 +65,7 @@ test('an agent that goes back to the first release knows its groups by the files
   const { stateFile } = await released();
   const dir = mkdtempSync(join(tmpdir(), 'holdfast-back-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  const written = told(newest(), [KNOWS_PATIENCE]);
+  const written = told(newest(), [SUPPORTS_LINK_GRACE]);
   equal(written.groups[0]?.resources[0]?.type === 'vip' && written.groups[0].resources[0].patienceMs, 5_000);
   const files = new StateFile(dir);
   await files.saveConfig(written);
@@ -127,7 +127,7 @@ test('a coordinator of the first release reads what newer agents report', { skip
     found: [{ group: 'db', resources: [] }],
     newestOnly: true,
     things: [{ group: 'db', things: { 'address 192.0.2.10': 'ip' } }],
-    abilities: [KNOWS_PATIENCE],
+    abilities: [SUPPORTS_LINK_GRACE],
     examined: { id: 'q', judged: 1, refusals: [{ ...about, meant: 'eth1' }] },
   };
   const read = wire.reportSchema.parse(sent(report));

@@ -4,7 +4,7 @@
  *
  * An isolate's requests share this state. It holds no promises: on Cloudflare a request may not await another's.
  */
-import type { InParts } from '../schemas/document/in-parts.ts';
+import type { Incremental } from '../schemas/document/in-parts.ts';
 
 /** The minimum idle time between two slices, even of different requests. */
 const IDLE_MS = 1;
@@ -17,7 +17,7 @@ let sliceEndedAt = Number.NEGATIVE_INFINITY;
 const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
 /** Ends a time slice. Resolves when the next one may begin. */
-export async function nextTurn(): Promise<void> {
+export async function nextSlice(): Promise<void> {
   sliceEndedAt = performance.now();
   // waits twice as long as the others do, so that they come first
   await pause(2 * IDLE_MS);
@@ -36,7 +36,7 @@ export class Queue {
   }
 
   /** Runs the work after all earlier work. @returns undefined if the queue is full. */
-  async do<T>(work: InParts<T>): Promise<{ readonly result: T } | undefined> {
+  async do<T>(work: Incremental<T>): Promise<{ readonly result: T } | undefined> {
     const me = Symbol();
     if (this.#first() !== undefined && this.#seenAt.size >= this.#capacity) return undefined;
     try {
@@ -49,7 +49,7 @@ export class Queue {
         const { done, value } = work.next();
         if (done === true) return { result: value };
         this.#seenAt.set(me, performance.now());
-        await nextTurn();
+        await nextSlice();
       }
     } finally {
       this.#seenAt.delete(me);

@@ -35,7 +35,7 @@ const planned = await Promise.all(
     const resource = await createResource(declaration, context);
     if ('problem' in resource) throw new Error(resource.problem);
     const { id, times } = resource;
-    const vip = { repairable: true, secondHarms: 'traffic', dependence: 'independent' } as const;
+    const vip = { repairable: true, splitBrainRisk: 'traffic', dependence: 'independent' } as const;
     return { resource, declaration, declared: { key: id, id, times, policy: DEFAULT_POLICY, ...vip } };
   }),
 );
@@ -46,7 +46,7 @@ const group = new Group(
     guard,
     clock: systemClock,
     log: silent,
-    onNews: ({ kind, detail }) => process.stderr.write(`${kind}: ${detail}\n`),
+    onEvent: ({ kind, detail }) => process.stderr.write(`${kind}: ${detail}\n`),
     onDown: () => {
       downs += 1;
     },

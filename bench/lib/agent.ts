@@ -7,7 +7,7 @@ import {
   fingerprintOf,
   joinText,
   newSessionKey,
-  publicHalf,
+  rawPublicKey,
   requestText,
   SIGNATURE_HEADERS,
   sha256Hex,
@@ -24,7 +24,7 @@ export class BenchNode {
   constructor(name: string) {
     this.name = name;
     this.#privateKey = generateKeyPairSync('ed25519').privateKey;
-    this.publicKey = publicHalf(this.#privateKey);
+    this.publicKey = rawPublicKey(this.#privateKey);
   }
 
   /** The body of a request to join. */

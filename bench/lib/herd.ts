@@ -51,8 +51,8 @@ export class HerdAgent {
         this.#on({ type: 'reply', reply });
       },
       onRefused: (problem) => this.#on({ type: 'refused', problem }),
-      onNudge: () => this.#on({ type: 'news' }),
-      onOtherWay: () => this.#on({ type: 'transport-changed' }),
+      onWake: () => this.#on({ type: 'news' }),
+      onTransportChange: () => this.#on({ type: 'transport-changed' }),
       onLost: (id) => this.#on({ type: 'lost-report', id }),
       onRenewals: (renewals) => this.#on({ type: 'renewals', renewals }),
       onClusterKey: async () => undefined,

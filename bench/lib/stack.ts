@@ -35,7 +35,7 @@ export async function startClient(lab: Lab): Promise<Client> {
 }
 
 /** The host that serves now, as named in the response body. */
-export async function whoAnswers(client: Client): Promise<string> {
+export async function servingHost(client: Client): Promise<string> {
   return (await client.nextAnswer(60_000)).text;
 }
 

@@ -3,7 +3,7 @@
  * an echo, and an echo behind the coordinator's own authentication and schema check.
  */
 import { DurableObject } from 'cloudflare:workers';
-import { RETRY_GATHER_MS } from '../../schemas/limits.ts';
+import { RETRY_BATCH_MS } from '../../schemas/limits.ts';
 import { SIGNATURE_HEADERS } from '../../schemas/wire/session.ts';
 import { Authentication, agentRequest } from '../../worker/cluster/authentication.ts';
 import { ClusterKeys } from '../../worker/cluster/cluster-keys.ts';
@@ -43,7 +43,7 @@ export class GroupCommit extends DurableObject<Env> {
   }
 
   override async webSocketMessage(socket: WebSocket, message: string): Promise<void> {
-    if (this.#pending.length === 0) setTimeout(() => this.#commit(), RETRY_GATHER_MS);
+    if (this.#pending.length === 0) setTimeout(() => this.#commit(), RETRY_BATCH_MS);
     this.#pending.push({ socket, message });
   }
 

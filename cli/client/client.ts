@@ -9,7 +9,7 @@ import { hasUnknownName, unknownPathOf } from '../../messages/legacy/problems.ts
 import {
   agentFor,
   errnoOf,
-  isByDate,
+  isValidityError,
   PIN_MISMATCH,
   parseJson,
   readAnswer,
@@ -76,7 +76,7 @@ type CallArguments<Id extends RouteId> =
   object extends Input<Routes[Id]> ? [input?: Input<Routes[Id]>] : [input: Input<Routes[Id]>];
 
 /** The body of a successful response. */
-export interface Answer<T> {
+export interface ApiResponse<T> {
   /** As received, with the fields of newer coordinators: for `--json`. */
   readonly sent: object;
   readonly value: T;
@@ -129,7 +129,7 @@ export class Client {
    * @example await client.call('moveGroup', { params: { group: 'db' }, body: { to: 'bob' } })
    * @throws {CliError} with an exit code and advice; {@link Refused} if the coordinator rejected the request.
    */
-  call<Id extends RouteId>(id: Id, ...input: CallArguments<Id>): Promise<Answer<ValueOf<Id>>>;
+  call<Id extends RouteId>(id: Id, ...input: CallArguments<Id>): Promise<ApiResponse<ValueOf<Id>>>;
   async call(id: RouteId, input: Partial<Request> & { params?: Record<string, string> } = {}): Promise<unknown> {
     const { method, path: pattern, body, response, clientResponse = response }: Route = ROUTES[id];
     const fill = (_: string, name: string) => encodeURIComponent(input.params?.[name] ?? this.cluster);
@@ -321,7 +321,7 @@ function transportError(error: unknown, url: URL, { method, advice }: Request): 
 function certificateAdvice(cause: unknown): string | undefined {
   if (errnoOf(cause) === PIN_MISMATCH)
     return 'nothing was sent to it; `holdfast coordinator url`, on the coordinator’s machine, prints its URL with the current fingerprint';
-  return isByDate(cause) ? CLOCK_ADVICE : undefined;
+  return isValidityError(cause) ? CLOCK_ADVICE : undefined;
 }
 
 function exitOf(problem: Problem): ExitCode {

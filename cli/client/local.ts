@@ -5,8 +5,8 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { findElsewhere, readNodeFile, removedText, updateNodeFile } from '../../node-agent/link/index.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { probeCoordinator, readNodeFile, removedText, updateNodeFile } from '../../node-agent/link/index.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { printJson, type Setting } from '../setting.ts';
@@ -80,7 +80,7 @@ export async function switchLocalNode(stateDir: string, request: Switch, next: s
   const response = await queryAgent(stateDir, request, z.object({ error: z.string().optional() }), DONE_WITHIN_MS);
   let problem = response?.error;
   if (response === undefined) {
-    const found = await findElsewhere(stateDir, target);
+    const found = await probeCoordinator(stateDir, target);
     if ('problem' in found) problem = found.problem;
     else await updateNodeFile(stateDir, { clusterKey: found.identity.clusterKey, ...target });
   }
@@ -179,7 +179,7 @@ export function localText(local: LocalStatus, only?: string): string {
     `${cluster}  seen from ${node} alone${local.revision === undefined ? '' : `  (revision ${local.revision})`}`,
     ...contact(local),
     ...outageLines(local, only),
-    ...(local.quarantineMs ? [`it restarted and may activate in ${lasting(local.quarantineMs)}`] : []),
+    ...(local.quarantineMs ? [`it restarted and may activate in ${formatElapsed(local.quarantineMs)}`] : []),
   ].join('\n');
   if (groups.length === 0) return `${head}\n\nit knows ${only === undefined ? 'no groups' : `nothing of ${only}`}`;
   const parts = [head, groupTable(groups)];
@@ -196,7 +196,7 @@ function groupTable(groups: readonly LocalGroup[]): string {
     group.group,
     group.state,
     group.epoch === undefined ? '-' : String(group.epoch),
-    typeof group.leaseRemainingMs === 'number' ? lasting(group.leaseRemainingMs) : '-',
+    typeof group.leaseRemainingMs === 'number' ? formatElapsed(group.leaseRemainingMs) : '-',
     ...(votes ? [(group.voters ?? []).join(' ') || '-'] : []),
     oneLine(noteOf(group)),
   ]);
@@ -213,7 +213,8 @@ function noteOf({ promisedTo, abstainsFrom, reason, resources = [] }: LocalGroup
 }
 
 function peerTable(peers: readonly (readonly [string, number | null])[]): string {
-  const heard = (agoMs: number | null) => (agoMs === null ? 'not since the agent started' : `${lasting(agoMs)} ago`);
+  const heard = (agoMs: number | null) =>
+    agoMs === null ? 'not since the agent started' : `${formatElapsed(agoMs)} ago`;
   return table(
     ['PEER', 'HEARD'],
     peers.map(([node, agoMs]) => [node, heard(agoMs)]),
@@ -267,7 +268,7 @@ function leaseLines(
     if (!cutOff || typeof leaseRemainingMs !== 'number') return [];
     const promised = voters.length === 0 ? '' : ' or its voters extend it by promises';
     return [
-      `${group} stops when its lease expires, in ${lasting(leaseRemainingMs)}, unless the coordinator answers${promised}`,
+      `${group} stops when its lease expires, in ${formatElapsed(leaseRemainingMs)}, unless the coordinator answers${promised}`,
     ];
   }
   const needed = voters.filter((voter) => voter !== node && !abstaining.includes(voter));
@@ -284,7 +285,8 @@ function leaseLines(
 function contact({ connected, coordinator, removed, node = 'NODE', cluster = 'CLUSTER' }: LocalStatus): string[] {
   if (removed === true) return [removedText(node, cluster)];
   if (connected === undefined) return [];
-  const heard = coordinator?.lastAnswerMs === undefined ? '' : `, last answer ${lasting(coordinator.lastAnswerMs)} ago`;
+  const heard =
+    coordinator?.lastAnswerMs === undefined ? '' : `, last answer ${formatElapsed(coordinator.lastAnswerMs)} ago`;
   const why = connected || coordinator?.trouble === undefined ? '' : `: ${coordinator.trouble}`;
   return [`the agent ${connected ? 'reaches' : 'does not reach'} the coordinator${heard}${why}`];
 }

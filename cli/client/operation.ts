@@ -4,14 +4,14 @@ import { wouldStop } from '../../messages/drill.ts';
 import { scheduleWarningOf } from '../../messages/legacy/problems.ts';
 import { isAtWork, isUpcoming, title } from '../../messages/operations.ts';
 import type { Drilled, Operation } from '../../schemas/api/api.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { momentText } from '../moment.ts';
 import { DEFAULT_WAIT, durationOption } from '../options.ts';
 import { print, printTable, type Register, type Setting } from '../setting.ts';
 import { drillText, roundTripText } from '../text/drill.ts';
 import { oneLine } from '../text/format.ts';
-import type { Answer } from './client.ts';
+import type { ApiResponse } from './client.ts';
 import { withBackoff } from './retry.ts';
 
 /** Timeout of one long poll, and so the interval at which progress is shown. */
@@ -23,7 +23,7 @@ const SLOW_POLL_SECONDS = 15;
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** Follows an operation that has just been started, or prints when it is scheduled. */
-export async function followStarted(setting: Setting, started: Answer<Operation>, waitMs: number): Promise<void> {
+export async function followStarted(setting: Setting, started: ApiResponse<Operation>, waitMs: number): Promise<void> {
   if (isUpcoming(started.value) && waitMs > 0) printScheduled(setting, started.value, started.sent);
   else await follow(setting, started, waitMs);
 }
@@ -32,7 +32,7 @@ export async function followStarted(setting: Setting, started: Answer<Operation>
 function printScheduled(setting: Setting, operation: Operation, sent: object): void {
   const { io } = setting;
   const at = Date.parse(operation.scheduled?.at ?? '');
-  const when = `${momentText(at, io)}, in ${lasting(at - Date.parse(operation.startedAt))}`;
+  const when = `${momentText(at, io)}, in ${formatElapsed(at - Date.parse(operation.startedAt))}`;
   printOperation(setting, sent, `${title(operation)}: scheduled for ${when} (${operation.id})`);
   const warning = scheduleWarningOf(operation);
   if (warning !== undefined) io.note(`warning: ${warning}`);
@@ -43,7 +43,7 @@ export function printOperation(setting: Setting, sent: object, text: string): vo
   print(setting, { schema: 'holdfast/operation/v1', ...sent }, text);
 }
 
-async function follow(setting: Setting, first: Answer<Operation>, waitMs: number): Promise<void> {
+async function follow(setting: Setting, first: ApiResponse<Operation>, waitMs: number): Promise<void> {
   const { io } = setting;
   if (waitMs === 0) return printOperation(setting, first.sent, first.value.id);
   const until = io.now() + waitMs;
@@ -81,7 +81,7 @@ function printDrill(setting: Setting, operation: Operation, drill: Drilled, sent
   else if (operation.state !== 'succeeded') io.exit.code = EXIT.refused;
 }
 
-async function poll({ call }: Setting, operation: Operation, leftMs: number): Promise<Answer<Operation>> {
+async function poll({ call }: Setting, operation: Operation, leftMs: number): Promise<ApiResponse<Operation>> {
   const isLongRunning = !isAtWork(operation);
   const wait = Math.min(isLongRunning ? SLOW_POLL_SECONDS : POLL_SECONDS, Math.floor(leftMs / 1_000));
   if (wait === 0) await pause(leftMs);

@@ -5,7 +5,7 @@ import { handshakeWith, textOf } from '../../node-agent/system/index.ts';
 import { type ClusterKeys, LOCATIONS } from '../../schemas/api/api.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { pinIn, withPin } from '../../schemas/wire/pin.ts';
-import { type Answer, Client } from '../client/client.ts';
+import { type ApiResponse, Client } from '../client/client.ts';
 import {
   type ConnectionOptions,
   connectionFrom,
@@ -21,7 +21,7 @@ import {
 import { CliError, EXIT } from '../exit.ts';
 import { byTls, type CoordinatorHere, DEFAULT_DATA_DIR, leadsTo, urlsOf } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
-import { handOver, print, printDone, printJson, printTable, type Register, type Setting } from '../setting.ts';
+import { print, printDone, printJson, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 import { table } from '../text/format.ts';
 import { registerBackup } from './cluster-backup.ts';
 import { registerDelete } from './cluster-delete.ts';
@@ -99,7 +99,7 @@ async function invite(setting: Setting, client: Client, names: readonly string[]
   const nodes = made.map(({ node, joinToken, expiresAt }) => ({ node, joinToken, expiresAt }));
   const lines = nodes.map(({ node, joinToken }) => `on ${node}:\n  holdfast join ${joinToken}`);
   const ifLost = 'the tokens are lost; `holdfast node token create --node NAME` creates new ones';
-  if (await handOver(setting, lines.join('\n'), { ...answer, nodes }, ifLost))
+  if (await printSecret(setting, lines.join('\n'), { ...answer, nodes }, ifLost))
     setting.io.note(`each token is valid once, until ${nodes[0]?.expiresAt}`);
 }
 
@@ -151,7 +151,7 @@ async function rotateKey(setting: Setting): Promise<void> {
   setting.io.note('nodes switch with their next report; existing join tokens are now invalid: create new ones');
 }
 
-function printKeys(setting: Setting, { value, sent }: Answer<ClusterKeys>): void {
+function printKeys(setting: Setting, { value, sent }: ApiResponse<ClusterKeys>): void {
   const rows = value.keys.map(({ fingerprint, madeAt }, index) => [
     fingerprint,
     madeAt,

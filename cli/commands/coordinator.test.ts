@@ -8,8 +8,8 @@ import { after, before, test } from 'node:test';
 import { joinCluster, readNodeFile, updateNodeFile } from '../../node-agent/link/identity.ts';
 import { joinRequest } from '../../node-agent/link/testing/join.ts';
 import { identityFiles, StateFile } from '../../node-agent/state/index.ts';
-import { publicHalf } from '../../schemas/wire/session.ts';
-import type { Spare } from '../../schemas/wire/spare.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import { ADMIN_TOKEN, type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
 import { ran } from '../testing/terminal.ts';
 
@@ -43,8 +43,8 @@ test('a machine without a recovery snapshot gets advice', async () => {
 });
 
 test('a node uploads its recovery snapshot and switches to the new coordinator', async () => {
-  const publicKey = publicHalf(createPrivateKey(await readFile(identityFiles(stateDir).key)));
-  const spare: Spare = {
+  const publicKey = rawPublicKey(createPrivateKey(await readFile(identityFiles(stateDir).key)));
+  const spare: RecoverySnapshot = {
     version: '1.1.0123456789abcdef',
     cluster: 'shop',
     history: 'h1',
@@ -55,7 +55,7 @@ test('a node uploads its recovery snapshot and switches to the new coordinator',
     nodes: ['alice', 'bob'].map((name) => ({ name, publicKey, mode: 'ready' })),
     groups: [{ name: 'web', desired: 'started' }],
   };
-  await new StateFile(stateDir).saveSpare(spare);
+  await new StateFile(stateDir).saveSnapshot(spare);
   const { exit, out, err } = await adopt(coordinator.origin);
   equal(exit, 75, err);
   equal(out, '');

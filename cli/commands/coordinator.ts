@@ -93,7 +93,7 @@ export async function nodeHere(stateDir: string, next: string): Promise<NodeFile
 /** @throws {CliError} if this node has no snapshot of its cluster. */
 async function readRecoverySnapshot(stateDir: string, { cluster, history }: NodeFile): Promise<Adoption> {
   const files = new StateFile(stateDir);
-  const [spare, { epochs, coordinator }] = await Promise.all([files.spare(), files.epochs()]);
+  const [spare, { epochs, coordinator }] = await Promise.all([files.snapshot(), files.epochs()]);
   const isOwn = spare?.cluster === cluster && (history === null || spare.history === history);
   if (spare === undefined || !isOwn)
     throw new CliError(EXIT.refused, 'this node has no recovery snapshot', {

@@ -3,7 +3,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { abilitiesWith } from '../../node-agent/leases/index.ts';
+import { capabilitiesWith } from '../../node-agent/leases/index.ts';
 import { testCluster } from '../../node-agent/link/testing/cluster.ts';
 import { VERSION } from '../../node-agent/version.ts';
 import type { Status } from '../../schemas/api/api.ts';
@@ -29,7 +29,7 @@ const answers: Readonly<Record<string, unknown>> = {
     coordinator: { version: VERSION, dataVersion: DATA_VERSION, platform: 'own' },
     standbys: [],
     nodes: {
-      alice: { version: VERSION, abilities: abilitiesWith({ resets: true, passes: true, rests: true }, false) },
+      alice: { version: VERSION, abilities: capabilitiesWith({ resets: true, passes: true, rests: true }, false) },
     },
   },
   'GET /v1/clusters/shop/webhooks': { schema: 'holdfast/webhooks/v1', webhooks: [] },

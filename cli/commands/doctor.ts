@@ -47,9 +47,15 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
     throw new CliError(EXIT.usage, '--node-only and --cluster-only leave nothing to check', {
       next: 'give one of them, or none for both',
     });
-  const { clusterFindings, examineNode, exitOf, riskFinding, unleasedFindings, versionFindings, worst } = await import(
-    '../doctor/index.ts'
-  );
+  const {
+    clusterFindings,
+    diagnoseNode: examineNode,
+    exitOf,
+    riskFinding,
+    orphanFindings: unleasedFindings,
+    versionFindings,
+    worst,
+  } = await import('../doctor/index.ts');
   const document = options.document === undefined ? undefined : await readConfig(setting, options.document);
   const joined = options.clusterOnly === true ? undefined : await joinedNode(options.stateDir);
   const connection =
@@ -78,9 +84,9 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
             : {
                 node: name,
                 listen: joined.lan ?? { port: PEER_PORT },
-                agentSays: local === undefined ? undefined : { heardMs: local.peersHeardMs },
+                agentReport: local === undefined ? undefined : { heardMs: local.peersHeardMs },
                 exchanges: exchangesOf(name, local, answer?.status),
-                told: reportsListening(answer?.status.nodes[name]),
+                isEndpointKnown: reportsListening(answer?.status.nodes[name]),
               },
         guardPath: besideExecutable('holdfast-guard'),
         oldGuard: local?.oldGuard ?? undefined,
@@ -172,7 +178,7 @@ async function fetchClusterFacts(
 ): Promise<ClusterFacts | { readonly findings: readonly Finding[] }> {
   const client = new Client(connection);
   const isForbidden = ({ exit }: CliError) => exit === EXIT.notAllowed;
-  const { sayer } = await import('../doctor/index.ts');
+  const { findingMaker: sayer } = await import('../doctor/index.ts');
   try {
     const { value: status } = await client.call('getStatus');
     const config = await fetchConfig(client);

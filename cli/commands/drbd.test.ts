@@ -1,7 +1,7 @@
 import { deepEqual, match } from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { after, it } from 'node:test';
-import { copyByHand } from '../../node-agent/groups/drbd-by-hand.ts';
+import { manualReplica } from '../../node-agent/groups/drbd-by-hand.ts';
 import { dumpXml, events84, FakeDrbd } from '../../node-agent/resources/testing/drbd.ts';
 import { CliError } from '../exit.ts';
 import { type ResolveOptions, resolveSplitBrain } from '../machine/split-brain.ts';
@@ -10,11 +10,11 @@ import { ran, stubCoordinator } from '../testing/terminal.ts';
 async function resolves(prepare: (fake: FakeDrbd) => void, options: Partial<ResolveOptions> = {}) {
   const fake = new FakeDrbd();
   after(() => fake.remove());
-  fake.configures(dumpXml({ hosts: [hostname(), 'n2'] }));
+  fake.setConfig(dumpXml({ hosts: [hostname(), 'n2'] }));
   fake.generation('9F2C6B0D4E8A1357:1111111111111110:2222222222222222:3333333333333332');
   prepare(fake);
   try {
-    await resolveSplitBrain(() => undefined, 'r0', { stateDir: fake.dir, ...options }, copyByHand('r0', fake.drbd));
+    await resolveSplitBrain(() => undefined, 'r0', { stateDir: fake.dir, ...options }, manualReplica('r0', fake.drbd));
     return { log: fake.log };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
@@ -25,7 +25,9 @@ async function resolves(prepare: (fake: FakeDrbd) => void, options: Partial<Reso
 const apart =
   (role = 'Secondary') =>
   (fake: FakeDrbd) =>
-    fake.shows(events84({ role, connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown', outOfSync: 64 }));
+    fake.setState(
+      events84({ role, connection: 'StandAlone', peerDisk: 'DUnknown', peerRole: 'Unknown', outOfSync: 64 }),
+    );
 
 it('a split brain is resolved only with the name of the risk', async () => {
   const shown = await resolves(apart());
@@ -50,7 +52,7 @@ it('a replica that is in use or connected is not discarded', async () => {
 
 it('the peer reconnects and keeps its replica', async () => {
   deepEqual(await resolves(apart('Primary'), { keepThisCopy: true }), { log: ['drbdadm connect r0'] });
-  const connecting = (fake: FakeDrbd) => fake.shows(events84({ role: 'Primary', connection: 'Connecting' }));
+  const connecting = (fake: FakeDrbd) => fake.setState(events84({ role: 'Primary', connection: 'Connecting' }));
   deepEqual(await resolves(connecting, { keepThisCopy: true }), { log: [] });
 });
 

@@ -1,6 +1,6 @@
 /** `drill`: moves a group away and back, or tests whether all groups would survive a coordinator outage. */
 import { formatDuration } from '../../schemas/duration.ts';
-import { DRILL_MAX_MS, DRILL_PATIENCE_MS, DRILL_STAY_DEFAULT_MS, DRILL_STAY_MAX_MS } from '../../schemas/limits.ts';
+import { DRILL_MAX_MS, DRILL_STAY_DEFAULT_MS, DRILL_STAY_MAX_MS, DRILL_TIMEOUT_MS } from '../../schemas/limits.ts';
 import { followStarted } from '../client/operation.ts';
 import { addDefaultChild } from '../completion/index.ts';
 import { CliError, EXIT } from '../exit.ts';
@@ -44,7 +44,7 @@ async function drillGroup(setting: Setting, group: string, options: GroupDrillOp
         next: `for longer: holdfast move ${group}, and a move back with --at`,
       },
     );
-  const waitMs = options.wait === undefined ? stayMs + 2 * DRILL_PATIENCE_MS : durationOption(options.wait, '--wait');
+  const waitMs = options.wait === undefined ? stayMs + 2 * DRILL_TIMEOUT_MS : durationOption(options.wait, '--wait');
   const body = { to: options.to, stayMs, at: atOption(options.at, setting.io) };
   await followStarted(setting, await setting.call('drillGroup', { params: { group }, body }), waitMs);
 }

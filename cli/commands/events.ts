@@ -1,5 +1,5 @@
 /** `events`: prints events, oldest first; with --follow also new ones. */
-import { durationMeant, parseDuration } from '../../schemas/duration.ts';
+import { parseDuration, suggestDuration } from '../../schemas/duration.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { plainValue } from '../../schemas/text.ts';
 import type { Client, ValueOf } from '../client/client.ts';
@@ -93,7 +93,7 @@ export function sinceMs(text: string, now: number): number {
   }
   const at = Date.parse(plain);
   if (!Number.isNaN(at) && /^\d{4}-/.test(plain)) return at;
-  const meant = durationMeant(plain);
+  const meant = suggestDuration(plain);
   throw new CliError(EXIT.usage, `--since: “${text}” is neither a duration nor a time`, {
     next: meant === undefined ? 'write 2h, 30m, or 2026-11-22T09:00:00Z' : `did you mean ${meant}?`,
   });

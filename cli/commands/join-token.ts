@@ -5,7 +5,7 @@ import { coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '.
 import { leadsTo, urlsOf } from '../machine/endpoint.ts';
 import { isLoopback, isWildcard } from '../machine/own-addresses.ts';
 import { durationOption } from '../options.ts';
-import { handOver, type Setting } from '../setting.ts';
+import { printSecret, type Setting } from '../setting.ts';
 
 export interface TokenOptions {
   readonly node: string;
@@ -45,7 +45,12 @@ export async function createToken(setting: Setting, { node, ttl, joinUrl }: Toke
   const isLong = made.takesLongForm === true;
   const ifLost = 'the token is lost; run the same command again for another';
   if (
-    !(await handOver(setting, isLong ? made.joinToken : made.token, { schema: 'holdfast/token/v1', ...made }, ifLost))
+    !(await printSecret(
+      setting,
+      isLong ? made.joinToken : made.token,
+      { schema: 'holdfast/token/v1', ...made },
+      ifLost,
+    ))
   )
     return;
   const how = isLong

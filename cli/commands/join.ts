@@ -7,7 +7,7 @@ import { DEFAULT_STATE_DIR, identityFiles, resetFile } from '../../node-agent/st
 import {
   errnoOf,
   FileWriteError,
-  isByDate,
+  isValidityError,
   machineIdentity,
   PIN_MISMATCH,
   textOf,
@@ -44,9 +44,12 @@ const STATE_DIR_ERRORS = new Set(['EACCES', 'EEXIST', 'ENAMETOOLONG', 'ENOSPC', 
 async function join(setting: Setting, words: readonly string[], options: JoinOptions): Promise<void> {
   const { io } = setting;
   const invitation = invitationFrom(words, { ...setting.options, name: options.name }, io);
-  const { guardArguments, resetChoice, resetFileText, resetObstacle } = await import(
-    '../../node-agent/leases/index.ts'
-  );
+  const {
+    guardArguments,
+    resetChoice,
+    resetFileText,
+    resetBlocker: resetObstacle,
+  } = await import('../../node-agent/leases/index.ts');
   // the token is valid once, so everything else is checked first
   const policy = await policyText(options.allow);
   const reset = resetChoice(options.reset ?? 'none', options.watchdog);
@@ -143,7 +146,7 @@ function whatNext(unit: UnitStart | undefined, stateDir: string, guardOptions: r
 
 /** A proxy variable suggests that this machine has no direct route to the coordinator. */
 function withProxyAdvice(error: CliError, env: Io['env']): CliError {
-  if (isByDate(error.cause) || errnoOf(error.cause) === PIN_MISMATCH) return error;
+  if (isValidityError(error.cause) || errnoOf(error.cause) === PIN_MISMATCH) return error;
   const proxy = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'].find((name) => (env[name] ?? '') !== '');
   if (proxy === undefined) return error;
   return new CliError(error.exit, `${error.message}; ${proxy} is set, and Holdfast uses no proxy`, {

@@ -4,7 +4,7 @@ import { Option } from 'commander';
 import type { Me } from '../../schemas/api/access.ts';
 import { roles } from '../../schemas/api/roles.ts';
 import { durationOption } from '../options.ts';
-import { handOver, print, printDone, printTable, type Register, type Setting } from '../setting.ts';
+import { print, printDone, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 
 interface CreateOptions {
   readonly role: Me['role'];
@@ -20,7 +20,7 @@ async function create(setting: Setting, name: string, options: CreateOptions): P
   const body = { name, role: options.role, groups, ttlMs };
   const { value, sent } = await setting.call('createToken', { body });
   const ifLost = `the token is lost: holdfast token revoke ${value.token.id}, and create another`;
-  if (!(await handOver(setting, value.secret, sent, ifLost))) return;
+  if (!(await printSecret(setting, value.secret, sent, ifLost))) return;
   setting.io.note(`the token of ${name} (${value.token.role}), shown this once, valid until ${value.token.expiresAt}`);
   setting.io.note('put it into a file that others cannot read, and use it by --token-file or HOLDFAST_TOKEN_FILE');
 }

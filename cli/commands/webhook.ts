@@ -12,7 +12,7 @@ import {
 import { plainValue } from '../../schemas/text.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { decoded } from '../io.ts';
-import { handOver, print, printDone, printTable, type Register, type Setting } from '../setting.ts';
+import { print, printDone, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
 interface CreateOptions {
@@ -31,7 +31,7 @@ async function create(setting: Setting, url: string, options: CreateOptions): Pr
   const { webhook, secret } = value;
   const text = secret === null ? webhook.id : `${webhook.id}  ${secret}`;
   const ifLost = `the webhook was created, but its secret is lost; for another: holdfast webhook rotate-secret ${webhook.id}`;
-  if (!(await handOver(setting, text, sent, ifLost))) return;
+  if (!(await printSecret(setting, text, sent, ifLost))) return;
   if (secret !== null)
     setting.io.note('the secret is shown this once: give it to the receiver, which verifies each call with it');
   if (OWN_HOST.test(client.base.hostname))
@@ -113,7 +113,7 @@ async function replay(setting: Setting, id: string, notice: string): Promise<voi
 async function rotate(setting: Setting, id: string): Promise<void> {
   const { value, sent } = await setting.call('rotateWebhookSecret', { params: { webhook: id } });
   const ifLost = `the new secret is lost, and the previous one signs until ${value.previousUntil}: run the same command again`;
-  if (!(await handOver(setting, value.secret, sent, ifLost))) return;
+  if (!(await printSecret(setting, value.secret, sent, ifLost))) return;
   setting.io.note(`shown this once; until ${value.previousUntil} the previous secret signs every call as well`);
 }
 

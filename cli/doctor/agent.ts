@@ -19,7 +19,7 @@ import {
 } from '../../node-agent/system/index.ts';
 import { orHealthy } from '../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 export interface AgentProcessFacts {
   readonly stateDir: string;
@@ -42,7 +42,7 @@ export async function readAgentProcess(pid: number | undefined, systemd: Systemd
   return { pid, unit, supervision: found ?? { unreadable: NO_SYSTEMD } };
 }
 
-const { ok, warning, error, unknown } = sayer('agent');
+const { ok, warning, error, unknown } = findingMaker('agent');
 const UNIT_TEXT = 'docs/units.md has the unit';
 
 export function agentFindings(facts: AgentProcessFacts, timing: LeaseTiming | undefined): Finding[] {
@@ -61,7 +61,7 @@ export function agentFindings(facts: AgentProcessFacts, timing: LeaseTiming | un
 }
 
 /** Reports orphans that the agent does not stop, or has not stopped yet. */
-export function unleasedFindings(
+export function orphanFindings(
   groups: readonly {
     readonly group: string;
     readonly unleased?: readonly { readonly resource: string; readonly reason: string }[] | undefined;
@@ -152,7 +152,7 @@ export function readGuard(stateDir: string, seen: readonly SeenProcess[], old: s
 export type GuardFacts = ReturnType<typeof readGuard>;
 
 export function guardFindings(facts: GuardFacts): Finding[] {
-  const report = sayer('guard');
+  const report = findingMaker('guard');
   if (facts.pid === undefined)
     return report.unknown('guard', 'is not running, so its protections cannot be checked; the agent starts it');
   const protections = [
@@ -228,11 +228,11 @@ export function stateDirFindings(facts: StateDirFacts): Finding[] {
   const files = facts.freeFiles === Number.POSITIVE_INFINITY ? 'no limit of' : facts.freeFiles;
   const free = `${Math.floor(facts.freeBytes / (1 << 20))} MiB and ${files} files are free`;
   const found = [...stateDirProblems(facts, free)];
-  return orHealthy(found, sayer('state-directory').ok(facts.path, `private, on ${facts.fileSystem}; ${free}`));
+  return orHealthy(found, findingMaker('state-directory').ok(facts.path, `private, on ${facts.fileSystem}; ${free}`));
 }
 
 function* stateDirProblems(facts: StateDirFacts, free: string) {
-  const report = sayer('state-directory');
+  const report = findingMaker('state-directory');
   const { path, mode, uid, fileSystem, freeBytes, freeFiles } = facts;
   if (uid !== 0) yield* report.error(path, `belongs to uid ${uid}, who could write the policy`, `chown root ${path}`);
   if ((mode & 0o022) !== 0)

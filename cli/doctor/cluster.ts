@@ -1,14 +1,14 @@
 /** Checks the cluster as a whole, from the coordinator's status. */
 import { eligibility, findingsBySubject, type Finding as StatusFinding } from '../../messages/findings/index.ts';
-import { serviceOf, staysPut } from '../../messages/takeover.ts';
+import { isFailoverSuspended, serviceOf } from '../../messages/takeover.ts';
 import { riskText } from '../../messages/warnings.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { GroupStatus, NodeStatus } from '../../schemas/api/status.ts';
 import type { Risk } from '../../schemas/api/warnings.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
-import { copyFindings } from './drbd.ts';
-import { type Finding, sayer } from './finding.ts';
+import { replicaFindings } from './drbd.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 export interface ClusterFacts {
   readonly status: Status;
@@ -34,7 +34,7 @@ export function clusterFindings(facts: ClusterFacts): Finding[] {
       const found = findingsFor('node', name);
       return [...healthyNode(name, node, found), ...shown(found)];
     }),
-    ...copyFindings(
+    ...replicaFindings(
       Object.entries(status.nodes).flatMap(([node, { copies = [] }]) => copies.map((copy) => ({ node, copy }))),
     ),
     ...Object.entries(status.groups).flatMap(([name, group]) => {
@@ -48,7 +48,7 @@ export function clusterFindings(facts: ClusterFacts): Finding[] {
 }
 
 function webhookFinding({ id, url, state, reason, pending, last }: Webhook): Finding[] {
-  const { ok, warning, error } = sayer('webhooks');
+  const { ok, warning, error } = findingMaker('webhooks');
   const waiting = pending === 0 ? '' : `; ${pending} notification${pending === 1 ? '' : 's'} pending`;
   const fix = `holdfast webhook deliveries ${id}`;
   if (state === 'disabled')
@@ -62,7 +62,7 @@ function webhookFinding({ id, url, state, reason, pending, last }: Webhook): Fin
 }
 
 function configurationFindings(status: Status): Finding[] {
-  const { ok, warning, error } = sayer('configuration');
+  const { ok, warning, error } = findingMaker('configuration');
   const subject = `revision ${status.revision}`;
   if (status.revision === 0) return warning(status.cluster, 'nothing is configured yet', 'holdfast apply FILE');
   const outdated = new Map<string, number>();
@@ -101,16 +101,16 @@ function fromCatalogue({ scope, subject, traits, diagnosis }: StatusFinding, { c
 }
 
 function healthyNode(name: string, { state, silent }: NodeStatus, found: readonly StatusFinding[]): Finding[] {
-  const { ok } = sayer('nodes');
+  const { ok } = findingMaker('nodes');
   if (state === 'standby' && silent !== true) return ok(name, 'is drained, on purpose; holdfast node ready ends it');
   const hasProblem = found.some(({ traits, diagnosis }) => traits.severity !== 'info' && diagnosis());
   return state === 'ready' && !hasProblem ? ok(name, 'is ready') : [];
 }
 
 function healthyGroup(name: string, group: GroupStatus, found: readonly StatusFinding[], { nodes }: Status): Finding[] {
-  const { ok } = sayer('groups');
+  const { ok } = findingMaker('groups');
   if (group.state === 'stopped') return ok(name, 'is stopped on purpose');
-  if (group.state !== 'running' || serviceOf(group) !== 'served' || staysPut(group, nodes)) return [];
+  if (group.state !== 'running' || serviceOf(group) !== 'served' || isFailoverSuspended(group, nodes)) return [];
   if (found.some(({ code, diagnosis }) => (code === 'check' || code === 'no-takeover') && diagnosis())) return [];
   if (group.candidates.length < 2) {
     const only = group.candidates[0]?.node ?? 'no node';
@@ -123,14 +123,14 @@ function healthyGroup(name: string, group: GroupStatus, found: readonly StatusFi
 /** Warns that a group could run on two nodes at once. */
 export function riskFinding(name: string, risk: Risk): Finding[] {
   const { what, fix } = riskText(risk);
-  return sayer('groups').warning(name, what, fix);
+  return findingMaker('groups').warning(name, what, fix);
 }
 
 /** An older drill says little about the present cluster. */
 const DRILL_EVERY_MS = 90 * 86_400_000;
 
 function drillFindings({ at, createdAt, lastDrill, groups }: Status): Finding[] {
-  const { ok, warning } = sayer('coordinator');
+  const { ok, warning } = findingMaker('coordinator');
   if (createdAt === undefined || Object.keys(groups).length === 0) return [];
   const command = 'holdfast drill coordinator';
   const isOverdue = Date.parse(at) - Date.parse(lastDrill?.at ?? createdAt) > DRILL_EVERY_MS;
@@ -145,7 +145,7 @@ function drillFindings({ at, createdAt, lastDrill, groups }: Status): Finding[] 
 
 /** If leases expire on nodes that are up, the lease is too short for this network or these machines. */
 function leaseFindings({ status, timing, events }: ClusterFacts): Finding[] {
-  const { ok, warning } = sayer('timing');
+  const { ok, warning } = findingMaker('timing');
   if (timing === undefined) return [];
   const since = Date.parse(status.at) - LOOK_BACK_MS;
   const lost = events.filter(

@@ -5,7 +5,7 @@ import { ANOTHER_PLACE, placeWarnings } from '../../messages/warnings.ts';
 import type { Membership, NodeFile } from '../../node-agent/link/index.ts';
 import {
   agentFor,
-  isByDate,
+  isValidityError,
   machineIdentity,
   parseJson,
   readAnswer,
@@ -14,9 +14,9 @@ import {
 } from '../../node-agent/system/index.ts';
 import { healthSchema } from '../../schemas/api/api.ts';
 import { problemSchema } from '../../schemas/api/problem.ts';
-import { gatherMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
+import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 export interface CoordinatorFacts {
   readonly url: string;
@@ -66,7 +66,7 @@ function joinUrl(url: string, cluster: string): string {
   return whole.href;
 }
 
-const { ok, warning, error } = sayer('coordinator');
+const { ok, warning, error } = findingMaker('coordinator');
 
 /**
  * A renewal without a reply is retried. The reply to the last retry must arrive before the forced stop, so a round trip
@@ -93,7 +93,7 @@ function latencyFindings({ url, trips }: CoordinatorFacts, timing: LeaseTiming |
   const slowest = Math.max(...trips);
   const ms = `${slowest.toFixed(slowest < 10 ? 1 : 0)} ms`;
   if (timing === undefined) return ok(url, `answers within ${ms}`);
-  const batchingMs = gatherMs(timing);
+  const batchingMs = batchWindowMs(timing);
   const needed = slowest + batchingMs;
   const marginMs = timing.leaseMs - timing.stopMs - timing.renewMs - timing.retries * timing.retryMs;
   const profile = isShort(timing) ? 'fast' : 'wan';
@@ -149,7 +149,7 @@ export async function readCoordinator(url: string): Promise<CoordinatorFacts> {
     return { url, trips, ...(here ? { here } : {}) };
   } catch (error) {
     if (error instanceof UnhealthyError) return { url, trips: { unhealthy: error.message } };
-    return { url, trips: { unreachable: unreachableBecause(error, new URL(url)), byClock: isByDate(error) } };
+    return { url, trips: { unreachable: unreachableBecause(error, new URL(url)), byClock: isValidityError(error) } };
   } finally {
     agent.destroy();
   }

@@ -1,13 +1,13 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
-import { toldRevision } from '../../schemas/wire/revisions.ts';
+import { nodeRevision } from '../../schemas/wire/revisions.ts';
 import { fromNodeConfig } from './declared.ts';
 
 test('a saved configuration is shown with current group names and the document revision', () => {
   const group = { on: ['alice'], requiresUplink: false, fence: 'guard' as const, resources: [] };
   const { source, groups } = fromNodeConfig({
-    revision: toldRevision(11, 1),
+    revision: nodeRevision(11, 1),
     timing: LEASE_PROFILES.default,
     groups: [
       { ...group, name: 'two', label: 'web' },

@@ -1,6 +1,6 @@
 /** The groups and resources that a node is asked to run: from its own configuration, or from a document. */
 
-import type { Wanted } from '../../node-agent/resources/index.ts';
+import type { DiagnosedOf } from '../../node-agent/resources/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
@@ -29,7 +29,7 @@ export function fromDocument(config: Config, node: string, source: string): Decl
   return { source, timing: config.timing, groups: nodeGroups(config, node) };
 }
 
-export function wanted<T extends ResourceDeclaration['type']>(declared: Declared, type: T): Wanted<T>[] {
+export function wanted<T extends ResourceDeclaration['type']>(declared: Declared, type: T): DiagnosedOf<T>[] {
   return declared.groups.flatMap((group) =>
     group.resources
       .filter((resource): resource is Extract<ResourceDeclaration, { type: T }> => resource.type === type)

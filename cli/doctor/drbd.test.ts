@@ -4,9 +4,9 @@ import { type DrbdConfig, parseDrbdConfig } from '../../node-agent/resources/drb
 import { type DrbdFacts, drbdFindings } from '../../node-agent/resources/drbd/diagnose.ts';
 import { dumpXml } from '../../node-agent/resources/testing/drbd.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
-import type { Copy } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
 import { wanted } from './declared.ts';
-import { copyFindings } from './drbd.ts';
+import { replicaFindings } from './drbd.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
 
 const [one] = wanted(declaredBy(['drbd: r0']), 'drbd');
@@ -156,9 +156,9 @@ it('foreign handlers are reported', () => {
   ]);
 });
 
-const reported = (node: string, written: Written | string, more: Partial<Copy> = {}) => {
+const reported = (node: string, written: Written | string, more: Partial<DrbdReplica> = {}) => {
   const config = typeof written === 'string' ? written : configOf(written).digest;
-  const copy: Copy = {
+  const copy: DrbdReplica = {
     group: 'db',
     resource: 'r',
     name: 'r0',
@@ -176,7 +176,7 @@ const reported = (node: string, written: Written | string, more: Partial<Copy> =
 it('an option that differs between replicas is reported', () => {
   const alike = { options: { 'auto-promote': 'yes' }, net: { protocol: 'C' } };
   assert.deepEqual(
-    copyFindings([reported('alice', {}), reported('bob', alike)]),
+    replicaFindings([reported('alice', {}), reported('bob', alike)]),
     [],
     'what is written out is the default',
   );
@@ -196,11 +196,11 @@ it('an option that differs between replicas is reported', () => {
   ];
   for (const [other, said] of table)
     expectFindings(
-      copyFindings([reported('alice', {}), reported('bob', other)]),
+      replicaFindings([reported('alice', {}), reported('bob', other)]),
       said.source === '^$' ? [] : [[said, /drbdadm dump r0 .* drbdadm adjust r0/]],
     );
   assert.deepEqual(
-    copyFindings([reported('alice', {}), reported('bob', '0123456789abcdef')]),
+    replicaFindings([reported('alice', {}), reported('bob', '0123456789abcdef')]),
     [],
     'of an agent before this one',
   );
@@ -208,7 +208,7 @@ it('an option that differs between replicas is reported', () => {
 
 it('a replica that is down or disconnected is reported with its node', () => {
   const problem = 'StandAlone: DRBD does not try to connect to its peer: drbdadm connect r0, on both nodes';
-  expectFindings(copyFindings([reported('alice', {}), reported('bob', {}, { problem })]), [
+  expectFindings(replicaFindings([reported('alice', {}), reported('bob', {}, { problem })]), [
     [/^error bob: its replica of r0: StandAlone.*drbdadm connect r0/, /holdfast doctor, on bob/],
   ]);
 });

@@ -1,8 +1,8 @@
 /** Compares the DRBD replicas that the nodes report. */
-import { type Finding, sayer } from '../../schemas/doctor.ts';
-import { type ConfigPart, type Copy, differingParts } from '../../schemas/wire/copies.ts';
+import { type Finding, findingMaker } from '../../schemas/doctor.ts';
+import { type ConfigPart, type DrbdReplica, differingParts } from '../../schemas/wire/copies.ts';
 
-const { warning, error } = sayer('drbd');
+const { warning, error } = findingMaker('drbd');
 
 const PART_TEXTS: Partial<Record<ConfigPart, string>> = {
   hosts: 'its `on` sections (names and addresses)',
@@ -17,7 +17,7 @@ const PART_TEXTS: Partial<Record<ConfigPart, string>> = {
 const MUST_MATCH = new Set<ConfigPart>(['hosts', 'volumes', 'protocol', 'fencing', 'auto-promote', 'handlers']);
 
 /** Checks that the replicas have the same settings, and are up and connected. */
-export function copyFindings(copies: readonly { readonly node: string; readonly copy: Copy }[]): Finding[] {
+export function replicaFindings(copies: readonly { readonly node: string; readonly copy: DrbdReplica }[]): Finding[] {
   const names = [...new Set(copies.map(({ copy }) => copy.name))];
   const problems = copies.flatMap(({ node, copy: { name, problem } }) =>
     problem === undefined ? [] : error(node, `its replica of ${name}: ${problem}`, `holdfast doctor, on ${node}`),
@@ -26,7 +26,7 @@ export function copyFindings(copies: readonly { readonly node: string; readonly 
 }
 
 /** Compares each replica with the first. */
-function differences(name: string, copies: Parameters<typeof copyFindings>[0]): Finding[] {
+function differences(name: string, copies: Parameters<typeof replicaFindings>[0]): Finding[] {
   const [first, ...others] = copies.flatMap(({ node, copy: { name: of, config } }) =>
     of === name && config !== undefined ? [{ node, config }] : [],
   );

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { doctorText, summary } from '../text/doctor.ts';
-import { exitOf, type Level, sayer, worst } from './finding.ts';
+import { exitOf, findingMaker, type Level, worst } from './finding.ts';
 
 const paint = (_: string, text: string) => text;
-const { ok, error, warning, unknown } = sayer('policy');
+const { ok, error, warning, unknown } = findingMaker('policy');
 
 for (const [levels, level, exit] of [
   [[], 'ok', 0],
@@ -14,7 +14,7 @@ for (const [levels, level, exit] of [
   [['error', 'warning', 'unknown', 'ok'], 'error', 2],
 ] as const)
   test(`findings of the levels ${levels.join(', ') || '(none)'} end with ${exit}`, () => {
-    const findings = levels.flatMap((one: Level) => sayer('agent')[one]('x', 'y'));
+    const findings = levels.flatMap((one: Level) => findingMaker('agent')[one]('x', 'y'));
     assert.equal(worst(findings), level);
     assert.equal(exitOf(worst(findings)), exit);
   });
@@ -24,7 +24,7 @@ test('the text groups by check, prints a shared fix once, and never lets control
   const findings = [
     ...error('web/a', 'not \u001b[31mallowed', fix),
     ...error('web/b', 'nor this', fix),
-    ...sayer('agent').ok('agent', 'runs'),
+    ...findingMaker('agent').ok('agent', 'runs'),
   ];
   assert.equal(
     doctorText(['node alice'], findings, { paint }),

@@ -1,9 +1,9 @@
 /** The overall result of `holdfast doctor`. */
 
-export { type Check, type Finding, type Level, sayer } from '../../schemas/doctor.ts';
+export { type Check, type Finding, findingMaker, type Level } from '../../schemas/doctor.ts';
 
 import { textOf } from '../../node-agent/system/index.ts';
-import { type Check, type Finding, type Level, sayer } from '../../schemas/doctor.ts';
+import { type Check, type Finding, findingMaker, type Level } from '../../schemas/doctor.ts';
 
 /** In ascending severity. */
 const RANK = ['ok', 'unknown', 'warning', 'error'] as const satisfies readonly Level[];
@@ -21,6 +21,6 @@ export async function guarded(check: Check, subject: string, run: () => Finding[
   try {
     return await run();
   } catch (error) {
-    return sayer(check).unknown(subject, `could not be checked: ${textOf(error)}`);
+    return findingMaker(check).unknown(subject, `could not be checked: ${textOf(error)}`);
   }
 }

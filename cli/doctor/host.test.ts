@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Membership } from '../../node-agent/link/identity.ts';
-import type { Wanted } from '../../node-agent/resources/index.ts';
+import type { DiagnosedOf } from '../../node-agent/resources/index.ts';
 import { journalFindings, writeBackFindings } from '../../node-agent/resources/mount/diagnose.ts';
 import { timeoutFindings } from '../../node-agent/resources/ocf/diagnose.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
@@ -287,7 +287,11 @@ for (const [is, ...expected] of membershipTable)
 test('without a known lease the coordinator only has to respond', () =>
   expectFindings(coordinatorFindings({ url, trips: [900] }, undefined), [[/^ok .*answers within 900 ms/]]));
 
-const times = { advised: new Map<string, DeclaredTimes>(), withoutJournal: [] as Wanted<'mount'>[], dirtyBytes: 50e6 };
+const times = {
+  advised: new Map<string, DeclaredTimes>(),
+  withoutJournal: [] as DiagnosedOf<'mount'>[],
+  dirtyBytes: 50e6,
+};
 function timingFindings({ advised, withoutJournal, dirtyBytes }: typeof times, declared: Declared) {
   const ext = { clean: true, errors: false, journal: false };
   const timing = () => [

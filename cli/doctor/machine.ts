@@ -11,7 +11,7 @@ import {
   virtualMachine,
 } from '../../node-agent/system/index.ts';
 import { CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 const CLOCK_SOURCES = '/sys/devices/system/clocksource/clocksource0';
 /** The default of `maxslewrate`, parts per million. Source: chrony.conf(5). */
@@ -68,7 +68,7 @@ export function machineFindings(facts: MachineFacts): Finding[] {
 }
 
 function kernelFindings({ kernel, cgroupProblem }: MachineFacts): Finding[] {
-  const { ok, error } = sayer('kernel');
+  const { ok, error } = findingMaker('kernel');
   const [major = 0, minor = 0] = kernel.split(/[.-]/).map(Number);
   const old = major < KERNEL[0] || (major === KERNEL[0] && minor < KERNEL[1]);
   if (old)
@@ -87,7 +87,7 @@ function kernelFindings({ kernel, cgroupProblem }: MachineFacts): Finding[] {
 }
 
 function* clockFindings({ clockSource, clockSources, chronySlewPpm }: MachineFacts): Generator<Finding, void> {
-  const { ok, warning, unknown } = sayer('clock');
+  const { ok, warning, unknown } = findingMaker('clock');
   if (clockSource === undefined) yield* unknown('clock source', 'the kernel does not report which one it uses');
   else if (/jiffies/.test(clockSource))
     yield* warning(
@@ -106,7 +106,7 @@ function* clockFindings({ clockSource, clockSources, chronySlewPpm }: MachineFac
 }
 
 function* virtualFindings({ virtual, container }: MachineFacts): Generator<Finding, void> {
-  const { ok, warning } = sayer('virtual-machine');
+  const { ok, warning } = findingMaker('virtual-machine');
   const standby = 'before each of these: holdfast node drain NODE; afterwards: holdfast node ready NODE';
   if (virtual !== undefined)
     yield* warning(

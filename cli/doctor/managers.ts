@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { namesIn, run, type SeenProcess, type Systemd, textAt } from '../../node-agent/system/index.ts';
 import { type Declared, wanted } from './declared.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 const MANAGERS = {
   Pacemaker: { unit: 'pacemaker.service', program: 'pacemakerd', files: ['/var/lib/pacemaker/cib/cib.xml'] },
@@ -68,7 +68,7 @@ function textsAt(pattern: string): string[] {
   return names.flatMap((one) => textAt(join(directory, one)) ?? []);
 }
 
-const { ok, warning, error, unknown } = sayer('other-managers');
+const { ok, warning, error, unknown } = findingMaker('other-managers');
 
 export function managerFindings(facts: readonly ManagerFacts[], declared: Declared | undefined): Finding[] {
   return facts.flatMap(({ name, runs, atBoot, configuration }) => {

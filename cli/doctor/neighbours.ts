@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { GuardClient } from '../../node-agent/guard/index.ts';
-import type { Asked, Question } from '../../node-agent/resources/index.ts';
+import type { ConflictProbe, ConflictProbeResult } from '../../node-agent/resources/index.ts';
 import { aborted, textOf } from '../../node-agent/system/index.ts';
 
 /** Longer than the probe before an address starts, because no service waits for the doctor. */
@@ -15,7 +15,10 @@ const LISTEN_MS = 500;
 const END_MS = 2_000;
 
 /** @returns the result of each probe, in order, or why it could not be sent. */
-export async function askNeighbours(guardPath: string, questions: readonly Question[]): Promise<Asked[]> {
+export async function askNeighbours(
+  guardPath: string,
+  questions: readonly ConflictProbe[],
+): Promise<ConflictProbeResult[]> {
   if (questions.length === 0) return [];
   const directory = await mkdtemp(join(tmpdir(), 'holdfast-doctor-'));
   const ended = Promise.withResolvers<void>();
@@ -23,7 +26,7 @@ export async function askNeighbours(guardPath: string, questions: readonly Quest
     const guard = await GuardClient.connect(directory, { spawn: guardPath, onLost: () => ended.resolve() });
     try {
       const { pid } = await guard.hello();
-      const answers: Asked[] = [];
+      const answers: ConflictProbeResult[] = [];
       // sequential, because the guard limits concurrent probes
       for (const question of questions) answers.push(await probe(guard, question));
       process.kill(pid, 'SIGTERM');
@@ -39,6 +42,6 @@ export async function askNeighbours(guardPath: string, questions: readonly Quest
   }
 }
 
-function probe(guard: GuardClient, { interface: name, address }: Question): Promise<Asked> {
+function probe(guard: GuardClient, { interface: name, address }: ConflictProbe): Promise<ConflictProbeResult> {
   return guard.probe(name, address, LISTEN_MS).catch((error: unknown) => ({ notAsked: textOf(error) }));
 }

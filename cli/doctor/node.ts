@@ -17,11 +17,11 @@ import {
 } from './agent.ts';
 import { coordinatorFindings, membershipFindings, readCoordinator } from './coordinator.ts';
 import { type Declared, wanted } from './declared.ts';
-import { type Finding, guarded, sayer } from './finding.ts';
+import { type Finding, findingMaker, guarded } from './finding.ts';
 import { machineFindings, readMachine } from './machine.ts';
 import { managerFindings, readManagers } from './managers.ts';
 import { askNeighbours } from './neighbours.ts';
-import { type PeerQuestion, peerFindings, readPeers } from './peers.ts';
+import { type PeerCheckInput, peerFindings, readPeers } from './peers.ts';
 import { type PolicyFacts, policyFindings } from './policy.ts';
 import { resourceFindings } from './resources.ts';
 import { readWatchdogs, watchdogFindings } from './watchdog.ts';
@@ -35,14 +35,14 @@ interface NodeOptions {
   /** True if the agent's socket responds. */
   readonly agentAnswers: boolean;
   /** Input of the peer checks. Undefined if this machine has not joined. */
-  readonly peers: Pick<PeerQuestion, 'node' | 'listen' | 'agentSays' | 'exchanges' | 'told'> | undefined;
+  readonly peers: Pick<PeerCheckInput, 'node' | 'listen' | 'agentReport' | 'exchanges' | 'isEndpointKnown'> | undefined;
   readonly guardPath: string;
   /** Why the running guard differs from the installed build. */
   readonly oldGuard?: string | undefined;
   readonly ownerOf: (group: string) => Owner;
 }
 
-export async function examineNode(options: NodeOptions): Promise<Finding[]> {
+export async function diagnoseNode(options: NodeOptions): Promise<Finding[]> {
   // sd_booted(3)
   const systemd = existsSync('/run/systemd/system') ? new Systemd() : undefined;
   try {
@@ -66,7 +66,7 @@ export async function examineNode(options: NodeOptions): Promise<Finding[]> {
 }
 
 function nothingDeclared(): Finding[] {
-  return sayer('configuration').unknown(
+  return findingMaker('configuration').unknown(
     'this node',
     'has no configuration yet, so its resources were not checked',
     'start its agent, which fetches it, or give the document: holdfast doctor --document FILE',
@@ -87,7 +87,7 @@ async function diagnoseResources(options: NodeOptions, declared: Declared, syste
       systemd,
       isAllowed: (resource) => policy?.check(resource).allowed === true,
       ownerOf: options.ownerOf,
-      askNeighbours: (questions) => askNeighbours(options.guardPath, questions),
+      probeNeighbours: (questions) => askNeighbours(options.guardPath, questions),
     })),
   ];
 }
@@ -95,7 +95,7 @@ async function diagnoseResources(options: NodeOptions, declared: Declared, syste
 /** Reports nothing if there is no notify.yaml. */
 async function notifyFindings(stateDir: string): Promise<Finding[]> {
   const path = notifyPath(stateDir);
-  const { ok, error } = sayer('notify');
+  const { ok, error } = findingMaker('notify');
   try {
     const notify = await readNotify(stateDir);
     return notify === undefined

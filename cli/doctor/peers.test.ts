@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { StateFile } from '../../node-agent/state/state-file.ts';
 import type { Declared } from './declared.ts';
-import { collides, type PeerFacts, type PeerQuestion, peerFindings, readPeers, udpSockets } from './peers.ts';
+import { collides, type PeerCheckInput, type PeerFacts, peerFindings, readPeers, udpSockets } from './peers.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
 
 type Expected = readonly [RegExp, RegExp?];
@@ -24,7 +24,7 @@ const healthy: PeerFacts = {
   known: new Map([['bob', '192.0.2.2, UDP port 7480']]),
   heardMs: { bob: 420 },
   exchanges: new Map([['bob', ['web']]]),
-  told: true,
+  isEndpointKnown: true,
 };
 const listens: Expected = [/^ok UDP port 7480: the agent listens there, at every address/];
 
@@ -65,11 +65,11 @@ const table: readonly (readonly [string, Partial<PeerFacts>, ...Expected[]])[] =
   ],
   [
     'that the coordinator does not know of',
-    { told: false },
+    { isEndpointKnown: false },
     [/^warning UDP port 7480: .*the coordinator does not know it/, /reaches the coordinator/],
     [/^ok bob/],
   ],
-  ['of which the coordinator was not asked', { told: undefined }, listens, [/^ok bob/]],
+  ['of which the coordinator was not asked', { isEndpointKnown: undefined }, listens, [/^ok bob/]],
   [
     'without any peer known yet',
     { known: undefined },
@@ -146,15 +146,15 @@ test('the holder of a port is identified, and peer endpoints are read from disk'
   await once(socket, 'listening');
   try {
     const { port } = socket.address();
-    const question: PeerQuestion = {
+    const question: PeerCheckInput = {
       node: 'alice',
       stateDir,
       listen: { address: '127.0.0.1', port },
       agentPid: process.pid,
       seen: [],
-      agentSays: undefined,
+      agentReport: undefined,
       exchanges: new Map(),
-      told: undefined,
+      isEndpointKnown: undefined,
     };
     const facts = await readPeers(question);
     assert.deepEqual([facts.port, facts.addressHere, facts.known], ['agent', true, undefined]);
@@ -173,7 +173,7 @@ test('the holder of a port is identified, and peer endpoints are read from disk'
   assert.equal((await readPeers({ ...(await free(stateDir)), stateDir })).port, 'free');
 });
 
-async function free(stateDir: string): Promise<PeerQuestion> {
+async function free(stateDir: string): Promise<PeerCheckInput> {
   const socket = createSocket('udp4');
   socket.bind(0, '127.0.0.1');
   await once(socket, 'listening');
@@ -185,8 +185,8 @@ async function free(stateDir: string): Promise<PeerQuestion> {
     listen: { port },
     agentPid: process.pid,
     seen: [],
-    agentSays: { heardMs: {} },
+    agentReport: { heardMs: {} },
     exchanges: new Map(),
-    told: undefined,
+    isEndpointKnown: undefined,
   };
 }

@@ -7,7 +7,7 @@ import { basename } from 'node:path';
 import { StateFile } from '../../node-agent/state/index.ts';
 import { type SeenProcess, textAt, tolerating } from '../../node-agent/system/index.ts';
 import type { Declared } from './declared.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 /** The agent's configured listen address. Without `address` it listens on all addresses. */
 export interface ListenAt {
@@ -32,10 +32,10 @@ export interface PeerFacts {
   /** By peer, the groups for which it exchanges promises with this node. */
   readonly exchanges: ReadonlyMap<string, readonly string[]>;
   /** True if the coordinator knows this node's endpoint. Undefined if it was not queried. */
-  readonly told: boolean | undefined;
+  readonly isEndpointKnown: boolean | undefined;
 }
 
-const { ok, warning, error, unknown } = sayer('peers');
+const { ok, warning, error, unknown } = findingMaker('peers');
 
 /** Agents contact each other about every second, even while the coordinator is up. */
 const CONTACT_TIMEOUT_MS = 10_000;
@@ -57,7 +57,7 @@ export function peerFindings(facts: PeerFacts, declared: Declared): Finding[] {
   return [...found, ...others.flatMap((peer) => peerFinding(peer, facts, known))];
 }
 
-function portFindings({ listen, addressHere, port, agentRuns, stateDir, told }: PeerFacts): Finding[] {
+function portFindings({ listen, addressHere, port, agentRuns, stateDir, isEndpointKnown: told }: PeerFacts): Finding[] {
   const subject = `UDP port ${listen.port}`;
   const file = `${stateDir}/node.json`;
   const restart = 'systemctl restart holdfast';
@@ -112,15 +112,16 @@ function peerFinding(peer: string, { heardMs, exchanges }: PeerFacts, known: Rea
   );
 }
 
-export interface PeerQuestion extends Pick<PeerFacts, 'node' | 'stateDir' | 'listen' | 'exchanges' | 'told'> {
+export interface PeerCheckInput
+  extends Pick<PeerFacts, 'node' | 'stateDir' | 'listen' | 'exchanges' | 'isEndpointKnown'> {
   readonly agentPid: number | undefined;
   readonly seen: readonly SeenProcess[];
   /** The agent's report on its peers. Undefined if it does not respond. */
-  readonly agentSays: Pick<PeerFacts, 'heardMs'> | undefined;
+  readonly agentReport: Pick<PeerFacts, 'heardMs'> | undefined;
 }
 
-export async function readPeers(question: PeerQuestion): Promise<PeerFacts> {
-  const { stateDir, listen, agentSays } = question;
+export async function readPeers(question: PeerCheckInput): Promise<PeerFacts> {
+  const { stateDir, listen, agentReport: agentSays } = question;
   const peers = await new StateFile(stateDir).peers();
   return {
     ...question,
@@ -141,7 +142,7 @@ function isLocalAddress(address: string): boolean {
   return own.some((one) => canonical(one.address) === canonical(address));
 }
 
-function portHolder({ listen, agentPid, seen }: PeerQuestion): PeerFacts['port'] {
+function portHolder({ listen, agentPid, seen }: PeerCheckInput): PeerFacts['port'] {
   const sockets = [...udpSockets(textAt('/proc/net/udp') ?? ''), ...udpSockets(textAt('/proc/net/udp6') ?? '')];
   const conflicts = sockets.filter((socket) => collides(socket, listen));
   if (conflicts.length === 0) return 'free';

@@ -5,7 +5,7 @@ import { shellWord } from '../../node-agent/system/index.ts';
 import { conditionText } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Declared } from './declared.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 export type PolicyFacts = {
   readonly path: string;
@@ -13,7 +13,7 @@ export type PolicyFacts = {
   readonly joined: boolean;
 } & ({ readonly policy: Policy } | { readonly problem: string });
 
-const { ok, warning, error } = sayer('policy');
+const { ok, warning, error } = findingMaker('policy');
 
 export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[] {
   const { path } = facts;
@@ -42,7 +42,7 @@ function refusedNeeds(facts: PolicyFacts, policy: Policy, { name, needs = [], re
   return needs.flatMap((need) => {
     const verdict = policy.checkCondition(need, resources);
     if (verdict.allowed) return [];
-    const options = policy.optionsToLookAt([need], resources);
+    const options = policy.optionsToProbe([need], resources);
     const detail = `${name} does not start here, as it needs ${conditionText(need)}: ${verdict.reason}`;
     return warning(name, detail, options.length === 0 ? NEVER : fixOf(facts, options));
   });

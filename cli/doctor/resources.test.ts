@@ -13,7 +13,7 @@ import { type AgentFacts, packageFindings } from '../../node-agent/resources/ocf
 import { unitFindings } from '../../node-agent/resources/service/diagnose.ts';
 import { toolFindings } from '../../node-agent/resources/vip/diagnose.ts';
 import { origin, unitState } from '../../node-agent/system/testing/system.ts';
-import { sayer } from '../../schemas/doctor.ts';
+import { findingMaker } from '../../schemas/doctor.ts';
 import { wanted } from './declared.ts';
 import { runDiagnoses } from './resources.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';
@@ -317,7 +317,7 @@ for (const [directory, stem] of [
 test('a check that throws is unknown, the others run, and sections keep their order', async () => {
   const found = await runDiagnoses(
     [
-      { script: () => sayer('script').ok('own', 'section'), mounts: () => Promise.reject(new Error('EIO')) },
+      { script: () => findingMaker('script').ok('own', 'section'), mounts: () => Promise.reject(new Error('EIO')) },
       { packages: () => [] },
     ],
     declared.timing,

@@ -1,7 +1,7 @@
 /** Runs the diagnosis of each declared type of resource, and merges the findings by section. */
 
 import { type Diagnosis, type DiagnosisContext, resourceType } from '../../node-agent/resources/index.ts';
-import { type Check, type Finding, sayer } from '../../schemas/doctor.ts';
+import { type Check, type Finding, findingMaker } from '../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import { ALL_KINDS } from '../../schemas/resources/index.ts';
 import { type Declared, wanted } from './declared.ts';
@@ -31,10 +31,12 @@ export async function runDiagnoses(diagnoses: readonly Diagnosis[], timing: Leas
   for (const [check, run] of checks) found.push(...(await guarded(check, SECTIONS.get(check) ?? check, run)));
   const section = (check: Check) => found.filter((finding) => finding.check === check);
   if (diagnoses.some((one) => 'packages' in one) && section('packages').length === 0)
-    found.push(...sayer('packages').ok('programs', 'everything that the declared resources execute is installed'));
+    found.push(
+      ...findingMaker('packages').ok('programs', 'everything that the declared resources execute is installed'),
+    );
   // starts, planned stops and monitors need not fit into the lease, which is renewed meanwhile
   const { renewMs, retries, retryMs, stopMs, leaseMs } = timing;
   const sum = `renewal ${renewMs} + ${retries} × ${retryMs} retries + forced stop ${stopMs} ms fit into ${leaseMs} ms`;
-  if (section('timing').length === 0) found.push(...sayer('timing').ok('lease', sum));
+  if (section('timing').length === 0) found.push(...findingMaker('timing').ok('lease', sum));
   return [...new Set([...SECTIONS.keys(), ...found.map(({ check }) => check)])].flatMap(section);
 }

@@ -7,7 +7,7 @@ import { type SeenProcess, textAt, watchdogDevices, watchdogProcess } from '../.
 import { fencingProblem } from '../../schemas/wire/fencing.ts';
 import { guardProcess, optionIn } from './agent.ts';
 import type { Declared } from './declared.ts';
-import { type Finding, sayer } from './finding.ts';
+import { type Finding, findingMaker } from './finding.ts';
 
 /** Never opens the device, because that would arm it. */
 export function readWatchdogs(stateDir: string, seen: readonly SeenProcess[]) {
@@ -26,7 +26,7 @@ export function readWatchdogs(stateDir: string, seen: readonly SeenProcess[]) {
 
 export type WatchdogFacts = ReturnType<typeof readWatchdogs>;
 
-const { ok, warning, error } = sayer('watchdog');
+const { ok, warning, error } = findingMaker('watchdog');
 const CHOOSE = '--reset=watchdog in reset.env of the state directory, which says how (docs/operations.md, Watchdog)';
 
 export function watchdogFindings(facts: WatchdogFacts, declared: Declared | undefined): Finding[] {

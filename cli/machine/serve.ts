@@ -15,7 +15,7 @@ import { delimiter, dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errnoOf, machineIdentity, shellWord, tellServiceManager, textOf } from '../../node-agent/system/index.ts';
+import { errnoOf, machineIdentity, notifyServiceManager, shellWord, textOf } from '../../node-agent/system/index.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { printable } from '../text/format.ts';
 import { DEFAULT_DATA_DIR, type Endpoint, lacksName, urlsOf, writeEndpoint } from './endpoint.ts';
@@ -165,13 +165,13 @@ async function follow(socketPath: string, token: string, of: StandbyOf, signal: 
   log(`stands by for ${of.url.href}: keeps a copy of its clusters, and answers no node until it is told to take over`);
   const from = { url: of.url, token: of.token ?? token };
   const to = { url: new URL('http://localhost/'), socketPath, token };
-  await standBy({ from, to, host: hostname(), say: log, signal });
+  await standBy({ from, to, host: hostname(), log, signal });
 }
 
 /** Retries the readiness notification, without which systemd stops the unit. */
 async function notifyReady(status: string, ended: () => boolean): Promise<void> {
   while (!ended()) {
-    const failure = await tellServiceManager({ state: 'ready', status });
+    const failure = await notifyServiceManager({ state: 'ready', status });
     if (failure === undefined) return;
     log(failure);
     await sleep(NOTIFY_RETRY_MS, undefined, { ref: false });

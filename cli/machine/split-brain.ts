@@ -1,6 +1,6 @@
 /** `drbd resolve-split-brain`: shows this node's side of a split brain, and discards it when that is confirmed. */
 import { hostname } from 'node:os';
-import { type CopyByHand, type CopyHere, copyByHand } from '../../node-agent/groups/index.ts';
+import { type LocalReplica, type ManualReplica, manualReplica } from '../../node-agent/groups/index.ts';
 import { wasPrimary } from '../../schemas/wire/copies.ts';
 import { askLocalAgent } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
@@ -18,7 +18,7 @@ export async function resolveSplitBrain(
   note: (text: string) => void,
   resource: string,
   options: ResolveOptions,
-  byHand: CopyByHand = copyByHand(resource),
+  byHand: ManualReplica = manualReplica(resource),
 ): Promise<void> {
   const { acceptRisk, keepThisCopy } = options;
   if (acceptRisk !== undefined && (acceptRisk !== DISCARD_RISK || keepThisCopy === true))
@@ -29,7 +29,7 @@ export async function resolveSplitBrain(
         : `“${acceptRisk}” is not the name of the risk, which is ${DISCARD_RISK}`,
       { next: `holdfast drbd resolve-split-brain ${resource}` },
     );
-  const probed = await byHand.look();
+  const probed = await byHand.probe();
   if ('problem' in probed) throw new CliError(EXIT.refused, probed.problem, { next: probed.next });
   const { copy } = probed;
   if (copy.peers.length > 0 && copy.peers.every(({ connection }) => connection === 'Connected'))
@@ -65,7 +65,7 @@ export async function resolveSplitBrain(
         next: `holdfast drbd resolve-split-brain ${resource} --accept-risk=${DISCARD_RISK}`,
       },
     );
-  const failure = await byHand.giveUp();
+  const failure = await byHand.discard();
   if (failure !== undefined) throw failed(resource, 'connect --discard-my-data', failure);
   note(
     `${resource}: the replica on ${hostname()} is discarded and resyncs from its peer as soon as they are connected`,
@@ -75,7 +75,7 @@ export async function resolveSplitBrain(
   );
 }
 
-function facts(copy: CopyHere): string[] {
+function facts(copy: LocalReplica): string[] {
   const { role, disk, generation, peers } = copy;
   const wrote = wasPrimary(copy) === true && role !== 'Primary' ? ', was Primary when it last wrote' : '';
   const known = generation === undefined ? '' : `, generation ${generation.split(':').slice(0, 2).join(':')}`;

@@ -30,7 +30,7 @@ async function following(
     from: { ...access(from), token },
     to: access(standby.origin),
     host: 'spare.example',
-    say: (message) => said.push(message),
+    log: (message) => said.push(message),
     signal: stop.signal,
   });
   try {

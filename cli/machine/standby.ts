@@ -14,7 +14,7 @@ export interface StandbyOptions {
   readonly to: Access;
   /** The name of this standby in the primary's status. */
   readonly host: string;
-  readonly say: (message: string) => void;
+  readonly log: (message: string) => void;
   readonly signal: AbortSignal;
 }
 
@@ -93,7 +93,7 @@ class Standby {
       if (names?.length === 0) this.#warnEmpty();
       // this coordinator may have replaced a lost primary before its own restart
       if (names === undefined && (await this.#hasTakenOver().catch(() => false))) {
-        this.#options.say(`this is the coordinator itself now, and no longer a standby: ${TAKE_OUT}`);
+        this.#options.log(`this is the coordinator itself now, and no longer a standby: ${TAKE_OUT}`);
         return;
       }
       for (const name of names ?? []) {
@@ -116,7 +116,7 @@ class Standby {
 
   /** A wrong URL, such as this standby's own, may lead to an empty coordinator. */
   #warnEmpty(): void {
-    const { say, from } = this.#options;
+    const { log: say, from } = this.#options;
     if (this.#warnedEmpty) return;
     this.#warnedEmpty = true;
     say(`${from.url.origin} has no cluster: nothing is copied yet. If it should have one, check the URL`);
@@ -131,7 +131,7 @@ class Standby {
 
   /** Copies a cluster until this coordinator adopts it. @param begun called after each attempt. */
   async #follow(cluster: string, begun: () => void): Promise<void> {
-    const { say, from } = this.#options;
+    const { log: say, from } = this.#options;
     const after: Record<CopiedPart, string | null> = { cluster: null, webhooks: null };
     while (!this.#options.signal.aborted) {
       const isOwn = await this.#attempt(cluster, () => this.#isOwn(cluster));
@@ -219,7 +219,7 @@ class Standby {
 
   /** @returns undefined on failure. Each error is logged once; an unreachable primary once for all clusters. */
   async #attempt<T>(about: string, act: () => Promise<T>): Promise<T | undefined> {
-    const { signal, say } = this.#options;
+    const { signal, log: say } = this.#options;
     try {
       const result = await act();
       if (about === '' && this.#lastError.delete('')) say(`${this.#options.from.url.origin} answers again`);

@@ -1,6 +1,6 @@
 /** Drill results as text. Pure. */
 
-import { fateText, untold, wouldStop } from '../../messages/drill.ts';
+import { drillVerdictText, withoutResult, wouldStop } from '../../messages/drill.ts';
 import { outageWindowsText } from '../../messages/outage.ts';
 import type { Drilled, Operation, RoundTrip } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
@@ -11,7 +11,7 @@ import { named } from './simulation.ts';
 
 export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): string {
   const { forMs, groups, windows } = drilled;
-  const [stopped, unknown] = [wouldStop(drilled), untold(drilled)];
+  const [stopped, unknown] = [wouldStop(drilled), withoutResult(drilled)];
   const of = (names: readonly string[]) => `${names.length} of ${count(Object.keys(groups).length, 'group')}`;
   const verdict = [
     ...(stopped.length === 0 ? [] : [`${paint('red', 'STOPS')}: ${of(stopped)} would have stopped: ${named(stopped)}`]),
@@ -19,7 +19,7 @@ export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): strin
   ];
   const rows = Object.entries(groups)
     .toSorted(([a], [b]) => rank(drilled, a) - rank(drilled, b))
-    .map(([name, group]) => [name, group.node ?? '-', oneLine(fateText(group))]);
+    .map(([name, group]) => [name, group.node ?? '-', oneLine(drillVerdictText(group))]);
   return [
     `as if the coordinator had been away for ${formatDuration(forMs)} (nothing was touched)`,
     ...(verdict.length === 0
@@ -32,7 +32,7 @@ export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): strin
 }
 
 const rank = (drilled: Drilled, name: string): number =>
-  wouldStop(drilled).includes(name) ? 0 : untold(drilled).includes(name) ? 1 : 2;
+  wouldStop(drilled).includes(name) ? 0 : withoutResult(drilled).includes(name) ? 1 : 2;
 
 /** The report of a group's drill that has ended. */
 export function roundTripText(

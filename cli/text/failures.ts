@@ -1,6 +1,6 @@
 /** What each single failure would do, as a short table. Pure. */
 import type { Failures } from '../../schemas/api/api.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { count } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table } from './format.ts';
@@ -60,5 +60,5 @@ function outageIn({ groups }: Failure): string {
   const times = Object.values(groups).flatMap(({ how, interruptedMs }) => (how === 'down' ? [] : [interruptedMs]));
   if (times.length === 0) return '-';
   const known = times.filter((ms) => ms !== null);
-  return known.length < times.length ? 'not known' : lasting(Math.max(...known));
+  return known.length < times.length ? 'not known' : formatElapsed(Math.max(...known));
 }

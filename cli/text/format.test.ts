@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { oneLine, table } from './format.ts';
 
 it('a table has aligned columns, no border and no trailing space', () => {
@@ -26,7 +26,7 @@ it('a duration is shown in its two largest units', () => {
     [7_500_000, '2h 05m'],
     [532_800_000, '6d 04h'],
   ];
-  for (const [ms, text] of samples) assert.equal(lasting(ms), text);
+  for (const [ms, text] of samples) assert.equal(formatElapsed(ms), text);
 });
 
 it('text from another machine cannot move the cursor or break the line', () => {

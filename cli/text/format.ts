@@ -1,6 +1,6 @@
 /** Tables, and safe output of text from other machines. */
 import { stripVTControlCharacters } from 'node:util';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 
 const width = (text: string) => stripVTControlCharacters(text).length;
 
@@ -19,7 +19,7 @@ export function table(header: readonly string[], rows: readonly (readonly string
 }
 
 /** How long a start or a stop took: `20ms`, `0.4s`, `1m 10s`. */
-export const took = (ms: number): string => (ms < 100 ? `${ms}ms` : lasting(ms));
+export const took = (ms: number): string => (ms < 100 ? `${ms}ms` : formatElapsed(ms));
 
 /** Control characters except line breaks and tabs, and marks of writing direction, which can change how a line reads. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for

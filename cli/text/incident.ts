@@ -3,7 +3,7 @@
 import { begunAt, endText, ownersText, sinceText } from '../../messages/incident.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { count, someOf } from '../../schemas/phrases.ts';
 import { oneLine, table } from './format.ts';
 import { candidateLines, refusedBecause } from './why.ts';
@@ -16,7 +16,7 @@ export function incidentTable(incidents: readonly Incident[]): string {
       one.lastServedAt ?? one.openedAt,
       someOf(one.groups ?? [one.group], ', '),
       one.unserved === undefined ? one.state : `${one.state}: ${someOf(one.unserved, ', ')}`,
-      one.outageMs === null ? '-' : lasting(one.outageMs),
+      one.outageMs === null ? '-' : formatElapsed(one.outageMs),
       ownersText(one),
       oneLine(one.trigger),
     ]),

@@ -2,7 +2,7 @@
 
 import { outageWindowsText } from '../../messages/outage.ts';
 import type { SimulatedEnd, Simulation } from '../../schemas/api/api.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { count } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table } from './format.ts';
@@ -59,7 +59,7 @@ function headline(simulation: Simulation, { paint }: Paint): string {
 function outageLines({ absence, down }: Simulation): string[] {
   if (absence === undefined) return [];
   const { goesOn = [], windows } = absence;
-  const stopped = lasting(absence.stoppedMs);
+  const stopped = formatElapsed(absence.stoppedMs);
   const lines: string[] = [];
   if (goesOn.length > 0)
     lines.push(
@@ -70,7 +70,7 @@ function outageLines({ absence, down }: Simulation): string[] {
   else if (goesOn.length > 0) lines.push(`when one of its voters is lost meanwhile a group stops within ${stopped}`);
   if (down.length > 0 || goesOn.length === 0)
     lines.push(
-      `${goesOn.length === 0 ? 'an' : 'of the others an'} absence of less than ${lasting(absence.unnoticedMs)} is not noticed; after ${stopped} at the latest ${goesOn.length === 0 ? 'everything has' : 'they have'} been stopped`,
+      `${goesOn.length === 0 ? 'an' : 'of the others an'} absence of less than ${formatElapsed(absence.unnoticedMs)} is not noticed; after ${stopped} at the latest ${goesOn.length === 0 ? 'everything has' : 'they have'} been stopped`,
     );
   return lines;
 }
@@ -110,5 +110,5 @@ function painted(how: SimulatedEnd, { paint }: Paint): string {
 /** The length and cause of the group's interruption, or the reason why it stays down. */
 function effect({ how, after, interruptedMs, interruption }: Group): string {
   if (how === 'down') return `${interruption}: ${oneLine(after?.reason ?? 'no reason is known')}`;
-  return interruptedMs === null ? interruption : `${lasting(interruptedMs)}: ${interruption}`;
+  return interruptedMs === null ? interruption : `${formatElapsed(interruptedMs)}: ${interruption}`;
 }

@@ -1,6 +1,6 @@
 /** `status` as text, for people and for monitors. Pure. */
 
-import { unwellIn } from '../../messages/checks.ts';
+import { firstFailingCheckText } from '../../messages/checks.ts';
 import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
@@ -8,13 +8,13 @@ import { outageWindowsText } from '../../messages/outage.ts';
 import { onText, servedBy, shareText } from '../../messages/place.ts';
 import { briefReason } from '../../messages/reason-parts.ts';
 import { reasonLines } from '../../messages/reasons.ts';
-import { ruledOut, serviceOf, staysPut, successor, unheard } from '../../messages/takeover.ts';
+import { areCandidatesUnknown, isFailoverSuspended, ruledOut, serviceOf, successor } from '../../messages/takeover.ts';
 import { amountText, usageRemarks, usageRows, usageTitle } from '../../messages/usage.ts';
 import { LEVELS, verdictOf } from '../../messages/verdict.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { GroupStatus, NodeStatus, ReplicationShown } from '../../schemas/api/status.ts';
 import type { Usage } from '../../schemas/api/usage.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { because, someOf } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table, took } from './format.ts';
@@ -37,7 +37,7 @@ export function statusText(status: Status, io: Paint, order: 'notes-last' | 'not
   if (order === 'notes-first') parts.push(notes);
   if (Object.keys(status.groups).length > 0) parts.push(groupTable(status, io));
   if (Object.keys(status.nodes).length > 0) parts.push(nodeTable(status, io));
-  const standbys = (status.standbys ?? []).map(({ host, behindMs }) => `${host}, copy ${lasting(behindMs)} old`);
+  const standbys = (status.standbys ?? []).map(({ host, behindMs }) => `${host}, copy ${formatElapsed(behindMs)} old`);
   if (standbys.length > 0) parts.push(oneLine(`standby coordinator: ${standbys.join('; ')}`));
   parts.push(timedText(status));
   if (status.usage !== undefined) parts.push(usageText(status.usage));
@@ -47,7 +47,7 @@ export function statusText(status: Status, io: Paint, order: 'notes-last' | 'not
 
 /** A pending rollback and scheduled operations. They are not problems, so they are not findings. */
 function timedText({ unconfirmed, scheduled = [], at: now }: Status): string {
-  const left = (at: string) => (at > now ? `in ${lasting(Date.parse(at) - Date.parse(now))}` : 'due');
+  const left = (at: string) => (at > now ? `in ${formatElapsed(Date.parse(at) - Date.parse(now))}` : 'due');
   return [
     ...(unconfirmed === undefined
       ? []
@@ -71,7 +71,7 @@ function groupTable(status: Status, io: Paint): string {
     name,
     groupState(group, io),
     group.everywhere === undefined ? (group.owner ?? '-') : `runs on ${shareText(group.everywhere)}`,
-    lasting(now - Date.parse(group.since)),
+    formatElapsed(now - Date.parse(group.since)),
     group.everywhere === undefined ? String(group.epoch) : '-',
     group.owner === null ? '-' : takesOver(group, status, io),
   ]);
@@ -80,8 +80,8 @@ function groupTable(status: Status, io: Paint): string {
 
 function takesOver(group: GroupStatus, status: Status, { paint }: Paint): string {
   const nobody = paint('yellow', 'nobody');
-  if (staysPut(group, status.nodes)) return nobody;
-  return successor(group) ?? ruledOut(group) ?? (unheard(group) ? '?' : nobody);
+  if (isFailoverSuspended(group, status.nodes)) return nobody;
+  return successor(group) ?? ruledOut(group) ?? (areCandidatesUnknown(group) ? '?' : nobody);
 }
 
 function groupState(group: GroupStatus, io: Paint): string {
@@ -114,7 +114,7 @@ export function nodeTable(status: Status, io: Paint): string {
   const rows = Object.entries(status.nodes).map(([name, node]) => [
     name,
     neverStarted(node) && isAwaited(status, name) ? io.paint('yellow', 'awaited') : nodeState(node, io),
-    node.lastSeenMs === null ? '-' : `${lasting(node.lastSeenMs)} ago`,
+    node.lastSeenMs === null ? '-' : `${formatElapsed(node.lastSeenMs)} ago`,
     node.agentVersion ?? '-',
     runsOf(status, name),
   ]);
@@ -151,7 +151,7 @@ function bareNodeState(node: NodeStatus, { paint }: Paint): string {
 
 /** One group with its resources and candidates. */
 export function groupText(name: string, group: GroupStatus, at: string, io: Paint): string {
-  const since = lasting(Date.parse(at) - Date.parse(group.since));
+  const since = formatElapsed(Date.parse(at) - Date.parse(group.since));
   const epoch = group.everywhere === undefined ? `, epoch ${group.epoch}` : '';
   const parts = [
     `${name}  ${groupState(group, io)}${onText(group)} for ${since}${epoch}${oneLine(because(briefReason(group, name, group.candidates)))}`,
@@ -199,12 +199,14 @@ export function everywhereText(
   only?: string,
 ): string {
   const shown = Object.entries(nodes).filter(([node]) => only === undefined || node === only);
-  const rows = shown.map(([node, { served, state, revision, waits, resources, reason = unwellIn(resources) }]) => [
-    node,
-    served ? paint('green', state ?? 'running') : paint('yellow', state ?? '-'),
-    `${revision ?? '-'}${waits === true ? ', waits' : ''}`,
-    oneLine(reason ?? '') || '-',
-  ]);
+  const rows = shown.map(
+    ([node, { served, state, revision, waits, resources, reason = firstFailingCheckText(resources) }]) => [
+      node,
+      served ? paint('green', state ?? 'running') : paint('yellow', state ?? '-'),
+      `${revision ?? '-'}${waits === true ? ', waits' : ''}`,
+      oneLine(reason ?? '') || '-',
+    ],
+  );
   const hasRoles = shown.some(([, { role }]) => role !== undefined);
   if (hasRoles)
     for (const [index, [, { role, score }]] of shown.entries()) rows[index]?.splice(2, 0, role ?? '-', score ?? '-');

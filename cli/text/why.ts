@@ -8,7 +8,7 @@ import { whatWouldChange } from '../../messages/remedies.ts';
 import { serviceOf } from '../../messages/takeover.ts';
 import type { Why } from '../../schemas/api/api.ts';
 import type { Candidate, Decision, Reason } from '../../schemas/api/decisions.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { someOf, stateText } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine } from './format.ts';
@@ -25,7 +25,7 @@ export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'
     const changes = whatWouldChange(why, only);
     if (changes.length > 0) parts.push(`For ${only} to be chosen:\n${changes.map((text) => `  ${text}`).join('\n')}`);
   }
-  if (only === undefined && why.lastGrant !== null) parts.push(story(why.lastGrant, candidates));
+  if (only === undefined && why.lastGrant !== null) parts.push(lastGrantText(why.lastGrant, candidates));
   const refusals = why.refusals.filter((one) => (only === undefined || one.node === only) && !isRoutine(one));
   if (refusals.length > 0) parts.push(`Refused since then:\n${refusals.map(refusalLine).join('\n')}`);
   return parts.join('\n\n');
@@ -62,7 +62,7 @@ function isInTable({ state, everywhere }: Why): boolean {
 
 /** For a group whose owner is silent. */
 function noContactText({ owner, candidates, unheardMs, state, paused }: Why): string {
-  const since = `at the last contact with ${owner}, which has not answered for ${lasting(unheardMs ?? 0)}`;
+  const since = `at the last contact with ${owner}, which has not answered for ${formatElapsed(unheardMs ?? 0)}`;
   if (state === 'waiting' || paused !== undefined) return `${since}, and may run there still`;
   const next = candidates.find(({ node, eligible }) => eligible && node !== owner)?.node ?? 'nobody';
   return `${since}; if that lasts, ${next} takes it over`;
@@ -107,7 +107,7 @@ export function candidateLines(
 }
 
 /** The last grant: why the lease was free, which node got it, and how long the group was not served. */
-export function story(grant: Decision, table: readonly Candidate[]): string {
+export function lastGrantText(grant: Decision, table: readonly Candidate[]): string {
   const before = grant.lastServedBy ?? grant.from;
   const from = before === undefined || before === grant.node ? '' : `${before} -> `;
   const start = grant.lastRenewalAt ?? grant.at;

@@ -1,6 +1,6 @@
 /** Translates `virtual_routes` and `virtual_rules` into `route:` and `rule:`, or else into a unit that calls `ip`. */
 import ipaddr from 'ipaddr.js';
-import { MAX_WAYS } from '../../schemas/limits.ts';
+import { MAX_ROUTES_OR_RULES } from '../../schemas/limits.ts';
 import { readRoute, readRule, routeText, ruleText } from '../../schemas/resources/ways.ts';
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftResource } from '../draft.ts';
@@ -137,7 +137,7 @@ function attach(
     ofAddress.set(address, own);
     own[kind].push(written);
   };
-  const withRoom = addresses.filter((address) => (ofAddress.get(address)?.[kind].length ?? 0) < MAX_WAYS);
+  const withRoom = addresses.filter((address) => (ofAddress.get(address)?.[kind].length ?? 0) < MAX_ROUTES_OR_RULES);
   if (kind === 'rule') {
     // Without a selector, `rule:` matches only the address, whereas keepalived's rule matches all packets.
     const whole = words.some((word) => /^(from|to|iif|oif|fwmark)$/.test(word)) ? text : `from all ${text}`;

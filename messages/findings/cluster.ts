@@ -1,5 +1,5 @@
 /** Findings about the coordinator and the cluster as a whole. */
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { restoredText, restoredTitle, restoredWaitsFor } from '../restored.ts';
 import { exceedsWording } from '../usage.ts';
 import { placesOf, placeWording } from '../warnings.ts';
@@ -73,7 +73,7 @@ export const CLUSTER_FINDINGS = {
     severity: 'warning',
     find: ({ status }) => status.standbys?.filter(({ behindMs }) => behindMs > STANDBY_SILENT_MS),
     text: ({ host, behindMs }) => ({
-      title: `the standby coordinator at ${host} has copied nothing for ${lasting(behindMs)}, and would take over with data as old as that`,
+      title: `the standby coordinator at ${host} has copied nothing for ${formatElapsed(behindMs)}, and would take over with data as old as that`,
       fix: {
         advice: `read its log: journalctl -u holdfast-coordinator, on ${host}; if that is gone for good: holdfast coordinator forget-standby ${host}`,
       },

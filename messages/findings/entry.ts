@@ -1,6 +1,6 @@
 /** The shape of a catalogue entry. */
 import type { Severity, Status } from '../../schemas/api/status.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import type { EventKind } from '../../schemas/events.ts';
 import { adviceOf, type Note, noteOf, type Style, type Subject, subjectOf, type Wording } from '../note.ts';
 
@@ -105,7 +105,7 @@ export function windowOf({ until, reason }: { until: string; reason: string }, {
 }
 
 export const windowText = ({ until, reason, remainingMs }: ReturnType<typeof windowOf>): string =>
-  `until ${until}, for another ${lasting(remainingMs)} (${reason})`;
+  `until ${until}, for another ${formatElapsed(remainingMs)} (${reason})`;
 
 /** ` (db, web)` after a count in a summary. More than three names would hide the rest of the line. */
 export const fewNames = (names: readonly string[]): string => (names.length <= 3 ? ` (${names.join(', ')})` : '');

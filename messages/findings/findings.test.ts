@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { statusAnswerSchema } from '../../schemas/api/status.ts';
+import { statusResponseSchema } from '../../schemas/api/status.ts';
 import { clusterWith, db, healthy, troubled } from '../../schemas/testing/status.ts';
 import { verdictOf } from '../verdict.ts';
 import { CATALOGUE, findingsOf, together, withFindings } from './index.ts';
@@ -26,7 +26,7 @@ test('findings of different nodes are never merged', () => {
 });
 
 test('the API lists findings worst first, with their parameters', () => {
-  const { findings = [] } = statusAnswerSchema.parse(JSON.parse(JSON.stringify(withFindings(troubled))));
+  const { findings = [] } = statusResponseSchema.parse(JSON.parse(JSON.stringify(withFindings(troubled))));
   deepEqual(
     findings.map(({ severity, code, subject }) => `${severity} ${code} ${subject}`),
     [

@@ -1,13 +1,21 @@
 /** Findings about one group: its present service, and its readiness for the next failure. */
 import type { Reason } from '../../schemas/api/decisions.ts';
 import type { GroupStatus, Status } from '../../schemas/api/status.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { because, count, namesText, someOf } from '../../schemas/phrases.ts';
 import { checkTitle, failingCheckOf } from '../checks.ts';
 import { type Fix, run } from '../note.ts';
 import { reasonText } from '../reasons.ts';
 import { hasCode, UNMET } from '../refusals.ts';
-import { drainedFor, hasNoTakeover, isExposed, isServed, lacksSuccessor, serviceOf, staysPut } from '../takeover.ts';
+import {
+  drainedFor,
+  hasNoTakeover,
+  isExposed,
+  isFailoverSuspended,
+  isServed,
+  lacksSuccessor,
+  serviceOf,
+} from '../takeover.ts';
 import { riskWording } from '../warnings.ts';
 import { fewNames, scoped, windowOf, windowText } from './entry.ts';
 import { explainsGroup } from './nodes.ts';
@@ -94,7 +102,7 @@ export const GROUP_FINDINGS = {
       return service === 'unheard' && { node: group.owner, unheardMs: group.unheardMs ?? 0, until, reason };
     },
     text: ({ node, unheardMs, until, reason }, { name, verb }) => ({
-      predicate: `${verb('was', 'were')} left unmanaged on ${node}, which has not reported for ${lasting(unheardMs)}`,
+      predicate: `${verb('was', 'were')} left unmanaged on ${node}, which has not reported for ${formatElapsed(unheardMs)}`,
       cause: `it may run there still${until === undefined ? '' : `, and is not touched until ${until} (${reason})`}`,
       fix: run('why', name),
     }),
@@ -265,7 +273,7 @@ export const GROUP_FINDINGS = {
     rank: 300,
     severity: 'warning',
     find({ group, service, status }): NoTakeover | false {
-      if (service !== 'served' || !lacksSuccessor(group) || staysPut(group, status.nodes)) return false;
+      if (service !== 'served' || !lacksSuccessor(group) || isFailoverSuspended(group, status.nodes)) return false;
       if (hasNoTakeover(group)) return { onlyVoter: true, reason: group.outage?.reason };
       const ineligible = group.candidates.flatMap(({ node, eligible, reasons: [reason] }) =>
         eligible || node === group.owner || reason === undefined || hasNodeFinding(reason) ? [] : { node, reason },

@@ -6,7 +6,7 @@
  * the dashboard and the metrics. Webhooks are driven by events, which the entry names in `alertAfterMs`.
  */
 import type { Plan } from '../../schemas/api/api.ts';
-import type { Status, StatusAnswer } from '../../schemas/api/status.ts';
+import type { Status, StatusResponse } from '../../schemas/api/status.ts';
 import { adviceOf, type Note, noteOf } from '../note.ts';
 import { doubtText, placesOf } from '../warnings.ts';
 import { CLUSTER_FINDINGS } from './cluster.ts';
@@ -65,7 +65,7 @@ export function together<F extends Finding>(
 }
 
 /** The status as the API returns it. */
-export function withFindings(status: Status): StatusAnswer {
+export function withFindings(status: Status): StatusResponse {
   const findings = findingsOf(status).map(({ code, traits: { severity }, scope, subject, params, render }) => {
     const note = render();
     const { title, detail } = note;

@@ -1,6 +1,6 @@
 /** Findings about one node. */
 import type { NodeStatus, Status } from '../../schemas/api/status.ts';
-import { lasting } from '../../schemas/duration.ts';
+import { formatElapsed } from '../../schemas/duration.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { run } from '../note.ts';
 import { quotesRefusal } from '../reason-parts.ts';
@@ -264,7 +264,7 @@ export function explainsGroup(node: string, refusal: NodeStatus['refusals'][numb
   return (group.state === 'degraded' || serviceOf(group) === 'down') && quotesRefusal(group, node, refusal);
 }
 
-const silence = (lastSeenMs: number | null, format = lasting) =>
+const silence = (lastSeenMs: number | null, format = formatElapsed) =>
   lastSeenMs === null ? 'since the coordinator started' : `for ${format(lastSeenMs)}`;
 const inSeconds = (decimals: number) => (ms: number) => `${(ms / 1_000).toFixed(decimals)} s`;
 const startOn = (node: string) => `on ${node}: ${START_AGENT}, or holdfast agent`;

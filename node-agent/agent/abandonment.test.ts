@@ -3,7 +3,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { successor } from '../../messages/takeover.ts';
-import { RESTS_PAUSED } from '../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../schemas/wire/abilities.ts';
 import { replySchema } from '../../schemas/wire/reply.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
 import { statusOf } from '../../worker/decide/cluster-status.ts';
@@ -17,7 +17,7 @@ const sender = {
   history: 'h1',
   agentVersion: '0.1.0',
   leaseMs: 4_000,
-  abilities: [RESTS_PAUSED],
+  abilities: [EXTENDS_PAUSED_LEASES],
 };
 const guard = (epoch = 1) => ({ incarnation: 'alice-1', groups: new Map([['db', { state: 'armed', epoch }]]) });
 

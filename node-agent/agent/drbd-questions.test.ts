@@ -3,7 +3,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../system/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
-import { DrbdQuestions } from './drbd-questions.ts';
+import { DrbdHandlers } from './drbd-questions.ts';
 
 /** Bob's host name is hbob, and so on. @returns true if writes had to wait for the coordinator's reply. */
 async function asksCoordinator(abstaining, lost, unanswered = 2) {
@@ -14,17 +14,17 @@ async function asksCoordinator(abstaining, lost, unanswered = 2) {
   const copy = { group: 'db', name: 'r0', role: 'Primary', peers };
   const voters = { version: 1, names: ['alice', 'bob', 'carol'], abstaining };
   let asked = false;
-  const questions = new DrbdQuestions({
+  const questions = new DrbdHandlers({
     groups: {
       frozen: () => [{ name: 'r0' }],
       groupOfDrbd: () => 'db',
-      get: () => ({ lookAtCopies: async () => true }),
-      copies: () => [copy],
+      get: () => ({ probeReplicas: async () => true }),
+      replicas: () => [copy],
     },
     log: { info() {}, warn() {} },
     clock: systemClock,
     keep: () => ({ leases: { db: { phase: 'active', voters } }, lastRequest: 1, observed: {}, unanswered }),
-    reportCopies: () => {
+    reportReplicas: () => {
       asked = true;
       questions.answered({ leases: [{ group: 'db', verdict: 'renewed', copies: 'stored' }] }, 2);
     },
@@ -53,17 +53,17 @@ function slowPrimary(probeMs, { isAnswered, thawMs = 1 }) {
     writes.isFrozen = !isLeaseHeld();
     return !writes.isFrozen;
   };
-  const questions = new DrbdQuestions({
+  const questions = new DrbdHandlers({
     groups: {
       frozen: () => [{ name: 'r0', thaw }],
       groupOfDrbd: () => 'db',
-      get: () => ({ lookAtCopies: () => clock.sleep(probeMs).then(() => true) }),
-      copies: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [] }],
+      get: () => ({ probeReplicas: () => clock.sleep(probeMs).then(() => true) }),
+      replicas: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [] }],
     },
     log: { info() {}, warn() {} },
     clock,
     keep: () => ({ leases: { db: lease }, lastRequest: 1, unanswered: 0 }),
-    reportCopies: () => {
+    reportReplicas: () => {
       if (isAnswered) questions.answered({ leases: [{ group: 'db', verdict: 'renewed', copies: 'stored' }] }, 2);
     },
   });
@@ -111,16 +111,18 @@ test('a lease that expires during the probe resumes no writes, although the lost
     lease.phase = 'lost';
     return true;
   };
-  const questions = new DrbdQuestions({
+  const questions = new DrbdHandlers({
     groups: {
       frozen: () => [],
       groupOfDrbd: () => 'db',
-      get: () => ({ lookAtCopies }),
-      copies: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [{ host: 'bob', connection: 'Connecting' }] }],
+      get: () => ({ probeReplicas: lookAtCopies }),
+      replicas: () => [
+        { group: 'db', name: 'r0', role: 'Primary', peers: [{ host: 'bob', connection: 'Connecting' }] },
+      ],
     },
     clock,
     keep: () => ({ leases: { db: lease }, lastRequest: 1, unanswered: 2 }),
-    reportCopies() {},
+    reportReplicas() {},
     nodeOf: (host) => host,
   });
   const answer = questions.fencePeer('r0');

@@ -6,7 +6,7 @@
 import type { Release } from '../../schemas/wire/report.ts';
 import type { Groups } from '../groups/index.ts';
 import { GuardError } from '../guard/index.ts';
-import type { GuardedLeases, KeepEffect, KeepEvent, KeepState, SeenEpochs, Stuck, Telling } from '../leases/index.ts';
+import type { Announcer, GuardedLeases, KeepEffect, KeepEvent, KeepState, SeenEpochs, Stuck } from '../leases/index.ts';
 import type { Lan } from '../peers/index.ts';
 import { type Clock, type Log, textOf } from '../system/index.ts';
 
@@ -20,7 +20,7 @@ export interface EffectsOptions {
   readonly stuck: Stuck;
   readonly seen: SeenEpochs;
   readonly lan: Lan;
-  readonly telling: Telling;
+  readonly announcer: Announcer;
   readonly log: Log;
   readonly clock: Pick<Clock, 'sleep' | 'bootMs'>;
   /** Returns the keeper's current state. */
@@ -42,8 +42,8 @@ export class Effects {
     this.#deps = parts;
   }
 
-  carryOut(effects: readonly KeepEffect[]): void {
-    const { groups, guardedLeases, seen, telling, clock } = this.#deps;
+  execute(effects: readonly KeepEffect[]): void {
+    const { groups, guardedLeases, seen, announcer: telling, clock } = this.#deps;
     const promised: Promise<void>[] = [];
     for (const effect of effects) {
       switch (effect.kind) {
@@ -87,13 +87,13 @@ export class Effects {
           groups.configure(effect.config);
           break;
         case 'lost':
-          telling.tell(effect);
+          telling.announce(effect);
           guardedLeases.lost(effect.group, effect.epoch);
           break;
         case 'on-promises':
         case 'refused':
         case 'reconnected':
-          telling.tell(effect);
+          telling.announce(effect);
           break;
         case 'invariant-broken':
           telling.broken(effect, clock.bootMs());
@@ -189,7 +189,7 @@ export class Effects {
   #extendForPause(effect: Effect<'rest'>): void {
     const { group, epoch, deadlineMs: untilMs } = effect;
     const stillHeld = () => this.#deps.keep().leases[group]?.epoch === epoch;
-    this.#deps.guardedLeases.rest(effect, stillHeld).then(
+    this.#deps.guardedLeases.extendForPause(effect, stillHeld).then(
       (done) => {
         if (done) this.#deps.decide({ type: 'rested', group, epoch, untilMs });
       },

@@ -2,14 +2,14 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { KnownCoordinator } from '../../schemas/wire/peer.ts';
-import { nextEra } from '../../schemas/wire/spare.ts';
+import { nextTerm } from '../../schemas/wire/spare.ts';
 import type { KeepState } from '../leases/index.ts';
-import type { Elsewhere, Identity } from '../link/index.ts';
-import { Following, type Moves } from './following.ts';
+import type { CoordinatorProbe, Identity } from '../link/index.ts';
+import { CoordinatorSwitch, type Moves } from './following.ts';
 
 const OLD = { url: 'http://old/', clusterKey: 'old' };
 const NEW = { url: 'http://new/', clusterKey: 'new' };
-const LATER = nextEra(7);
+const LATER = nextTerm(7);
 
 /** A node that knows generation 7 of the old coordinator, with a manual clock. */
 function node(change: Partial<Moves> = {}) {
@@ -26,7 +26,7 @@ function node(change: Partial<Moves> = {}) {
     mayFollow: async () => true,
     ...change,
   };
-  const following = new Following({
+  const following = new CoordinatorSwitch({
     moves,
     identity: OLD,
     link: { moveTo: ({ url }) => did.push(`move ${url}`) },
@@ -95,7 +95,7 @@ describe('a node', () => {
   for (const [name, found] of [
     ['that is not the cluster’s', { problem: 'it has another history' }],
     ['whose data are no later, whatever the other node says', { identity: {} as Identity, generation: 8 }],
-  ] as const satisfies readonly (readonly [string, Elsewhere])[])
+  ] as const satisfies readonly (readonly [string, CoordinatorProbe])[])
     test(`does not switch to a coordinator ${name}, and checks it once a minute`, async () => {
       let checks = 0;
       const find = async () => {
@@ -130,13 +130,13 @@ describe('a node', () => {
     const { did, receivesHint, following } = node({ mayFollow: async () => false });
     await receivesHint();
     deepEqual(did, []);
-    equal(await following.goOver(NEW, 'as an administrator says'), undefined);
+    equal(await following.switchTo(NEW, 'as an administrator says'), undefined);
     equal(did.at(-1), 'move http://new/');
   });
 
   test('does not switch if the destination cannot be saved', async () => {
     const { did, following } = node({ save: () => Promise.reject(new Error('the disk is full')) });
-    equal(await following.goOver(NEW, ''), 'the disk is full');
+    equal(await following.switchTo(NEW, ''), 'the disk is full');
     deepEqual([did, following.url], [[], 'http://old/']);
   });
 
@@ -161,7 +161,7 @@ describe('a node that is sent to another URL of its coordinator', () => {
     equal(await following.onOrder(ORDER, 'i1'), true);
     equal(await following.onOrder(ORDER, 'i1'), false);
     deepEqual(did, ['save https://new/', 'agent.coordinator-reachable', 'move https://new/']);
-    deepEqual(following.standing, { done: 5 });
+    deepEqual(following.orderResult, { done: 5 });
     deepEqual(following.onWhere({ ...OLD, generation: 7 }), HINT);
     equal(following.onWhere(HINT), undefined);
   });
@@ -174,7 +174,7 @@ describe('a node that is sent to another URL of its coordinator', () => {
     await following.onOrder(ORDER, 'i1');
     await following.onOrder(ORDER, 'i1');
     deepEqual([did, checks], [[], 1]);
-    deepEqual(following.standing, { done: 0, failed: { number: 5, problem: 'another coordinator answers there' } });
+    deepEqual(following.orderResult, { done: 0, failed: { number: 5, problem: 'another coordinator answers there' } });
     await passes(30_000, true);
     await following.onOrder(ORDER, 'i1');
     equal(checks, 2);

@@ -6,10 +6,10 @@
  */
 import type { KnownCoordinator } from '../../schemas/wire/peer.ts';
 import { MAX_COORDINATOR_URL } from '../../schemas/wire/peer.ts';
-import { eraOf } from '../../schemas/wire/spare.ts';
-import { MAX_URL_PROBLEM, type UrlOrder, type UrlStanding } from '../../schemas/wire/url-order.ts';
+import { termOf } from '../../schemas/wire/spare.ts';
+import { MAX_URL_PROBLEM, type UrlOrder, type UrlStatus } from '../../schemas/wire/url-order.ts';
 import type { KeepState } from '../leases/index.ts';
-import type { Elsewhere, Identity, Journal, MovableLink, Place } from '../link/index.ts';
+import type { CoordinatorLocation, CoordinatorProbe, Identity, Journal, MovableLink } from '../link/index.ts';
 import type { Lan } from '../peers/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 
@@ -26,8 +26,8 @@ const ORDER_RETRY_MS = 30_000;
 const BUSY = 'another switch of the coordinator is in progress; try again';
 
 /** Without a key: the coordinator that this node knows, at another URL. */
-type Destination = Pick<Place, 'url'> & Partial<Place>;
-type Found = Exclude<Elsewhere, { readonly problem: string }>;
+type Destination = Pick<CoordinatorLocation, 'url'> & Partial<CoordinatorLocation>;
+type Found = Exclude<CoordinatorProbe, { readonly problem: string }>;
 
 interface Move {
   readonly to: Destination;
@@ -36,19 +36,19 @@ interface Move {
   /** The number of the URL order that this move executes. */
   readonly urlOrder?: number;
   /** @returns why the coordinator at the destination is not the right one. */
-  readonly objection: (found: Found) => string | undefined;
+  readonly verify: (found: Found) => string | undefined;
 }
 
 /** The machine's operations that a switch needs. */
 export interface Moves {
-  find(place: Destination): Promise<Elsewhere>;
+  find(place: Destination): Promise<CoordinatorProbe>;
   /** Resolves when the destination is on disk. */
   save(place: Destination & Pick<Identity, 'urlOrder'>): Promise<void>;
   /** True if this node's policy lets a peer or the coordinator redirect it. */
   mayFollow(): Promise<boolean>;
 }
 
-export interface FollowingOptions {
+export interface CoordinatorSwitchOptions {
   readonly moves: Moves;
   readonly identity: Pick<Identity, 'url' | 'clusterKey' | 'urlOrder'>;
   readonly link: Pick<MovableLink, 'moveTo'>;
@@ -59,11 +59,11 @@ export interface FollowingOptions {
   readonly log: Log;
 }
 
-export class Following {
-  readonly #options: FollowingOptions;
-  #place: Place;
+export class CoordinatorSwitch {
+  readonly #options: CoordinatorSwitchOptions;
+  #place: CoordinatorLocation;
   #urlOrder: number;
-  #failed: (NonNullable<UrlStanding['failed']> & { readonly atMs: number }) | undefined;
+  #failed: (NonNullable<UrlStatus['failed']> & { readonly atMs: number }) | undefined;
   #askUntilMs: number;
   #timer: Timer | undefined;
   #closed = false;
@@ -71,7 +71,7 @@ export class Following {
   /** By destination, when it was rejected. */
   readonly #rejectedAtMs = new Map<string, number>();
 
-  constructor(options: FollowingOptions) {
+  constructor(options: CoordinatorSwitchOptions) {
     this.#options = options;
     const { url, clusterKey } = options.identity;
     this.#place = { url, clusterKey };
@@ -85,12 +85,12 @@ export class Following {
   }
 
   /** Records the cluster's new key, which is passed on to peers. */
-  trusts(clusterKey: string): void {
+  setClusterKey(clusterKey: string): void {
     this.#place = { ...this.#place, clusterKey };
   }
 
   /** The result of URL orders, for each report. */
-  get standing(): UrlStanding {
+  get orderResult(): UrlStatus {
     const done = this.#urlOrder;
     const failed = this.#failed;
     if (failed === undefined || failed.number <= done) return { done };
@@ -115,7 +115,7 @@ export class Following {
   /** A peer asks for a later coordinator, or a later URL, than this one. */
   onWhere(theirs: KnownCoordinator): KnownCoordinator | undefined {
     const known = this.#current();
-    const later = eraOf(known.generation) - eraOf(theirs.generation) || this.#urlOrder - (theirs.urlOrder ?? 0);
+    const later = termOf(known.generation) - termOf(theirs.generation) || this.#urlOrder - (theirs.urlOrder ?? 0);
     return later > 0 && known.url.length <= MAX_COORDINATOR_URL ? known : undefined;
   }
 
@@ -136,9 +136,9 @@ export class Following {
   }
 
   #moveFromHint({ url, clusterKey, generation, urlOrder = 0 }: KnownCoordinator, why: string): Move | undefined {
-    if (eraOf(generation) > this.#term()) return this.#toSuccessor({ url, clusterKey }, why);
+    if (termOf(generation) > this.#term()) return this.#toSuccessor({ url, clusterKey }, why);
     // a reachable coordinator announces its URL itself
-    if (eraOf(generation) < this.#term() || urlOrder <= this.#urlOrder || !this.#isOutage()) return undefined;
+    if (termOf(generation) < this.#term() || urlOrder <= this.#urlOrder || !this.#isOutage()) return undefined;
     // a peer cannot downgrade the connection from TLS
     if (url === this.#place.url || (this.#place.url.startsWith('https:') && !url.startsWith('https:')))
       return undefined;
@@ -156,7 +156,7 @@ export class Following {
       why: 'as the coordinator orders',
       urlOrder: number,
       // a copy of its data has the same key and history
-      objection: (found) => (found.instance === instance ? undefined : 'another coordinator answers there'),
+      verify: (found) => (found.instance === instance ? undefined : 'another coordinator answers there'),
     });
     if (problem === undefined || problem === BUSY) return problem === undefined;
     this.#failed = { number, problem: problem.slice(0, MAX_URL_PROBLEM), atMs: clock.bootMs() };
@@ -166,7 +166,7 @@ export class Following {
   }
 
   /** Switches to the replacement coordinator that an administrator names. @returns the problem, if any. */
-  goOver(place: Place, why: string): Promise<string | undefined> {
+  switchTo(place: CoordinatorLocation, why: string): Promise<string | undefined> {
     return this.#switchExclusively(this.#toSuccessor(place, why));
   }
 
@@ -175,13 +175,13 @@ export class Following {
     return this.#switchExclusively(this.#toSame(url, why));
   }
 
-  #toSuccessor(to: Place, why: string): Move {
+  #toSuccessor(to: CoordinatorLocation, why: string): Move {
     const objection = (found: Found) => {
-      if (eraOf(found.generation) <= this.#term())
+      if (termOf(found.generation) <= this.#term())
         return 'it is not newer than the coordinator that this node knows, and may have been replaced itself';
       return undefined;
     };
-    return { to, why, objection };
+    return { to, why, verify: objection };
   }
 
   /** Accepts only the current coordinator instance or, during an outage, a later instance with the same data. */
@@ -191,10 +191,10 @@ export class Following {
       if (instance !== undefined && instance === current?.instance) return undefined;
       if (!this.#isOutage())
         return `another coordinator answers there, and the current one has replied within ${OUTAGE_MS / 1_000} s`;
-      const isLater = eraOf(generation) === this.#term() && generation >= (current?.generation ?? 0);
+      const isLater = termOf(generation) === this.#term() && generation >= (current?.generation ?? 0);
       return isLater ? undefined : 'the coordinator there has different data from the one that this node knows';
     };
-    return { to: { url }, why, objection };
+    return { to: { url }, why, verify: objection };
   }
 
   /** Switches at the request of a peer or the coordinator, if the policy allows it. */
@@ -221,7 +221,7 @@ export class Following {
     }
   }
 
-  async #move({ to, why, urlOrder = this.#urlOrder, objection }: Move): Promise<string | undefined> {
+  async #move({ to, why, urlOrder = this.#urlOrder, verify: objection }: Move): Promise<string | undefined> {
     const { moves, link, journal, log } = this.#options;
     const found = await moves.find(to);
     if ('problem' in found) return found.problem;
@@ -253,7 +253,7 @@ export class Following {
   }
 
   #term(): number {
-    return eraOf(this.#options.keep().coordinator?.generation ?? 0);
+    return termOf(this.#options.keep().coordinator?.generation ?? 0);
   }
 
   #current(): KnownCoordinator {

@@ -2,7 +2,7 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict';
 import { test } from 'node:test';
 import { heldLease, Keeper, START } from '../leases/testing/keeper.ts';
-import { outliveGuard, replaceGuard } from './guard-replacement.ts';
+import { groupsOutlivingGuard, replaceGuard } from './guard-replacement.ts';
 
 const running = heldLease({ epoch: 1, deadlineMs: START + 4_000 });
 
@@ -45,8 +45,8 @@ function replacement({ othersDownMs = 0, fails, incarnation } = {}) {
 
 test('only groups with enough of their pause left outlive the guard, and none where a watchdog resets the machine', () => {
   const { state } = new Keeper({ leases: { db: pausedFor(3_600_000), web: running, log: pausedFor(10_000) } });
-  deepEqual(outliveGuard(state, START), ['db']);
-  deepEqual(outliveGuard({ ...state, hostReset: { kind: 'watchdog', timeoutMs: 1_000 } }, START), []);
+  deepEqual(groupsOutlivingGuard(state, START), ['db']);
+  deepEqual(groupsOutlivingGuard({ ...state, hostReset: { kind: 'watchdog', timeoutMs: 1_000 } }, START), []);
 });
 
 test('the new guard gets promises, leases and holdings, also after a slow stop of another group', async () => {

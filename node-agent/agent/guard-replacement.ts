@@ -3,7 +3,13 @@
  * one's state. The next agent continues the incarnation. Groups that are not paused are stopped first (O4).
  */
 import { CLOCK_GRANULARITY_MS } from '../../schemas/limits.ts';
-import { guardFireInstant, type KeepEvent, type KeepState, QUARANTINE_NOTE, restsUntil } from '../leases/index.ts';
+import {
+  guardFireInstant,
+  type KeepEvent,
+  type KeepState,
+  pauseExtensionEnd,
+  QUARANTINE_NOTE,
+} from '../leases/index.ts';
 import type { Machine } from './machine.ts';
 import type { Parts } from './parts.ts';
 
@@ -14,11 +20,12 @@ const MIN_PAUSE_LEFT_MS = 60_000;
 const OTHERS_DOWN_MS = 20_000;
 
 /** The paused groups that keep running. None with a watchdog, which resets the machine when the guard is lost. */
-export function outliveGuard({ leases, hostReset }: KeepState, nowMs: number): string[] {
+export function groupsOutlivingGuard({ leases, hostReset }: KeepState, nowMs: number): string[] {
   if (hostReset?.kind === 'watchdog') return [];
   return Object.entries(leases)
     .filter(
-      ([, lease]) => lease.phase === 'active' && lease.paused === true && restsUntil(lease) > nowMs + MIN_PAUSE_LEFT_MS,
+      ([, lease]) =>
+        lease.phase === 'active' && lease.paused === true && pauseExtensionEnd(lease) > nowMs + MIN_PAUSE_LEFT_MS,
     )
     .map(([group]) => group);
 }
@@ -63,12 +70,12 @@ export async function replaceGuard({ paused, keep, machine, parts }: Replacement
         return { group, epoch: lease.epoch, deadlineMs, fireAtMs: guardFireInstant(state, lease, deadlineMs) };
       };
       const renewedMs = Math.max(lease.deadlineMs, clock.bootMs() + state.timing.leaseMs);
-      await guard.arm(until(Math.min(renewedMs, restsUntil(lease))), lease.nextVoters ?? lease.voters);
+      await guard.arm(until(Math.min(renewedMs, pauseExtensionEnd(lease))), lease.nextVoters ?? lease.voters);
       const cgroup = machine.cgroups?.group(group);
       if (cgroup !== undefined) await guard.hold(group, { kind: 'cgroup', path: cgroup.path });
       for (const holding of (await parts.groups.get(group)?.holdings()) ?? []) await guard.hold(group, holding);
       // last: it renews the lifetime of the addresses that the guard knows
-      await guard.rest(until(restsUntil(lease)));
+      await guard.rest(until(pauseExtensionEnd(lease)));
     }
     // only now: after a failure these leases are released, and the next agent must not renew them
     await guard.setIncarnation(state.incarnation);

@@ -2,7 +2,7 @@
 
 import type { ResetChoice } from '../leases/index.ts';
 import { loadIdentity } from '../link/index.ts';
-import { journalLog, type Log, tellServiceManager } from '../system/index.ts';
+import { journalLog, type Log, notifyServiceManager } from '../system/index.ts';
 import { VERSION } from '../version.ts';
 import { AgentRunning, listenLocally } from './local-socket.ts';
 import { AgentLoop } from './loop.ts';
@@ -21,7 +21,7 @@ export const EXIT_ALREADY_RUNNING = 75;
 export async function runAgent(options: { stateDir: string; guardPath: string; reset: ResetChoice }): Promise<number> {
   const identity = await loadIdentity(options.stateDir);
   let loop: AgentLoop | undefined;
-  const log = journalLog(identity, (group) => loop?.calledByPeople(group) ?? group);
+  const log = journalLog(identity, (group) => loop?.displayName(group) ?? group);
   /** By DRBD resource, the last verdict that was logged. */
   const loggedVerdicts = new Map<string, string>();
   let socket: Awaited<ReturnType<typeof listenLocally>>;
@@ -31,9 +31,9 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
       if (request.query === 'status') return loop.status();
       if (request.query === 'set-url') return { error: await loop.setUrl(request.url) };
       if (request.query === 'follow')
-        return { error: await loop.goOver({ url: request.url, clusterKey: request.clusterKey }) };
+        return { error: await loop.switchTo({ url: request.url, clusterKey: request.clusterKey }) };
       const { query, resource } = request;
-      if (query === 'unfence-peer') return { looked: await loop.lookAtDrbd(resource) };
+      if (query === 'unfence-peer') return { looked: await loop.probeDrbd(resource) };
       const verdict = await loop.fencePeer(resource);
       const text = `${query}: ${verdict.verdict}${'why' in verdict ? `, ${verdict.why}` : ''}`;
       // a handler asks every few seconds for as long as writes are frozen
@@ -49,7 +49,7 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
   try {
     // true only for the process that systemd started directly (systemd.exec(5)); the unit has Restart=always
     const startedAgain = process.env.SYSTEMD_EXEC_PID === String(process.pid);
-    loop = await AgentLoop.start({ ...options, startedAgain, identity, log, version: VERSION });
+    loop = await AgentLoop.start({ ...options, isSupervised: startedAgain, identity, log, version: VERSION });
   } catch (error) {
     // an open socket would keep this process alive, and make it pass for a running agent
     socket.close();
@@ -79,7 +79,7 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
 }
 
 /** Never rejects: the agent keeps running if systemd cannot be notified. */
-async function notifySystemd(notification: Parameters<typeof tellServiceManager>[0], log: Log): Promise<void> {
-  const problem = await tellServiceManager(notification);
+async function notifySystemd(notification: Parameters<typeof notifyServiceManager>[0], log: Log): Promise<void> {
+  const problem = await notifyServiceManager(notification);
   if (problem !== undefined) log.warn(`could not notify systemd that this agent is ${notification.state}: ${problem}`);
 }

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { unitsOf } from '../groups/index.ts';
 import { GuardClient, GuardError, type GuardState } from '../guard/index.ts';
-import { abilitiesWith } from '../leases/index.ts';
+import { capabilitiesWith } from '../leases/index.ts';
 import { loadIdentity, reportOnce } from '../link/index.ts';
-import { AGENT_UNIT, leaveAddress, leaveUnits } from '../resources/index.ts';
+import { AGENT_UNIT, unmanageAddress, unmanageUnits } from '../resources/index.ts';
 import { identityFiles, StateFile } from '../state/index.ts';
 import {
   Addresses,
@@ -25,11 +25,11 @@ import { VERSION } from '../version.ts';
 import { abandonmentProblem, abandonmentReport } from './abandonment.ts';
 
 /** The minimum remaining pause: if the report is not acknowledged, only the pause keeps other nodes out. */
-export const LEAST_PAUSE_MS = 24 * 3_600_000;
+export const MIN_PAUSE_MS = 24 * 3_600_000;
 
 const REPLY_TIMEOUT_MS = 10_000;
 
-export type Left =
+export type LeaveResult =
   /** The guard is unchanged. `groups` run here, and could be granted to another node. */
   | { readonly outcome: 'not-paused'; readonly groups: readonly string[] }
   | { readonly outcome: 'old-guard' }
@@ -47,7 +47,7 @@ export type Left =
 export function notPaused({ groups }: Pick<GuardState, 'groups'>, nowMs: number): string[] {
   return [...groups]
     .filter(([, lease]) =>
-      lease.state === 'fired' ? !lease.clean : lease.renewedMs === undefined || lease.fireAtMs - nowMs < LEAST_PAUSE_MS,
+      lease.state === 'fired' ? !lease.clean : lease.renewedMs === undefined || lease.fireAtMs - nowMs < MIN_PAUSE_MS,
     )
     .map(([name]) => name);
 }
@@ -61,7 +61,7 @@ export async function leave(
   stateDir: string,
   agent: { stop(): Promise<void>; start(): Promise<void> },
   mayRunTwice: boolean,
-): Promise<Left> {
+): Promise<LeaveResult> {
   const files = new StateFile(stateDir);
   const declared = (await files.config())?.groups ?? [];
   const displayName = (lease: string) => declared.find(({ name }) => name === lease)?.label ?? lease;
@@ -78,7 +78,7 @@ export async function leave(
   const addresses: string[] = [];
   const network = new Addresses();
   for (const resource of declared.flatMap(({ resources }) => resources))
-    if (resource.type === 'vip') addresses.push(...(await leaveAddress(resource, network)));
+    if (resource.type === 'vip') addresses.push(...(await unmanageAddress(resource, network)));
   // a group that runs everywhere may still run by an earlier declaration
   const everywhere = (await files.everywhere()).map(({ group }) => group);
   await leaveProcesses(unitsOf([...declared, ...everywhere]));
@@ -91,7 +91,7 @@ async function abandonAll(
   guard: GuardClient,
   displayName: (lease: string) => string,
   mayRunTwice: boolean,
-): Promise<Left> {
+): Promise<LeaveResult> {
   // the agent may have been granted a group, or a pause may have ended, before it exited
   const state = await guard.state();
   const unpaused = notPaused(state, bootMs());
@@ -130,7 +130,7 @@ async function reportAbandonment(stateDir: string, state: GuardState): Promise<s
     agentVersion: VERSION,
     leaseMs,
     // a guard that supports pause extensions also has the earlier capabilities
-    abilities: abilitiesWith({ resets: true, passes: true, rests: true }, false),
+    abilities: capabilitiesWith({ resets: true, passes: true, rests: true }, false),
     coordinator: coordinator ?? undefined,
   };
   const report = abandonmentReport(sender, state, bootMs());
@@ -153,7 +153,7 @@ async function withGuard<T>(stateDir: string, work: (guard: GuardClient) => Prom
 async function leaveProcesses(units: ReadonlySet<string>): Promise<void> {
   const systemd = new Systemd();
   try {
-    await leaveUnits(units, systemd);
+    await unmanageUnits(units, systemd);
     const { slice } = await systemd.unit(AGENT_UNIT);
     const cgroup = cgroupAt(controlGroupOf(slice || 'system.slice', AGENT_UNIT));
     if (cgroup !== undefined) leaveRunning(cgroup);

@@ -2,15 +2,15 @@
 import { deepEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { heldLease, Keeper, START } from '../leases/testing/keeper.ts';
-import { LetGo } from './let-go.ts';
+import { EndedLeases } from './let-go.ts';
 
 const awaited = [{ group: 'db', epoch: 5 }];
 const lease = (epoch: number, phase = 'active') => ({ db: { ...heldLease({ epoch, deadlineMs: START }), phase } });
 
 async function asked(state = {}, { isDown = true, onDisk = async () => {} } = {}) {
   const keeper = new Keeper({ epochs: { db: 5 }, leases: {}, ...state });
-  const letGo = new LetGo({ keep: () => keeper.state, isDown: () => isDown, seen: { onDisk }, decide: () => {} });
-  await letGo.heard({ awaited });
+  const letGo = new EndedLeases({ keep: () => keeper.state, isDown: () => isDown, seen: { onDisk }, decide: () => {} });
+  await letGo.receive({ awaited });
   return letGo;
 }
 

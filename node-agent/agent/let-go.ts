@@ -3,7 +3,7 @@ import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { hasEnded, type KeepEvent, type KeepState, type SeenEpochs } from '../leases/index.ts';
 
-export interface LetGoOptions {
+export interface EndedLeasesOptions {
   readonly keep: () => KeepState;
   /** True if no resource of the group is running or stopping here. */
   readonly isDown: (group: string) => boolean;
@@ -11,15 +11,15 @@ export interface LetGoOptions {
   readonly seen: Pick<SeenEpochs, 'onDisk'>;
 }
 
-export class LetGo {
-  readonly #options: LetGoOptions;
+export class EndedLeases {
+  readonly #options: EndedLeasesOptions;
   #toReport: Report['letGo'];
 
-  constructor(options: LetGoOptions) {
+  constructor(options: EndedLeasesOptions) {
     this.#options = options;
   }
 
-  async heard({ awaited = [] }: Pick<Reply, 'awaited'>): Promise<void> {
+  async receive({ awaited = [] }: Pick<Reply, 'awaited'>): Promise<void> {
     const { keep, isDown, seen, decide } = this.#options;
     // with a later lease the group need not be down: its resources belong to that lease
     const ended = awaited.filter(

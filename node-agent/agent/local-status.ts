@@ -20,12 +20,12 @@ export function localStatus(parts: Parts, keep: KeepState, cluster: string, nowM
     fuse: parts.fencing.report(),
     oldGuard: parts.oldGuard ?? null,
     // by node, the time since its last message on the LAN; null: none yet
-    peersHeardMs: parts.lan.heard(),
+    peersHeardMs: parts.lan.contactAges(),
     groups: [...groups.all(), ...groups.everywhere.all().map(({ group }) => group)].map((group) => {
       const lease = keep.leases[group.name];
       return {
         ...group.report(),
-        group: groups.calledByPeople(group.name),
+        group: groups.labelOf(group.name),
         phase: lease?.phase ?? null,
         leaseRemainingMs: lease === undefined ? null : lastsUntil(lease) - nowMs,
         voters: lease?.voters.names ?? [],
@@ -38,7 +38,7 @@ export function localStatus(parts: Parts, keep: KeepState, cluster: string, nowM
         promisedTo: lease === undefined ? (runningPromise(keep, group.name, nowMs)?.owner ?? null) : null,
         refusals: groups.refusals.of(group.name),
         unleased: group.unleased,
-        copies: group.copies,
+        copies: group.replicas,
       };
     }),
   };

@@ -1,13 +1,13 @@
 /** Groups without a lease, between the agent, its guard and the coordinator. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { around, CONFIG } from './testing/loop.ts';
+import { CONFIG, setUpAgent } from './testing/loop.ts';
 import { firstReport, reports } from './testing/running.ts';
 
 const [DB] = CONFIG.groups;
 
 async function withGroup(t: TestContext) {
-  const all = await around(t);
+  const all = await setUpAgent(t);
   const { coordinator } = all;
   coordinator.grant = false;
   if (DB === undefined) throw new Error('no group');

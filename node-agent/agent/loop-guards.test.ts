@@ -12,7 +12,7 @@ import { Peers } from '../peers/socket.ts';
 import { bootMs, silent } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import type { AgentLoop } from './loop.ts';
-import { type Around, around, CONFIG } from './testing/loop.ts';
+import { type AgentFixture, CONFIG, setUpAgent } from './testing/loop.ts';
 import {
   breakDisk,
   epochsOf,
@@ -28,7 +28,7 @@ import {
 
 describe('P2, O4: a grant', () => {
   it('is on disk before the guard is armed, and the group starts after the guard’s reply', async (t) => {
-    const { dir, guard, coordinator, start } = await around(t);
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
     const answer = guard.hold('arm');
     let onDisk: unknown;
     guard.onLine = (line) => {
@@ -49,7 +49,7 @@ describe('P2, O4: a grant', () => {
   });
 
   it('that cannot be written to disk is neither armed nor started, and is released', async (t) => {
-    const { dir, guard, coordinator, start } = await around(t);
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
     breakDisk(dir);
     const loop = await start();
     const report = await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
@@ -59,7 +59,7 @@ describe('P2, O4: a grant', () => {
   });
 
   it('that the guard refuses to arm is not started', async (t) => {
-    const { guard, coordinator, start } = await around(t);
+    const { guard, coordinator, start } = await setUpAgent(t);
     guard.refusals.set('arm', 'error full 200 groups are the limit');
     const loop = await start();
     await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
@@ -67,7 +67,7 @@ describe('P2, O4: a grant', () => {
   });
 
   it('that is being released while the guard arms it is not started', async (t) => {
-    const { guard, coordinator, start } = await around(t);
+    const { guard, coordinator, start } = await setUpAgent(t);
     const answer = guard.hold('arm');
     const loop = await start();
     await until('the guard is asked', () => guard.asked('arm').length > 0);
@@ -104,8 +104,8 @@ describe('a lease that only a reset ends', () => {
   const always = { ...CONFIG, groups: [{ ...db, fence: 'watchdog' as const, resetAlways: true }] };
 
   /** A running agent whose guard replies to `hello` with these fields. */
-  async function fenced(t: TestContext, hello: string): Promise<Around & { readonly loop: AgentLoop }> {
-    const all = await around(t);
+  async function fenced(t: TestContext, hello: string): Promise<AgentFixture & { readonly loop: AgentLoop }> {
+    const all = await setUpAgent(t);
     all.guard.refusals.set('hello', `ok ${process.pid} 0 - ${hello}`);
     all.coordinator.config = always;
     return running(t, process.pid, all);
@@ -190,7 +190,7 @@ describe('O5: a release', () => {
 });
 
 /** A peer, bob, that asks alice for promises. */
-async function withBob(t: TestContext, { coordinator }: Around) {
+async function withBob(t: TestContext, { coordinator }: AgentFixture) {
   const answers: PeerAnswer[] = [];
   const bob = new Peers({
     node: 'bob',
@@ -223,7 +223,7 @@ async function withBob(t: TestContext, { coordinator }: Around) {
 
 describe('P1: a promise', () => {
   it('is answered when its epoch is on disk and the guard has it', async (t) => {
-    const all = await around(t);
+    const all = await setUpAgent(t);
     const { answers, asks } = await withBob(t, all);
     const answer = all.guard.hold('promise');
     await all.start();
@@ -239,7 +239,7 @@ describe('P1: a promise', () => {
   });
 
   it('is not answered when its epoch cannot be written', async (t) => {
-    const all = await around(t);
+    const all = await setUpAgent(t);
     const { answers, asks } = await withBob(t, all);
     await all.start();
     breakDisk(all.dir);
@@ -258,7 +258,7 @@ describe('P1: a promise', () => {
   });
 
   it('is not answered when the guard refuses it', async (t) => {
-    const all = await around(t);
+    const all = await setUpAgent(t);
     const { answers, asks } = await withBob(t, all);
     all.guard.refusals.set('promise', 'error armed who has the group armed or fired promises nothing');
     await all.start();

@@ -8,11 +8,10 @@ import { GUARD_LATENESS_MS, LEASE_PROFILES } from '../../schemas/limits.ts';
 import { bootMs, Cgroups } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { EXIT_GUARD_LOST } from './loop.ts';
-import { around, CONFIG } from './testing/loop.ts';
+import { CONFIG, setUpAgent } from './testing/loop.ts';
 import {
   firstReport,
   hasCgroups,
-  NOBODY,
   pause,
   phaseOf,
   release,
@@ -20,11 +19,12 @@ import {
   running,
   stateOf,
   T,
+  UNUSED_PID,
 } from './testing/running.ts';
 
 describe('P3: an agent that starts', () => {
   it('with a lease in the guard continues it as the same incarnation', async (t) => {
-    const { dir, guard, coordinator, start } = await around(t);
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
     const deadline = bootMs() + T.leaseMs;
     guard.state = [
       'incarnation alice-7',
@@ -39,7 +39,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('keeps its lease if the policy changes before the lease is adopted', async (t) => {
-    const { dir, guard, coordinator, start } = await around(t);
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
     coordinator.grant = false;
     const deadline = bootMs() + 600_000;
     guard.state = [
@@ -63,7 +63,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('with a fired guard renews nothing, and releases the lease once it is disarmed', async (t) => {
-    const { guard, coordinator, start } = await around(t);
+    const { guard, coordinator, start } = await setUpAgent(t);
     coordinator.grant = false;
     const deadline = bootMs() + T.leaseMs;
     guard.state = [
@@ -87,7 +87,7 @@ describe('P3: an agent that starts', () => {
     const notes = { 'note stuck web=1 db=4': true, 'note stuck db=3': false };
     for (const known of [true, false])
       for (const [note, isFailure] of Object.entries(notes)) {
-        const { dir, guard, coordinator, start } = await around(t);
+        const { dir, guard, coordinator, start } = await setUpAgent(t);
         coordinator.grant = false;
         guard.state = [
           'incarnation alice-7',
@@ -103,7 +103,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('with a guard that is about to fire does not postpone it, and releases as soon as the group is down', async (t) => {
-    const { dir, guard, coordinator, start } = await around(t);
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
     coordinator.grant = false;
     const deadline = bootMs() + T.stopMs;
     const fire = deadline - T.stopMs + GUARD_LATENESS_MS;
@@ -120,7 +120,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('with a guard that remembers its quarantine waits it out', async (t) => {
-    const { guard, coordinator, start } = await around(t);
+    const { guard, coordinator, start } = await setUpAgent(t);
     const endMs = bootMs() + 600_000;
     guard.state = ['incarnation alice-7', `note quarantine ${endMs}`];
     await start();
@@ -129,7 +129,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('with a promise in the guard claims nothing, and reports the promise', async (t) => {
-    const { guard, coordinator, start } = await around(t);
+    const { guard, coordinator, start } = await setUpAgent(t);
     guard.state = ['incarnation alice-7', `promise db 3 ${bootMs() + 30_000} bob`];
     await start();
     await reports(coordinator, 'the agent reports it', (one) => one.promised?.[0]?.epoch === 3);
@@ -140,7 +140,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('with a new guard waits out the longest earlier promise, and notes that before the incarnation', async (t) => {
-    const { dir, guard, coordinator, start } = await around(t);
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
     const { promiseMs } = LEASE_PROFILES.wan;
     const saved = { history: 'h1', epochs: { db: 3 }, promiseMs, coordinator: null };
     writeFileSync(join(dir, 'epochs.json'), JSON.stringify(saved));
@@ -156,7 +156,7 @@ describe('P3: an agent that starts', () => {
   });
 
   it('waits at least its own promise length, whatever is on disk', async (t) => {
-    const { dir, guard, start } = await around(t);
+    const { dir, guard, start } = await setUpAgent(t);
     writeFileSync(join(dir, 'epochs.json'), JSON.stringify({ history: 'h1', epochs: { db: 3 } }));
     const before = bootMs();
     await start();
@@ -164,13 +164,13 @@ describe('P3: an agent that starts', () => {
   });
 
   it('does not begin with epochs that cannot be read', async (t) => {
-    const { dir, start } = await around(t);
+    const { dir, start } = await setUpAgent(t);
     writeFileSync(join(dir, 'epochs.json'), '{"epochs":');
     await rejects(start(), /damaged; it holds the highest epochs/);
   });
 
   it('with a new guard kills the processes of unknown groups', { skip: !hasCgroups }, async (t) => {
-    const { coordinator, start } = await around(t);
+    const { coordinator, start } = await setUpAgent(t);
     const located = Cgroups.locate();
     ok(!('problem' in located));
     const operation = located.group('web').operation();
@@ -201,7 +201,7 @@ describe('P3: a group', () => {
 
 describe('a guard that is lost', () => {
   it('makes the agent stop and release all groups, claim nothing more, and exit', async (t) => {
-    const { guard, coordinator, loop } = await running(t, NOBODY);
+    const { guard, coordinator, loop } = await running(t, UNUSED_PID);
     const from = coordinator.reports.length;
     guard.end();
     const end = await loop.ended;
@@ -219,7 +219,7 @@ describe('a guard that is lost', () => {
   });
 
   it('but may still be alive costs the lease at once, which is not released', async (t) => {
-    const all = await around(t);
+    const all = await setUpAgent(t);
     const { guard, coordinator } = all;
     coordinator.config = { ...CONFIG, timing: LEASE_PROFILES.wan };
     const { loop } = await running(t, process.pid, all);
@@ -245,7 +245,7 @@ describe('a guard that is lost', () => {
   });
 
   it('while the node holds no lease ends its claims', async (t) => {
-    const { guard, coordinator, start } = await around(t);
+    const { guard, coordinator, start } = await setUpAgent(t);
     coordinator.changes = () => ({ grants: [] });
     await start();
     await reports(coordinator, 'it claims', ({ claims }) => claims.length > 0);

@@ -10,27 +10,27 @@ import { type FenceVerdict, type ResourceEvent, unitsOf } from '../groups/index.
 import {
   askDue,
   attemptOf,
-  beginning,
-  isToAbstain,
+  initialState,
   type KeepEvent,
   type KeepState,
   nextDue,
   reportDue,
+  shouldAbstain,
   untilSuccessor,
 } from '../leases/index.ts';
-import type { Place } from '../link/index.ts';
+import type { CoordinatorLocation } from '../link/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
-import { outliveGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
+import { groupsOutlivingGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
 import { localStatus } from './local-status.ts';
 import { type Guard, type Machine, type MachineOptions, thisMachine } from './machine.ts';
 import { type Loop, type Parts, partsOf, type Start } from './parts.ts';
 import { reportContents } from './report-contents.ts';
-import { AnswerTimes, isYetToStart } from './reporting.ts';
-import { type TakeUpOptions, takeUp } from './take-up.ts';
+import { isYetToStart, ReplyLatency } from './reporting.ts';
+import { type AdoptOptions, adoptGuardState } from './take-up.ts';
 
 export interface LoopOptions extends MachineOptions {
   /** A supervisor restarts this agent when it exits. */
-  readonly startedAgain?: boolean;
+  readonly isSupervised?: boolean;
   readonly version: string;
 }
 
@@ -71,7 +71,7 @@ export class AgentLoop {
   #begun = false;
   /** When the last report left, by Clock.now. */
   #reportedMs = Number.NEGATIVE_INFINITY;
-  readonly #latency = new AnswerTimes();
+  readonly #latency = new ReplyLatency();
   /** By group, the state that was logged last. */
   readonly #logged = new Map<string, string>();
   #hasExited = false;
@@ -93,16 +93,21 @@ export class AgentLoop {
       keep: () => this.#keep,
       decide: (event) => this.#decide(event),
       onReply: (reply) => this.#onReply(reply),
-      onNews: (group, event) => this.#onResourceEvent(group, event),
+      onResourceEvent: (group, event) => this.#onResourceEvent(group, event),
       onGroupChange: (group) => this.#onGroupChange(group),
       reconsider: () => this.#reconsider(),
       onSettled: () => {
         this.#reconsider();
         this.#endWhenDown();
       },
-      followJoin: () => this.#exitIfRejoined(),
+      exitIfRejoined: () => this.#exitIfRejoined(),
     };
-    this.#parts = partsOf({ stateDir, identity, log, asked: reset?.kind ?? 'none' }, machine, start, this.#loop);
+    this.#parts = partsOf(
+      { stateDir, identity, log, requestedReset: reset?.kind ?? 'none' },
+      machine,
+      start,
+      this.#loop,
+    );
   }
 
   /**
@@ -123,7 +128,7 @@ export class AgentLoop {
     const guard = await machine.connectGuard((reason) => loop?.onGuardLost(reason.message));
     const hello = await guard.hello();
     for (const weakness of hello.weaknesses) log.warn(`guard: ${WEAKNESSES[weakness] ?? weakness}`);
-    const { state, found, adopted } = await beginning({
+    const { state, found, adopted } = await initialState({
       guard,
       identity,
       epochs,
@@ -150,8 +155,8 @@ export class AgentLoop {
   }
 
   /** Switches to the coordinator that a local administrator names. @returns the problem, if any. */
-  goOver(place: Place): Promise<string | undefined> {
-    return this.#parts.following.goOver(place, 'as an administrator says');
+  switchTo(place: CoordinatorLocation): Promise<string | undefined> {
+    return this.#parts.following.switchTo(place, 'as an administrator says');
   }
 
   /** The same for another URL of its coordinator. */
@@ -159,8 +164,8 @@ export class AgentLoop {
     return this.#parts.following.setUrl(url, 'as an administrator says');
   }
 
-  calledByPeople(group: string): string {
-    return this.#parts.groups.calledByPeople(group);
+  displayName(group: string): string {
+    return this.#parts.groups.labelOf(group);
   }
 
   /** Answers DRBD's fence-peer handler; see groups/drbd-fences.ts. */
@@ -169,8 +174,8 @@ export class AgentLoop {
   }
 
   /** Probes a DRBD resource now, so that a change is reported without delay. */
-  lookAtDrbd(resource: string): Promise<boolean> {
-    return this.#parts.drbd.look(resource);
+  probeDrbd(resource: string): Promise<boolean> {
+    return this.#parts.drbd.probe(resource);
   }
 
   /** Exits without stopping the guard or any resource. The next agent adopts them within the lease. */
@@ -216,7 +221,7 @@ export class AgentLoop {
     // an owner asks when a renewal and its repetition are unanswered; after this time its lease is lost
     const { leaseMs, stopMs } = this.#keep.timing;
     const untilMs = this.#clock.bootMs() + leaseMs - stopMs;
-    const isAwaited = () => isToAbstain(this.#keep, this.#clock.bootMs());
+    const isAwaited = () => shouldAbstain(this.#keep, this.#clock.bootMs());
     while (!this.#hasExited && isAwaited() && this.#clock.bootMs() < untilMs)
       await this.#clock.sleep(CLOCK_GRANULARITY_MS);
     await this.#parts.effects.answered();
@@ -251,16 +256,16 @@ export class AgentLoop {
     if (this.#holdsNothing()) this.#endWhenDown();
   }
 
-  async #begin(known: Pick<TakeUpOptions, 'found' | 'config' | 'everywhere' | 'adopted'>): Promise<void> {
-    const { groups, lan, fencing, link, spare, following } = this.#parts;
+  async #begin(known: Pick<AdoptOptions, 'found' | 'config' | 'everywhere' | 'adopted'>): Promise<void> {
+    const { groups, lan, fencing, link, snapshot: spare, following } = this.#parts;
     const { config } = known;
     if (config !== undefined) this.#keep = { ...this.#keep, revision: config.revision };
     this.#upgradeLater =
       this.#parts.oldGuard !== undefined &&
-      this.#options.startedAgain === true &&
+      this.#options.isSupervised === true &&
       Object.values(this.#keep.leases).some(({ phase }) => phase === 'lost');
     const { log } = this.#options;
-    await takeUp({ ...known, machine: this.#machine, parts: this.#parts, loop: this.#loop, log });
+    await adoptGuardState({ ...known, machine: this.#machine, parts: this.#parts, loop: this.#loop, log });
     this.#begun = true;
     // renewals do not wait for the remaining startup
     if (!this.#holdsNothing()) this.#tick();
@@ -271,14 +276,15 @@ export class AgentLoop {
     this.#askVotersNow();
     groups.begin();
     // the first report should already show a watchdog that is in use; the next check is ten seconds away
-    await fencing.look();
+    await fencing.checkWatchdog();
     link.start();
     this.#tick();
   }
 
   onGuardLost(reason: string): void {
     if (this.#ending?.code === EXIT_GUARD_LOST) return;
-    const paused = this.#ending === undefined && this.#begun ? outliveGuard(this.#keep, this.#clock.bootMs()) : [];
+    const paused =
+      this.#ending === undefined && this.#begun ? groupsOutlivingGuard(this.#keep, this.#clock.bootMs()) : [];
     const next =
       paused.length === 0
         ? 'everything is stopped, the agent restarts as a new incarnation'
@@ -333,7 +339,7 @@ export class AgentLoop {
     this.#keep = outcome.state;
     this.#parts.tasks.advance();
     this.#parts.fencing.follow(this.#keep.timing);
-    this.#parts.effects.carryOut(outcome.effects);
+    this.#parts.effects.execute(outcome.effects);
     this.#tick();
   }
 
@@ -343,7 +349,7 @@ export class AgentLoop {
     this.#clock.clear(this.#timer);
     const outcome = this.#machine.decisions.keep(this.#keep, { type: 'tick' }, this.#clock.bootMs());
     this.#keep = outcome.state;
-    this.#parts.effects.carryOut(outcome.effects);
+    this.#parts.effects.execute(outcome.effects);
     const gapMs = this.#reportedMs + REPORT_GAP_MS - this.#clock.now();
     const due = reportDue(this.#keep, this.#clock.bootMs());
     if (due && gapMs <= 0) this.#report();
@@ -377,7 +383,7 @@ export class AgentLoop {
     const retiring = this.#ending !== undefined && this.#isAllStopped(); // mutant: one-incarnation/retiring
     this.#retired ||= retiring;
     const contents = {
-      ...reportContents(this.#parts, this.#keep, id, this.#latency.usualMs),
+      ...reportContents(this.#parts, this.#keep, id, this.#latency.medianMs),
       ...(retiring && { retiring }),
     };
     const composed = this.#machine.decisions.compose(this.#keep, id, this.#options.version, contents, nowMs);
@@ -391,21 +397,21 @@ export class AgentLoop {
   #onReply(reply: Reply): void {
     this.#latency.answered(reply.id, this.#clock.now());
     if (reply.problem === undefined) this.#parts.reporting.answered(reply.id, reply.instance !== this.#keep.instance);
-    if (reply.problem?.code === 'gathering') this.#parts.reporting.tellAnew();
+    if (reply.problem?.code === 'gathering') this.#parts.reporting.resendAll();
     const request = this.#keep.requests.get(reply.id);
     // an overtaken reply may describe members that have been replaced since
     const isNewest = request !== undefined && request.number >= this.#keep.lastAnswered;
     if (reply.peers !== undefined && isNewest) void this.#parts.lan.learn(reply.peers);
-    if (reply.spare !== undefined && isNewest) this.#parts.spare.learn(reply.spare);
+    if (reply.spare !== undefined && isNewest) this.#parts.snapshot.learn(reply.spare);
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
     this.#parts.tasks.receive(reply, request?.number);
     if (request !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
-      if (reply.everywhere !== undefined) this.#parts.groups.everywhere.heard(reply.everywhere, request);
+      if (reply.everywhere !== undefined) this.#parts.groups.everywhere.onOrders(reply.everywhere, request);
       if (reply.roles !== undefined) this.#parts.instances.receive(reply.roles, request.number);
     }
-    this.#parts.groups.heard();
-    void this.#parts.letGo.heard(reply);
+    this.#parts.groups.onReply();
+    void this.#parts.endedLeases.receive(reply);
     if (reply.problem === undefined && !this.#parts.reporting.isFoundKnown(this.#parts.groups.found()))
       this.#decide({ type: 'news' });
     this.#parts.drbd.answered(reply, request?.number);
@@ -430,7 +436,7 @@ export class AgentLoop {
 
   #onResourceEvent(group: string, event: ResourceEvent): void {
     this.#options.log[event.severity === 'info' ? 'info' : 'warn'](
-      `${this.calledByPeople(group)}: ${event.resource}: ${event.detail}`,
+      `${this.displayName(group)}: ${event.resource}: ${event.detail}`,
       { group, resource: event.resource, event: event.kind },
     );
     this.#parts.journal.add({ ...event, group, epoch: this.#keep.leases[group]?.epoch ?? 0 });
@@ -442,7 +448,7 @@ export class AgentLoop {
     if (this.#ending !== undefined && groups.everywhere.has(name)) this.#endWhenDown();
     const group = this.#keep.leases[name] === undefined ? groups.everywhere.get(name) : groups.get(name);
     if (group === undefined) {
-      if (groups.everywhere.mustTellGone(name)) this.#decide({ type: 'news' });
+      if (groups.everywhere.mustReportGone(name)) this.#decide({ type: 'news' });
       return;
     }
     void this.#parts.mended.waiting(name, group.waiting, (key) => group.tryAgain(key));
@@ -459,7 +465,7 @@ export class AgentLoop {
     const before = this.#logged.get(group);
     this.#logged.set(group, now);
     if (before === now || (before === undefined && state === 'stopped')) return;
-    this.#options.log.info(`${this.calledByPeople(group)}: ${now}`, { group });
+    this.#options.log.info(`${this.displayName(group)}: ${now}`, { group });
   }
 
   #reconsider(): void {
@@ -469,7 +475,7 @@ export class AgentLoop {
     const claimable = this.#ending === undefined ? groups.claimable(fencing) : new Set<string>();
     this.#decide({ type: 'claimable', groups: claimable });
     if (
-      !reporting.isKnown('refusals', groups.refusals.toTell) ||
+      !reporting.isKnown('refusals', groups.refusals.toReport) ||
       !reporting.isFoundKnown(groups.found()) ||
       !reporting.isKnown('fuse', fencing.report())
     )

@@ -13,10 +13,10 @@ import {
   upgradeGuard,
 } from '../leases/index.ts';
 import {
-  findElsewhere,
   type Identity,
   joinedSince,
   type Link,
+  probeCoordinator,
   Transport,
   type TransportOptions,
   updateNodeFile,
@@ -59,8 +59,8 @@ export interface Machine {
   newId(): string;
   readonly files: Pick<
     StateFile,
-    | ('epochs' | 'config' | 'everywhere' | 'peers' | 'spare')
-    | ('saveEpochs' | 'saveConfig' | 'saveEverywhere' | 'savePeers' | 'saveSpare')
+    | ('epochs' | 'config' | 'everywhere' | 'peers' | 'snapshot')
+    | ('saveEpochs' | 'saveConfig' | 'saveEverywhere' | 'savePeers' | 'saveSnapshot')
   >;
   /** Stores the id of the cluster history that this node belongs to. */
   saveHistory(history: string | null): Promise<void>;
@@ -136,7 +136,7 @@ export function thisMachine(options: MachineOptions): Machine {
     instances: instanceMachine(stateDir),
     link: (how) => new Transport(how),
     moves: {
-      find: (place) => findElsewhere(stateDir, place),
+      find: (place) => probeCoordinator(stateDir, place),
       save: (place) => updateNodeFile(stateDir, place),
       mayFollow: () => mayFollowCoordinator(stateDir),
     },

@@ -36,8 +36,8 @@ async function setUp(t: TestContext, file: (receiver: Receiver) => string | unde
     journal,
     waiting: () => waiting,
     log,
-    unheardMs: 50,
-    called: (group) => group,
+    unreportedMs: 50,
+    displayName: (group) => group,
   });
   t.after(async () => {
     notifier.close();

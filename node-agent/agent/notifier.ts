@@ -13,7 +13,7 @@ import { type Notify, readNotify } from '../policy/index.ts';
 import { type Log, textOf, withSystemAuthorities } from '../system/index.ts';
 
 /** The node sends an event itself once it has been unacknowledged for this long. */
-export const UNHEARD_MS = 10_000;
+export const UNREPORTED_MS = 10_000;
 const POLL_MS = 1_000;
 /** Retry delays. The last one repeats until the event is delivered or the coordinator acknowledges it. */
 const RETRY_MS: readonly number[] = [2_000, 10_000, 30_000, 60_000];
@@ -39,11 +39,11 @@ export interface NotifierOptions {
   readonly journal: Journal;
   readonly log: Log;
   /** Returns a group's display name. */
-  readonly called: (group: string) => string;
+  readonly displayName: (group: string) => string;
   /** Groups that are down until their owner is back. */
   readonly waiting: () => readonly Waiting[];
   /** How long an event may stay unacknowledged. Default: UNREPORTED_MS. */
-  readonly unheardMs?: number;
+  readonly unreportedMs?: number;
 }
 
 export class Notifier {
@@ -68,7 +68,7 @@ export class Notifier {
   async #poll(): Promise<void> {
     if (this.#sending || performance.now() < this.#notBefore) return;
     const unreported = [
-      ...this.#options.journal.unheard(this.#options.unheardMs ?? UNHEARD_MS),
+      ...this.#options.journal.unreported(this.#options.unreportedMs ?? UNREPORTED_MS),
       ...this.#waitingEvents(),
     ];
     this.#notified = new Set(unreported.flatMap(({ id }) => (this.#notified.has(id) ? [id] : [])));
@@ -101,7 +101,7 @@ export class Notifier {
   }
 
   #notice({ kind, severity, detail, group: lease, resource, epoch }: Entry, agoMs: number): NodeNotice {
-    const { cluster, node, called } = this.#options;
+    const { cluster, node, displayName: called } = this.#options;
     const group = lease === undefined ? undefined : called(lease);
     const subject = [group, resource].filter((part) => part !== undefined).join('/');
     return {

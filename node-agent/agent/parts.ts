@@ -2,33 +2,33 @@
 import type { KeyObject } from 'node:crypto';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
-import { Groups, MendedFiles, Needs, type ResourceEvent } from '../groups/index.ts';
+import { FixWatcher, Groups, Needs, type ResourceEvent } from '../groups/index.ts';
 import {
-  abilitiesWith,
+  Announcer,
+  capabilitiesWith,
   GuardedLeases,
   isOwnedElsewhere,
   type KeepEvent,
   type KeepState,
   LeaseEnds,
   NodeFencing,
+  orphanTolerance,
   SeenEpochs,
   Stuck,
   secondsLeft,
-  Telling,
-  toleratedStray,
   waitingForOwner,
 } from '../leases/index.ts';
 import { type Identity, Journal, MovableLink, nodeKeys, updateNodeFile } from '../link/index.ts';
 import { Lan } from '../peers/index.ts';
 import { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
-import { DrbdQuestions } from './drbd-questions.ts';
+import { DrbdHandlers } from './drbd-questions.ts';
 import { Effects } from './effects.ts';
-import { Following } from './following.ts';
-import { LetGo } from './let-go.ts';
+import { CoordinatorSwitch } from './following.ts';
+import { EndedLeases } from './let-go.ts';
 import type { Guard, Machine } from './machine.ts';
 import { Reporting } from './reporting.ts';
-import { SpareHere } from './spare-here.ts';
+import { LocalSnapshot } from './spare-here.ts';
 import { TaskRunner } from './tasks.ts';
 
 /** The state gathered before the agent acts. */
@@ -49,7 +49,7 @@ export interface Loop {
   keep(): KeepState;
   decide(event: KeepEvent): void;
   onReply(reply: Reply): void;
-  onNews(group: string, reportNow: ResourceEvent): void;
+  onResourceEvent(group: string, reportNow: ResourceEvent): void;
   /** A group's report may have changed. */
   onGroupChange(group: string): void;
   /** The claimable groups or the node's facts may have changed. */
@@ -57,7 +57,7 @@ export interface Loop {
   /** A group is down, and its lease is released or left to expire. */
   onSettled(): void;
   /** The coordinator refuses this node, which may have rejoined. */
-  followJoin(): Promise<void>;
+  exitIfRejoined(): Promise<void>;
 }
 
 export type Parts = Readonly<ReturnType<typeof partsOf>>;
@@ -66,25 +66,25 @@ export interface PartsOptions {
   readonly stateDir: string;
   readonly identity: Identity;
   /** The kind of reset that the administrator requested with `--reset`. */
-  readonly asked: string;
+  readonly requestedReset: string;
   readonly log: Log;
 }
 
 export function partsOf(options: PartsOptions, machine: Machine, start: Start, loop: Loop) {
-  const { stateDir, identity, asked, log } = options;
+  const { stateDir, identity, requestedReset: asked, log } = options;
   const { node, cluster } = identity;
   const { clock, addresses, cgroups, files, saveHistory } = machine;
   const { guard, hello, peerKey, state, adopted, oldGuard } = start;
   const { incarnation } = state;
   const reportNow = () => loop.decide({ type: 'news' });
-  const called = (group: string) => groups.calledByPeople(group);
+  const called = (group: string) => groups.labelOf(group);
   const journal = new Journal(clock.bootMs);
-  const telling = new Telling(journal, log, called);
+  const telling = new Announcer(journal, log, called);
   const reporting = new Reporting(journal);
   const seen = new SeenEpochs({ stateDir, identity, files, saveHistory, journal, log });
   // only a watchdog guarantees a reset; without one the guard sweeps
   const wanted = (group: string) => (hello.reset.kind === 'watchdog' ? groups.leaseEnd(group) : 'sweep');
-  const leaseEnds = new LeaseEnds({ guard, log, called, wanted, known: hello.resets });
+  const leaseEnds = new LeaseEnds({ guard, log, displayName: called, wanted, known: hello.resets });
   const guardedLeases = new GuardedLeases({
     guard,
     cgroups,
@@ -96,7 +96,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   });
   const fencing = new NodeFencing({
     guard,
-    asked,
+    requestedReset: asked,
     log,
     journal,
     clock,
@@ -106,9 +106,9 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onChange: () => queueMicrotask(() => loop.reconsider()),
   });
   fencing.follow(state.timing);
-  const mended = new MendedFiles({ log, clock, files: machine.fileChanges, onChange: reportNow });
+  const mended = new FixWatcher({ log, clock, files: machine.fileChanges, onChange: reportNow });
   const groupMachine = machine.groups(guard);
-  const needs = new Needs({ around: { ...groupMachine.looks, clock, log }, onChange: reportNow });
+  const needs = new Needs({ deps: { ...groupMachine.probes, clock, log }, onChange: reportNow });
   const instances = new Instances({ node, machine: machine.instances, log, onChange: reportNow });
   const groups: Groups = new Groups({
     machine: groupMachine,
@@ -116,14 +116,14 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     needs,
     node,
     instances,
-    passesThings: hello.passes,
+    canHandOver: hello.passes,
     log,
     epochOf: (group) => loop.keep().leases[group]?.epoch,
-    tolerance: (group) => toleratedStray(loop.keep(), group, adopted),
+    tolerance: (group) => orphanTolerance(loop.keep(), group, adopted),
     observes: (group) => loop.keep().observed[group] !== undefined,
-    othersHave: (group) => isOwnedElsewhere(loop.keep(), group),
+    isOwnedElsewhere: (group) => isOwnedElsewhere(loop.keep(), group),
     lifetimeSeconds: (group) => secondsLeft(loop.keep().leases[group], clock.bootMs()),
-    onNews: loop.onNews,
+    onEvent: loop.onResourceEvent,
     onDown: (group, failure) => {
       if (failure !== undefined) void mended.failed(group, failure);
       void effects.onDown(group, failure);
@@ -132,18 +132,18 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onOnlyStops: (group) => void effects.onOnlyStops(group),
     onChange: loop.onGroupChange,
     onReconsider: loop.reconsider,
-    onCopies: reportNow,
+    onStorageChange: reportNow,
     onBroken: (broken) => telling.broken(broken, clock.bootMs()),
     onStateNotWritable: (error) => seen.notWritable(error),
   });
-  const drbd = new DrbdQuestions({
+  const drbd = new DrbdHandlers({
     groups,
     log,
     clock,
     keep: loop.keep,
     nodeOf: (host) => lan.nodeOf(host),
-    reportCopies: () => {
-      reporting.tellCopies();
+    reportReplicas: () => {
+      reporting.resendReplicas();
       reportNow();
     },
   });
@@ -154,20 +154,20 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onReply: loop.onReply,
     onRefused: (problem) => {
       loop.decide({ type: 'refused', problem });
-      void loop.followJoin();
+      void loop.exitIfRejoined();
     },
-    onNudge: () => loop.decide({ type: 'news' }),
-    onOtherWay: () => loop.decide({ type: 'transport-changed' }),
+    onWake: () => loop.decide({ type: 'news' }),
+    onTransportChange: () => loop.decide({ type: 'transport-changed' }),
     onLost: (id) => loop.decide({ type: 'lost-report', id }),
     onRenewals: (renewals) => loop.decide({ type: 'renewals', renewals }),
     onClusterKey: async (clusterKey) => {
       await updateNodeFile(stateDir, { clusterKey });
-      following.trusts(clusterKey);
+      following.setClusterKey(clusterKey);
     },
     onMember: (member) => updateNodeFile(stateDir, { member }),
     keys: async () => {
       const keys = await nodeKeys(stateDir);
-      await loop.followJoin();
+      await loop.exitIfRejoined();
       return keys;
     },
   });
@@ -187,7 +187,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onWhere: (knows) => following.onWhere(knows),
     onThere: (from, knows) => following.onThere(from, knows),
   });
-  const following: Following = new Following({
+  const following: CoordinatorSwitch = new CoordinatorSwitch({
     moves: machine.moves,
     identity,
     link,
@@ -205,7 +205,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     log,
     clock,
     stuck: new Stuck(guard),
-    telling,
+    announcer: telling,
     keep: loop.keep,
     decide: loop.decide,
     onSettled: loop.onSettled,
@@ -225,13 +225,13 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     following,
     effects,
     // a tolerated orphan may be left over from that lease
-    letGo: new LetGo({
+    endedLeases: new EndedLeases({
       keep: loop.keep,
       isDown: (group) => groups.get(group)?.isReady(undefined) !== false,
       seen,
       decide: loop.decide,
     }),
-    spare: new SpareHere(files, log),
+    snapshot: new LocalSnapshot(files, log),
     tasks: new TaskRunner({ groups, following, keep: loop.keep, clock, reportNow }),
     notifier: machine.notifier({
       stateDir,
@@ -239,10 +239,10 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       cluster,
       journal,
       log,
-      called,
+      displayName: called,
       waiting: () => waitingForOwner(loop.keep(), clock.bootMs()),
     }),
     oldGuard,
-    abilities: abilitiesWith(hello, oldGuard !== undefined),
+    abilities: capabilitiesWith(hello, oldGuard !== undefined),
   };
 }

@@ -10,13 +10,13 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { NodeGroup, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import { questionSchema } from '../../schemas/wire/tasks.ts';
+import { preflightRequestSchema } from '../../schemas/wire/tasks.ts';
 import { SocketCoordinator } from '../link/testing/socket.ts';
 import { AgentLoop } from './loop.ts';
-import { guardTrouble, POLICY, trouble } from './testing/allowed.ts';
+import { guardViolation, POLICY, violation } from './testing/allowed.ts';
 import { questioned } from './testing/answers.ts';
 import { FakeGuard, identityAt } from './testing/loop.ts';
-import { type Noted, PaperMachine, programOf, SECRETS } from './testing/machine.ts';
+import { FakeMachine, type MachineAction, programOf, SECRETS } from './testing/machine.ts';
 
 const QUESTIONS = Math.ceil(Number(process.env.HOLDFAST_FUZZ ?? 10_000) / 20);
 const SEED = Number(process.env.HOLDFAST_FUZZ_SEED ?? 20_261_129);
@@ -25,7 +25,7 @@ const STALLED_MS = 60_000;
 const REQUIRED = ['could be run', 'refused', 'another one meant', 'meta-data'];
 
 /** True if the action only reads. */
-function isReadOnly(action: Noted, stateDir: string): boolean {
+function isReadOnly(action: MachineAction, stateDir: string): boolean {
   switch (action.kind) {
     case 'run': {
       const [program = '', ...args] = programOf(action.argv);
@@ -77,12 +77,12 @@ test('any preflight only reads, and reveals nothing that the policy does not nam
   const [guard, coordinator] = await Promise.all([FakeGuard.listen(dir), SocketCoordinator.listen()]);
   guard.state = ['incarnation alice-1'];
   guard.onLine = (line) => {
-    const isAllowed = guardTrouble(line) === undefined && !/^(?:hold|arm|announce|probe|fire|reset) /.test(line);
+    const isAllowed = guardViolation(line) === undefined && !/^(?:hold|arm|announce|probe|fire|reset) /.test(line);
     if (!isAllowed) violations.push(`to the guard: ${line}`);
   };
-  const machine = await PaperMachine.install(root, (action) => {
+  const machine = await FakeMachine.install(root, (action) => {
     if (action.kind === 'run' && action.argv.at(-1) === 'meta-data') count('meta-data');
-    const found = trouble(action, dir) ?? (isReadOnly(action, dir) ? undefined : 'not read-only');
+    const found = violation(action, dir) ?? (isReadOnly(action, dir) ? undefined : 'not read-only');
     if (found !== undefined) violations.push(`${found}: ${JSON.stringify(action)}`);
   });
 
@@ -90,7 +90,7 @@ test('any preflight only reads, and reveals nothing that the policy does not nam
   // an invalid request is dropped with the whole reply, which the fuzz test of replies covers
   const questions = fc
     .sample(questioned, { numRuns: QUESTIONS, seed: SEED })
-    .filter((groups) => questionSchema.safeParse({ id: 'q', groups }).success);
+    .filter((groups) => preflightRequestSchema.safeParse({ id: 'q', groups }).success);
   let asked = 0;
   let stalled: NodeJS.Timeout | undefined;
   const judge = ({ judged, refusals }: NonNullable<Report['examined']>, groups: readonly NodeGroup[]) => {
@@ -127,7 +127,7 @@ test('any preflight only reads, and reveals nothing that the policy does not nam
     identity: identityAt(coordinator.url),
     log,
   });
-  let endless: Noted | undefined;
+  let endless: MachineAction | undefined;
   try {
     await Promise.race([done, loop.ended]);
   } finally {

@@ -1,8 +1,8 @@
 /** Collects the contents of a report, other than leases, from the agent's components. */
 
 import type { Facts } from '../../schemas/wire/report.ts';
-import { type KeepState, mustTellEpochs, withCleanups } from '../leases/index.ts';
-import { holds } from './drbd-questions.ts';
+import { type KeepState, mustReportEpochs, withCleanups } from '../leases/index.ts';
+import { holdsLease } from './drbd-questions.ts';
 import type { Parts } from './parts.ts';
 import { isYetToStart } from './reporting.ts';
 
@@ -15,24 +15,24 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
       .map((group) => withCleanups(group.report(), keep.leases[group.name]))
       .filter((report) => !isYetToStart(report)),
     // C7: the coordinator does not trust the revisions in a report that carries epochs
-    ...(mustTellEpochs(keep) ? [] : groups.everywhere.reports(keep.lastRequest + 1)),
+    ...(mustReportEpochs(keep) ? [] : groups.everywhere.reports(keep.lastRequest + 1)),
   ];
   const { machine, coordinatorAddress } = link.current.place();
   const facts: Required<Facts> = {
-    refusals: groups.refusals.toTell,
+    refusals: groups.refusals.toReport,
     hindered: groups.refusals.transient,
-    lacks: groups.lacks,
-    standings: needs.told,
-    leftovers: groups.leftovers((group) => holds(keep, group)),
+    lacks: groups.missingResources,
+    standings: needs.statuses,
+    leftovers: groups.orphanReports((group) => holdsLease(keep, group)),
     found: groups.found(),
-    mended: mended.told,
-    copies: groups.copies(),
+    mended: mended.cleared,
+    copies: groups.replicas(),
     disks: groups.disks,
     roles: parts.instances.reports(),
     endpoint: lan.endpoint(),
     peers: lan.version,
     fuse: fencing.report(),
-    spare: parts.spare.version,
+    spare: parts.snapshot.version,
     abilities,
     machine,
     coordinatorAddress,
@@ -41,9 +41,9 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
   return {
     ...reporting.next(id, reports, facts),
     ...parts.tasks.results(),
-    ...parts.letGo.take(),
-    ...(mustTellEpochs(keep)
-      ? { things: reporting.things(groups.things(running.map(({ name }) => name))), members: lan.members() }
+    ...parts.endedLeases.take(),
+    ...(mustReportEpochs(keep)
+      ? { things: reporting.limitKeys(groups.heldKeys(running.map(({ name }) => name))), members: lan.members() }
       : {}),
   };
 }

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Copy } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
 import type { GroupReport } from '../../schemas/wire/report.ts';
-import { copyFacts } from '../groups/testing/track.ts';
+import { replicaFacts } from '../groups/testing/track.ts';
 import { Journal } from '../link/journal.ts';
 import { Reporting } from './reporting.ts';
 
@@ -34,7 +34,7 @@ test('a group is reported again when a request without it may have overtaken the
 
 test('a late answer confirms no value that a later report has replaced', () => {
   const reporting = new Reporting(new Journal(() => 0));
-  const copies: Copy[] = [{ group: 'db', resource: 'drbd-r0', ...copyFacts('UpToDate') }];
+  const copies: DrbdReplica[] = [{ group: 'db', resource: 'drbd-r0', ...replicaFacts('UpToDate') }];
   reporting.next('r1', [groupReport('running')], { copies });
   reporting.next('r2', [groupReport('starting')], { copies: [] });
   reporting.answered('r2', false);
@@ -55,7 +55,7 @@ test('a duplicate of an old report that reaches a new instance first is correcte
 
 test('replicas are reported until acknowledged, on a change, and on request', () => {
   const reporting = new Reporting(new Journal(() => 0));
-  const copy = (disk: string): Copy => ({ group: 'db', resource: 'drbd-r0', ...copyFacts(disk) });
+  const copy = (disk: string): DrbdReplica => ({ group: 'db', resource: 'drbd-r0', ...replicaFacts(disk) });
   const next = (id: string, ...disks: string[]) => reporting.next(id, [], { copies: disks.map(copy) }).copies;
   equal(next('r0'), undefined, 'a node without replicas reports none');
   deepEqual(next('r1', 'UpToDate'), [copy('UpToDate')]);
@@ -66,7 +66,7 @@ test('replicas are reported until acknowledged, on a change, and on request', ()
   reporting.answered('r1', false);
   deepEqual(next('r5', 'Outdated'), [copy('Outdated')], 'an answer to an older report does not acknowledge the newer');
   reporting.answered('r5', false);
-  reporting.tellCopies();
+  reporting.resendReplicas();
   deepEqual(next('r6', 'Outdated'), [copy('Outdated')]);
   reporting.answered('r6', false);
   deepEqual(next('r7'), [], 'none any more');

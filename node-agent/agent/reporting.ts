@@ -1,6 +1,6 @@
 /** Repeats group reports, facts and events until they are acknowledged, within limits that leave room for leases. */
 
-import { MAX_COPIES, MAX_COPIES_BYTES, MAX_GROUPS } from '../../schemas/limits.ts';
+import { MAX_GROUPS, MAX_REPLICAS, MAX_REPLICAS_BYTES } from '../../schemas/limits.ts';
 import {
   FACT_NAMES,
   FACTS,
@@ -8,7 +8,7 @@ import {
   type Facts,
   type Found,
   type GroupReport,
-  type HeldThings,
+  type HeldKeys,
   isSentOnChange,
   type Report,
 } from '../../schemas/wire/report.ts';
@@ -59,7 +59,8 @@ export class Reporting {
     this.#distrustAllBut(groups);
     const events = this.#journal.next();
     const facts = { ...now };
-    if (now.copies !== undefined) facts.copies = now.copies.slice(0, MAX_COPIES).filter(withinBytes(MAX_COPIES_BYTES));
+    if (now.copies !== undefined)
+      facts.copies = now.copies.slice(0, MAX_REPLICAS).filter(withinBytes(MAX_REPLICAS_BYTES));
     const due = FACT_NAMES.filter((fact) => this.#isDue(fact, facts[fact]));
     const changed = due.filter(isSentOnChange).map((fact) => sentFact(fact, facts[fact]));
     const sent = [...groups.map(sentGroup), ...changed].map((one) => this.#send(one));
@@ -106,7 +107,7 @@ export class Reporting {
   /** Acknowledges a request. @param isNewInstance the coordinator has restarted and may have lost earlier reports. */
   answered(id: string, isNewInstance: boolean): void {
     // also for a second reply to one request: a duplicate with stale values may have reached the new instance
-    if (isNewInstance) this.tellAnew();
+    if (isNewInstance) this.resendAll();
     const request = this.#inFlight.get(id);
     if (request === undefined) return;
     this.#inFlight.delete(id);
@@ -120,12 +121,12 @@ export class Reporting {
   }
 
   /** Sends everything again, for a coordinator that may lack the reports to its predecessor. */
-  tellAnew(): void {
+  resendAll(): void {
     this.#known = new Map(INITIAL);
   }
 
   /** The exclusive keys held under this node's leases, for a coordinator that may have lost them. */
-  things(held: readonly HeldThings[]): HeldThings[] {
+  limitKeys(held: readonly HeldKeys[]): HeldKeys[] {
     return held.filter(withinBytes(MAX_KEYS_BYTES));
   }
 
@@ -135,7 +136,7 @@ export class Reporting {
   }
 
   /** Forces the replicas into the next report, so that its reply confirms that they are stored. */
-  tellCopies(): void {
+  resendReplicas(): void {
     this.#known.delete('copies');
   }
 
@@ -188,7 +189,7 @@ const MAX_SAMPLES = 50;
 /** Fewer samples would mislead: the first replies to a new agent take longer. */
 const MIN_SAMPLES = 25;
 
-export class AnswerTimes {
+export class ReplyLatency {
   readonly #sent = new Map<string, number>();
   readonly #samples: number[] = [];
 
@@ -209,7 +210,7 @@ export class AnswerTimes {
   }
 
   /** The median latency, which a short load peak does not change; undefined with too few samples. */
-  get usualMs(): number | undefined {
+  get medianMs(): number | undefined {
     if (this.#samples.length < MIN_SAMPLES) return undefined;
     return Math.ceil(this.#samples.toSorted((a, b) => a - b)[Math.floor(this.#samples.length / 2)] ?? 0);
   }

@@ -1,6 +1,6 @@
 /** Detects that no agent will follow this one on this host, so that its groups have to be handed over. */
 import { existsSync } from 'node:fs';
-import { AGENT_UNIT, leaveUnits } from '../resources/index.ts';
+import { AGENT_UNIT, unmanageUnits } from '../resources/index.ts';
 import { type Log, Systemd, textOf } from '../system/index.ts';
 
 /** Exists while systemd is the service manager (sd_booted(3)). */
@@ -29,8 +29,8 @@ const hostIsStopping = (log: Log) =>
 export async function leaveToSystemd(units: ReadonlySet<string>, log: Log): Promise<void> {
   if (units.size === 0) return;
   const leave = async (systemd: Systemd) => {
-    if (!(await systemd.isToldToStop(AGENT_UNIT))) return false;
-    await leaveUnits(units, systemd);
+    if (!(await systemd.hasStopJob(AGENT_UNIT))) return false;
+    await unmanageUnits(units, systemd);
     return true;
   };
   await askSystemd(leave, 'whether this agent restarts', 'failed units stay down until it does', log);

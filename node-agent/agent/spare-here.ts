@@ -1,15 +1,15 @@
 /** This node's recovery snapshot (schemas/wire/spare.ts), which `holdfast coordinator adopt` reads from disk. */
-import type { Spare } from '../../schemas/wire/spare.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import type { StateFile } from '../state/index.ts';
 import { type Log, textOf } from '../system/index.ts';
 
-export class SpareHere {
-  readonly #files: Pick<StateFile, 'spare' | 'saveSpare'>;
+export class LocalSnapshot {
+  readonly #files: Pick<StateFile, 'snapshot' | 'saveSnapshot'>;
   readonly #log: Log;
   #version: string | null = null;
   #saving: string | undefined;
 
-  constructor(files: Pick<StateFile, 'spare' | 'saveSpare'>, log: Log) {
+  constructor(files: Pick<StateFile, 'snapshot' | 'saveSnapshot'>, log: Log) {
     this.#files = files;
     this.#log = log;
   }
@@ -20,15 +20,15 @@ export class SpareHere {
   }
 
   async load(): Promise<void> {
-    this.#version = (await this.#files.spare())?.version ?? null;
+    this.#version = (await this.#files.snapshot())?.version ?? null;
   }
 
   /** Stores a new snapshot. The coordinator resends it until a report names its version. */
-  learn(snapshot: Spare): void {
+  learn(snapshot: RecoverySnapshot): void {
     if (this.#saving === snapshot.version) return;
     this.#saving = snapshot.version;
     this.#files
-      .saveSpare(snapshot)
+      .saveSnapshot(snapshot)
       .then(() => {
         this.#version = snapshot.version;
       })

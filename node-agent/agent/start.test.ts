@@ -14,7 +14,7 @@ import { publicPeerKey } from '../peers/key.ts';
 import { bootMs } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { runAgent } from './index.ts';
-import { around, CONFIG } from './testing/loop.ts';
+import { CONFIG, setUpAgent } from './testing/loop.ts';
 
 test('an agent whose guard does not start exits and closes its socket', async (t) => {
   const stateDir = await mkdtemp(join(tmpdir(), 'hf-start-'));
@@ -25,7 +25,7 @@ test('an agent whose guard does not start exits and closes its socket', async (t
 });
 
 test('a stopping agent first renews its leases, so that the next one has time to start', async (t) => {
-  const { guard, coordinator, start } = await around(t);
+  const { guard, coordinator, start } = await setUpAgent(t);
   const loop = await start();
   await until('the group runs', () => coordinator.last?.leases[0]?.voters === 1);
   // no renewal is due during this test
@@ -39,7 +39,7 @@ test('a stopping agent first renews its leases, so that the next one has time to
 });
 
 test('an agent that starts with a lease asks the voters before any answer of the coordinator', async (t) => {
-  const { dir, guard, coordinator, start } = await around(t);
+  const { dir, guard, coordinator, start } = await setUpAgent(t);
   coordinator.end();
   const voter = createSocket('udp4').bind(0, '127.0.0.1');
   t.after(() => voter.close());

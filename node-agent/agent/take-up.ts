@@ -10,7 +10,7 @@ import type { Log } from '../system/index.ts';
 import type { Machine } from './machine.ts';
 import type { Loop, Parts } from './parts.ts';
 
-export interface TakeUpOptions {
+export interface AdoptOptions {
   readonly found: GuardState;
   /** The configuration that this node last applied. */
   readonly config: NodeConfig | undefined;
@@ -25,7 +25,7 @@ export interface TakeUpOptions {
 }
 
 /** Settles when every lease in the guard is either resumed or being ended. */
-export async function takeUp(options: TakeUpOptions): Promise<void> {
+export async function adoptGuardState(options: AdoptOptions): Promise<void> {
   const { found, config, adopted, machine, parts, loop, log } = options;
   const { journal, groups, guardedLeases } = parts;
   const detail = adopted
@@ -33,7 +33,7 @@ export async function takeUp(options: TakeUpOptions): Promise<void> {
     : `new incarnation ${loop.keep().incarnation}`;
   journal.add({ kind: 'agent.started', severity: 'info', detail });
   reportFired(options);
-  parts.effects.carryOut(onAdopted(loop.keep(), found.groups, machine.clock.bootMs()));
+  parts.effects.execute(onAdopted(loop.keep(), found.groups, machine.clock.bootMs()));
   await markAddresses(found, machine.addresses, log);
   if (config !== undefined) await groups.restore(config, options.everywhere);
   if (!adopted) await killUnplanned(options); // mutant: restart-stops
@@ -44,7 +44,7 @@ export async function takeUp(options: TakeUpOptions): Promise<void> {
     await adoptLease(options, group, lease, failureOf(found, group));
 }
 
-function reportFired({ found, parts, log }: TakeUpOptions): void {
+function reportFired({ found, parts, log }: AdoptOptions): void {
   for (const [group, lease] of found.groups) {
     if (lease.state !== 'fired') continue;
     const { epoch, clean, latenessUs } = lease;
@@ -56,7 +56,7 @@ function reportFired({ found, parts, log }: TakeUpOptions): void {
 
 /** Resumes the lease, or stops the remains of its group. */
 async function adoptLease(
-  { parts, loop }: TakeUpOptions,
+  { parts, loop }: AdoptOptions,
   group: string,
   lease: KeepState['leases'][string],
   failure: Release['failure'],
@@ -76,7 +76,7 @@ async function adoptLease(
 }
 
 /** P3: a new incarnation kills the processes of groups that it has no plan for, as they are forbidden or unknown. */
-async function killUnplanned({ config, machine: { cgroups }, parts }: TakeUpOptions): Promise<void> {
+async function killUnplanned({ config, machine: { cgroups }, parts }: AdoptOptions): Promise<void> {
   if (config === undefined) await cgroups?.all().kill();
   const { refusals, everywhere } = parts.groups;
   // everywhere groups stop themselves gracefully

@@ -14,10 +14,10 @@ import { downMessageSchema } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { SocketCoordinator } from '../link/testing/socket.ts';
 import { AgentLoop } from './loop.ts';
-import { guardTrouble, POLICY, trouble } from './testing/allowed.ts';
+import { guardViolation, POLICY, violation } from './testing/allowed.ts';
 import { type Answer, answers, EVERYWHERE, textOfAnswer } from './testing/answers.ts';
 import { FakeGuard, identityAt } from './testing/loop.ts';
-import { cgroupOf, type Noted, PaperMachine, programOf } from './testing/machine.ts';
+import { cgroupOf, FakeMachine, type MachineAction, programOf } from './testing/machine.ts';
 
 const ANSWERS = Number(process.env.HOLDFAST_FUZZ ?? 6_000);
 const SEED = Number(process.env.HOLDFAST_FUZZ_SEED ?? 20_261_129);
@@ -64,8 +64,8 @@ class ActionLog {
     ];
   }
 
-  machine(action: Noted): void {
-    const found = trouble(action, this.#stateDir);
+  machine(action: MachineAction): void {
+    const found = violation(action, this.#stateDir);
     if (found !== undefined) this.troubles.push(`${found}: ${JSON.stringify(action)}`);
     if (action.kind === 'systemd') this.count(action.call.member);
     if (action.kind === 'connect') this.count('connect');
@@ -87,7 +87,7 @@ class ActionLog {
   }
 
   guard(line: string): void {
-    const found = guardTrouble(line);
+    const found = guardViolation(line);
     if (found !== undefined) this.troubles.push(`to the guard: ${found}`);
     const [verb = '', group = '', text] = line.split(' ');
     const known = this.#epochs.get(group);
@@ -114,7 +114,7 @@ test('whatever the coordinator answers, nothing is executed that the policy does
   // a surviving guard, so that there is no quarantine
   guard.state = ['incarnation alice-1'];
   guard.onLine = (line) => record.guard(line);
-  const machine = await PaperMachine.install(root, (action) => record.machine(action));
+  const machine = await FakeMachine.install(root, (action) => record.machine(action));
 
   const { promise: done, resolve: finish, reject: fail } = Promise.withResolvers<void>();
   const epochs = new Map<string, number>();
@@ -175,7 +175,7 @@ test('whatever the coordinator answers, nothing is executed that the policy does
   };
   const started = performance.now();
   const loop = await AgentLoop.start(options);
-  let endless: Noted | undefined;
+  let endless: MachineAction | undefined;
   try {
     const end = await Promise.race([done, loop.ended]);
     equal(end, undefined, 'the agent keeps running');

@@ -8,10 +8,10 @@ import {
   type TaskResult,
   type TaskResults,
 } from '../../schemas/wire/tasks.ts';
-import { Examinations, type Groups } from '../groups/index.ts';
-import { beginDrill, type Drill, findingsOf, judge, type KeepState } from '../leases/index.ts';
+import { type Groups, Preflights } from '../groups/index.ts';
+import { advanceDrill, beginDrill, type Drill, findingsOf, type KeepState } from '../leases/index.ts';
 import type { Clock } from '../system/index.ts';
-import type { Following } from './following.ts';
+import type { CoordinatorSwitch } from './following.ts';
 
 interface Handler<Kind extends TaskKind> {
   /**
@@ -27,8 +27,8 @@ interface Handler<Kind extends TaskKind> {
 }
 
 interface TaskContext {
-  readonly groups: Pick<Groups, 'examine'>;
-  readonly following: Pick<Following, 'onOrder' | 'standing'>;
+  readonly groups: Pick<Groups, 'preflight'>;
+  readonly following: Pick<CoordinatorSwitch, 'onOrder' | 'orderResult'>;
   readonly keep: () => KeepState;
   readonly clock: Clock;
   readonly reportNow: () => void;
@@ -39,7 +39,7 @@ export class TaskRunner {
 
   constructor(context: TaskContext) {
     this.#handlers = {
-      examine: new Examinations((question, signal) => context.groups.examine(question, signal), context.reportNow),
+      examine: new Preflights((question, signal) => context.groups.preflight(question, signal), context.reportNow),
       drill: drillHandler(context),
       urlOrder: urlOrderHandler(context),
     };
@@ -69,7 +69,7 @@ function drillHandler({ keep, clock }: TaskContext): Handler<'drill'> {
   let orderedBy = 0;
   return {
     advance() {
-      drill &&= judge(drill, keep(), clock.bootMs());
+      drill &&= advanceDrill(drill, keep(), clock.bootMs());
     },
     receive(order, _reply, request) {
       if (request === undefined || request < orderedBy) return;
@@ -80,7 +80,7 @@ function drillHandler({ keep, clock }: TaskContext): Handler<'drill'> {
     result() {
       if (drill === undefined) return undefined;
       const nowMs = clock.bootMs();
-      drill = judge(drill, keep(), nowMs);
+      drill = advanceDrill(drill, keep(), nowMs);
       return findingsOf(drill, nowMs);
     },
   };
@@ -91,6 +91,6 @@ function urlOrderHandler({ following, reportNow }: TaskContext): Handler<'urlOrd
     receive(order, { instance }) {
       if (order !== undefined) void following.onOrder(order, instance).then((hasChanged) => hasChanged && reportNow());
     },
-    result: () => following.standing,
+    result: () => following.orderResult,
   };
 }

@@ -4,22 +4,22 @@ import { test } from 'node:test';
 import type { Condition } from '../../schemas/resources/index.ts';
 import type { Activity } from '../system/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
-import { follow, type LookSurroundings } from './index.ts';
+import { follow, type ProbeDeps } from './index.ts';
 import { readLine } from './ping.ts';
-import { surroundings } from './testing/surroundings.ts';
+import { probeDeps } from './testing/surroundings.ts';
 
 const PACE = { everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 2 };
 const SCRIPT = { kind: 'script', name: 'x', ...PACE } as const;
 
 /** Records the verdicts and probes of a condition. By default the policy defines no script, so scripts fail. */
-function followed(condition: Condition, overrides: Partial<LookSurroundings> = {}) {
+function followed(condition: Condition, overrides: Partial<ProbeDeps> = {}) {
   const clock = new FakeClock();
   const verdicts: string[] = [];
   const results: boolean[] = [];
   const beganMs = clock.bootMs();
   const end = follow(
     condition,
-    surroundings({ clock, ...overrides }),
+    probeDeps({ clock, ...overrides }),
     (verdict) => {
       const at = `${verdict.is} since ${(verdict.sinceMs - beganMs) / 1_000}`;
       verdicts.push(verdict.is === 'bad' ? `${at}: ${verdict.reason}` : at);
@@ -154,7 +154,7 @@ test('nothing is emitted after the end, not even for a probe in flight', async (
 test('an interface is found by its alternative name, and has to have a link', async () => {
   const link = { name: 'eth0', altnames: ['uplink'], up: true, loopback: false, neighbours: true, addresses: [] };
   let changed: () => void = () => undefined;
-  const addresses: LookSurroundings['addresses'] = {
+  const addresses: ProbeDeps['addresses'] = {
     read: async () => [{ ...link }],
     watchHost: (listener) => {
       changed = listener;
@@ -184,7 +184,7 @@ test('probes of a hundred conditions that start together are spread out', async 
   };
   for (let index = 0; index < 100; index += 1) {
     clock.chance = index / 100;
-    follow(SCRIPT, surroundings({ clock, script }), () => undefined);
+    follow(SCRIPT, probeDeps({ clock, script }), () => undefined);
   }
   await clock.pass(999);
   equal(new Set(atMs).size, 100);

@@ -1,12 +1,12 @@
 /** Probes a condition periodically. */
 import type { Condition } from '../../schemas/resources/index.ts';
 import type { Timer } from '../system/index.ts';
-import type { Look, LookSurroundings } from './look.ts';
-import { lookerAt } from './looker.ts';
+import type { ProbeDeps, ProbeResult } from './look.ts';
+import { proberFor } from './looker.ts';
 import { followPing } from './ping.ts';
 
 /** `sinceMs`: the time of the first probe that counted towards the verdict, by `Clock.bootMs`. */
-export type Told =
+export type Verdict =
   | { readonly is: 'well'; readonly sinceMs: number }
   | { readonly is: 'bad'; readonly reason: string; readonly sinceMs: number };
 
@@ -16,8 +16,8 @@ const FIRST_WITHIN_MS = 1_000;
 const EVENTS_MISSED_MS = 30_000;
 
 /** Probes once, ignoring `fall`, `rise` and the grace period. */
-export function lookOnce(condition: Condition, deps: LookSurroundings, signal: AbortSignal): Promise<Look> {
-  return lookerAt(condition, deps)(signal);
+export function probeOnce(condition: Condition, deps: ProbeDeps, signal: AbortSignal): Promise<ProbeResult> {
+  return proberFor(condition, deps)(signal);
 }
 
 /**
@@ -27,9 +27,9 @@ export function lookOnce(condition: Condition, deps: LookSurroundings, signal: A
  */
 export function follow(
   condition: Condition,
-  deps: LookSurroundings,
-  onVerdict: (verdict: Told) => void,
-  onProbe?: (probe: Look) => void,
+  deps: ProbeDeps,
+  onVerdict: (verdict: Verdict) => void,
+  onProbe?: (probe: ProbeResult) => void,
 ): () => void {
   const { clock } = deps;
   const graceMs = 'graceMs' in condition ? condition.graceMs : 0;
@@ -39,7 +39,7 @@ export function follow(
   let last: boolean | undefined;
   let countedMs = 0;
   const isSettled = () => tally.verdict !== undefined && tally.against === 0;
-  const onResult = (probe: Look) => {
+  const onResult = (probe: ProbeResult) => {
     const before = tally.verdict;
     // the common case: skip reading the clock
     if (probe.ok && last === true && before?.is === 'well' && isSettled()) return;
@@ -56,12 +56,12 @@ export function follow(
     }
     if (tally.verdict !== undefined && tally.verdict !== before) onVerdict(tally.verdict);
   };
-  if (condition.kind === 'ping' && deps.looker === undefined) return followPing(condition, deps, onResult);
+  if (condition.kind === 'ping' && deps.prober === undefined) return followPing(condition, deps, onResult);
   return repeat(condition, deps, onResult, events === undefined ? undefined : { ...events, isSettled });
 }
 
 /** Keeps the reason of an event-driven condition current: a unit that was stopping may be down by now. */
-function withReason(tally: Tally, probe: Look): Tally {
+function withReason(tally: Tally, probe: ProbeResult): Tally {
   const { verdict } = tally;
   if (probe.ok || verdict?.is !== 'bad' || tally.cause === probe.reason) return tally;
   return { ...tally, cause: probe.reason, verdict: { ...verdict, reason: probe.reason } };
@@ -73,7 +73,7 @@ interface Events {
 }
 
 /** Undefined if the condition can only be polled. */
-function eventsOf(condition: Condition, { units, addresses }: LookSurroundings): Events | undefined {
+function eventsOf(condition: Condition, { units, addresses }: ProbeDeps): Events | undefined {
   if (condition.kind === 'service') return { watch: (changed) => units.watch(condition.unit, changed) };
   if (condition.kind === 'interface') return { watch: (changed) => addresses.watchHost(changed) };
   return undefined;
@@ -81,13 +81,13 @@ function eventsOf(condition: Condition, { units, addresses }: LookSurroundings):
 
 function repeat(
   condition: Condition,
-  deps: LookSurroundings,
-  onResult: (probe: Look) => void,
+  deps: ProbeDeps,
+  onResult: (probe: ProbeResult) => void,
   events: (Events & { readonly isSettled: () => boolean }) | undefined,
 ): () => void {
   const { clock } = deps;
   const { everyMs } = condition;
-  const probe = lookerAt(condition, deps);
+  const probe = proberFor(condition, deps);
   const end = new AbortController();
   let timer: Timer | undefined;
   let isProbing = false;
@@ -139,7 +139,7 @@ interface Pace {
 
 interface Tally {
   /** Undefined until the first verdict. */
-  readonly verdict: Told | undefined;
+  readonly verdict: Verdict | undefined;
   /** The number of consecutive probes that contradict the verdict, and the time of the first. */
   readonly against: number;
   readonly againstSinceMs: number;
@@ -150,7 +150,7 @@ interface Tally {
 const EMPTY_TALLY: Tally = { verdict: undefined, against: 0, againstSinceMs: 0 };
 
 /** The first success counts at once: `rise` applies only to a recovery. */
-function judge(before: Tally, probe: Look, { fall, rise, graceUntilMs }: Pace, nowMs: number): Tally {
+function judge(before: Tally, probe: ProbeResult, { fall, rise, graceUntilMs }: Pace, nowMs: number): Tally {
   const { verdict } = before;
   const agrees = verdict !== undefined && probe.ok === (verdict.is === 'well');
   if (agrees) return before.against === 0 ? before : { ...before, against: 0 };

@@ -7,8 +7,8 @@ import { isIP } from 'node:net';
 import { formatDuration } from '../../schemas/duration.ts';
 import type { Condition } from '../../schemas/resources/index.ts';
 import { conditionText } from '../../schemas/resources/index.ts';
-import { bad, type Looker, type LookSurroundings, WELL } from './look.ts';
-import { type End, talk, whyNot } from './tcp.ts';
+import { fail, PASSED, type ProbeDeps, type Prober } from './look.ts';
+import { type End, exchange, failureText } from './tcp.ts';
 
 type Http = Extract<Condition, { kind: 'http' }>;
 
@@ -16,7 +16,7 @@ type Http = Extract<Condition, { kind: 'http' }>;
 const MAX_HEAD_BYTES = 32 * 1024;
 const MAX_BODY_BYTES = 64 * 1024;
 
-export function askHttp(condition: Http, deps: LookSurroundings): Looker {
+export function httpProber(condition: Http, deps: ProbeDeps): Prober {
   const { url: text, host, status, contains, timeoutMs } = condition;
   const url = new URL(text);
   const name = conditionText(condition);
@@ -41,27 +41,27 @@ export function askHttp(condition: Http, deps: LookSurroundings): Looker {
     let response = new ResponseParser(contains);
     const begin = () => {
       response = new ResponseParser(contains);
-      return { request, heard: (chunk: Buffer) => response.add(chunk) };
+      return { request, onData: (chunk: Buffer) => response.add(chunk) };
     };
-    const end = await talk(target, begin, timeoutMs, deps, signal);
+    const end = await exchange(target, begin, timeoutMs, deps, signal);
     const isWhole = end === 'enough' || (isClosedByPeer(end) && response.endsWithConnection);
     const { code } = response;
-    if (code === 'tls') return bad(`${name} speaks TLS: use https://`);
-    if (code === 'other') return bad(`${name} does not speak HTTP`);
+    if (code === 'tls') return fail(`${name} speaks TLS: use https://`);
+    if (code === 'other') return fail(`${name} does not speak HTTP`);
     if (end === 'late' && code !== undefined)
-      return bad(`no complete response within ${formatDuration(timeoutMs)} from ${name}`);
+      return fail(`no complete response within ${formatDuration(timeoutMs)} from ${name}`);
     if (!isWhole || code === undefined) {
       // this is how HAProxy and OpenSSL reject a client that does not start with TLS
       const remedy = !isTls && isClosedByPeer(end) && response.isEmpty ? ' (if the port speaks TLS, use https://)' : '';
-      return bad(`${whyNot(end === 'enough' ? 'closed' : end, name, timeoutMs)}${remedy}`);
+      return fail(`${failureText(end === 'enough' ? 'closed' : end, name, timeoutMs)}${remedy}`);
     }
     if (!status.some(([first, last]) => code >= first && code <= last))
-      return bad(
+      return fail(
         `${name} answers ${code}, expected ${status.map(rangeText).join(', ')}${remedyFor(condition, response)}`,
       );
-    if (response.isFound) return WELL;
+    if (response.isFound) return PASSED;
     const remedy = code >= 300 ? remedyFor(condition, response) : '';
-    return bad(`the response from ${name} does not contain “${contains}”${remedy}`);
+    return fail(`the response from ${name} does not contain “${contains}”${remedy}`);
   };
 }
 

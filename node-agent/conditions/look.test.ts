@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Check } from '../../schemas/resources/index.ts';
 import { isAlive, noCgroups, testCgroups, until } from '../system/testing/system.ts';
-import { type Look, lookOnce } from './index.ts';
-import { surroundings } from './testing/surroundings.ts';
+import { type ProbeResult, probeOnce } from './index.ts';
+import { probeDeps } from './testing/surroundings.ts';
 
 const PACE = { everyMs: 5_000, timeoutMs: 60_000, fall: 3, rise: 1, graceMs: 0 };
 const never = new AbortController().signal;
@@ -53,8 +53,8 @@ function http(port: number, overrides: Partial<Extract<Check, { kind: 'http' }>>
   };
 }
 
-const reasonOf = (result: Look) => (result.ok ? 'well' : result.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
-const probe = async (check: Check) => reasonOf(await lookOnce(check, surroundings(), never));
+const reasonOf = (result: ProbeResult) => (result.ok ? 'well' : result.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
+const probe = async (check: Check) => reasonOf(await probeOnce(check, probeDeps(), never));
 
 test('an HTTP probe sends a standard request and checks the status', async () => {
   const { port, requests } = await serving(['HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready'], true);
@@ -208,11 +208,11 @@ test('a closed port fails even after a TCP self-connect', {
 }, () => {
   const at = (file: string) => JSON.stringify(new URL(file, import.meta.url));
   const program = `
-    import { lookOnce } from ${at('./index.ts')};
-    import { surroundings } from ${at('./testing/surroundings.ts')};
+    import { probeOnce } from ${at('./index.ts')};
+    import { probeDeps } from ${at('./testing/deps.ts')};
     const check = ${JSON.stringify({ kind: 'tcp', address: '127.0.0.1', port: 40_000, ...PACE })};
     const results = [];
-    for (let n = 0; n < 20; n++) results.push(await lookOnce(check, surroundings(), AbortSignal.timeout(60_000)));
+    for (let n = 0; n < 20; n++) results.push(await probeOnce(check, probeDeps(), AbortSignal.timeout(60_000)));
     console.log(results.filter(({ ok }) => ok).length, 'of', results.length);`;
   const command = [process.execPath, '--input-type=module', '--eval', program];
   equal(execFileSync('unshare', ['--net', 'sh', '-c', FEW_PORTS, 'sh', ...command], { encoding: 'utf8' }), '0 of 20\n');
@@ -247,9 +247,9 @@ test('a script: its exit code counts, its last line is the reason, and nothing o
 }, async () => {
   const cgroup = testCgroups().group('.conditions');
   const runs = (command: string, timeoutMs = 60_000) =>
-    lookOnce(
+    probeOnce(
       { kind: 'script', name: 'primary', ...PACE, timeoutMs },
-      surroundings({ cgroup, script: async () => ({ command }) }),
+      probeDeps({ cgroup, script: async () => ({ command }) }),
       never,
     );
   equal(reasonOf(await runs('echo fine')), 'well');
@@ -275,11 +275,11 @@ test('a script that hangs in the kernel is not run again until it has exited', a
     kill: async () => !hangs,
     processNames: () => ['df (4711)'],
   };
-  const deps = surroundings({
+  const deps = probeDeps({
     cgroup: { operate: (work: (one: typeof cgroup) => unknown) => work(cgroup) } as never,
     script: async () => ({ command: `echo run >> ${path}/runs` }),
   });
-  const probeScript = async () => reasonOf(await lookOnce({ kind: 'script', name: 'disk', ...PACE }, deps, never));
+  const probeScript = async () => reasonOf(await probeOnce({ kind: 'script', name: 'disk', ...PACE }, deps, never));
   const runs = () => readFileSync(`${path}/runs`, 'utf8').split('\n').length - 1;
   await probeScript();
   const reason = 'script disk still hangs in the kernel, and cannot be killed: df (4711)';

@@ -3,9 +3,9 @@ import type { Condition } from '../../schemas/resources/index.ts';
 import type { Addresses, Clock, GroupCgroup, Log, Systemd } from '../system/index.ts';
 
 /** `reason`: a sentence without a full stop, such as `interface eth0 has no link`. */
-export type Look = { readonly ok: true } | { readonly ok: false; readonly reason: string };
+export type ProbeResult = { readonly ok: true } | { readonly ok: false; readonly reason: string };
 
-export interface LookSurroundings {
+export interface ProbeDeps {
   readonly clock: Clock;
   readonly addresses: Pick<Addresses, 'read' | 'watchHost'>;
   readonly units: Pick<Systemd, 'activity' | 'origin' | 'watch'>;
@@ -15,11 +15,11 @@ export interface LookSurroundings {
   readonly cgroup: GroupCgroup | undefined;
   readonly log: Log;
   /** Replaces the real probes on a simulated machine. */
-  readonly looker?: (condition: Condition) => Looker;
+  readonly prober?: (condition: Condition) => Prober;
 }
 
 /** Never rejects; settles within the condition's timeout, or soon after the signal. */
-export type Looker = (signal: AbortSignal) => Promise<Look>;
+export type Prober = (signal: AbortSignal) => Promise<ProbeResult>;
 
-export const WELL: Look = { ok: true };
-export const bad = (reason: string): Look => ({ ok: false, reason });
+export const PASSED: ProbeResult = { ok: true };
+export const fail = (reason: string): ProbeResult => ({ ok: false, reason });

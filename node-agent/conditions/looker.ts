@@ -3,43 +3,43 @@
 import { formatDuration } from '../../schemas/duration.ts';
 import { type Condition, conditionText } from '../../schemas/resources/index.ts';
 import { type Cgroup, linkNamed, run, SCRIPT_ENVIRONMENT, textOf } from '../system/index.ts';
-import { askHttp } from './http.ts';
-import { bad, type Looker, type LookSurroundings, WELL } from './look.ts';
-import { pingOnce } from './ping.ts';
-import { connect } from './tcp.ts';
+import { httpProber } from './http.ts';
+import { fail, PASSED, type ProbeDeps, type Prober } from './look.ts';
+import { pingProber } from './ping.ts';
+import { tcpProber } from './tcp.ts';
 
 /** Does the setup that all probes of the condition share. */
-export function lookerAt(condition: Condition, deps: LookSurroundings): Looker {
-  const probe = deps.looker?.(condition) ?? proberByKind(condition, deps);
-  return (signal) => probe(signal).catch((error: unknown) => bad(`${conditionText(condition)}: ${textOf(error)}`));
+export function proberFor(condition: Condition, deps: ProbeDeps): Prober {
+  const probe = deps.prober?.(condition) ?? proberByKind(condition, deps);
+  return (signal) => probe(signal).catch((error: unknown) => fail(`${conditionText(condition)}: ${textOf(error)}`));
 }
 
-function proberByKind(condition: Condition, deps: LookSurroundings): Looker {
+function proberByKind(condition: Condition, deps: ProbeDeps): Prober {
   switch (condition.kind) {
     case 'http':
-      return askHttp(condition, deps);
+      return httpProber(condition, deps);
     case 'tcp':
-      return connect(condition, deps);
+      return tcpProber(condition, deps);
     case 'script':
       return runScript(condition, deps);
     case 'ping':
-      return pingOnce(condition);
+      return pingProber(condition);
     case 'service':
       return async () => {
         const { active } = await deps.units.activity(condition.unit);
         // a reloading unit keeps serving
-        if (/^(?:active|reloading|refreshing)$/.test(active)) return WELL;
+        if (/^(?:active|reloading|refreshing)$/.test(active)) return PASSED;
         // systemd also reports a misspelt unit as inactive
         const exists = active !== 'inactive' || (await deps.units.origin(condition.unit)).load !== 'not-found';
-        return bad(exists ? `${condition.unit} is ${active}` : `${condition.unit} does not exist on this node`);
+        return fail(exists ? `${condition.unit} is ${active}` : `${condition.unit} does not exist on this node`);
       };
     case 'interface':
       return async (signal) => {
         const { name } = condition;
         const links = await deps.addresses.read({ signal });
         const link = linkNamed(links, name);
-        if (link === undefined) return bad(`there is no interface ${name}`);
-        return link.up ? WELL : bad(`interface ${name} has no link`);
+        if (link === undefined) return fail(`there is no interface ${name}`);
+        return link.up ? PASSED : fail(`interface ${name} has no link`);
       };
     default:
       return condition satisfies never;
@@ -60,30 +60,32 @@ const NO_CONNECTION_LEFT = /too many (?:connections|clients)|remaining connectio
  */
 const hanging = new Map<string, Cgroup>();
 
-function runScript(condition: Extract<Condition, { kind: 'script' }>, deps: LookSurroundings): Looker {
+function runScript(condition: Extract<Condition, { kind: 'script' }>, deps: ProbeDeps): Prober {
   const { name, timeoutMs } = condition;
   return async (signal) => {
     // resolved for each run, because the policy may have changed
     const found = await deps.script(name);
-    if ('problem' in found) return bad(found.problem);
+    if ('problem' in found) return fail(found.problem);
     const { cgroup: parent } = deps;
-    if (parent === undefined) return bad(`script ${name} was not run: cgroups are unavailable to this agent`);
+    if (parent === undefined) return fail(`script ${name} was not run: cgroups are unavailable to this agent`);
     const before = hanging.get(found.command);
     if (before?.populated() === true)
-      return bad(`script ${name} still hangs in the kernel, and cannot be killed: ${before.processNames().join(', ')}`);
+      return fail(
+        `script ${name} still hangs in the kernel, and cannot be killed: ${before.processNames().join(', ')}`,
+      );
     hanging.delete(found.command);
     return parent.operate(async (cgroup) => {
       const options = { env: SCRIPT_ENVIRONMENT, cgroup: cgroup.path, timeoutMs, signal, outputLimit: 4_096 };
       const ended = await run(['/bin/sh', '-c', found.command], options);
       if (cgroup.populated() && !(await cgroup.kill())) hanging.set(found.command, cgroup);
-      if (ended.notStarted !== undefined) return bad(`script ${name} was not run: ${ended.notStarted}`);
-      if (ended.code === 0) return WELL;
+      if (ended.notStarted !== undefined) return fail(`script ${name} was not run: ${ended.notStarted}`);
+      if (ended.code === 0) return PASSED;
       const output = lastLine(ended.output);
-      if (ended.timedOut) return bad(`script ${name} did not end within ${formatDuration(timeoutMs)}${output}`);
+      if (ended.timedOut) return fail(`script ${name} did not end within ${formatDuration(timeoutMs)}${output}`);
       const remedy = NO_CONNECTION_LEFT.test(ended.output)
         ? ' (raise the limit, or reserve a connection for the check)'
         : '';
-      return bad(`script ${name} ended with ${ended.signal ?? ended.code ?? 'nothing'}${output}${remedy}`);
+      return fail(`script ${name} ended with ${ended.signal ?? ended.code ?? 'nothing'}${output}${remedy}`);
     });
   };
 }

@@ -3,25 +3,25 @@ import { existsSync } from 'node:fs';
 import { formatDuration } from '../../schemas/duration.ts';
 import type { Condition } from '../../schemas/resources/index.ts';
 import { type Followed, followLines, run, type Timer } from '../system/index.ts';
-import { bad, type Look, type Looker, type LookSurroundings, WELL } from './look.ts';
+import { fail, PASSED, type ProbeDeps, type ProbeResult, type Prober } from './look.ts';
 
 type Ping = Extract<Condition, { kind: 'ping' }>;
 
 const PING_PATHS = ['/usr/bin/ping', '/bin/ping'];
-const MISSING = bad('ping is not installed on this node: apt install iputils-ping');
+const MISSING = fail('ping is not installed on this node: apt install iputils-ping');
 const ENVIRONMENT = { LC_ALL: 'C' };
 
 const programOf = () => PING_PATHS.find((path) => existsSync(path));
 const noAnswer = ({ address, timeoutMs }: Ping, why: string) =>
-  bad(`no answer to a ping within ${formatDuration(timeoutMs)} from ${address}${why === '' ? '' : `: ${why}`}`);
+  fail(`no answer to a ping within ${formatDuration(timeoutMs)} from ${address}${why === '' ? '' : `: ${why}`}`);
 
-export function pingOnce(condition: Ping): Looker {
+export function pingProber(condition: Ping): Prober {
   const { address, timeoutMs } = condition;
   return async (signal) => {
     const program = programOf();
     if (program === undefined) return MISSING;
     const ended = await run([program, '-n', '-c', '1', address], { env: ENVIRONMENT, timeoutMs, signal });
-    return ended.code === 0 ? WELL : noAnswer(condition, reasonIn(ended.output));
+    return ended.code === 0 ? PASSED : noAnswer(condition, reasonIn(ended.output));
   };
 }
 
@@ -43,8 +43,8 @@ export function readLine(line: string): { readonly ms: number } | 'none' | { rea
 /** @param onResult called for each reply, received or missed. */
 export function followPing(
   condition: Ping,
-  { clock, log }: LookSurroundings,
-  onResult: (result: Look) => void,
+  { clock, log }: ProbeDeps,
+  onResult: (result: ProbeResult) => void,
 ): () => void {
   const { address, everyMs, timeoutMs } = condition;
   // ping reports a missed reply only when it sends the next request
@@ -53,7 +53,7 @@ export function followPing(
   let why = '';
   let silence: Timer | undefined;
   let isEnded = false;
-  const emit = (result: Look, silentMs = 1.5 * periodMs) => {
+  const emit = (result: ProbeResult, silentMs = 1.5 * periodMs) => {
     clock.clear(silence);
     // the timer also catches a ping that has exited or hangs
     silence = clock.setTimeout(beginOrMiss, silentMs).unref();
@@ -74,7 +74,7 @@ export function followPing(
         else if ('why' in output) why = output.why;
         else {
           why = '';
-          emit(output.ms <= timeoutMs ? WELL : noAnswer(condition, ''));
+          emit(output.ms <= timeoutMs ? PASSED : noAnswer(condition, ''));
         }
       },
     });

@@ -5,7 +5,7 @@ import { connect as connectTls, createSecureContext, type SecureContext } from '
 import { formatDuration } from '../../schemas/duration.ts';
 import { type Condition, conditionText } from '../../schemas/resources/index.ts';
 import { errnoOf } from '../system/index.ts';
-import { bad, type Looker, type LookSurroundings, WELL } from './look.ts';
+import { fail, PASSED, type ProbeDeps, type Prober } from './look.ts';
 
 export interface Target {
   /** An IP address, or `localhost`. */
@@ -15,29 +15,29 @@ export interface Target {
   readonly tls?: string;
 }
 
-export interface Talk {
+export interface Exchange {
   readonly request?: string;
   /** @returns true once enough has been read. Absent: connecting is enough. */
-  readonly heard?: (chunk: Buffer) => boolean;
+  readonly onData?: (chunk: Buffer) => boolean;
 }
 
 /** `closed`: the peer closed the connection before enough was read. */
 export type End = 'enough' | 'closed' | 'late' | 'aborted' | { readonly code: string };
 
-export function connect(condition: Extract<Condition, { kind: 'tcp' }>, deps: LookSurroundings): Looker {
+export function tcpProber(condition: Extract<Condition, { kind: 'tcp' }>, deps: ProbeDeps): Prober {
   const name = conditionText(condition);
   return async (signal) => {
-    const end = await talk(condition, () => ({}), condition.timeoutMs, deps, signal);
-    return end === 'enough' ? WELL : bad(whyNot(end, name, condition.timeoutMs));
+    const end = await exchange(condition, () => ({}), condition.timeoutMs, deps, signal);
+    return end === 'enough' ? PASSED : fail(failureText(end, name, condition.timeoutMs));
   };
 }
 
 /** @param begin called for each connection attempt. */
-export async function talk(
+export async function exchange(
   target: Target,
-  begin: () => Talk,
+  begin: () => Exchange,
   timeoutMs: number,
-  deps: LookSurroundings,
+  deps: ProbeDeps,
   signal: AbortSignal,
 ): Promise<End> {
   if (target.address !== 'localhost') {
@@ -54,7 +54,7 @@ export async function talk(
 const isLoopback = (address: string) => address.startsWith('127.') || address === '::1';
 
 /** True if an interface of this node has the address now. */
-async function isOwn(address: string, { addresses }: LookSurroundings): Promise<boolean> {
+async function isOwn(address: string, { addresses }: ProbeDeps): Promise<boolean> {
   const has = Object.values(networkInterfaces()).some((list) => list?.some((one) => one.address === address));
   // the list above leaves out an interface that has no link
   return has || (await addresses.read({ only: address })).length > 0;
@@ -79,9 +79,9 @@ function open({ address: host, port, tls }: Target, sendsData: boolean): Socket 
 
 function exchangeWith(
   target: Target,
-  { request, heard: onData }: Talk,
+  { request, onData }: Exchange,
   timeoutMs: number,
-  { clock }: LookSurroundings,
+  { clock }: ProbeDeps,
   signal: AbortSignal,
 ): Promise<End> {
   if (signal.aborted) return Promise.resolve('aborted');
@@ -119,7 +119,7 @@ function isSelfConnect({ localPort, remotePort, localAddress, remoteAddress }: S
 }
 
 /** @param name the target of the probe. */
-export function whyNot(end: Exclude<End, 'enough'>, name: string, timeoutMs: number): string {
+export function failureText(end: Exclude<End, 'enough'>, name: string, timeoutMs: number): string {
   if (end === 'late') return `no answer within ${formatDuration(timeoutMs)} from ${name}`;
   if (end === 'closed') return `${name} closes the connection without a complete response`;
   if (end === 'aborted') return `${name} was not probed: the probe was aborted`;

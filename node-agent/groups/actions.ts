@@ -32,7 +32,7 @@ export interface ActionsOptions {
   /** Receives every outcome. */
   readonly apply: (event: RunEvent) => void;
   /** The guard holds nothing for a resource any more; only its stop commands are still running. */
-  readonly onLetGo: () => void;
+  readonly onHoldingsReleased: () => void;
 }
 
 export class Actions {
@@ -57,7 +57,7 @@ export class Actions {
             if (!this.#own(slot)) return { type: 'probed', key, probe: { state: 'stopped' } };
             const found = this.#unlessForeign(slot, await this.#probe(resource, effect.recurring, wasFailed, signal));
             const isHealthy = !effect.recurring || found.state === 'running';
-            const probe = effect.recurring ? slot.checkUp.judge(found) : found;
+            const probe = effect.recurring ? slot.healthCheck.judge(found) : found;
             return { type: 'probed', key, probe, ...(isHealthy ? {} : await blockerOf(resource)) };
           },
           (signal) => this.#inherit(key, slot, signal),
@@ -81,7 +81,7 @@ export class Actions {
         const { method } = effect;
         const why = whyStops(this.#options.state());
         // a forced stop has no other timeout
-        const limitMs = method === 'stop' ? slot.checkUp.stopMs(timeoutMs) + OUTER_TIMEOUT_MARGIN_MS : timeoutMs;
+        const limitMs = method === 'stop' ? slot.healthCheck.stopMs(timeoutMs) + OUTER_TIMEOUT_MARGIN_MS : timeoutMs;
         this.#act(slot, limitMs, async (resource, signal) => {
           // mutant: passes-on/owner
           if (!this.#own(slot)) return { type: 'stopped', key, method, outcome: { ok: true } };
@@ -89,7 +89,7 @@ export class Actions {
           const outcome = await (method === 'stop'
             ? resource.stop(signal, release, why)
             : resource.forceStop(signal, release));
-          return { type: 'stopped', key, method, outcome: await this.holdings.released(resource, outcome) };
+          return { type: 'stopped', key, method, outcome: await this.holdings.verifyStop(resource, outcome) };
         });
         return;
       }
@@ -109,7 +109,7 @@ export class Actions {
   /** Makes this group the owner of the resource, unless another group is. @returns whether it may act on it. */
   #own(slot: Slot): boolean {
     const { isElsewhere, state } = this.#options;
-    slot.isOwned ||= isElsewhere?.(slot.things, state().leased) !== true;
+    slot.isOwned ||= isElsewhere?.(slot.exclusiveKeys, state().leased) !== true;
     return slot.isOwned;
   }
 
@@ -120,7 +120,7 @@ export class Actions {
     const own = () => {
       slot.isOwned = true;
     };
-    await inherit?.({ key, resource: slot.resource, things: slot.things, signal, isWanted, own });
+    await inherit?.({ key, resource: slot.resource, exclusiveKeys: slot.exclusiveKeys, signal, isWanted, own });
   }
 
   /** Queues an action behind the previous one and applies its outcome. The timeout does not cover `first`. */
@@ -131,9 +131,9 @@ export class Actions {
     first?: (signal: AbortSignal) => Promise<void>,
   ): void {
     const { apply } = this.#options;
-    slot.idleLook?.abort();
+    slot.idleAbort?.abort();
     const controller = new AbortController();
-    slot.calledOff = controller;
+    slot.actionAbort = controller;
     // mutant: one-action
     slot.queue = slot.queue.then(async () => {
       try {
@@ -157,11 +157,11 @@ export class Actions {
   }
 
   /** Probes a resource while the group is down here. Any other action on the resource aborts the probe. */
-  lookIdly(key: string, slot: Slot): void {
+  probeIdle(key: string, slot: Slot): void {
     const { state, apply } = this.#options;
     const find = () => state().resources.find((resource) => resource.key === key);
     const controller = new AbortController();
-    slot.idleLook = controller;
+    slot.idleAbort = controller;
     const runProbe = async () => {
       const times = find()?.times;
       if (controller.signal.aborted || times === undefined) return;
@@ -171,7 +171,7 @@ export class Actions {
       apply({ type: 'idle-probed', key, probe });
       const now = find()?.state;
       const unsure = now?.is === 'stopped' || (now?.is === 'stray' && now.unsure !== undefined);
-      if (probe.state === 'failed' && unsure) slot.idle?.again();
+      if (probe.state === 'failed' && unsure) slot.idle?.retry();
     };
     slot.queue = slot.queue.then(runProbe).catch((error: unknown) => {
       this.#warn(slot.resource.id, `could not be probed: ${textOf(error)}`);
@@ -186,7 +186,7 @@ export class Actions {
   /** Counts another local group's resource as stopped: two groups may declare one agent with the same parameters. */
   #unlessForeign(slot: Slot, probe: Probe): Probe {
     if (this.#options.state().leased || probe.state === 'stopped') return probe;
-    return this.#options.isElsewhere?.(slot.things, false) === true ? { state: 'stopped' } : probe;
+    return this.#options.isElsewhere?.(slot.exclusiveKeys, false) === true ? { state: 'stopped' } : probe;
   }
 
   async #probe(resource: Resource, recurring: boolean, wasFailed: boolean, signal: AbortSignal): Promise<Probe> {
@@ -203,7 +203,7 @@ export class Actions {
   }
 
   async #releaseHoldings(resource: Resource): Promise<void> {
-    if (await this.holdings.letGo(resource)) this.#options.onLetGo();
+    if (await this.holdings.release(resource)) this.#options.onHoldingsReleased();
   }
 }
 
@@ -217,6 +217,6 @@ async function withBlocker(
 }
 
 async function blockerOf(resource: Resource): Promise<{ readonly obstacle?: string }> {
-  const obstacle = await resource.obstacle?.().catch(() => undefined);
+  const obstacle = await resource.blocker?.().catch(() => undefined);
   return obstacle === undefined ? {} : { obstacle: obstacle.reason };
 }

@@ -1,9 +1,9 @@
 /** How a resource's check affects the resource, and when the group runs the check. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { OPERATION_TIMES, UNANSWERING_STOP_MS } from '../../schemas/limits.ts';
+import { OPERATION_TIMES, UNRESPONSIVE_STOP_MS } from '../../schemas/limits.ts';
 import { type Check, DEFAULT_POLICY, type FailurePolicy } from '../../schemas/resources/index.ts';
-import type { Look, Told } from '../conditions/index.ts';
+import type { ProbeResult, Verdict } from '../conditions/index.ts';
 import type { Outcome, Probe, Resource } from '../resources/index.ts';
 import { silent } from '../system/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
@@ -58,8 +58,8 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
   const events: string[] = [];
   const followed: {
     check: Check;
-    onVerdict: (verdict: Told) => void;
-    onProbe: (result: Look) => void;
+    onVerdict: (verdict: Verdict) => void;
+    onProbe: (result: ProbeResult) => void;
     ended: boolean;
   }[] = [];
   const plan = (check: Check | undefined = CHECK) => {
@@ -79,7 +79,7 @@ async function started(policy: Partial<FailurePolicy> = {}, repairable = false) 
       clock,
       log: silent,
       guard: { hold: async () => undefined, unhold: async () => undefined },
-      onNews: ({ kind, detail }) => events.push(FIXED_TEXT.includes(kind) ? kind : `${kind}: ${detail}`),
+      onEvent: ({ kind, detail }) => events.push(FIXED_TEXT.includes(kind) ? kind : `${kind}: ${detail}`),
       onDown: (failure) => events.push(`down: ${failure?.reason}`),
       onStuck: () => undefined,
       onChange: () => undefined,
@@ -136,14 +136,14 @@ test('a hanging stop is forced after a failed check, but not during a planned st
       signal.addEventListener('abort', () => done({ ok: false, severity: 'soft', reason: 'it does not stop' }));
     });
   last().onVerdict(BAD);
-  await clock.pass(UNANSWERING_STOP_MS - 1_000);
+  await clock.pass(UNRESPONSIVE_STOP_MS - 1_000);
   equal(resource.runs, true);
   await clock.pass(2_000);
   equal(resource.life, 2);
   equal(events.includes('resource.stop-failed: it does not stop; it is being stopped by force'), true);
   last().onVerdict(HEALTHY);
   group.down('graceful');
-  await clock.pass(10 * UNANSWERING_STOP_MS);
+  await clock.pass(10 * UNRESPONSIVE_STOP_MS);
   equal(resource.runs, true);
 });
 

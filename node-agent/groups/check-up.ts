@@ -2,10 +2,10 @@
  * Runs the `check` of one resource while the resource is up. A failed check fails the next monitor and is then handled
  * like any other failure; the runner knows nothing of checks.
  */
-import { UNANSWERING_STOP_MS } from '../../schemas/limits.ts';
+import { UNRESPONSIVE_STOP_MS } from '../../schemas/limits.ts';
 import type { Check } from '../../schemas/resources/index.ts';
 import type { ResourceReport } from '../../schemas/wire/report.ts';
-import type { Look, Told } from '../conditions/index.ts';
+import type { ProbeResult, Verdict } from '../conditions/index.ts';
 import type { Probe } from '../resources/index.ts';
 import { MAX_REPORTED_REASON } from './runner/report.ts';
 import type { ResourceState } from './runner/state.ts';
@@ -15,16 +15,16 @@ const UNTRIED = 'no restart, because this check has not passed since it was chan
 export interface PlannedCheck {
   readonly check: Check;
   /** As `follow` in conditions/. */
-  follow(check: Check, onVerdict: (verdict: Told) => void, onProbe: (result: Look) => void): () => void;
+  follow(check: Check, onVerdict: (verdict: Verdict) => void, onProbe: (result: ProbeResult) => void): () => void;
 }
 
-export class CheckUp {
+export class HealthCheck {
   readonly #changed: (what: 'verdict' | 'report') => void;
   #planned: PlannedCheck | undefined;
   #isUp = false;
   #end: (() => void) | undefined;
-  #verdict: Told | undefined;
-  #lastResult: Look | undefined;
+  #verdict: Verdict | undefined;
+  #lastResult: ProbeResult | undefined;
   /** The resource's instance id at the last monitor. */
   #instanceId: string | undefined;
   /** Set if the resource was already up when the check began: how long it still counts as serving. */
@@ -69,7 +69,7 @@ export class CheckUp {
 
   /** The stop timeout. An unlimited stop gets a limit if the check was failing. */
   stopMs(limitMs: number): number {
-    return Number.isFinite(limitMs) || !this.#endedBad ? limitMs : UNANSWERING_STOP_MS;
+    return Number.isFinite(limitMs) || !this.#endedBad ? limitMs : UNRESPONSIVE_STOP_MS;
   }
 
   get #isTrusted(): boolean {
@@ -96,7 +96,7 @@ export class CheckUp {
     if (this.#isUp && wasBad) this.#changed('verdict');
   }
 
-  #onVerdict(verdict: Told): void {
+  #onVerdict(verdict: Verdict): void {
     const affectsMonitor = verdict.is === 'bad' || this.#verdict?.is === 'bad';
     this.#verdict = verdict;
     this.#changed(affectsMonitor ? 'verdict' : 'report');
@@ -113,7 +113,7 @@ export class CheckUp {
   }
 
   /** Notes that the resource may have been restarted, perhaps before its first monitor. */
-  suspect(): void {
+  suspectRestart(): void {
     this.#instanceId ??= 'unseen';
   }
 

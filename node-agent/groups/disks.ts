@@ -1,6 +1,6 @@
 /** The ids of the disks behind this node's mounts, which are the same on every machine that reaches them. */
 import { MAX_DISK_IDS, MAX_DISKS } from '../../schemas/limits.ts';
-import { thingsOf } from '../../schemas/resources/index.ts';
+import { exclusiveKeysOf } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { Disk } from '../../schemas/wire/report.ts';
 import { type Clock, diskIds, type Timer } from '../system/index.ts';
@@ -21,14 +21,14 @@ export class Disks {
     this.#timer = clock.setInterval(() => void this.#poll(), POLL_MS).unref();
   }
 
-  get told(): readonly Disk[] {
+  get current(): readonly Disk[] {
     return this.#current;
   }
 
   /** Settles when the ids of all configured disks have been read. */
   async follow(config: NodeConfig): Promise<void> {
     const resources = config.groups.flatMap((group) => group.resources);
-    const devices = resources.flatMap(thingsOf).flatMap(({ what, name }) => (what === 'device' ? [name] : []));
+    const devices = resources.flatMap(exclusiveKeysOf).flatMap(({ what, name }) => (what === 'device' ? [name] : []));
     this.#devices = [...new Set(devices)].slice(0, MAX_DISKS);
     await this.#poll();
   }

@@ -1,32 +1,32 @@
 /** Manual recovery of this machine's replica after a DRBD split brain. The agent never calls this. */
 import { hostname } from 'node:os';
-import type { Copy } from '../../schemas/wire/copies.ts';
-import { copyFrom, Drbd } from '../resources/index.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import { Drbd, replicaFrom } from '../resources/index.ts';
 
-export type CopyHere = Pick<Copy, 'role' | 'disk' | 'peers' | 'generation'>;
+export type LocalReplica = Pick<DrbdReplica, 'role' | 'disk' | 'peers' | 'generation'>;
 
-export type Looked = { readonly copy: CopyHere } | { readonly problem: string; readonly next?: string };
+export type LocalReplicaResult = { readonly copy: LocalReplica } | { readonly problem: string; readonly next?: string };
 
 /** Undefined on success, otherwise the last lines of output. */
 type FailureOutput = readonly string[] | undefined;
 
-export interface CopyByHand {
-  look(): Promise<Looked>;
+export interface ManualReplica {
+  probe(): Promise<LocalReplicaResult>;
   /** Connects the replica and discards its data in favour of the peer's. */
-  giveUp(): Promise<FailureOutput>;
+  discard(): Promise<FailureOutput>;
   /** Connects the replica and keeps its data. */
   connect(): Promise<FailureOutput>;
 }
 
 /** @param resource the name of the DRBD resource. */
-export function copyByHand(resource: string, drbd = new Drbd()): CopyByHand {
+export function manualReplica(resource: string, drbd = new Drbd()): ManualReplica {
   const runAdm = async (args: readonly string[]): Promise<FailureOutput> => {
     const result = await drbd.adm([...args, resource]);
     return result.code === 0 ? undefined : result.output.trim().split('\n').slice(-3);
   };
   return {
-    look: () => probe(resource, drbd),
-    async giveUp() {
+    probe: () => probe(resource, drbd),
+    async discard() {
       // the disconnect fails if the connection is already down; only the connect matters
       await drbd.adm(['disconnect', resource]);
       return await runAdm(['connect', '--discard-my-data']);
@@ -35,7 +35,7 @@ export function copyByHand(resource: string, drbd = new Drbd()): CopyByHand {
   };
 }
 
-async function probe(resource: string, drbd: Drbd): Promise<Looked> {
+async function probe(resource: string, drbd: Drbd): Promise<LocalReplicaResult> {
   const read = await drbd.config();
   if ('problem' in read) return read;
   const config = read.resources.get(resource);
@@ -49,5 +49,5 @@ async function probe(resource: string, drbd: Drbd): Promise<Looked> {
   const known = snapshot.state.resources[resource];
   if (known === undefined) return { problem: `${resource} is not up on this machine`, next: `drbdadm up ${resource}` };
   const generation = await drbd.generation(resource);
-  return { copy: { ...copyFrom(known, config, hostname()), ...(generation === undefined ? {} : { generation }) } };
+  return { copy: { ...replicaFrom(known, config, hostname()), ...(generation === undefined ? {} : { generation }) } };
 }

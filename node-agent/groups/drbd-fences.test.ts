@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { LeaseAnswer } from '../../schemas/wire/reply.ts';
+import type { LeaseVerdict } from '../../schemas/wire/reply.ts';
 import { Fences } from './drbd-fences.ts';
 
-const renewed = (copies?: 'stored', group = 'db'): LeaseAnswer => ({
+const renewed = (copies?: 'stored', group = 'db'): LeaseVerdict => ({
   verdict: 'renewed',
   group,
   epoch: 3,
@@ -12,7 +12,7 @@ const renewed = (copies?: 'stored', group = 'db'): LeaseAnswer => ({
   ...(copies === undefined ? {} : { copies }),
 });
 
-async function isAnswered(lease: LeaseAnswer, number: number | undefined): Promise<boolean> {
+async function isAnswered(lease: LeaseVerdict, number: number | undefined): Promise<boolean> {
   const fences = new Fences();
   const wait = fences.wait('db', 7);
   fences.answered({ leases: [lease] }, number);
@@ -20,7 +20,7 @@ async function isAnswered(lease: LeaseAnswer, number: number | undefined): Promi
 }
 
 test('a fence-peer request is confirmed only by the renewal of a report that was sent after it', async () => {
-  const table: readonly [what: string, lease: LeaseAnswer, number: number | undefined, expected: boolean][] = [
+  const table: readonly [what: string, lease: LeaseVerdict, number: number | undefined, expected: boolean][] = [
     ['stored after the question', renewed('stored'), 8, true],
     ['a report that was composed before', renewed('stored'), 7, false],
     ['a report that is not known any more', renewed('stored'), undefined, false],

@@ -4,7 +4,7 @@
  * group. Neither a peer nor a timeout decides this.
  */
 
-import { FENCE_ANSWER_MS } from '../../schemas/limits.ts';
+import { FENCE_REPLY_MS } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import { type Clock, systemClock } from '../system/index.ts';
 
@@ -42,7 +42,7 @@ export class Fences {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const request: FenceRequest = { group, after, answered: () => resolve(true) };
     this.#open.add(request);
-    const timer = this.#clock.setTimeout(() => resolve(false), FENCE_ANSWER_MS);
+    const timer = this.#clock.setTimeout(() => resolve(false), FENCE_REPLY_MS);
     timer.unref();
     try {
       return await promise;

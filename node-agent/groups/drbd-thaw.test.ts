@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { COPY_LOOK_MS } from '../../schemas/limits.ts';
+import { REPLICA_POLL_MS } from '../../schemas/limits.ts';
 import type { FenceVerdict } from './drbd-fences.ts';
 import { Thaw } from './drbd-thaw.ts';
 
@@ -26,7 +26,7 @@ function setUp(t: TestContext) {
   t.after(() => thawing.dispose());
   const later = async (polls = 1) => {
     for (let poll = 0; poll < polls; poll++) {
-      t.mock.timers.tick(COPY_LOOK_MS);
+      t.mock.timers.tick(REPLICA_POLL_MS);
       await new Promise((resolve) => setImmediate(resolve));
     }
   };

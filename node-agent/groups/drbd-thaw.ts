@@ -4,7 +4,7 @@
  * starting, writes would stay frozen until an operator steps in. So the agent makes the handler's request itself
  * (drbd-fences.ts), and resumes the writes on the same verdict.
  */
-import { COPY_LOOK_MS } from '../../schemas/limits.ts';
+import { REPLICA_POLL_MS } from '../../schemas/limits.ts';
 import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
 import type { FenceVerdict } from './drbd-fences.ts';
 
@@ -39,7 +39,7 @@ export class Thaw {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     // a live handler asks several times between two polls
-    this.#timer = this.#clock.setInterval(() => void this.look(), COPY_LOOK_MS).unref();
+    this.#timer = this.#clock.setInterval(() => void this.poll(), REPLICA_POLL_MS).unref();
   }
 
   /** Serves a handler's request, and records it so that the agent does not ask as well. */
@@ -53,7 +53,7 @@ export class Thaw {
     }
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const frozen = this.#options.frozen();
     const before = this.#before;
     const asked = new Set(this.#asked);

@@ -1,17 +1,17 @@
 /** Preflight of a document that is not in force, against the node's policy and machine. Nothing is started. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { CHECK_PACE, MAX_EXAMINED_REFUSALS } from '../../schemas/limits.ts';
+import { CHECK_PACE, MAX_PREFLIGHT_REFUSALS } from '../../schemas/limits.ts';
 import { checkDeclaration, needDeclaration } from '../../schemas/resources/conditions.ts';
 import { type BareDeclaration, declare } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
-import type { Examined, Question } from '../../schemas/wire/tasks.ts';
+import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { parsePolicy } from '../policy/file.ts';
 import { Policy } from '../policy/policy.ts';
 import { alternativesTo, createResource, type ResourceContext } from '../resources/index.ts';
 import { Addresses, type NetworkInterface, silent } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
-import { Examinations, type Examiner, examine } from './examine.ts';
+import { type PreflightDeps, Preflights, runPreflight } from './examine.ts';
 
 const POLICY = 'allow:\n  vip: ["192.0.2.0/24"]\n  mount: ["/srv/*"]\n';
 const policy = new Policy(parsePolicy(POLICY, 'policy.yaml'), { vip: [], drbd: [] });
@@ -28,7 +28,7 @@ const context: ResourceContext = {
   keeper: '/nonexistent',
   isSource: () => false,
   lifetimeSeconds: () => 0,
-  looksOnly: true,
+  isPreflight: true,
   log: silent,
 };
 
@@ -44,19 +44,19 @@ const vip = (address: string, name?: string): BareDeclaration => ({
   address,
   ...(name === undefined ? {} : { interface: name }),
 });
-const madeWith = (given: ResourceContext): Pick<Examiner, 'create' | 'alternatives'> => ({
+const madeWith = (given: ResourceContext): Pick<PreflightDeps, 'create' | 'alternatives'> => ({
   create: (declared) => createResource(declared, given),
   alternatives: (declared) => alternativesTo(declared, given.addresses),
 });
-const deps = (change: Partial<Examiner> = {}): Examiner => ({
+const deps = (change: Partial<PreflightDeps> = {}): PreflightDeps => ({
   inForce: [],
   policy: () => Promise.resolve({ policy }),
   ...madeWith(context),
-  look: async () => ({ ok: true }),
+  probe: async () => ({ ok: true }),
   ...change,
 });
-const ask = (groups: readonly NodeGroup[], change?: Partial<Examiner>, signal?: AbortSignal) =>
-  examine({ id: 'q', groups: [...groups] }, deps(change), signal ?? AbortSignal.timeout(60_000));
+const ask = (groups: readonly NodeGroup[], change?: Partial<PreflightDeps>, signal?: AbortSignal) =>
+  runPreflight({ id: 'q', groups: [...groups] }, deps(change), signal ?? AbortSignal.timeout(60_000));
 
 describe('the needs of a group', () => {
   const pace = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 2 };
@@ -68,11 +68,11 @@ describe('the needs of a group', () => {
 
   test('are reported if unmet, and a script that the policy does not define is never run', async () => {
     const probed: string[] = [];
-    const probeCondition: Examiner['probe'] = async ({ kind }) => {
+    const probeCondition: PreflightDeps['probe'] = async ({ kind }) => {
       probed.push(kind);
       return kind === 'service' ? { ok: false, reason: 'haproxy.service is inactive' } : { ok: true };
     };
-    const { refusals } = await ask([{ ...group('web'), needs }], { look: probeCondition });
+    const { refusals } = await ask([{ ...group('web'), needs }], { probe: probeCondition });
     deepEqual(probed, ['service', 'ping']);
     deepEqual(
       refusals.map(({ need, passes }) => [need, passes]),
@@ -88,8 +88,8 @@ describe('the needs of a group', () => {
 test('a failing check is reported beside the refusals of its resource', async () => {
   const check = checkDeclaration.parse({ kind: 'tcp', address: '127.0.0.1', port: 8081, ...CHECK_PACE });
   const address = declare(vip('192.0.2.10/24', 'lo'));
-  const probeCondition: Examiner['probe'] = async () => ({ ok: false, reason: 'nothing listens there' });
-  const { refusals } = await ask([{ ...group('web'), resources: [{ ...address, check }] }], { look: probeCondition });
+  const probeCondition: PreflightDeps['probe'] = async () => ({ ok: false, reason: 'nothing listens there' });
+  const { refusals } = await ask([{ ...group('web'), resources: [{ ...address, check }] }], { probe: probeCondition });
   const reported = refusals.filter((one) => one.check !== undefined);
   deepEqual(reported, [
     {
@@ -120,7 +120,7 @@ describe('a preflight', () => {
     const unit = (name: string): BareDeclaration => ({ type: 'service', unit: `${name}.service` });
     const meant = async (one: BareDeclaration, word: string) => {
       const names = [{ word, name: word, declared: declare(one) }];
-      const alternatives: Examiner['alternatives'] = async () => ({ word: `${word}x`, names });
+      const alternatives: PreflightDeps['alternatives'] = async () => ({ word: `${word}x`, names });
       return (await ask([group('web', unit(`${word}x`))], { alternatives })).refusals.map((refused) => refused.meant);
     };
     deepEqual(await meant(unit('backup'), 'backup'), [undefined]);
@@ -148,13 +148,13 @@ describe('a preflight', () => {
       asked.push(address);
       return address === '192.0.2.7' ? { taken: true, mac: '02:00:00:00:00:07' } : { taken: false };
     };
-    const question: Question = {
+    const question: PreflightRequest = {
       id: 'q',
       groups: [group('web', vip('192.0.2.7/24'), vip('192.0.2.8/24'), vip('192.0.2.9/24'))],
       free: ['address 192.0.2.7', 'address 192.0.2.8'],
     };
     const change = madeWith({ ...context, announcer: { ...context.announcer, probe } });
-    const { refusals } = await examine(question, deps(change), AbortSignal.timeout(60_000));
+    const { refusals } = await runPreflight(question, deps(change), AbortSignal.timeout(60_000));
     deepEqual(asked.sort(), ['192.0.2.7', '192.0.2.8']);
     deepEqual(refusals, [
       {
@@ -177,7 +177,7 @@ describe('a preflight', () => {
   test('reports as many refusals of a hundred groups as fit', async () => {
     const hundred = Array.from({ length: 100 }, (_, index) => group(`g${index}`, vip('203.0.113.7/24')));
     const { judged, refusals } = await ask(hundred);
-    deepEqual([judged, refusals.length], [MAX_EXAMINED_REFUSALS, MAX_EXAMINED_REFUSALS]);
+    deepEqual([judged, refusals.length], [MAX_PREFLIGHT_REFUSALS, MAX_PREFLIGHT_REFUSALS]);
   });
 
   test('returns a partial result at its timeout', async () => {
@@ -188,12 +188,12 @@ describe('a preflight', () => {
 });
 
 describe('preflight requests', () => {
-  const question = (id: string): Question => ({ id, groups: [] });
+  const question = (id: string): PreflightRequest => ({ id, groups: [] });
 
   test('run once each, and the result is reported until the coordinator has it', async () => {
     const asked: string[] = [];
     let reported = 0;
-    const examinations = new Examinations(
+    const examinations = new Preflights(
       ({ id }) => {
         asked.push(id);
         return Promise.resolve({ id, judged: 0, refusals: [] });
@@ -213,8 +213,8 @@ describe('preflight requests', () => {
   });
 
   test('abort an older preflight', async () => {
-    const answers = new Map<string, { signal: AbortSignal; done: (answer: Examined) => void }>();
-    const examinations = new Examinations(
+    const answers = new Map<string, { signal: AbortSignal; done: (answer: PreflightResult) => void }>();
+    const examinations = new Preflights(
       ({ id }, signal) => new Promise((done) => answers.set(id, { signal, done })),
       () => undefined,
     );

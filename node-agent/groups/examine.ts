@@ -3,34 +3,34 @@
  * and then the machine, with the functions that plan and start groups, but starts, stops and changes nothing.
  */
 import { dirname } from 'node:path';
-import { EXAMINE_MS, MAX_EXAMINED_CHARACTERS, MAX_EXAMINED_REFUSALS } from '../../schemas/limits.ts';
+import { MAX_PREFLIGHT_CHARACTERS, MAX_PREFLIGHT_REFUSALS, PREFLIGHT_MS } from '../../schemas/limits.ts';
 import {
   type Condition,
   conditionText,
+  exclusiveKeyNames,
   isNeeded,
   type ResourceDeclaration,
-  thingNames,
 } from '../../schemas/resources/index.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import { truncateReasons } from '../../schemas/wire/conditions.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
-import type { Examined, Question } from '../../schemas/wire/tasks.ts';
-import type { Look } from '../conditions/index.ts';
+import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
+import type { ProbeResult } from '../conditions/index.ts';
 import { allowCommand, type Policy } from '../policy/index.ts';
-import type { Alternatives, Created, Obstacle } from '../resources/index.ts';
+import type { Alternatives, Created, StartBlocker } from '../resources/index.ts';
 import { aborted, anySignal, findDevice, textOf } from '../system/index.ts';
-import { objectionToNeed } from './needs.ts';
+import { whyNeedForbidden } from './needs.ts';
 
-type Refused = Examined['refusals'][number];
+type Refused = PreflightResult['refusals'][number];
 
 /** The number of groups that are checked concurrently, sharing their reads of the machine's state. */
 const CONCURRENCY = 8;
 
 /** The timeout for probing a group's needs, or its checks. */
-const PROBE_TIMEOUT_MS = EXAMINE_MS / 2;
+const PROBE_TIMEOUT_MS = PREFLIGHT_MS / 2;
 
 /** The dependencies of a preflight. */
-export interface Examiner {
+export interface PreflightDeps {
   /** The groups that the document in force lets this node run. */
   readonly inForce: readonly NodeGroup[];
   policy(groups: readonly NodeGroup[]): Promise<{ readonly policy?: Policy; readonly problem?: string }>;
@@ -39,15 +39,15 @@ export interface Examiner {
   /** The names on this node that the declaration may have mistyped. */
   alternatives(declared: ResourceDeclaration): Promise<Alternatives | undefined>;
   /** Probes a condition once. The policy must allow it. */
-  look(condition: Condition, policy: Policy, signal: AbortSignal): Promise<Look>;
+  probe(condition: Condition, policy: Policy, signal: AbortSignal): Promise<ProbeResult>;
 }
 
 /** @returns the refusals that were found before the signal fired. */
-export async function examine(
-  { id, groups, free = [] }: Question,
-  deps: Examiner,
-  signal: AbortSignal = AbortSignal.timeout(EXAMINE_MS),
-): Promise<Examined> {
+export async function runPreflight(
+  { id, groups, free = [] }: PreflightRequest,
+  deps: PreflightDeps,
+  signal: AbortSignal = AbortSignal.timeout(PREFLIGHT_MS),
+): Promise<PreflightResult> {
   const refusals: Refused[] = [];
   let judged = 0;
   const probe = async () => {
@@ -63,7 +63,7 @@ export async function examine(
       );
       if (signal.aborted) return;
       for (const against of found) {
-        const room = MAX_EXAMINED_REFUSALS - refusals.length;
+        const room = MAX_PREFLIGHT_REFUSALS - refusals.length;
         if (room === 0) return;
         refusals.push(...against.slice(0, room));
         judged += 1;
@@ -71,14 +71,14 @@ export async function examine(
     }
   };
   await Promise.race([probe(), aborted(signal)]);
-  return { id, judged, refusals: truncateReasons(refusals, MAX_EXAMINED_CHARACTERS) };
+  return { id, judged, refusals: truncateReasons(refusals, MAX_PREFLIGHT_CHARACTERS) };
 }
 
 /** @param policy the policy, or the reason why it is unavailable. */
 async function refusalsOf(
   group: NodeGroup,
   policy: Policy | string,
-  deps: Examiner,
+  deps: PreflightDeps,
   free: ReadonlySet<string>,
 ): Promise<Refused[]> {
   const found = await Promise.all(
@@ -98,15 +98,15 @@ async function refusalsOf(
 }
 
 /** The needs that are unmet now. They may be met at any time, so the group is not refused for them. */
-async function unmetNeeds(group: NodeGroup, policy: Policy, { look: probe }: Examiner): Promise<Refused[]> {
+async function unmetNeeds(group: NodeGroup, policy: Policy, { probe }: PreflightDeps): Promise<Refused[]> {
   // a probe that takes longer does not count as failed
   const limit = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   const found = await Promise.all(
     (group.needs ?? []).map(async (need): Promise<Refused | undefined> => {
       const about = { group: group.name, resource: 'needs', need: conditionText(need).slice(0, 300), passes: true };
-      const forbidden = objectionToNeed(policy, need, group);
+      const forbidden = whyNeedForbidden(policy, need, group);
       if (forbidden !== undefined) {
-        const options = policy.optionsToLookAt([need], group.resources);
+        const options = policy.optionsToProbe([need], group.resources);
         const allow =
           options.length === 0 ? '' : `; to allow it, there: ${allowCommand(options, dirname(policy.path))}`;
         return { ...about, reason: `${forbidden}${allow}` };
@@ -120,7 +120,7 @@ async function unmetNeeds(group: NodeGroup, policy: Policy, { look: probe }: Exa
 }
 
 /** The checks that fail now. The coordinator knows whether their resources run here. */
-async function failingChecks(group: NodeGroup, policy: Policy, { look: probe }: Examiner): Promise<Refused[]> {
+async function failingChecks(group: NodeGroup, policy: Policy, { probe }: PreflightDeps): Promise<Refused[]> {
   const limit = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   const found = await Promise.all(
     group.resources.map(async (declared): Promise<Refused | undefined> => {
@@ -145,9 +145,9 @@ async function refusalOf(
   declared: ResourceDeclaration,
   group: NodeGroup,
   policy: Policy,
-  { create, inForce }: Examiner,
+  { create, inForce }: PreflightDeps,
   free: ReadonlySet<string>,
-): Promise<(Obstacle & Pick<Refused, 'absent' | 'taken'>) | undefined> {
+): Promise<(StartBlocker & Pick<Refused, 'absent' | 'taken'>) | undefined> {
   const verdict = policy.checkWhole(declared, group.resources);
   // mutant: examine/policy
   if (!verdict.allowed)
@@ -155,11 +155,11 @@ async function refusalOf(
   try {
     const created = await create(declared, group);
     if ('problem' in created) return { reason: created.problem, ...(created.absent === true ? { absent: true } : {}) };
-    const blocker = isFreed(declared, inForce) ? undefined : await created.obstacle?.();
+    const blocker = isFreed(declared, inForce) ? undefined : await created.blocker?.();
     // the group would start without an optional resource
     if (blocker !== undefined) return isNeeded(declared.policy) ? blocker : { ...blocker, passes: true };
-    const isFree = declared.type === 'vip' && thingNames(declared).every((name) => free.has(name));
-    const conflict = isFree ? await created.stranger?.() : undefined;
+    const isFree = declared.type === 'vip' && exclusiveKeyNames(declared).every((name) => free.has(name));
+    const conflict = isFree ? await created.findConflict?.() : undefined;
     return conflict === undefined ? undefined : { reason: conflict, passes: true, taken: true };
   } catch (error) {
     // the probe itself failed, for example because systemd does not respond
@@ -182,7 +182,7 @@ function isFreed(declared: ResourceDeclaration, inForce: readonly NodeGroup[]): 
 async function suggestName(
   declared: ResourceDeclaration,
   policy: Policy,
-  { alternatives }: Examiner,
+  { alternatives }: PreflightDeps,
 ): Promise<string | undefined> {
   const found = await alternatives(declared).catch(() => undefined);
   if (found === undefined || found.names.some(({ word }) => word === found.word)) return undefined;
@@ -195,32 +195,35 @@ async function suggestName(
 }
 
 /** Runs the coordinator's newest preflight request, and keeps the result for the reports. */
-export class Examinations {
-  readonly #preflight: (request: Question, signal: AbortSignal) => Promise<Examined>;
+export class Preflights {
+  readonly #preflight: (request: PreflightRequest, signal: AbortSignal) => Promise<PreflightResult>;
   readonly #onResult: () => void;
   /** The id of the request in the coordinator's last reply. */
   #requestedId: string | undefined;
   /** The running or most recent preflight. */
   #begun: { readonly id: string; readonly end: AbortController } | undefined;
-  #result: Examined | undefined;
+  #result: PreflightResult | undefined;
 
   /** @param onResult called when a result is ready to report. */
-  constructor(examine: (request: Question, signal: AbortSignal) => Promise<Examined>, onResult: () => void) {
+  constructor(
+    examine: (request: PreflightRequest, signal: AbortSignal) => Promise<PreflightResult>,
+    onResult: () => void,
+  ) {
     this.#preflight = examine;
     this.#onResult = onResult;
   }
 
-  result(): Examined | undefined {
+  result(): PreflightResult | undefined {
     return this.#result?.id === this.#requestedId ? this.#result : undefined;
   }
 
-  receive(request: Question | undefined): void {
+  receive(request: PreflightRequest | undefined): void {
     this.#requestedId = request?.id;
     if (request === undefined || request.id === this.#begun?.id) return;
     this.#begun?.end.abort();
     const begun = { id: request.id, end: new AbortController() };
     this.#begun = begun;
-    this.#preflight(request, anySignal([begun.end.signal, AbortSignal.timeout(EXAMINE_MS)])).then(
+    this.#preflight(request, anySignal([begun.end.signal, AbortSignal.timeout(PREFLIGHT_MS)])).then(
       (result) => {
         if (this.#begun !== begun) return;
         this.#result = result;

@@ -7,18 +7,18 @@ import { it, type TestContext } from 'node:test';
 import { OPERATION_TIMES } from '../../schemas/limits.ts';
 import { FakeGuard } from '../agent/testing/loop.ts';
 import { GuardClient } from '../guard/index.ts';
-import type { Attendance, CopyFacts, Outcome, Probe, Resource } from '../resources/index.ts';
+import type { Outcome, Probe, ReplicaFacts, ReplicaMonitor, Resource } from '../resources/index.ts';
 import { silent, systemClock } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { Group } from './group.ts';
-import { copyFacts, declared } from './testing/track.ts';
+import { declared, replicaFacts } from './testing/track.ts';
 
 class Replica implements Resource {
   readonly id = 'r0';
   readonly type = 'drbd';
   readonly times = OPERATION_TIMES.drbd;
   readonly log: string[];
-  report: (copy: CopyFacts) => void = () => undefined;
+  report: (copy: ReplicaFacts) => void = () => undefined;
   visible = true;
 
   constructor(log: string[]) {
@@ -32,10 +32,10 @@ class Replica implements Resource {
   forceStop = async (): Promise<Outcome> => ({ ok: true });
   watch = () => () => undefined;
 
-  attend(report: (copy: CopyFacts) => void): Attendance {
+  monitorReplica(report: (copy: ReplicaFacts) => void): ReplicaMonitor {
     this.log.push('monitor');
     this.report = report;
-    return { look: async () => this.visible, end: () => this.log.push('end') };
+    return { probe: async () => this.visible, end: () => this.log.push('end') };
   }
 }
 
@@ -52,11 +52,11 @@ async function setUp(t: TestContext) {
       guard,
       clock: systemClock,
       log: silent,
-      onNews: nothing,
+      onEvent: nothing,
       onDown: nothing,
       onStuck: nothing,
       onChange: nothing,
-      onCopies: () => log.push('reported'),
+      onStorageChange: () => log.push('reported'),
     },
     [{ declared: declared('r0'), resource: replica }],
   );
@@ -71,19 +71,19 @@ async function setUp(t: TestContext) {
 
 it('a replica is monitored without a lease, and each change is reported once', async (t) => {
   const { group, replica, log } = await setUp(t);
-  deepEqual(group.copies, []);
-  replica.report(copyFacts('Inconsistent'));
-  replica.report(copyFacts('Inconsistent'));
-  replica.report(copyFacts('UpToDate'));
+  deepEqual(group.replicas, []);
+  replica.report(replicaFacts('Inconsistent'));
+  replica.report(replicaFacts('Inconsistent'));
+  replica.report(replicaFacts('UpToDate'));
   deepEqual(log, ['monitor', 'reported', 'reported']);
-  deepEqual(group.copies, [{ group: 'db', resource: 'r0', ...copyFacts('UpToDate') }]);
+  deepEqual(group.replicas, [{ group: 'db', resource: 'r0', ...replicaFacts('UpToDate') }]);
 });
 
 it('probing the replicas returns whether all probes succeeded', async (t) => {
   const { group, replica } = await setUp(t);
-  equal(await group.lookAtCopies(), true);
+  equal(await group.probeReplicas(), true);
   replica.visible = false;
-  equal(await group.lookAtCopies(), false);
+  equal(await group.probeReplicas(), false);
 });
 
 it('monitoring ends when the resource is removed', async (t) => {
@@ -92,5 +92,5 @@ it('monitoring ends when the resource is removed', async (t) => {
   await until('it is down', () => group.isDown);
   group.declare([]);
   await until('monitoring has ended', () => log.includes('end'));
-  deepEqual(group.copies, []);
+  deepEqual(group.replicas, []);
 });

@@ -8,7 +8,7 @@ import { OPERATION_TIMES } from '../../schemas/limits.ts';
 import { DEFAULT_POLICY, declare } from '../../schemas/resources/index.ts';
 import { FakeGuard } from '../agent/testing/loop.ts';
 import { GuardClient } from '../guard/index.ts';
-import { AbsentResource, type LetGo, type Outcome, type Probe, type Resource } from '../resources/index.ts';
+import { AbsentResource, type Outcome, type Probe, type ReleaseHoldings, type Resource } from '../resources/index.ts';
 import { silent, systemClock } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { Group, type GroupOptions } from './group.ts';
@@ -34,7 +34,7 @@ class Address implements Resource {
 
   holdings = async () => [{ kind: 'vip', interface: 'lan0', address: '192.0.2.10/24' } as const];
   probe = async () => this.is;
-  obstacle = async () => ({ reason: 'the link is down', passes: true }) as const;
+  blocker = async () => ({ reason: 'the link is down', passes: true }) as const;
   /** Triggers a probe. */
   changed: (what: string) => void = () => undefined;
 
@@ -57,7 +57,7 @@ class Address implements Resource {
     return OK;
   }
 
-  async forceStop(_: AbortSignal, release?: LetGo): Promise<Outcome> {
+  async forceStop(_: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
     this.#record('force');
     if (this.stopped !== undefined) {
       await release?.();
@@ -88,14 +88,14 @@ async function setUp(
       guard,
       clock: systemClock,
       log: silent,
-      onNews: () => undefined,
+      onEvent: () => undefined,
       onDown: (failure) => downs.push(failure),
       onStuck: () => log.push('stuck'),
       onOnlyStops: () => log.push('only stops'),
       onChange: () => undefined,
       ...options,
     },
-    [{ declared: { ...declared('ip'), policy }, resource: standsFor(address), things: ['address 192.0.2.10'] }],
+    [{ declared: { ...declared('ip'), policy }, resource: standsFor(address), exclusiveKeys: ['address 192.0.2.10'] }],
   );
   t.after(() => {
     group.dispose();
@@ -124,7 +124,7 @@ it('a group runs without a missing optional resource, and starts it under the gu
     return new AbsentResource(declaration, { problem, create, cgroup: undefined });
   });
   group.begin();
-  deepEqual([await group.obstacle(), await group.lacks()], [undefined, [{ resource: 'ip', reason: problem }]]);
+  deepEqual([await group.blocker(), await group.blockedOptional()], [undefined, [{ resource: 'ip', reason: problem }]]);
   group.up(1, false);
   await state('degraded');
   equal(group.report().reason, `ip: start: ${problem}`);
@@ -242,9 +242,9 @@ it('the guard does not forget a group that still has a holding', async (t) => {
 
 it('a blocked optional resource does not block its group', async (t) => {
   const needed = await setUp(t);
-  deepEqual(await needed.group.obstacle(), { resource: 'ip', reason: 'the link is down' });
+  deepEqual(await needed.group.blocker(), { resource: 'ip', reason: 'the link is down' });
   for (const policy of [{ critical: false }, { onFail: 'ignore' }] as const) {
     const { group } = await setUp(t, {}, { ...DEFAULT_POLICY, ...policy });
-    equal(await group.obstacle(), undefined);
+    equal(await group.blocker(), undefined);
   }
 });

@@ -4,17 +4,17 @@
  */
 
 import { MAX_TIMER_MS } from '../../schemas/limits.ts';
-import { isNeeded, type Things } from '../../schemas/resources/index.ts';
-import type { Copy } from '../../schemas/wire/copies.ts';
+import { type ExclusiveKeys, isNeeded } from '../../schemas/resources/index.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
 import type { Restart } from '../../schemas/wire/reply.ts';
-import type { GroupReport, Leftover, Release } from '../../schemas/wire/report.ts';
-import { takenDown } from '../../schemas/wire/restarts.ts';
-import type { Broken, StrayTolerance } from '../leases/index.ts';
+import type { GroupReport, OrphanReport, Release } from '../../schemas/wire/report.ts';
+import { resourcesToStop } from '../../schemas/wire/restarts.ts';
+import type { Broken, OrphanTolerance } from '../leases/index.ts';
 import { AbsentResource, type Holding, type Resource } from '../resources/index.ts';
 import type { Clock, Timer } from '../system/index.ts';
 import { Actions, type ActionsOptions } from './actions.ts';
 import type { Frozen } from './drbd-thaw.ts';
-import type { IdleLooks } from './idle-look.ts';
+import type { IdleProbes } from './idle-look.ts';
 import type { Waiting } from './mended.ts';
 import type { Missing, Part } from './obstacles.ts';
 import { resourceStateOf } from './runner/report.ts';
@@ -22,8 +22,8 @@ import {
   allStopped,
   type GiveUp,
   groupReport,
-  leftoverOf,
   newRun,
+  orphanOf,
   type ResourceEvent,
   type RunEffect,
   type RunEvent,
@@ -42,15 +42,15 @@ const AFTER_REFUSAL_MS = 1_000;
 /** An orphan that stops within this time causes an event, but no refusal. */
 const REPORT_AFTER_MS = 2_000;
 
-export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | 'onLetGo'> {
+export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | 'onHoldingsReleased'> {
   readonly everywhere?: boolean;
   /** Applies to orphans that the first probe finds; see `tolerate`. */
-  readonly tolerance?: StrayTolerance | undefined;
+  readonly tolerance?: OrphanTolerance | undefined;
   /** Applies to the first declaration; see {@link Regrouping}. */
   readonly startsDeferred?: boolean;
   /** Default: the real runner. */
   readonly run?: typeof run;
-  readonly onNews: (event: ResourceEvent) => void;
+  readonly onEvent: (event: ResourceEvent) => void;
   /** Every resource is verified to be down. */
   readonly onDown: (failure: GiveUp | undefined) => void;
   readonly onStuck: (reason: string) => void;
@@ -60,9 +60,9 @@ export interface GroupOptions extends Omit<ActionsOptions, 'state' | 'apply' | '
   /** The result of `report` may have changed. */
   readonly onChange: () => void;
   /** The state of a replica has changed. */
-  readonly onCopies?: () => void;
+  readonly onStorageChange?: () => void;
   /** Shared by all groups of the node. Absent if this is the only group. */
-  readonly idleLooks?: IdleLooks;
+  readonly idleProbes?: IdleProbes;
 }
 
 /** The part of a declaration that is about resources which change their group. */
@@ -101,12 +101,12 @@ export class Group {
       ...options,
       state: () => this.#state,
       apply: (event) => this.#apply(event),
-      onLetGo: () => this.#emitOnlyStops(),
+      onHoldingsReleased: () => this.#emitOnlyStops(),
     });
     this.#slots = new Slots({
       ...options,
       apply: (event) => this.#apply(event),
-      lookIdly: (key, slot) => this.#actions.lookIdly(key, slot),
+      probeIdle: (key, slot) => this.#actions.probeIdle(key, slot),
     });
     const { everywhere = false, startsDeferred = false } = options;
     const first = newRun(options.name, this.#slots.adopt(plan), options.clock.bootMs(), options.tolerance);
@@ -126,7 +126,7 @@ export class Group {
   /** @param paused only probe the resources. */
   up(epoch: number, paused: boolean): void {
     const elsewhere = [...this.#slots].filter(
-      ([, { things: exclusiveKeys }]) => this.#options.isElsewhere?.(exclusiveKeys, false) === true,
+      ([, { exclusiveKeys }]) => this.#options.isElsewhere?.(exclusiveKeys, false) === true,
     );
     this.#apply({ type: 'want', want: 'up', epoch, paused, inherits: new Set(elsewhere.map(([key]) => key)) });
   }
@@ -158,8 +158,8 @@ export class Group {
   get missing(): Missing[] {
     return this.waiting.map(({ key, untilMs }) => ({
       name: `${this.name}/${key} ${untilMs}`,
-      obstacle: async () => this.#slots.get(key)?.resource.obstacle?.(),
-      again: () => this.tryAgain(key),
+      blocker: async () => this.#slots.get(key)?.resource.blocker?.(),
+      retry: () => this.tryAgain(key),
     }));
   }
 
@@ -173,7 +173,7 @@ export class Group {
   }
 
   /** Sets the reason to leave orphans alone. With undefined they are stopped. */
-  tolerate(why: StrayTolerance | undefined): void {
+  tolerate(why: OrphanTolerance | undefined): void {
     const before = this.#state.tolerance;
     if (why === before) return;
     this.#apply({ type: 'tolerate', why });
@@ -226,7 +226,7 @@ export class Group {
 
   /** Another group has taken over the resource. */
   passed(key: string): void {
-    this.#slots.get(key)?.calledOff.abort();
+    this.#slots.get(key)?.actionAbort.abort();
     this.#apply({ type: 'passed', key });
   }
 
@@ -243,7 +243,7 @@ export class Group {
   /** True if another group owns the resource, and this one does not. */
   #isElsewhere(key: string): boolean {
     const slot = this.#slots.get(key);
-    return slot?.isOwned === false && this.#options.isElsewhere?.(slot.things, this.#state.leased) === true;
+    return slot?.isOwned === false && this.#options.isElsewhere?.(slot.exclusiveKeys, this.#state.leased) === true;
   }
 
   #has(key: string): boolean {
@@ -251,18 +251,18 @@ export class Group {
   }
 
   /** True if orphans are left alone. */
-  get spares(): boolean {
+  get toleratesOrphans(): boolean {
     return this.#state.tolerance !== undefined && !this.#state.leased;
   }
 
   /** Ids of the orphans that are left alone. */
-  get strays(): string[] {
+  get orphans(): string[] {
     return this.#state.resources.flatMap(({ id, state }) => (state.is === 'stray' ? [id] : []));
   }
 
   /** Orphans that are left alone or slow to stop, each with how it is being handled. */
   get unleased(): { resource: string; reason: string }[] {
-    const { want, leased, strayed: startedExternally, sinceMs, resources } = this.#state;
+    const { want, leased, startedExternally, sinceMs, resources } = this.#state;
     if (want === 'up' || leased) return [];
     const lasts = startedExternally && this.#clock.bootMs() - sinceMs >= REPORT_AFTER_MS;
     return resources.flatMap(({ id, state, reason = '' }) =>
@@ -285,7 +285,7 @@ export class Group {
     const { resources } = this.#state;
     const after = plan.map(({ declared }) => declared);
     if (resources.map(({ key }) => key).join() === after.map(({ key }) => key).join()) return 'same';
-    const down = takenDown(resources, after);
+    const down = resourcesToStop(resources, after);
     const stops = resources.some(
       ({ key, state }) =>
         down.has(key) && !this.#isElsewhere(key) && ['running', 'unknown'].includes(resourceStateOf(state)),
@@ -299,8 +299,8 @@ export class Group {
   }
 
   /** True if the group is down, or runs here and never had an owner, so that this node may become the first. */
-  isReady(tolerance: StrayTolerance | undefined): boolean {
-    return this.isDown && (this.strays.length === 0 || tolerance === 'unowned');
+  isReady(tolerance: OrphanTolerance | undefined): boolean {
+    return this.isDown && (this.orphans.length === 0 || tolerance === 'unowned');
   }
 
   /** True while a new declaration waits for the resources that it changes to stop or move. */
@@ -313,7 +313,7 @@ export class Group {
       this.#state,
       this.#clock.bootMs(),
       (key) => this.#slots.get(key)?.resource.progress,
-      (key) => this.#slots.get(key)?.checkUp.report,
+      (key) => this.#slots.get(key)?.healthCheck.report,
     );
     const { outside } = this;
     return {
@@ -336,8 +336,8 @@ export class Group {
   }
 
   /** The orphan to report, provided that this node has no lease for the group. */
-  leftover(): Leftover | undefined {
-    return leftoverOf(this.#state, this.#clock.bootMs());
+  orphanReport(): OrphanReport | undefined {
+    return orphanOf(this.#state, this.#clock.bootMs());
   }
 
   /** True if the group owns a resource with one of these exclusive keys. */
@@ -351,9 +351,9 @@ export class Group {
   }
 
   /** The exclusive keys of every resource that the group has here or is declared to start. */
-  get things(): Things {
+  get exclusiveKeys(): ExclusiveKeys {
     return Object.fromEntries(
-      this.#slots.all.flatMap(({ id, things: exclusiveKeys }) => exclusiveKeys.map((key) => [key, id])),
+      this.#slots.all.flatMap(({ id, exclusiveKeys }) => exclusiveKeys.map((key) => [key, id])),
     );
   }
 
@@ -369,13 +369,13 @@ export class Group {
   }
 
   /** The last known state of each replica. */
-  get copies(): Copy[] {
-    return this.#slots.all.flatMap(({ copy: replica }) => replica ?? []);
+  get replicas(): DrbdReplica[] {
+    return this.#slots.all.flatMap(({ replica }) => replica ?? []);
   }
 
   /** Replicas whose writes are frozen until the coordinator knows of a lost peer. */
   get frozen(): Frozen[] {
-    return this.#slots.all.flatMap(({ copy: replica, attendance: monitor }) =>
+    return this.#slots.all.flatMap(({ replica, monitor }) =>
       replica !== undefined && monitor?.frozen === true
         ? [{ name: replica.name, thaw: async (isLeaseHeld) => (await monitor.thaw?.(isLeaseHeld)) === true }]
         : [],
@@ -383,26 +383,26 @@ export class Group {
   }
 
   /** Why a start would fail here now: the first blocker of a resource that the group needs. */
-  async obstacle(): Promise<{ readonly resource: string; readonly reason: string } | undefined> {
+  async blocker(): Promise<{ readonly resource: string; readonly reason: string } | undefined> {
     for (const { key, id, policy } of this.#state.resources) {
-      const found = isNeeded(policy) ? await this.#slots.get(key)?.resource.obstacle?.() : undefined;
+      const found = isNeeded(policy) ? await this.#slots.get(key)?.resource.blocker?.() : undefined;
       if (found !== undefined) return { resource: id, reason: found.reason };
     }
     return undefined;
   }
 
   /** The optional resources that could not start here now. */
-  async lacks(): Promise<Part[]> {
+  async blockedOptional(): Promise<Part[]> {
     const optional = this.#state.resources.filter(({ policy }) => !isNeeded(policy));
     const found = await Promise.all(
-      optional.map(async ({ key, id }) => ({ id, found: await this.#slots.get(key)?.resource.obstacle?.() })),
+      optional.map(async ({ key, id }) => ({ id, found: await this.#slots.get(key)?.resource.blocker?.() })),
     );
     return found.flatMap((one) => (one.found === undefined ? [] : [{ resource: one.id, reason: one.found.reason }]));
   }
 
   /** Probes every replica now. @returns whether all probes succeeded. */
-  async lookAtCopies(): Promise<boolean> {
-    const results = await Promise.all(this.#slots.all.map(({ attendance: monitor }) => monitor?.look() ?? true));
+  async probeReplicas(): Promise<boolean> {
+    const results = await Promise.all(this.#slots.all.map(({ monitor }) => monitor?.probe() ?? true));
     return results.every((succeeded) => succeeded);
   }
 
@@ -447,7 +447,7 @@ export class Group {
   #carryOut(effect: RunEffect): void {
     switch (effect.kind) {
       case 'event':
-        this.#options.onNews(effect.event);
+        this.#options.onEvent(effect.event);
         return;
       case 'down':
         this.#options.onDown(effect.failure);
@@ -459,7 +459,7 @@ export class Group {
         this.#options.onBroken(effect);
         return;
       case 'abort':
-        this.#slots.get(effect.key)?.calledOff.abort();
+        this.#slots.get(effect.key)?.actionAbort.abort();
         return;
       case 'probe':
       case 'start':
@@ -478,7 +478,7 @@ export class Group {
   #emitOnlyStops(): void {
     if (this.#state.want !== 'down-now' || allStopped(this.#state)) return;
     const done = this.#state.resources.every(
-      ({ key, state: is }) => is.is === 'stopped' || this.#actions.holdings.hasLetGo(this.#slots.get(key)?.resource),
+      ({ key, state: is }) => is.is === 'stopped' || this.#actions.holdings.isReleased(this.#slots.get(key)?.resource),
     );
     if (done) this.#options.onOnlyStops?.();
   }

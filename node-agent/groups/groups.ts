@@ -4,21 +4,21 @@
  */
 
 import { MAX_GROUPS } from '../../schemas/limits.ts';
-import { thingsIn } from '../../schemas/resources/index.ts';
+import { exclusiveKeysIn } from '../../schemas/resources/index.ts';
 import { truncateReasons } from '../../schemas/wire/conditions.ts';
-import type { Copy } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
-import type { Disk, Found, HeldThings, Lacking, Leftover } from '../../schemas/wire/report.ts';
-import type { Examined, Question } from '../../schemas/wire/tasks.ts';
-import { type LeaseEnd, leaseEndOf, type NodeFencing, type StrayTolerance } from '../leases/index.ts';
+import type { Disk, Found, HeldKeys, MissingResources, OrphanReport } from '../../schemas/wire/report.ts';
+import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
+import { type LeaseEnd, leaseEndOf, type NodeFencing, type OrphanTolerance } from '../leases/index.ts';
 import type { KeptGroup } from '../state/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
 import { Disks } from './disks.ts';
 import type { Frozen } from './drbd-thaw.ts';
 import { Everywhere } from './everywhere/everywhere.ts';
 import { Group } from './group.ts';
-import { IdleLooks } from './idle-look.ts';
-import { Obstacles } from './obstacles.ts';
+import { IdleProbes } from './idle-look.ts';
+import { Blockers } from './obstacles.ts';
 import { type GroupPlan, unitsOf } from './plan.ts';
 import { Planner } from './planner.ts';
 import { Refusals } from './refusals.ts';
@@ -26,14 +26,14 @@ import { type Moves, Regroup } from './regroup.ts';
 import type { GiveUp } from './runner/runner.ts';
 import { SavedConfig } from './saved-config.ts';
 import type { Planned } from './slots.ts';
-import type { Surroundings } from './surroundings.ts';
+import type { GroupsDeps } from './surroundings.ts';
 
 /** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
 const MAX_ORPHAN_REASONS = 6_000;
 const RETRY_MS = 10_000;
 
 export class Groups {
-  readonly #deps: Surroundings;
+  readonly #deps: GroupsDeps;
   readonly #groups = new Map<string, Group>();
   readonly refusals: Refusals;
   /** The groups that need no lease. They are not in `#groups`. */
@@ -43,10 +43,10 @@ export class Groups {
   /** Groups that no configuration names here any more and that are still being stopped. */
   readonly #leaving = new Set<string>();
   readonly #disks: Disks;
-  readonly #idleProbes: IdleLooks;
+  readonly #idleProbes: IdleProbes;
   readonly #clock: Clock;
   readonly #planner: Planner;
-  readonly #blockers: Obstacles;
+  readonly #blockers: Blockers;
   #config: NodeConfig | undefined;
   readonly #saved: SavedConfig;
   /** After `begin`, a new group is probed as soon as it is added. */
@@ -65,13 +65,13 @@ export class Groups {
   readonly #regroup: Regroup;
   readonly #endWatch: () => void;
 
-  constructor(deps: Surroundings) {
+  constructor(deps: GroupsDeps) {
     this.#deps = deps;
-    const { machine, log, onNews: onEvent, onBroken } = deps;
+    const { machine, log, onEvent, onBroken } = deps;
     const { clock } = machine;
     this.#clock = clock;
-    this.#idleProbes = new IdleLooks(clock);
-    this.#disks = new Disks(clock, () => deps.onCopies());
+    this.#idleProbes = new IdleProbes(clock);
+    this.#disks = new Disks(clock, () => deps.onStorageChange());
     const onNotWritable = (error: unknown) => deps.onStateNotWritable(error);
     const policy = machine.policy(onNotWritable);
     this.#saved = new SavedConfig({
@@ -81,10 +81,10 @@ export class Groups {
       onNotWritable,
     });
     this.#planner = new Planner({ ...deps, policy, config: () => this.#config });
-    this.#blockers = new Obstacles({
+    this.#blockers = new Blockers({
       idle: () => this.all().filter((group) => this.#mayHaveToStart(group)),
       missing: () => this.all().flatMap((group) => group.missing),
-      ofNode: () => machine.noRoom(),
+      ofNode: () => machine.nodeBlocker(),
       watchHost: (changed) => machine.watchHost(changed),
       clock,
       onChange: () => deps.onReconsider(),
@@ -94,26 +94,26 @@ export class Groups {
       groups: () => this.all(),
       isInForce: () => this.#inForce !== undefined && this.#inForce === this.#newest,
       notice: (groups) => policy.notice(groups),
-      obstacles: this.#blockers,
+      blockers: this.#blockers,
     });
     this.#regroup = new Regroup({
       ...deps,
       clock,
-      called: (group) => this.calledByPeople(group),
+      labelOf: (group) => this.labelOf(group),
       groups: () => [...this.all(), ...this.everywhere.all().map(({ group }) => group)],
       config: () => this.#config,
     });
     this.everywhere = new Everywhere({
       clock,
       log,
-      onNews: onEvent,
+      onEvent,
       onChange: (name) => {
         this.#saved.save();
         deps.onChange(name);
       },
       onBroken,
       run: machine.run,
-      idleLooks: this.#idleProbes,
+      idleProbes: this.#idleProbes,
       plan: (groups) => this.#planner.plan(groups),
       underLease: (name) => this.#underLease(name),
       ownership: (name) => this.#regroup.optionsFor(name),
@@ -138,8 +138,8 @@ export class Groups {
   }
 
   /** The replicas of every group that may run here. */
-  copies(): Copy[] {
-    return this.all().flatMap((group) => group.copies);
+  replicas(): DrbdReplica[] {
+    return this.all().flatMap((group) => group.replicas);
   }
 
   /** Replicas whose writes are frozen until the coordinator knows of a lost peer. */
@@ -149,7 +149,7 @@ export class Groups {
 
   /** The disks behind the mounts of every group that may run here. */
   get disks(): readonly Disk[] {
-    return this.#disks.told;
+    return this.#disks.current;
   }
 
   /** The configured group that contains this DRBD resource. */
@@ -160,7 +160,7 @@ export class Groups {
   }
 
   /** A group's display name. Internally the node uses the name of the group's lease. */
-  calledByPeople(name: string): string {
+  labelOf(name: string): string {
     return this.#config?.groups.find((group) => group.name === name)?.label ?? name;
   }
 
@@ -225,11 +225,11 @@ export class Groups {
     for (const group of this.#groups.values()) group.begin();
     this.everywhere.begin();
     this.#beginning.resolve();
-    void this.#blockers.look();
+    void this.#blockers.poll();
   }
 
   /** Reconsiders after each reply from the coordinator whether orphans are tolerated. */
-  heard(): void {
+  onReply(): void {
     const { epochOf: heldEpoch, observes } = this.#deps;
     for (const group of this.#groups.values())
       if (heldEpoch(group.name) === undefined && observes(group.name)) group.tolerate(this.#tolerance(group.name));
@@ -242,7 +242,7 @@ export class Groups {
       if (!this.refusals.isPlanned(name) || this.#deps.epochOf(name) !== undefined) return [];
       if (this.everywhere.has(name) || this.#tolerance(name) !== 'unowned') return [];
       const group = this.#groups.get(name);
-      return group === undefined || group.isDown ? [{ group: name, resources: group?.strays ?? [] }] : [];
+      return group === undefined || group.isDown ? [{ group: name, resources: group?.orphans ?? [] }] : [];
     });
   }
 
@@ -260,7 +260,7 @@ export class Groups {
   /** The guard has forgotten the group: nothing of it is held here any more. */
   settled(name: string): void {
     if (this.refusals.settled(name)) this.#deps.log.info(`${name}: fully stopped on this node`, { group: name });
-    void this.#blockers.look();
+    void this.#blockers.poll();
     if (!this.#leaving.delete(name)) return;
     this.#groups.get(name)?.dispose();
     this.#groups.delete(name);
@@ -272,7 +272,7 @@ export class Groups {
 
   stuck(name: string, reason: string): void {
     if (this.refusals.stuck(name, reason))
-      this.#deps.log.warn(`${this.calledByPeople(name)}: not stopped yet: ${reason}`, { group: name });
+      this.#deps.log.warn(`${this.labelOf(name)}: not stopped yet: ${reason}`, { group: name });
   }
 
   /** How the group is ended if this node cannot stop it gracefully; undefined if it is no longer configured. */
@@ -292,34 +292,34 @@ export class Groups {
         !this.#leaving.has(group.name) &&
         this.refusals.of(group.name).length === 0 &&
         // a group that already runs here needs no start
-        (group.strays.length > 0 || this.#blockers.allows(group.name)),
+        (group.orphans.length > 0 || this.#blockers.allows(group.name)),
     );
     return new Set(ready.map((group) => group.name));
   }
 
   /** The exclusive keys that these groups have here, or may take under a configuration that is being applied. */
-  things(groups: readonly string[]): HeldThings[] {
+  heldKeys(groups: readonly string[]): HeldKeys[] {
     const coming = new Map(this.#newest?.groups.map((group) => [group.name, group.resources]));
     return groups.map((group) => ({
       group,
-      things: { ...this.#groups.get(group)?.things, ...thingsIn(coming.get(group) ?? []) },
+      things: { ...this.#groups.get(group)?.exclusiveKeys, ...exclusiveKeysIn(coming.get(group) ?? []) },
     }));
   }
 
   /** The optional resources that could not start here, for each group that this node may have to start. */
-  get lacks(): readonly Lacking[] {
-    return this.#blockers.lacks;
+  get missingResources(): readonly MissingResources[] {
+    return this.#blockers.blockedOptional;
   }
 
   /** The orphans of groups for which this node has no lease. */
-  leftovers(hasLease: (group: string) => boolean): Leftover[] {
-    const found = this.all().flatMap((group) => (hasLease(group.name) ? [] : (group.leftover() ?? [])));
+  orphanReports(hasLease: (group: string) => boolean): OrphanReport[] {
+    const found = this.all().flatMap((group) => (hasLease(group.name) ? [] : (group.orphanReport() ?? [])));
     return truncateReasons(found, MAX_ORPHAN_REASONS).slice(0, MAX_GROUPS);
   }
 
   /** Checks whether this node could run the groups of a document that is not in force. Changes nothing. */
-  examine(request: Question, signal: AbortSignal): Promise<Examined> {
-    return this.#planner.examine(request, signal);
+  preflight(request: PreflightRequest, signal: AbortSignal): Promise<PreflightResult> {
+    return this.#planner.preflight(request, signal);
   }
 
   #enqueue(config: NodeConfig): void {
@@ -331,7 +331,7 @@ export class Groups {
         this.#saved.save();
         this.#deps.onReconsider();
         // idle groups may have other blockers now
-        if (this.#begun) void this.#blockers.look();
+        if (this.#begun) void this.#blockers.poll();
       })
       .catch((error: unknown) => {
         this.#deps.log.warn(`the configuration could not be applied, and will be retried: ${textOf(error)}`);
@@ -400,7 +400,7 @@ export class Groups {
   }
 
   async #replan(declared: NodeGroup, plan: GroupPlan, revision: number): Promise<void> {
-    this.refusals.planAnew(declared.name, plan.refusals);
+    this.refusals.replan(declared.name, plan.refusals);
     if (declared.everywhere !== true) this.#applyPlan(declared.name, plan, revision);
     else if (this.#underLease(declared.name) === 'nothing') await this.everywhere.take({ declared, plan, revision });
   }
@@ -435,22 +435,12 @@ export class Groups {
       if (named.has(name)) continue;
       this.#leaving.add(name);
       // tolerated orphans keep running
-      if (this.#deps.epochOf(name) === undefined) group.down(group.spares ? 'graceful' : 'forced');
+      if (this.#deps.epochOf(name) === undefined) group.down(group.toleratesOrphans ? 'graceful' : 'forced');
     }
   }
 
   #add(name: string, planned: readonly Planned[], revision: number): void {
-    const {
-      log,
-      guard,
-      onNews: onEvent,
-      onDown,
-      onChange,
-      onStuck,
-      onOnlyStops,
-      onCopies: onStorageChange,
-      onBroken,
-    } = this.#deps;
+    const { log, guard, onEvent, onDown, onChange, onStuck, onOnlyStops, onStorageChange, onBroken } = this.#deps;
     const group = new Group(
       {
         name,
@@ -460,9 +450,9 @@ export class Groups {
         guard,
         clock: this.#clock,
         run: this.#deps.machine.run,
-        idleLooks: this.#idleProbes,
+        idleProbes: this.#idleProbes,
         log,
-        onNews: (event) => onEvent(name, event),
+        onEvent: (event) => onEvent(name, event),
         onDown: (failure) => onDown(name, this.#limitBlockedReleases(name, failure)),
         onStuck: (reason) => {
           this.stuck(name, reason);
@@ -475,7 +465,7 @@ export class Groups {
           this.#onIdle(name);
           this.#blockers.onRunning();
         },
-        onCopies: onStorageChange,
+        onStorageChange,
         onBroken,
         record: (key) => this.#saved.record(name, key),
       },
@@ -487,7 +477,7 @@ export class Groups {
   }
 
   /** True if the group is down here and the node does not refuse it. */
-  #mayHaveToStart({ name, isDown, strays: orphans }: Group): boolean {
+  #mayHaveToStart({ name, isDown, orphans }: Group): boolean {
     return isDown && orphans.length === 0 && !this.#leaving.has(name) && this.refusals.of(name).length === 0;
   }
 
@@ -502,21 +492,21 @@ export class Groups {
   #onIdle(name: string): void {
     const group = this.#groups.get(name);
     if (group === undefined || this.#deps.epochOf(name) !== undefined) return;
-    const idle = `${group.isDown} ${group.strays.join()}`;
+    const idle = `${group.isDown} ${group.orphans.join()}`;
     if (this.#idle.get(name) === idle) return;
     this.#idle.set(name, idle);
-    void this.#blockers.look();
+    void this.#blockers.poll();
     this.#deps.onReconsider();
   }
 
-  #tolerance(name: string): StrayTolerance | undefined {
+  #tolerance(name: string): OrphanTolerance | undefined {
     return this.everywhere.mustBeDown(name) ? undefined : this.#deps.tolerance(name);
   }
 
   #underLease(name: string): 'nothing' | 'down' | 'something' {
     const group = this.#groups.get(name);
     if (group === undefined) return 'nothing';
-    return group.isDown && group.strays.length === 0 && this.#deps.epochOf(name) === undefined ? 'down' : 'something';
+    return group.isDown && group.orphans.length === 0 && this.#deps.epochOf(name) === undefined ? 'down' : 'something';
   }
 
   /** Applies the configuration again, for a group that was waiting to switch between leased and everywhere. */

@@ -34,7 +34,7 @@ export class GroupHoldings {
    * Releases holdings that are gone. This precedes the stop commands, which the guard would otherwise kill at expiry.
    * @returns false if the guard still finds a holding, and keeps removing it.
    */
-  async letGo(resource: Resource): Promise<boolean> {
+  async release(resource: Resource): Promise<boolean> {
     try {
       await this.#unhold(resource);
     } catch (error) {
@@ -46,12 +46,12 @@ export class GroupHoldings {
     return true;
   }
 
-  hasLetGo(resource: Resource | undefined): boolean {
+  isReleased(resource: Resource | undefined): boolean {
     return resource !== undefined && this.#released.has(resource);
   }
 
   /** A stop counts as successful only if the guard also finds no holding left. */
-  async released(resource: Resource, outcome: Outcome): Promise<Outcome> {
+  async verifyStop(resource: Resource, outcome: Outcome): Promise<Outcome> {
     if (!outcome.ok) return outcome;
     try {
       await this.#unhold(resource);

@@ -7,12 +7,12 @@ import { type TestContext, test } from 'node:test';
 import { OPERATION_TIMES } from '../../schemas/limits.ts';
 import { FakeGuard } from '../agent/testing/loop.ts';
 import { GuardClient } from '../guard/index.ts';
-import type { StrayTolerance } from '../leases/keeper/state.ts';
+import type { OrphanTolerance } from '../leases/keeper/state.ts';
 import type { Outcome, Probe, Resource } from '../resources/index.ts';
 import { silent, systemClock } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { Group } from './group.ts';
-import { IdleLook } from './idle-look.ts';
+import { IdleProbe } from './idle-look.ts';
 import { declared } from './testing/track.ts';
 
 /** A service that may be started externally. */
@@ -60,7 +60,7 @@ test('an event triggers a probe at once, but rate-limited, and deferred during a
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const service = new Service();
   let probes = 0;
-  const idle = new IdleLook(service, 'be down', () => {
+  const idle = new IdleProbe(service, 'be down', () => {
     probes += 1;
   });
   service.changed('started');
@@ -75,7 +75,7 @@ test('an event triggers a probe at once, but rate-limited, and deferred during a
   equal(probes, 1);
   t.mock.timers.tick(1_000);
   equal(probes, 2);
-  idle.again();
+  idle.retry();
   t.mock.timers.tick(5_000);
   equal(probes, 3);
   t.mock.timers.tick(450_000);
@@ -89,7 +89,7 @@ test('an event triggers a probe at once, but rate-limited, and deferred during a
 
 async function grouped(
   t: TestContext,
-  { unseen = 0, tolerance }: { unseen?: number; tolerance?: StrayTolerance } = {},
+  { unseen = 0, tolerance }: { unseen?: number; tolerance?: OrphanTolerance } = {},
 ) {
   const dir = mkdtempSync(join(tmpdir(), 'hf-idle-'));
   const fake = await FakeGuard.listen(dir);
@@ -103,7 +103,7 @@ async function grouped(
       guard,
       clock: systemClock,
       log: silent,
-      onNews: nothing,
+      onEvent: nothing,
       onDown: nothing,
       onStuck: nothing,
       onChange: nothing,
@@ -141,7 +141,7 @@ test('an orphan started while unmanaged is found without an event once the group
 
 test('in a group that never had an owner, a failed probe counts as running only until the next probe', async (t) => {
   const { service, group } = await grouped(t, { unseen: 1, tolerance: 'unowned' });
-  await until('it is seen to be down', () => group.strays.length === 0);
+  await until('it is seen to be down', () => group.orphans.length === 0);
   deepEqual(service.log, ['probe', 'probe']);
 });
 

@@ -18,7 +18,7 @@ const RETRY_MS = 5_000;
 const GAP_MS = 1_000;
 
 /** The state that all idle probes of a node share. */
-export class IdleLooks {
+export class IdleProbes {
   readonly clock: Clock;
   /** The number of idle resources on this node. */
   count = 0;
@@ -28,11 +28,11 @@ export class IdleLooks {
   }
 }
 
-export class IdleLook {
+export class IdleProbe {
   readonly should: 'run' | 'be down';
   readonly #probe: () => void;
   readonly #unwatch: () => void;
-  readonly #all: IdleLooks;
+  readonly #all: IdleProbes;
   readonly #clock: Clock;
   #timer: Timer | undefined;
   #probedMs = Number.NEGATIVE_INFINITY;
@@ -43,7 +43,7 @@ export class IdleLook {
   #repeated = 0;
 
   /** @param should the expected state, which causes no event; see `Resource.watch`. */
-  constructor(resource: Resource, should: 'run' | 'be down', probe: () => void, all = new IdleLooks()) {
+  constructor(resource: Resource, should: 'run' | 'be down', probe: () => void, all = new IdleProbes()) {
     this.#all = all;
     this.#clock = all.clock;
     all.count += 1;
@@ -70,7 +70,7 @@ export class IdleLook {
   }
 
   /** Retries a failed probe with exponential backoff. */
-  again(): void {
+  retry(): void {
     this.#missed = !this.#open;
     if (this.#open) this.#probeIn(Math.min(RETRY_MS * 2 ** this.#repeated++, PERIOD_MS));
   }

@@ -1,6 +1,6 @@
 /** The machine interface that groups depend on. The simulator implements it for each host (test/sim). */
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
-import type { LookSurroundings } from '../conditions/index.ts';
+import type { ProbeDeps } from '../conditions/index.ts';
 import type { GuardClient } from '../guard/index.ts';
 import { PolicyKeeper } from '../policy/index.ts';
 import {
@@ -17,10 +17,10 @@ import {
   type Cgroups,
   type Clock,
   type Log,
-  logAbout,
-  noRoomFor,
   Systemd,
   watchForFile,
+  whyUnwritable,
+  withLogFields,
 } from '../system/index.ts';
 import { run } from './runner/runner.ts';
 
@@ -30,7 +30,7 @@ const PROBES_CGROUP = '.looks';
 /** The facts about a group that its resources need. */
 export type GroupContext = Pick<
   PromotionContext,
-  'promotion' | 'group' | 'everywhere' | 'isSource' | 'comesLate' | 'lifetimeSeconds' | 'looksOnly' | 'scripts'
+  'promotion' | 'group' | 'everywhere' | 'isSource' | 'mayBeProvided' | 'lifetimeSeconds' | 'isPreflight' | 'scripts'
 >;
 
 export interface GroupMachine {
@@ -44,11 +44,11 @@ export interface GroupMachine {
   /** @returns a function that ends the watch, as `watchHost` does. */
   watchPolicy(changed: () => void): () => void;
   /** The dependencies for probing the `needs` of groups and the checks of resources. */
-  readonly looks: Pick<LookSurroundings, 'addresses' | 'units' | 'cgroup' | 'looker'>;
+  readonly probes: Pick<ProbeDeps, 'addresses' | 'units' | 'cgroup' | 'prober'>;
   /** Calls back when links or addresses may have changed. */
   watchHost(changed: () => void): () => void;
   /** Why the node could not start any group now. */
-  noRoom(): Promise<string | undefined>;
+  nodeBlocker(): Promise<string | undefined>;
   /** Returns units that no group names any more to systemd. @returns whether all were released. */
   releaseUnits(named: ReadonlySet<string>): Promise<boolean>;
   /** As `createResource`; also used for a preflight. */
@@ -81,7 +81,7 @@ export function groupMachine(options: GroupMachineOptions): GroupMachine {
     addresses,
     cgroups,
     keeper,
-    log: logAbout(log, { group: group.group }),
+    log: withLogFields(log, { group: group.group }),
   });
   return {
     run,
@@ -89,10 +89,10 @@ export function groupMachine(options: GroupMachineOptions): GroupMachine {
     files,
     cgroups,
     policy: (onStateNotWritable) => new PolicyKeeper({ stateDir, addresses, log, onStateNotWritable }),
-    looks: { addresses, units: new Systemd({ log }), cgroup: probes },
+    probes: { addresses, units: new Systemd({ log }), cgroup: probes },
     watchPolicy: (changed) => watchForFile(stateDir, 'policy.yaml', changed),
     watchHost: (changed) => addresses.watchHost(changed),
-    noRoom: () => noRoomFor(stateDir),
+    nodeBlocker: () => whyUnwritable(stateDir),
     releaseUnits,
     create: (declared, group) => createResource(declared, contextOf(group)),
     alternatives: (declared) => alternativesTo(declared, addresses),

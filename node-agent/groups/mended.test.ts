@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { silent } from '../system/index.ts';
-import { changesBelow, MendedFiles } from './mended.ts';
+import { changesBelow, FixWatcher } from './mended.ts';
 
 const failure = { resource: 'nginx', severity: 'soft', reason: 'no' } as const;
 const cleared = [{ group: 'web', resource: 'nginx' }];
@@ -20,11 +20,11 @@ async function failing(reason = 'no') {
   const site = join(etc, 'nginx/conf.d/site');
   mkdirSync(join(site, '..'), { recursive: true });
   writeFileSync(site, 'sever {}');
-  const fixes = new MendedFiles({ log: silent, files: changesBelow(etc), onChange: () => undefined });
+  const fixes = new FixWatcher({ log: silent, files: changesBelow(etc), onChange: () => undefined });
   after(() => fixes.end());
   await fixes.failed('web', { ...failure, reason });
-  await fixes.look();
-  deepEqual(fixes.told, [], 'nothing was changed');
+  await fixes.poll();
+  deepEqual(fixes.cleared, [], 'nothing was changed');
   return { fixes, etc, site };
 }
 
@@ -36,30 +36,30 @@ for (const [what, change] of [
   test(`a failure is cleared when a file was ${what}, until the group fails again`, async () => {
     const { fixes, site } = await failing();
     change(site);
-    await fixes.look();
-    deepEqual(fixes.told, cleared);
+    await fixes.poll();
+    deepEqual(fixes.cleared, cleared);
     await fixes.failed('web', failure);
-    deepEqual(fixes.told, [], 'it has failed with the files as they are now');
+    deepEqual(fixes.cleared, [], 'it has failed with the files as they are now');
   });
 
 test('a file that the failure names counts in any directory', async () => {
   const elsewhere = join(scratch(), 'site.conf');
   const { fixes } = await failing(`cannot read ${elsewhere}: no such file`);
   writeFileSync(elsewhere, '');
-  await fixes.look();
-  deepEqual(fixes.told, cleared);
+  await fixes.poll();
+  deepEqual(fixes.cleared, cleared);
 });
 
 test('editor files, system-written files and constant changes do not count as a fix', async () => {
   const { fixes, etc, site } = await failing();
   for (const name of ['.site.swp', 'site~', 'resolv.conf']) writeFileSync(join(etc, name), '');
-  await fixes.look();
-  deepEqual(fixes.told, []);
+  await fixes.poll();
+  deepEqual(fixes.cleared, []);
   const counted: number[] = [];
   for (let n = 0; n < 8; n++) {
     writeFileSync(`${site}-${n}`, '');
-    await fixes.look();
-    counted.push(fixes.told.length);
+    await fixes.poll();
+    counted.push(fixes.cleared.length);
     await fixes.failed('web', failure);
   }
   deepEqual(counted, [1, 1, 1, 1, 1, 0, 0, 0]);
@@ -79,19 +79,19 @@ test('a file change retries a non-critical resource, once for each failure', asy
   await waiting(1_000);
   deepEqual(tried, []);
   writeFileSync(site, 'server {}');
-  await fixes.look();
-  await fixes.look();
+  await fixes.poll();
+  await fixes.poll();
   deepEqual(tried, ['log']);
-  deepEqual(fixes.told, [], 'the coordinator has no failure to clear');
+  deepEqual(fixes.cleared, [], 'the coordinator has no failure to clear');
   await waiting();
   await waiting(2_000);
   writeFileSync(`${site}-2`, '');
-  await fixes.look();
+  await fixes.poll();
   deepEqual(tried, ['log', 'log']);
   await waiting(3_000);
   await waiting();
   writeFileSync(`${site}-3`, '');
-  await fixes.look();
+  await fixes.poll();
   deepEqual(tried, ['log', 'log'], 'it runs');
 });
 
@@ -99,6 +99,6 @@ test('a group that runs again is forgotten', async () => {
   const { fixes, site } = await failing();
   fixes.forget('web');
   writeFileSync(site, 'server {}');
-  await fixes.look();
-  deepEqual(fixes.told, []);
+  await fixes.poll();
+  deepEqual(fixes.cleared, []);
 });

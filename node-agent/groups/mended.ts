@@ -6,7 +6,7 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FAILURE_WINDOW_MS, RETRY_LAST_MS } from '../../schemas/limits.ts';
-import type { Mended, Release } from '../../schemas/wire/report.ts';
+import type { Release, RepairedResource } from '../../schemas/wire/report.ts';
 import { type Clock, type Log, systemClock, type Timer } from '../system/index.ts';
 
 const POLL_MS = 3_000;
@@ -34,9 +34,9 @@ interface Failed {
   readonly atMs: number;
   /** The fingerprint of the files; undefined until the first poll. */
   before: string | undefined;
-  isMended: boolean;
+  isCleared: boolean;
   /** Set for a non-critical resource. */
-  readonly waits?: { readonly untilMs: number; readonly again: () => void };
+  readonly waits?: { readonly untilMs: number; readonly retry: () => void };
 }
 
 /** Fingerprints that change whenever a file does. */
@@ -46,7 +46,7 @@ export interface FileChanges {
   of(path: string): Promise<string>;
 }
 
-export interface MendedOptions {
+export interface FixWatcherOptions {
   readonly log: Log;
   readonly onChange: () => void;
   readonly clock?: Clock;
@@ -54,8 +54,8 @@ export interface MendedOptions {
   readonly files?: FileChanges;
 }
 
-export class MendedFiles {
-  readonly #options: MendedOptions;
+export class FixWatcher {
+  readonly #options: FixWatcherOptions;
   /** Keyed by group, or by `group/key` for a non-critical resource. */
   readonly #failed = new Map<string, Failed>();
   /** The times of retries, keyed as `#failed`. */
@@ -63,14 +63,14 @@ export class MendedFiles {
   readonly #clock: Clock;
   #timer: Timer | undefined;
 
-  constructor(options: MendedOptions) {
+  constructor(options: FixWatcherOptions) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
   }
 
   /** Groups whose failure a file change has cleared, until they run or fail again. */
-  get told(): Mended[] {
-    return [...this.#failed.values()].flatMap(({ group, resource, isMended: isCleared, waits }) =>
+  get cleared(): RepairedResource[] {
+    return [...this.#failed.values()].flatMap(({ group, resource, isCleared, waits }) =>
       isCleared && waits === undefined ? [{ group, resource }] : [],
     );
   }
@@ -78,7 +78,7 @@ export class MendedFiles {
   /** Records that the group was given up and is down. Settles when the files have been read. */
   async failed(group: string, failure: GivenUp): Promise<void> {
     this.#enter(group, group, failure);
-    await this.look();
+    await this.poll();
   }
 
   /**
@@ -93,8 +93,8 @@ export class MendedFiles {
     // a new backoff deadline means a new failure
     const added = all.filter((one) => this.#failed.get(nameOf(one))?.waits?.untilMs !== one.untilMs);
     for (const one of added)
-      this.#enter(nameOf(one), group, one, { untilMs: one.untilMs, again: () => retry(one.key) });
-    if (added.length > 0) await this.look();
+      this.#enter(nameOf(one), group, one, { untilMs: one.untilMs, retry: () => retry(one.key) });
+    if (added.length > 0) await this.poll();
   }
 
   #enter(
@@ -105,7 +105,7 @@ export class MendedFiles {
   ): void {
     const named = [...new Set(`${reason}\n${output}`.match(/(?<![\w/.])\/[\w.@%+,=-]+(?:\/[\w.@%+,=-]+)*/g))];
     const outside = named.map((path) => path.replace(/[.,]+$/, '')).filter((path) => !RUNTIME_PATHS.test(path));
-    const failed = { group, resource, named: outside, atMs: this.#clock.now(), before: undefined, isMended: false };
+    const failed = { group, resource, named: outside, atMs: this.#clock.now(), before: undefined, isCleared: false };
     this.#failed.set(name, waits === undefined ? failed : { ...failed, waits });
   }
 
@@ -119,12 +119,12 @@ export class MendedFiles {
     this.#clock.clear(this.#timer);
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     this.#clock.clear(this.#timer);
     const { files = changesBelow('/etc') } = this.#options;
     // after the longest backoff the retry happens anyway
     const oldestMs = this.#clock.now() - RETRY_LAST_MS;
-    const waiting = [...this.#failed].filter(([, { isMended: isCleared, atMs }]) => !isCleared && atMs > oldestMs);
+    const waiting = [...this.#failed].filter(([, { isCleared, atMs }]) => !isCleared && atMs > oldestMs);
     if (waiting.length === 0) return;
     const everything = await files.all();
     let changed = false;
@@ -132,9 +132,9 @@ export class MendedFiles {
       const now = [everything, ...(await Promise.all(failed.named.map(files.of)))].join();
       if (this.#failed.get(name) !== failed) continue;
       if (failed.before !== undefined && failed.before !== now && this.#counts(name)) {
-        failed.isMended = true;
+        failed.isCleared = true;
         changed ||= failed.waits === undefined;
-        failed.waits?.again();
+        failed.waits?.retry();
         const { group, resource } = failed;
         this.#options.log.info(`${group}: files were changed since ${resource} failed here: retrying`, {
           group,
@@ -144,7 +144,7 @@ export class MendedFiles {
       failed.before = now;
     }
     this.#clock.clear(this.#timer);
-    if (this.#failed.size > 0) this.#timer = this.#clock.setTimeout(() => void this.look(), POLL_MS).unref();
+    if (this.#failed.size > 0) this.#timer = this.#clock.setTimeout(() => void this.poll(), POLL_MS).unref();
     if (changed) this.#options.onChange();
   }
 

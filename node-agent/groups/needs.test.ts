@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { needDeclaration } from '../../schemas/resources/conditions.ts';
 import { declare } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
-import { surroundings } from '../conditions/testing/surroundings.ts';
+import { probeDeps } from '../conditions/testing/surroundings.ts';
 import { Policy } from '../policy/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
 import { Needs } from './needs.ts';
@@ -12,7 +12,11 @@ const pace = { everyMs: 1_000, timeoutMs: 500, fall: 3, rise: 2 };
 const haproxy = needDeclaration.parse({ kind: 'service', unit: 'haproxy.service', ...pace, fall: 1 });
 const nginx = needDeclaration.parse({ kind: 'service', unit: 'nginx.service', ...pace });
 const replica = needDeclaration.parse({ kind: 'script', name: 'replica', ...pace });
-const policy = new Policy({ isSaid: true, lists: {}, agents: new Map(), scripts: new Map() }, {}, '/etc/policy.yaml');
+const policy = new Policy(
+  { hasAllowKey: true, lists: {}, agents: new Map(), scripts: new Map() },
+  {},
+  '/etc/policy.yaml',
+);
 
 const group = (name: string, ...needs: NonNullable<NodeGroup['needs']>): NodeGroup => ({
   name,
@@ -41,7 +45,7 @@ function node(active: Set<string>) {
       return () => void watching.delete(unit);
     },
   };
-  const needs = new Needs({ around: surroundings({ clock, units }), onChange: () => (changes += 1) });
+  const needs = new Needs({ deps: probeDeps({ clock, units }), onChange: () => (changes += 1) });
   return {
     clock,
     needs,
@@ -59,16 +63,16 @@ test('a group is reported once all its needs are probed, and at once on each cha
   const active = new Set(['haproxy.service', 'nginx.service']);
   const here = node(active);
   here.needs.follow({ revision: 3, groups: [group('web', haproxy, nginx), group('plain')] }, policy);
-  deepEqual(here.needs.told, []);
+  deepEqual(here.needs.statuses, []);
   await here.clock.pass(10);
-  const [status] = here.needs.told;
-  deepEqual([here.needs.told.length, status?.group, status?.revision, status?.unmet], [1, 'web', 3, []]);
+  const [status] = here.needs.statuses;
+  deepEqual([here.needs.statuses.length, status?.group, status?.revision, status?.unmet], [1, 'web', 3, []]);
   const { changes } = here;
   active.delete('haproxy.service');
   here.watching.get('haproxy.service')?.();
   await here.clock.pass(0);
-  deepEqual(here.needs.told[0]?.unmet, [{ need: 'service haproxy', reason: 'haproxy.service is inactive' }]);
-  equal(here.needs.told[0]?.sinceMs, here.clock.bootMs());
+  deepEqual(here.needs.statuses[0]?.unmet, [{ need: 'service haproxy', reason: 'haproxy.service is inactive' }]);
+  equal(here.needs.statuses[0]?.sinceMs, here.clock.bootMs());
   equal(here.changes > changes, true);
   here.needs.end();
   equal(here.watching.size, 0);
@@ -79,19 +83,19 @@ test('a failure below `fall` is reported as wavering', async () => {
   const here = node(active);
   here.needs.follow({ revision: 1, groups: [group('web', nginx)] }, policy);
   await here.clock.pass(10);
-  equal(here.needs.told[0]?.wavers, undefined);
+  equal(here.needs.statuses[0]?.wavers, undefined);
   active.clear();
   here.watching.get('nginx.service')?.();
   await here.clock.pass(100);
-  deepEqual([here.needs.told[0]?.unmet, here.needs.told[0]?.wavers], [[], true]);
+  deepEqual([here.needs.statuses[0]?.unmet, here.needs.statuses[0]?.wavers], [[], true]);
   await here.clock.pass(5_000);
-  deepEqual([here.needs.told[0]?.unmet.length, here.needs.told[0]?.wavers], [1, undefined]);
+  deepEqual([here.needs.statuses[0]?.unmet.length, here.needs.statuses[0]?.wavers], [1, undefined]);
   active.add('nginx.service');
   here.watching.get('nginx.service')?.();
   await here.clock.pass(100);
-  deepEqual([here.needs.told[0]?.unmet.length, here.needs.told[0]?.wavers], [1, true], 'and so is a success');
+  deepEqual([here.needs.statuses[0]?.unmet.length, here.needs.statuses[0]?.wavers], [1, true], 'and so is a success');
   await here.clock.pass(5_000);
-  deepEqual([here.needs.told[0]?.unmet, here.needs.told[0]?.wavers], [[], undefined]);
+  deepEqual([here.needs.statuses[0]?.unmet, here.needs.statuses[0]?.wavers], [[], undefined]);
   here.needs.end();
 });
 
@@ -99,19 +103,19 @@ test('a script that the policy does not name is an unmet need with that reason, 
   const here = node(new Set());
   const wanted = { revision: 1, groups: [group('db', replica)] };
   here.needs.follow(wanted, policy);
-  const [unmet] = here.needs.told[0]?.unmet ?? [];
+  const [unmet] = here.needs.statuses[0]?.unmet ?? [];
   equal(unmet?.need, 'script replica');
   match(unmet?.reason ?? '', /there is no script replica on this node/);
-  const { sinceMs } = here.needs.told[0] ?? {};
+  const { sinceMs } = here.needs.statuses[0] ?? {};
   await here.clock.pass(60_000);
   here.needs.follow(wanted, policy);
-  equal(here.needs.told[0]?.sinceMs, sinceMs);
+  equal(here.needs.statuses[0]?.sinceMs, sinceMs);
   const scripts = new Map([['replica', { value: 'true', line: 2 }]]);
   here.needs.follow(
     wanted,
-    new Policy({ isSaid: true, lists: {}, agents: new Map(), scripts }, {}, '/etc/policy.yaml'),
+    new Policy({ hasAllowKey: true, lists: {}, agents: new Map(), scripts }, {}, '/etc/policy.yaml'),
   );
-  deepEqual(here.needs.told, []);
+  deepEqual(here.needs.statuses, []);
   here.needs.end();
 });
 
@@ -120,7 +124,10 @@ test('an address that the policy forbids is not probed, even if the group declar
   const ssh = needDeclaration.parse({ kind: 'tcp', address: '10.0.0.1', port: 22, ...pace });
   const resources = [declare({ type: 'vip', address: '10.0.0.1/24' })];
   here.needs.follow({ revision: 1, groups: [{ ...group('web', ssh), resources }] }, policy);
-  match(here.needs.told[0]?.unmet[0]?.reason ?? '', /the check of tcp:\/\/10\.0\.0\.1:22 is not allowed on this node/);
+  match(
+    here.needs.statuses[0]?.unmet[0]?.reason ?? '',
+    /the check of tcp:\/\/10\.0\.0\.1:22 is not allowed on this node/,
+  );
   here.needs.end();
 });
 
@@ -130,9 +137,9 @@ test('a need that many groups share is probed once, and keeps its verdict across
   here.needs.follow({ revision: 1, groups }, policy);
   await here.clock.pass(10);
   equal(here.probes, 1);
-  const { sinceMs } = here.needs.told[0] ?? {};
+  const { sinceMs } = here.needs.statuses[0] ?? {};
   await here.clock.pass(1_000);
   here.needs.follow({ revision: 2, groups }, policy);
-  deepEqual([here.probes, here.needs.told[0]?.revision, here.needs.told[0]?.sinceMs], [1, 2, sinceMs]);
+  deepEqual([here.probes, here.needs.statuses[0]?.revision, here.needs.statuses[0]?.sinceMs], [1, 2, sinceMs]);
   here.needs.end();
 });

@@ -4,26 +4,26 @@
  */
 import { conditionText, type Need } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
-import type { Standing } from '../../schemas/wire/report.ts';
-import { follow, type LookSurroundings, type Told } from '../conditions/index.ts';
+import type { NeedsStatus } from '../../schemas/wire/report.ts';
+import { follow, type ProbeDeps, type Verdict } from '../conditions/index.ts';
 import type { Policy } from '../policy/index.ts';
 
 export interface NeedsOptions {
-  readonly around: Omit<LookSurroundings, 'script'>;
+  readonly deps: Omit<ProbeDeps, 'script'>;
   /** The status to report has changed. */
   readonly onChange: () => void;
 }
 
 /** One condition, however many groups have it. */
 interface Followed {
-  verdict: Told | undefined;
+  verdict: Verdict | undefined;
   /** The last probe failed, which may not have changed the verdict yet. */
   fails: boolean;
   end(): void;
 }
 
 /** Why a condition is not probed, and since when. */
-type Forbidden = Extract<Told, { is: 'bad' }>;
+type Forbidden = Extract<Verdict, { is: 'bad' }>;
 
 export class Needs {
   readonly #options: NeedsOptions;
@@ -51,12 +51,12 @@ export class Needs {
     const wanted = new Map<string, Need>();
     for (const group of this.#groups)
       for (const need of group.needs ?? []) {
-        const reason = typeof policy === 'string' ? policy : objectionToNeed(policy, need, group);
+        const reason = typeof policy === 'string' ? policy : whyNeedForbidden(policy, need, group);
         if (reason === undefined) wanted.set(JSON.stringify(need), need);
         else {
           const key = keyOf(group, need);
           const before = this.#forbidden.get(key);
-          const sinceMs = before?.sinceMs ?? this.#options.around.clock.bootMs();
+          const sinceMs = before?.sinceMs ?? this.#options.deps.clock.bootMs();
           forbidden.set(key, { is: 'bad', reason, sinceMs });
         }
       }
@@ -71,7 +71,7 @@ export class Needs {
   }
 
   /** The status of each group that has an unmet need, or a verdict on all its needs. */
-  get told(): Standing[] {
+  get statuses(): NeedsStatus[] {
     return this.#groups.flatMap((group) => this.#statusOf(group) ?? []);
   }
 
@@ -88,7 +88,7 @@ export class Needs {
     this.#followed.set(key, followed);
     followed.end = follow(
       need,
-      { ...this.#options.around, script },
+      { ...this.#options.deps, script },
       (verdict) => {
         followed.verdict = verdict;
         this.#changed();
@@ -101,7 +101,7 @@ export class Needs {
     );
   }
 
-  #statusOf(group: NodeGroup): Standing | undefined {
+  #statusOf(group: NodeGroup): NeedsStatus | undefined {
     const found = (group.needs ?? []).map((need) => {
       const { verdict, fails = false } = this.#followed.get(JSON.stringify(need)) ?? {};
       const forbidden = this.#forbidden.get(keyOf(group, need));
@@ -128,7 +128,7 @@ export class Needs {
   }
 
   #changed(): void {
-    const status = JSON.stringify(this.told);
+    const status = JSON.stringify(this.statuses);
     if (status === this.#lastStatus) return;
     this.#lastStatus = status;
     this.#options.onChange();
@@ -138,7 +138,7 @@ export class Needs {
 const keyOf = ({ name }: NodeGroup, need: Need) => `${name} ${JSON.stringify(need)}`;
 
 /** Why this node's policy forbids probing the need; undefined if it is allowed. */
-export function objectionToNeed(policy: Policy, need: Need, { resources }: NodeGroup): string | undefined {
+export function whyNeedForbidden(policy: Policy, need: Need, { resources }: NodeGroup): string | undefined {
   // needs of a refused group are probed too, so a forbidden address, which the host may have, must not be a target
   const allowed = resources.filter((one) => policy.check(one).allowed);
   const verdict = policy.checkCondition(need, allowed);

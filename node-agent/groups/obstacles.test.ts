@@ -5,7 +5,7 @@ import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { toList } from '../../schemas/wire/conditions.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
 import { systemClock } from '../system/index.ts';
-import { type Missing, Obstacles } from './obstacles.ts';
+import { Blockers, type Missing } from './obstacles.ts';
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -23,12 +23,12 @@ function setUp(t: TestContext) {
   mock.timers.enable({ apis: ['setTimeout'] });
   const seen: Seen = { now: 0, changes: 0, idle: ['web'] };
   let onHost = (): void => undefined;
-  const blockers = new Obstacles({
+  const blockers = new Blockers({
     idle: () =>
       seen.idle.map((name) => ({
         name,
-        obstacle: async () => (seen.obstacle === undefined ? undefined : { resource: 'vip', reason: seen.obstacle }),
-        lacks: async () => (seen.lacks === undefined ? [] : [{ resource: 'metrics', reason: seen.lacks }]),
+        blocker: async () => (seen.obstacle === undefined ? undefined : { resource: 'vip', reason: seen.obstacle }),
+        blockedOptional: async () => (seen.lacks === undefined ? [] : [{ resource: 'metrics', reason: seen.lacks }]),
       })),
     missing: () => seen.missing?.() ?? [],
     ofNode: async () => seen.ofNode,
@@ -55,15 +55,15 @@ function setUp(t: TestContext) {
   return { blockers, seen, pass, hostChanges: () => onHost() };
 }
 
-const lasting = ({ conditions }: Obstacles) => toList(conditions, 'refusals');
-const transient = ({ conditions }: Obstacles) => toList(conditions, 'hindered');
+const lasting = ({ conditions }: Blockers) => toList(conditions, 'refusals');
+const transient = ({ conditions }: Blockers) => toList(conditions, 'hindered');
 
 const CABLE = { group: 'web', resource: 'vip', reason: 'the link of eth0 is down' };
 
 test('a group is not claimed before its first probe, nor while it is blocked', async (t) => {
   const { blockers, seen, pass, hostChanges } = setUp(t);
   assert.deepEqual([blockers.allows('web'), blockers.isComplete], [false, false]);
-  await blockers.look();
+  await blockers.poll();
   assert.equal(blockers.allows('web'), true);
   seen.obstacle = CABLE.reason;
   hostChanges();
@@ -74,7 +74,7 @@ test('a group is not claimed before its first probe, nor while it is blocked', a
 test('a blocker is transient at first, becomes a refusal if it lasts, and clears at once', async (t) => {
   const { blockers, seen, pass, hostChanges } = setUp(t);
   seen.obstacle = CABLE.reason;
-  await blockers.look();
+  await blockers.poll();
   assert.deepEqual([transient(blockers), lasting(blockers), blockers.isComplete], [[CABLE], [], false]);
   await pass(4_000);
   assert.deepEqual([transient(blockers), lasting(blockers), blockers.isComplete], [[], [CABLE], true]);
@@ -89,7 +89,7 @@ test('a blocker is transient at first, becomes a refusal if it lasts, and clears
 test('polling finds that a blocker has cleared without an event', async (t) => {
   const { blockers, seen, pass } = setUp(t);
   seen.obstacle = 'the device /dev/sdb1 is not there';
-  await blockers.look();
+  await blockers.poll();
   await pass(10_000);
   seen.obstacle = undefined;
   await pass(2_500);
@@ -100,16 +100,16 @@ test('a missing optional resource does not block its group, and is reported afte
   const { blockers, seen, pass } = setUp(t);
   const missing = [{ group: 'web', parts: [{ resource: 'metrics', reason: 'there is no such unit' }] }];
   seen.lacks = 'there is no such unit';
-  await blockers.look();
-  assert.deepEqual([blockers.allows('web'), blockers.lacks], [true, []]);
+  await blockers.poll();
+  assert.deepEqual([blockers.allows('web'), blockers.blockedOptional], [true, []]);
   await pass(3_200);
-  assert.deepEqual([blockers.allows('web'), lasting(blockers), blockers.lacks], [true, [], missing]);
+  assert.deepEqual([blockers.allows('web'), lasting(blockers), blockers.blockedOptional], [true, [], missing]);
   seen.lacks = undefined;
-  await blockers.look();
-  assert.deepEqual(blockers.lacks, [{ group: 'web', parts: [] }]);
+  await blockers.poll();
+  assert.deepEqual(blockers.blockedOptional, [{ group: 'web', parts: [] }]);
   seen.idle = [];
-  await blockers.look();
-  assert.deepEqual(blockers.lacks, [], 'running groups are not listed');
+  await blockers.poll();
+  assert.deepEqual(blockers.blockedOptional, [], 'running groups are not listed');
 });
 
 test('missing optional resources fit into a report, however long their reasons are', async (t) => {
@@ -117,9 +117,9 @@ test('missing optional resources fit into a report, however long their reasons a
   seen.lacks = 'x'.repeat(10_000);
   for (const idle of [['web'], Array.from({ length: MAX_GROUPS }, (_, index) => `g${index}`)]) {
     seen.idle = idle;
-    await blockers.look();
+    await blockers.poll();
     await pass(3_200);
-    const reported = reportSchema.shape.lacks.parse(blockers.lacks);
+    const reported = reportSchema.shape.lacks.parse(blockers.blockedOptional);
     assert.equal(reported?.length, idle.length);
     assert.ok(JSON.stringify(reported).length < 32 * 1024);
   }
@@ -131,7 +131,7 @@ test('a node with a full disk starts no group until there is space again', async
   const { blockers, seen, pass } = setUp(t);
   seen.idle = ['web', 'db'];
   seen.ofNode = FULL;
-  await blockers.look();
+  await blockers.poll();
   const refused = seen.idle.map((group) => ({ group, resource: group, reason: FULL, ofNode: true }));
   assert.deepEqual([blockers.ofNode, transient(blockers), lasting(blockers)], [undefined, refused, []]);
   await pass(4_000);
@@ -144,7 +144,7 @@ test('a node with a full disk starts no group until there is space again', async
 test('a full disk is also detected on a node without idle groups', async (t) => {
   const { blockers, seen, pass } = setUp(t);
   seen.idle = [];
-  await blockers.look();
+  await blockers.poll();
   const { changes } = seen;
   seen.ofNode = FULL;
   await pass(20_000);
@@ -152,7 +152,7 @@ test('a full disk is also detected on a node without idle groups', async (t) => 
   assert.equal(seen.changes, changes + 1);
   // the node gives up its group; the node's blocker is no longer transient by now
   seen.idle = ['web'];
-  await blockers.look();
+  await blockers.poll();
   assert.deepEqual([transient(blockers).length, lasting(blockers).length], [0, 1]);
 });
 
@@ -172,7 +172,7 @@ test('a missing resource of a running group is retried when its blocker clears, 
   const again: string[] = [];
   let pause = 'web/log 1';
   seen.idle = [];
-  seen.missing = () => [{ name: pause, obstacle: async () => seen.obstacle, again: () => void again.push(pause) }];
+  seen.missing = () => [{ name: pause, blocker: async () => seen.obstacle, retry: () => void again.push(pause) }];
   blockers.onRunning();
   await pass(5_000);
   assert.deepEqual(again, [], 'without a blocker the backoff applies');

@@ -4,7 +4,7 @@
  */
 import { FAILURE_WINDOW_MS, MAX_DETAIL_LENGTH } from '../../schemas/limits.ts';
 import { blocking, type NodeCondition, toCondition } from '../../schemas/wire/conditions.ts';
-import type { Lacking, Refusal } from '../../schemas/wire/report.ts';
+import type { MissingResources, Refusal } from '../../schemas/wire/report.ts';
 import { type Clock, systemClock, type Timer } from '../system/index.ts';
 
 /** The polling interval. A poll costs a few system calls, and one `ip` for all addresses. */
@@ -23,18 +23,18 @@ const FREE_RELEASES = 10;
 /** A group that is down here. */
 interface IdleGroup {
   readonly name: string;
-  obstacle(): Promise<{ readonly resource: string; readonly reason: string } | undefined>;
+  blocker(): Promise<{ readonly resource: string; readonly reason: string } | undefined>;
   /** The optional resources that could not start. */
-  lacks(): Promise<readonly Part[]>;
+  blockedOptional(): Promise<readonly Part[]>;
 }
 
 /** A failed non-critical resource of a running group, during its backoff. */
 export interface Missing {
   /** Unique for each backoff. */
   readonly name: string;
-  obstacle(): Promise<unknown>;
+  blocker(): Promise<unknown>;
   /** Starts the resource now. */
-  again(): void;
+  retry(): void;
 }
 
 interface Since {
@@ -49,7 +49,7 @@ interface Blocker {
   readonly met: boolean;
 }
 
-export interface ObstaclesOptions {
+export interface BlockersOptions {
   /** Groups that this node may have to take over, and that are down here. */
   readonly idle: () => readonly IdleGroup[];
   readonly missing?: () => readonly Missing[];
@@ -62,8 +62,8 @@ export interface ObstaclesOptions {
   readonly clock?: Clock;
 }
 
-export class Obstacles {
-  readonly #options: ObstaclesOptions;
+export class Blockers {
+  readonly #options: BlockersOptions;
   readonly #clock: Clock;
   readonly #endWatch: () => void;
   #found = new Map<string, Blocker>();
@@ -82,10 +82,10 @@ export class Obstacles {
   #again = false;
   #ended = false;
 
-  constructor(options: ObstaclesOptions) {
+  constructor(options: BlockersOptions) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
-    this.#endWatch = options.watchHost(() => this.lookIn(SETTLE_MS));
+    this.#endWatch = options.watchHost(() => this.pollIn(SETTLE_MS));
   }
 
   /** True if the group was probed since it went down here, and has no blocker. */
@@ -103,8 +103,8 @@ export class Obstacles {
     return [...this.#found.values()].map((one) => ({ ...one.condition, transient: !this.#isPersistent(one) }));
   }
 
-  get lacks(): readonly Lacking[] {
-    return this.#blockedOptional.told;
+  get blockedOptional(): readonly MissingResources[] {
+    return this.#blockedOptional.reported;
   }
 
   /** True if every idle group has been probed and no blocker is transient. */
@@ -127,17 +127,17 @@ export class Obstacles {
     if (releasesMs.length >= FREE_RELEASES) return false;
     this.#releasesMs.set(refusal.group, [...releasesMs, nowMs]);
     this.#found.set(refusal.group, { condition: toCondition(refusal, 'refusals'), sinceMs: nowMs, met: true });
-    this.lookIn(SETTLE_MS);
+    this.pollIn(SETTLE_MS);
     return true;
   }
 
   /** Polls soon if a running group has lost a resource. */
   onRunning(): void {
-    if (this.#options.missing?.().some(({ name }) => !this.#missing.has(name)) === true) this.lookIn(SETTLE_MS);
+    if (this.#options.missing?.().some(({ name }) => !this.#missing.has(name)) === true) this.pollIn(SETTLE_MS);
   }
 
   /** Polls now. Settles after a complete poll that began no earlier than this call. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     if (this.#polling !== undefined) {
       this.#again = true;
       return this.#polling;
@@ -148,10 +148,10 @@ export class Obstacles {
     return this.#polling;
   }
 
-  lookIn(ms: number): void {
+  pollIn(ms: number): void {
     if (this.#ended) return;
     this.#clock.clear(this.#timer);
-    this.#timer = this.#clock.setTimeout(() => void this.look(), ms);
+    this.#timer = this.#clock.setTimeout(() => void this.poll(), ms);
     this.#timer.unref();
   }
 
@@ -171,7 +171,7 @@ export class Obstacles {
         groups.map(async (group) => [group.name, await this.#probe(group, ofNode)] as const),
       );
       const optional = await Promise.all(
-        groups.map(async (group) => [group.name, await this.#limited(group.lacks())] as const),
+        groups.map(async (group) => [group.name, await this.#limited(group.blockedOptional())] as const),
       );
       await this.#probeMissing();
       if (this.#ended) return;
@@ -190,18 +190,18 @@ export class Obstacles {
     );
     if ([...this.#missing.values()].includes(true)) dueMs.push(BLOCKED_POLL_MS);
     if (optionalDueMs !== undefined) dueMs.push(optionalDueMs);
-    this.lookIn(Math.max(1, Math.min(POLL_MS, ...dueMs)));
+    this.pollIn(Math.max(1, Math.min(POLL_MS, ...dueMs)));
   }
 
   /** Retries a missing resource as soon as its blocker clears, without waiting for the backoff. */
   async #probeMissing(): Promise<void> {
     const before = this.#missing;
     const results = await Promise.all(
-      (this.#options.missing?.() ?? []).map(async (one) => ({ one, found: await this.#limited(one.obstacle()) })),
+      (this.#options.missing?.() ?? []).map(async (one) => ({ one, found: await this.#limited(one.blocker()) })),
     );
     this.#missing = new Map(results.map(({ one, found }) => [one.name, found !== undefined]));
     if (this.#ended) return;
-    for (const { one, found } of results) if (found === undefined && before.get(one.name) === true) one.again();
+    for (const { one, found } of results) if (found === undefined && before.get(one.name) === true) one.retry();
   }
 
   #update(results: readonly (readonly [string, NodeCondition | undefined])[]): void {
@@ -231,7 +231,7 @@ export class Obstacles {
 
   async #probe(group: IdleGroup, ofNode: string | undefined): Promise<NodeCondition | undefined> {
     if (ofNode !== undefined) return blocking('node-unavailable', group.name, group.name, ofNode);
-    const found = await this.#limited(group.obstacle());
+    const found = await this.#limited(group.blocker());
     return found && blocking('resource-unavailable', group.name, found.resource, found.reason);
   }
 
@@ -247,7 +247,7 @@ export class Obstacles {
 
 // Optional resources of idle groups that could not start on this node. They are reported before a failover.
 
-export type Part = Lacking['parts'][number];
+export type Part = MissingResources['parts'][number];
 
 /** Total characters of the reasons, which must fit into one report beside the leases. */
 const MAX_REASONS = 6_000;
@@ -259,7 +259,7 @@ class BlockedOptional {
   #sinceMs: ReadonlyMap<string, number> = new Map();
 
   /** An entry for each idle group that has a result. */
-  get told(): Lacking[] {
+  get reported(): MissingResources[] {
     const count = [...this.#reported.values()].flat().length;
     const length = Math.min(MAX_DETAIL_LENGTH, Math.floor(MAX_REASONS / Math.max(1, count)));
     return [...this.#reported].map(([group, parts]) => ({

@@ -8,7 +8,7 @@ import { parsePolicy } from '../policy/file.ts';
 import { Policy } from '../policy/policy.ts';
 import { createResource, type ResourceContext } from '../resources/index.ts';
 import { Addresses, Cgroups } from '../system/index.ts';
-import { comesLate, planGroup } from './plan.ts';
+import { mayBeProvided, planGroup } from './plan.ts';
 
 const group = (name: string, resources: readonly ResourceDeclaration[]) =>
   nodeGroupSchema.parse({ name, on: ['alice', 'bob'], resources });
@@ -35,7 +35,7 @@ const cases = [
 
 for (const { what, own, other = [], id, late } of cases)
   test(`${what}: ${late ? 'the device may be provided later' : 'the device must exist'}`, () => {
-    assert.equal(comesLate([group('db', own), group('other', other)], 'db', id), late);
+    assert.equal(mayBeProvided([group('db', own), group('other', other)], 'db', id), late);
   });
 
 for (const { what, policy, refuses } of [
@@ -51,7 +51,7 @@ for (const { what, policy, refuses } of [
       cgroups: new Cgroups('/sys/fs/cgroup/none'),
       keeper: '/bin/false',
       isSource: () => false,
-      comesLate: () => false,
+      mayBeProvided: () => false,
       lifetimeSeconds: () => 0,
       log,
     };

@@ -1,11 +1,11 @@
 /** Turns the coordinator's configuration into runnable resources, consulting first the policy, then the machine. */
 import { createHash } from 'node:crypto';
 import {
-  belongsToOne,
   dependenceOf,
+  exclusiveKeyNames,
+  exclusivityOf,
   isNeeded,
   type ResourceDeclaration,
-  thingNames,
 } from '../../schemas/resources/index.ts';
 import { definedFields } from '../../schemas/resources/kind.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
@@ -59,7 +59,7 @@ export function isSourceIn(group: NodeGroup | undefined, address: string): boole
  * True if an earlier resource (DRBD, a volume manager, iSCSI, a VPN) may provide a device or interface that is missing
  * now. A disk may also be provided by another group, with which this one may be colocated.
  */
-export function comesLate(groups: readonly NodeGroup[], name: string, id: string): boolean {
+export function mayBeProvided(groups: readonly NodeGroup[], name: string, id: string): boolean {
   const own = groups.find((group) => group.name === name)?.resources ?? [];
   const at = own.findIndex((one) => one.id === id);
   if (at < 0 || own.slice(0, at).some(({ type }) => type !== 'vip' && type !== 'mount')) return true;
@@ -92,7 +92,7 @@ export async function planGroup(
       refuse(declared.id, `${where}: ${verdict.reason}`);
       continue;
     }
-    const only = group.everywhere === true ? belongsToOne(declared) : undefined;
+    const only = group.everywhere === true ? exclusivityOf(declared) : undefined;
     // mutant: policy/without-lease
     if (only !== undefined) {
       isForbidden = true;
@@ -112,12 +112,12 @@ export async function planGroup(
         ? created.resource
         : created;
     if (resource === undefined) continue;
-    const risk = resourceType(declared.type).secondHarms(declared);
+    const risk = resourceType(declared.type).splitBrainRisk(declared);
     const dependence = dependenceOf(declared);
     planned.push({
       resource,
       declaration: declared,
-      things: thingNames(declared),
+      exclusiveKeys: exclusiveKeyNames(declared),
       ...(declared.check === undefined ? {} : { check: { check: declared.check, follow } }),
       declared: {
         key: keyOf(declared),
@@ -125,7 +125,7 @@ export async function planGroup(
         times: resource.times,
         policy: declared.policy,
         repairable: resource.repair !== undefined,
-        ...definedFields({ patienceMs: resource.patienceMs, secondHarms: risk, dependence }),
+        ...definedFields({ patienceMs: resource.patienceMs, splitBrainRisk: risk, dependence }),
         ...(declared.type === 'promote' ? { keepsAddresses: true } : {}),
       },
     });

@@ -2,19 +2,19 @@
 import { promotedBy } from '../../schemas/document/promotion.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
-import type { Examined, Question } from '../../schemas/wire/tasks.ts';
-import { follow as followCondition, lookOnce } from '../conditions/index.ts';
+import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
+import { follow as followCondition, probeOnce } from '../conditions/index.ts';
 import type { PlannedCheck } from './check-up.ts';
-import { type Examiner, examine } from './examine.ts';
+import { type PreflightDeps, runPreflight } from './examine.ts';
 import type { GroupContext, GroupMachine } from './machine.ts';
-import { comesLate, type GroupPlan, isSourceIn, planGroup } from './plan.ts';
-import type { Surroundings } from './surroundings.ts';
+import { type GroupPlan, isSourceIn, mayBeProvided, planGroup } from './plan.ts';
+import type { GroupsDeps } from './surroundings.ts';
 
 /** The group name under which a preflight reads OCF metadata. No real group can have this name. */
 const PREFLIGHT_GROUP = '.examined';
 
 export interface PlannerOptions
-  extends Pick<Surroundings, 'machine' | 'needs' | 'log' | 'lifetimeSeconds' | 'node' | 'instances'> {
+  extends Pick<GroupsDeps, 'machine' | 'needs' | 'log' | 'lifetimeSeconds' | 'node' | 'instances'> {
   readonly policy: ReturnType<GroupMachine['policy']>;
   /** The current configuration. */
   readonly config: () => NodeConfig | undefined;
@@ -31,7 +31,7 @@ export class Planner {
   async plan(groups: readonly NodeGroup[]): Promise<Map<string, GroupPlan>> {
     const plans = new Map<string, GroupPlan>();
     const { machine, policy: keeper, log, needs } = this.#options;
-    const { cgroups, looks: probes, clock } = machine;
+    const { cgroups, probes, clock } = machine;
     const deps = { ...probes, clock, log, script: async (name: string) => keeper.script(name) };
     const follow: PlannedCheck['follow'] = (check, onVerdict, onProbe) =>
       followCondition(check, deps, onVerdict, onProbe);
@@ -47,23 +47,23 @@ export class Planner {
   }
 
   /** Checks whether this node could run the groups of a document that is not in force. Changes nothing. */
-  examine(request: Question, signal: AbortSignal): Promise<Examined> {
+  preflight(request: PreflightRequest, signal: AbortSignal): Promise<PreflightResult> {
     const { machine } = this.#options;
     const inForce = this.#groups();
     const others = inForce.filter((group) => request.groups.every(({ name }) => name !== group.name));
-    const create: Examiner['create'] = (declared, group) =>
+    const create: PreflightDeps['create'] = (declared, group) =>
       machine.create(declared, {
         ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
         isSource: (address) => isSourceIn(group, address),
-        comesLate: (id) => comesLate([...others, ...request.groups], group.name, id),
-        looksOnly: true,
+        mayBeProvided: (id) => mayBeProvided([...others, ...request.groups], group.name, id),
+        isPreflight: true,
       });
-    const alternatives: Examiner['alternatives'] = (declared) => machine.alternatives(declared);
-    const deps = { ...machine.looks, clock: machine.clock, log: this.#options.log };
-    const probe: Examiner['look'] = (need, policy, limit) =>
-      lookOnce(need, { ...deps, script: async (name) => policy.script(name) }, limit);
+    const alternatives: PreflightDeps['alternatives'] = (declared) => machine.alternatives(declared);
+    const deps = { ...machine.probes, clock: machine.clock, log: this.#options.log };
+    const probe: PreflightDeps['probe'] = (need, policy, limit) =>
+      probeOnce(need, { ...deps, script: async (name) => policy.script(name) }, limit);
     const policy = (groups: readonly NodeGroup[]) => this.#options.policy.load(groups);
-    return examine(request, { inForce, policy, create, alternatives, look: probe }, signal);
+    return runPreflight(request, { inForce, policy, create, alternatives, probe }, signal);
   }
 
   #groups(): readonly NodeGroup[] {
@@ -85,7 +85,7 @@ export class Planner {
       everywhere,
       ...(promotion === undefined ? {} : { promotion }),
       isSource: (address) => isSourceIn(declared(), address),
-      comesLate: (id) => comesLate(groups(), group, id),
+      mayBeProvided: (id) => mayBeProvided(groups(), group, id),
       lifetimeSeconds: () => lifetimeSeconds(group),
       scripts: {
         find: (name) => policy.script(name),

@@ -4,22 +4,22 @@ import { ANY_START } from '../../messages/refusals.ts';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { blocking, type NodeCondition, toCondition, toList, truncateReasons } from '../../schemas/wire/conditions.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
-import type { StrayTolerance } from '../leases/index.ts';
+import type { OrphanTolerance } from '../leases/index.ts';
 import type { Group } from './group.ts';
-import type { Obstacles } from './obstacles.ts';
-import type { Surroundings } from './surroundings.ts';
+import type { Blockers } from './obstacles.ts';
+import type { GroupsDeps } from './surroundings.ts';
 
 /** Total characters of the refusals, which must fit into one report beside the leases. */
 const MAX_REASONS = 40_000;
 const MAX_REASON = 1_000;
 
-export interface RefusalsOptions extends Pick<Surroundings, 'epochOf' | 'tolerance'> {
+export interface RefusalsOptions extends Pick<GroupsDeps, 'epochOf' | 'tolerance'> {
   readonly groups: () => readonly Group[];
   /** The newest configuration is in force. */
   readonly isInForce: () => boolean;
   /** Problems with the policy itself. @param groups the names that groups have taken. */
   readonly notice: (groups: readonly string[]) => readonly Refusal[];
-  readonly obstacles: Pick<Obstacles, 'ofNode' | 'conditions' | 'isComplete'>;
+  readonly blockers: Pick<Blockers, 'ofNode' | 'conditions' | 'isComplete'>;
 }
 
 export class Refusals {
@@ -40,7 +40,7 @@ export class Refusals {
     this.#planned = new Map([...planned].map(([name, { refusals }]) => [name, refusals]));
   }
 
-  planAnew(name: string, refusals: readonly Refusal[]): void {
+  replan(name: string, refusals: readonly Refusal[]): void {
     this.#planned = new Map(this.#planned).set(name, refusals);
   }
 
@@ -66,7 +66,7 @@ export class Refusals {
   }
 
   get all(): Refusal[] {
-    const { groups, epochOf, tolerance, notice, obstacles: blockers } = this.#options;
+    const { groups, epochOf, tolerance, notice, blockers } = this.#options;
     // a stuck group loses any lease that it still had
     const stuck = [...this.#stuck].map(([group, reason]) =>
       blocking('orphan', group, group, `runs here without a lease and is not stopped yet: ${reason}`),
@@ -89,28 +89,27 @@ export class Refusals {
    * The refusals to report; undefined if not known yet. A starting agent must not report an empty list before it has
    * probed every group, or the coordinator would clear the refusals that it has stored.
    */
-  get toTell(): readonly Refusal[] | undefined {
+  get toReport(): readonly Refusal[] | undefined {
     const refusals = this.all;
     this.#hasProbed ||= this.#isAllProbed();
     return this.#hasProbed || refusals.length > 0 ? refusals : undefined;
   }
 
   get transient(): Refusal[] {
-    return cutToFit(toList(this.#options.obstacles.conditions, 'hindered'));
+    return cutToFit(toList(this.#options.blockers.conditions, 'hindered'));
   }
 
   /** True if every group is known to run here, or has been probed for blockers. */
   #isAllProbed(): boolean {
-    const { groups, isInForce, epochOf, obstacles: blockers } = this.#options;
+    const { groups, isInForce, epochOf, blockers } = this.#options;
     if (!isInForce()) return false;
-    const isKnown = ({ name, isDown, strays: orphans }: Group) =>
-      isDown || orphans.length > 0 || epochOf(name) !== undefined;
+    const isKnown = ({ name, isDown, orphans }: Group) => isDown || orphans.length > 0 || epochOf(name) !== undefined;
     return groups().every(isKnown) && blockers.isComplete;
   }
 
   /** Uses a name that no group has, so that running groups stay. Listed before the refusals with the same cause. */
   #nodeUnavailable(groups: readonly string[]): NodeCondition[] {
-    const reason = this.#options.obstacles.ofNode;
+    const reason = this.#options.blockers.ofNode;
     if (reason === undefined) return [];
     const { group, resource } = ANY_START;
     return [blocking('node-unavailable', groups.includes(group) ? `${group}.group` : group, resource, reason)];
@@ -122,6 +121,6 @@ function cutToFit(refusals: readonly Refusal[]): Refusal[] {
   return truncateReasons(refusals.slice(0, MAX_GROUPS), MAX_REASONS, MAX_REASON);
 }
 
-function mayBeLegitimate(tolerance: StrayTolerance | undefined): boolean {
+function mayBeLegitimate(tolerance: OrphanTolerance | undefined): boolean {
   return tolerance === 'unowned' || tolerance === 'unheard';
 }

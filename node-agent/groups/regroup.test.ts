@@ -62,20 +62,20 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
   const groups: Group[] = [];
   const regroup = new Regroup({
     guard,
-    passesThings: passes,
+    canHandOver: passes,
     log: silent,
     clock: systemClock,
     groups: () => groups,
     config: () => undefined,
-    called: (group) => group,
-    othersHave: (name) => elsewhere.includes(name),
+    labelOf: (group) => group,
+    isOwnedElsewhere: (name) => elsewhere.includes(name),
   });
   const nothing = () => undefined;
   const planned = (name: string) => ({
     declared: declared('ip'),
     declaration: { type },
     resource: new Address(name, machine),
-    things: KEYS,
+    exclusiveKeys: KEYS,
   });
   const add = (name: string, plan = [planned(name)]) => {
     const group = new Group(
@@ -83,7 +83,7 @@ async function moved(t: TestContext, passes: boolean, elsewhere: readonly string
         name,
         guard,
         log: silent,
-        onNews: nothing,
+        onEvent: nothing,
         onDown: nothing,
         onStuck: nothing,
         onChange: nothing,

@@ -4,13 +4,13 @@
  * is unhealthy, or not handed over in time, is stopped by the old group and started by the new one. At most one group
  * owns it at any moment (`Slot.isOwned`), and only the owner probes, starts or stops it.
  */
-import { canBePassed, thingsIn } from '../../schemas/resources/index.ts';
+import { canChangeGroup, exclusiveKeysIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
 import type { Group, GroupOptions } from './group.ts';
 import type { GroupPlan } from './plan.ts';
 import type { Arrival } from './slots.ts';
-import type { Surroundings } from './surroundings.ts';
+import type { GroupsDeps } from './surroundings.ts';
 
 /** How long a moved resource waits for its new group's lease before it is stopped: lease periods, and bounds. */
 const MOVE = { leases: 4, minMs: 15_000, maxMs: 60_000 } as const;
@@ -18,10 +18,10 @@ const POLL_MS = 20;
 /** After this many polls (ten seconds) the wait is logged. */
 const POLLS_BEFORE_WARNING = 500;
 
-export interface RegroupOptions extends Pick<Surroundings, 'guard' | 'passesThings' | 'othersHave' | 'log'> {
+export interface RegroupOptions extends Pick<GroupsDeps, 'guard' | 'canHandOver' | 'isOwnedElsewhere' | 'log'> {
   readonly clock: Pick<Clock, 'sleep' | 'setTimeout' | 'clear'>;
   /** A group's display name. */
-  readonly called: (group: string) => string;
+  readonly labelOf: (group: string) => string;
   readonly groups: () => readonly Group[];
   readonly config: () => NodeConfig | undefined;
 }
@@ -44,13 +44,13 @@ export class Regroup {
 
   /** The resources that these plans move between groups and that can be handed over while running. */
   moves(plans: ReadonlyMap<string, GroupPlan>): Moves {
-    const { passesThings: canHandOver, groups, othersHave } = this.#options;
+    const { canHandOver, groups, isOwnedElsewhere } = this.#options;
     const places = new Map<string, string[]>();
     for (const [name, { planned, refusals }] of plans) {
       // a resource that joins another node's group stops here, then starts there
-      if (!canHandOver || refusals.length > 0 || othersHave(name)) continue;
+      if (!canHandOver || refusals.length > 0 || isOwnedElsewhere(name)) continue;
       for (const { declared, declaration } of planned)
-        if (canBePassed(declaration)) places.set(declared.key, [...(places.get(declared.key) ?? []), name]);
+        if (canChangeGroup(declaration)) places.set(declared.key, [...(places.get(declared.key) ?? []), name]);
     }
     const leaving = new Map<string, Set<string>>();
     const inherited = new Map<string, Set<string>>();
@@ -106,8 +106,8 @@ export class Regroup {
 
   /** Settles when the group owns the resource, handed over or stopped, or no longer wants it. */
   async #inherit(name: string, arrival: Arrival): Promise<void> {
-    const { resource, things: exclusiveKeys, signal, isWanted, own } = arrival;
-    const { called: labelOf, log, clock } = this.#options;
+    const { resource, exclusiveKeys, signal, isWanted, own } = arrival;
+    const { labelOf, log, clock } = this.#options;
     const warn = (text: string) =>
       log.warn(`${labelOf(name)}: ${resource.id} ${text}`, { group: name, resource: resource.id });
     let mayHandOver = true;
@@ -156,7 +156,7 @@ export class Regroup {
 
   #declares(name: string, exclusiveKeys: readonly string[]): boolean {
     const group = this.#options.config()?.groups.find((one) => one.name === name);
-    const declared = thingsIn(group?.resources ?? []);
+    const declared = exclusiveKeysIn(group?.resources ?? []);
     return exclusiveKeys.some((key) => declared[key] !== undefined);
   }
 }

@@ -3,7 +3,7 @@
  * a resource is saved before it starts, and stays until it is verified to be down or another group has it. So during a
  * change the file mixes two revisions, and has the number of the earlier one.
  */
-import { type ResourceDeclaration, thingNames } from '../../schemas/resources/index.ts';
+import { exclusiveKeyNames, type ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { StateFile } from '../state/index.ts';
 import { LatestOnDisk } from './latest-on-disk.ts';
@@ -92,7 +92,7 @@ function placesOf(declared: readonly NodeGroup[], used: readonly GroupInUse[]): 
   const byKey = (groups: readonly { name: string; resources: readonly ResourceDeclaration[] }[]) => {
     const places = new Map<string, string[]>();
     for (const { name, resources } of groups)
-      for (const key of resources.flatMap(thingNames)) places.set(key, [...(places.get(key) ?? []), name]);
+      for (const key of resources.flatMap(exclusiveKeyNames)) places.set(key, [...(places.get(key) ?? []), name]);
     return places;
   };
   const declaring = byKey(declared);
@@ -107,7 +107,7 @@ function asInUse(group: NodeGroup, used: GroupInUse | undefined, places: Places)
   const hasOutgoing = group.everywhere !== true && used?.live.some((one) => !declared.has(keyOf(one))) === true;
   const all = hasOutgoing ? used.declarations : group.resources;
   const resources = all.filter((one) =>
-    thingNames(one).every((key) => places.get(key)?.includes(group.name) !== false),
+    exclusiveKeyNames(one).every((key) => places.get(key)?.includes(group.name) !== false),
   );
   return all === group.resources && resources.length === all.length ? group : { ...group, resources };
 }

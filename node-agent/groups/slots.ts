@@ -1,9 +1,9 @@
 /** A group's per-resource state outside the runner: actions in flight, ownership, watches and checks. */
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
-import type { Copy } from '../../schemas/wire/copies.ts';
-import type { Attendance, Resource } from '../resources/index.ts';
-import { CheckUp, isCheckable, type PlannedCheck } from './check-up.ts';
-import { IdleLook, type IdleLooks } from './idle-look.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { ReplicaMonitor, Resource } from '../resources/index.ts';
+import { HealthCheck, isCheckable, type PlannedCheck } from './check-up.ts';
+import { IdleProbe, type IdleProbes } from './idle-look.ts';
 import { resourceStateOf } from './runner/report.ts';
 import type { Declared, RunEvent, RunResource, RunState } from './runner/runner.ts';
 import { isStopped } from './runner/state.ts';
@@ -13,7 +13,7 @@ export interface Planned {
   readonly declaration: ResourceDeclaration;
   readonly resource: Resource;
   /** The exclusive keys, which identify the resource in any group. */
-  readonly things?: readonly string[];
+  readonly exclusiveKeys?: readonly string[];
   readonly check?: PlannedCheck;
 }
 
@@ -22,27 +22,27 @@ export interface Slot {
   /** The newest declaration with this key: times, policy and check may have changed. */
   declaration: ResourceDeclaration;
   readonly resource: Resource;
-  readonly things: readonly string[];
+  readonly exclusiveKeys: readonly string[];
   /** The group owns the resource from its first action until it is stopped; no other group acts on it (regroup.ts). */
   isOwned: boolean;
   /** The group has dropped this slot. A later declaration may create another under the same key. */
   isEnded: boolean;
   /** Settles when the last action queued for this resource has ended. */
   queue: Promise<void>;
-  calledOff: AbortController;
+  actionAbort: AbortController;
   unwatch: (() => void) | undefined;
   /** Set while the group is not to run here. */
-  idle: IdleLook | undefined;
+  idle: IdleProbe | undefined;
   /** Aborts the idle probe in flight. */
-  idleLook: AbortController | undefined;
+  idleAbort: AbortController | undefined;
   /** Monitors the replica for the lifetime of the slot. */
-  attendance: Attendance | undefined;
-  copy: Copy | undefined;
-  readonly checkUp: CheckUp;
+  monitor: ReplicaMonitor | undefined;
+  replica: DrbdReplica | undefined;
+  readonly healthCheck: HealthCheck;
 }
 
 /** A resource that its group is about to probe, and does not own yet. */
-export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
+export interface Arrival extends Pick<Slot, 'resource' | 'exclusiveKeys'> {
   readonly key: string;
   readonly signal: AbortSignal;
   /** False once the group is to stop, or no longer declares the resource. */
@@ -54,12 +54,12 @@ export interface Arrival extends Pick<Slot, 'resource' | 'things'> {
 export interface SlotsOptions {
   /** The group's name. */
   readonly name: string;
-  readonly idleLooks?: IdleLooks;
+  readonly idleProbes?: IdleProbes;
   readonly apply: (event: RunEvent) => void;
-  readonly lookIdly: (key: string, slot: Slot) => void;
+  readonly probeIdle: (key: string, slot: Slot) => void;
   /** The status of a check has changed. */
   readonly onChange: () => void;
-  readonly onCopies?: () => void;
+  readonly onStorageChange?: () => void;
 }
 
 export class Slots extends Map<string, Slot> {
@@ -73,23 +73,23 @@ export class Slots extends Map<string, Slot> {
 
   /** Creates slots for the plan's new resources, and updates the others. */
   adopt(plan: readonly Planned[]): Declared[] {
-    const { name, apply, onChange, onCopies: onStorageChange } = this.#options;
+    const { name, apply, onChange, onStorageChange } = this.#options;
     for (const planned of plan) {
       const { key } = planned.declared;
       const known = this.get(key);
       if (known !== undefined) known.declaration = planned.declaration;
       else {
-        const checkUp = new CheckUp((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
+        const checkUp = new HealthCheck((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
         const slot = newSlot(planned, checkUp);
         this.set(key, slot);
-        slot.attendance = slot.resource.attend?.((facts) => {
+        slot.monitor = slot.resource.monitorReplica?.((facts) => {
           const replica = { group: name, resource: slot.id, ...facts };
-          if (JSON.stringify(replica) === JSON.stringify(slot.copy)) return;
-          slot.copy = replica;
+          if (JSON.stringify(replica) === JSON.stringify(slot.replica)) return;
+          slot.replica = replica;
           if (!this.#isEnded) onStorageChange?.();
         });
       }
-      this.get(key)?.checkUp.declare(planned.check);
+      this.get(key)?.healthCheck.declare(planned.check);
     }
     return plan.map(({ declared }) => declared);
   }
@@ -105,14 +105,14 @@ export class Slots extends Map<string, Slot> {
       const runs = isUp && resourceStateOf(is) === 'running';
       if (runs && slot.unwatch === undefined)
         slot.unwatch = slot.resource.watch((what) => {
-          slot.checkUp.suspect();
+          slot.healthCheck.suspectRestart();
           this.#options.apply({ type: 'changed', key, what });
         });
       if (!runs && slot.unwatch !== undefined) {
         slot.unwatch();
         slot.unwatch = undefined;
       }
-      slot.checkUp.follow(isUp && isCheckable(is), startMs === undefined);
+      slot.healthCheck.follow(isUp && isCheckable(is), startMs === undefined);
       this.#watchIdle(state, slot, resource);
     }
   }
@@ -123,12 +123,12 @@ export class Slots extends Map<string, Slot> {
       slot.idle = undefined;
       return;
     }
-    const { lookIdly: probeIdle, idleLooks: idleProbes } = this.#options;
+    const { probeIdle, idleProbes } = this.#options;
     const should = is.is === 'stray' ? 'run' : 'be down';
     if (slot.idle?.should !== should) {
       slot.idle?.end();
-      slot.idle = new IdleLook(slot.resource, should, () => probeIdle(key, slot), idleProbes);
-      if (is.is === 'stray' && is.unsure !== undefined) slot.idle.again();
+      slot.idle = new IdleProbe(slot.resource, should, () => probeIdle(key, slot), idleProbes);
+      if (is.is === 'stray' && is.unsure !== undefined) slot.idle.retry();
     }
     slot.idle.open = downSent && (is.is === 'stopped' || is.is === 'stray');
   }
@@ -154,7 +154,7 @@ export class Slots extends Map<string, Slot> {
   /** True if the resource is owned and has one of these exclusive keys. */
   owns(key: string, exclusiveKeys: readonly string[]): boolean {
     const slot = this.get(key);
-    return slot?.isOwned === true && slot.things.some((exclusiveKey) => exclusiveKeys.includes(exclusiveKey));
+    return slot?.isOwned === true && slot.exclusiveKeys.some((exclusiveKey) => exclusiveKeys.includes(exclusiveKey));
   }
 
   end(): void {
@@ -163,32 +163,32 @@ export class Slots extends Map<string, Slot> {
   }
 }
 
-function newSlot({ declared, declaration, resource, things: exclusiveKeys = [] }: Planned, checkUp: CheckUp): Slot {
+function newSlot({ declared, declaration, resource, exclusiveKeys = [] }: Planned, checkUp: HealthCheck): Slot {
   return {
     id: declared.id,
     declaration,
     resource,
-    things: exclusiveKeys,
+    exclusiveKeys,
     isOwned: false,
     isEnded: false,
     queue: Promise.resolve(),
-    calledOff: new AbortController(),
+    actionAbort: new AbortController(),
     unwatch: undefined,
     idle: undefined,
-    idleLook: undefined,
-    attendance: undefined,
-    copy: undefined,
-    checkUp,
+    idleAbort: undefined,
+    monitor: undefined,
+    replica: undefined,
+    healthCheck: checkUp,
   };
 }
 
 /** Aborts the actions in flight and ends all watches. */
 function endSlot(slot: Slot): void {
   slot.isEnded = true;
-  slot.calledOff.abort();
-  slot.idleLook?.abort();
+  slot.actionAbort.abort();
+  slot.idleAbort?.abort();
   slot.idle?.end();
   slot.unwatch?.();
-  slot.attendance?.end();
-  slot.checkUp.end();
+  slot.monitor?.end();
+  slot.healthCheck.end();
 }

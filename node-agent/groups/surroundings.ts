@@ -1,5 +1,5 @@
 import type { GuardClient } from '../guard/index.ts';
-import type { Broken, StrayTolerance } from '../leases/index.ts';
+import type { Broken, OrphanTolerance } from '../leases/index.ts';
 import type { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
 import type { GroupMachine } from './machine.ts';
@@ -7,7 +7,7 @@ import type { Needs } from './needs.ts';
 import type { GiveUp, ResourceEvent } from './runner/runner.ts';
 
 /** The groups' dependencies on the agent. */
-export interface Surroundings {
+export interface GroupsDeps {
   readonly machine: GroupMachine;
   /** Name of this node. */
   readonly node: string;
@@ -15,20 +15,20 @@ export interface Surroundings {
   readonly instances?: Instances;
   readonly guard: Pick<GuardClient, 'hold' | 'unhold'>;
   /** True if the running guard can transfer holdings between groups. */
-  readonly passesThings: boolean;
+  readonly canHandOver: boolean;
   readonly log: Log;
   /** Receives the configuration and the policy whenever the policy is read. */
   readonly needs: Pick<Needs, 'follow'>;
   /** Epoch under which the group is to run here, if there is one. */
   epochOf(group: string): number | undefined;
   /** Why the group's orphans are left alone; undefined: they are stopped. */
-  tolerance(group: string): StrayTolerance | undefined;
+  tolerance(group: string): OrphanTolerance | undefined;
   /** True if the coordinator's last reply lists the group as configured here, with another owner or none. */
   observes(group: string): boolean;
   /** True if another node has the group's lease, according to the coordinator's last reply. */
-  othersHave(group: string): boolean;
+  isOwnedElsewhere(group: string): boolean;
   lifetimeSeconds(group: string): number;
-  onNews(group: string, event: ResourceEvent): void;
+  onEvent(group: string, event: ResourceEvent): void;
   onDown(group: string, failure: GiveUp | undefined): void;
   onStuck(group: string): void;
   onOnlyStops(group: string): void;
@@ -36,7 +36,7 @@ export interface Surroundings {
   /** Refusals, or which groups may be claimed, may have changed. */
   onReconsider(): void;
   /** The state of a replica or a disk has changed. */
-  onCopies(): void;
+  onStorageChange(): void;
   onStateNotWritable(error: unknown): void;
   /** A runner has refused an event. */
   readonly onBroken: (broken: Broken) => void;

@@ -50,7 +50,7 @@ export interface GuardLease {
   readonly fireAtMs: number;
 }
 
-export type ProbeAnswer = { readonly taken: false } | { readonly taken: true; readonly mac: string };
+export type AddressProbeResult = { readonly taken: false } | { readonly taken: true; readonly mac: string };
 
 export interface GuardOptions {
   /** The executable to start if no guard is running. Without it, a missing guard is an error. */
@@ -82,9 +82,9 @@ export class GuardClient {
   readonly #onLost: ((reason: GuardError) => void) | undefined;
   readonly #answerMs: number;
   readonly #pending: Pending[] = [];
-  readonly #probes = new Map<string, PromiseWithResolvers<ProbeAnswer>>();
+  readonly #probes = new Map<string, PromiseWithResolvers<AddressProbeResult>>();
   /** The probes that the guard is currently running. */
-  readonly #probing = new Set<Promise<ProbeAnswer>>();
+  readonly #probing = new Set<Promise<AddressProbeResult>>();
   #unread: Buffer = Buffer.alloc(0);
   #ended: GuardError | undefined;
 
@@ -282,11 +282,11 @@ export class GuardClient {
    * Probes for 20 to 10,000 ms whether another host has the address (without prefix). Excess probes are queued.
    * @throws GuardError `link`, `send`, `full`.
    */
-  probe(interfaceName: string, address: string, timeoutMs: number): Promise<ProbeAnswer> {
+  probe(interfaceName: string, address: string, timeoutMs: number): Promise<AddressProbeResult> {
     const key = `${interfaceName} ${address}`;
     const running = this.#probes.get(key);
     if (running !== undefined) return running.promise;
-    const probe = Promise.withResolvers<ProbeAnswer>();
+    const probe = Promise.withResolvers<AddressProbeResult>();
     this.#probes.set(key, probe);
     const done = () => this.#probing.delete(probe.promise);
     probe.promise.then(done, done);
@@ -297,7 +297,7 @@ export class GuardClient {
     return probe.promise;
   }
 
-  async #startProbe(request: string, probe: Promise<ProbeAnswer>): Promise<void> {
+  async #startProbe(request: string, probe: Promise<AddressProbeResult>): Promise<void> {
     for (;;) {
       // added first, because the answer and the result may arrive in one chunk
       this.#probing.add(probe);

@@ -5,12 +5,12 @@ import type { Journal } from '../link/index.ts';
 import type { Log } from '../system/index.ts';
 import type { KeepEffect } from './keeper/keeper.ts';
 
-export type Told = Extract<KeepEffect, { kind: 'on-promises' | 'lost' | 'refused' | 'reconnected' }>;
+export type AnnouncedEffect = Extract<KeepEffect, { kind: 'on-promises' | 'lost' | 'refused' | 'reconnected' }>;
 
 /** An invariant that the keeper or a runner has broken. */
 export type Broken = BrokenInvariant & { readonly event: string };
 
-export class Telling {
+export class Announcer {
   readonly #journal: Journal;
   readonly #log: Log;
   /** A refusal recurs with every report, but is logged once. */
@@ -27,7 +27,7 @@ export class Telling {
     this.#log = log;
   }
 
-  tell(effect: Told): void {
+  announce(effect: AnnouncedEffect): void {
     switch (effect.kind) {
       case 'on-promises': {
         const { group, epoch } = effect;

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { MAX_NAME_LENGTH } from '../../schemas/limits.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
-import { beginning, newIncarnation } from './beginning.ts';
+import { initialState, newIncarnation } from './beginning.ts';
 
 test('the incarnation of a node with the longest name fits into a report', () => {
   equal(
@@ -15,7 +15,7 @@ test('the incarnation of a node with the longest name fits into a report', () =>
 test('a machine reports the epochs that it has seen only under the name that it had then', async () => {
   const found = { incarnation: undefined, notes: new Map(), groups: new Map(), promises: new Map() };
   const epochsOf = async (node) => {
-    const { state } = await beginning({
+    const { state } = await initialState({
       guard: { state: async () => found, note: async () => {}, setIncarnation: async () => {} },
       identity: { node: 'alice', history: 'h1' },
       epochs: { history: 'h1', node, epochs: { db: 1 }, promiseMs: 0, coordinator: null, abstentions: {} },

@@ -10,13 +10,13 @@ import type { GuardClient } from '../guard/index.ts';
 import type { Identity } from '../link/index.ts';
 import type { Epochs } from '../state/index.ts';
 import type { Clock } from '../system/index.ts';
-import { heldBy } from './guarded-leases.ts';
+import { leasesInGuard } from './guarded-leases.ts';
 import { groupsOf, newKeep } from './keeper/keeper.ts';
 
 /** The guard's note of when the quarantine of its incarnation ends. */
 export const QUARANTINE_NOTE = 'quarantine';
 
-export interface BeginningOptions {
+export interface InitialStateOptions {
   readonly guard: Pick<GuardClient, 'state' | 'note' | 'setIncarnation'>;
   readonly identity: Identity;
   readonly epochs: Epochs;
@@ -29,7 +29,7 @@ export interface BeginningOptions {
 }
 
 /** @throws {GuardError} if the guard does not store the quarantine or the incarnation. */
-export async function beginning(options: BeginningOptions) {
+export async function initialState(options: InitialStateOptions) {
   const { guard, identity, epochs: saved, config, hostReset, guardCanRest, clock, newId } = options;
   // applies until the coordinator sends a configuration
   const timing = config?.timing ?? LEASE_PROFILES.default;
@@ -75,7 +75,7 @@ export async function beginning(options: BeginningOptions) {
       quarantineEndMs,
       // leases in a guard without an incarnation come from an aborted replacement (O6): all are lost
       // mutant: guard-keeps-lease/found
-      leases: heldBy(found, adopted ? nowMs : Number.POSITIVE_INFINITY, timing.stopMs),
+      leases: leasesInGuard(found, adopted ? nowMs : Number.POSITIVE_INFINITY, timing.stopMs),
     },
     nowMs,
   );

@@ -21,7 +21,7 @@ function nodeFencing(reset: GuardReset, asked: string = reset.kind, flaw?: strin
       resetReport: async () => ({ reset, open: seen.open ?? false, timeoutS: 0, latencyMs: 0, pettedAtMs: undefined }),
     },
     reset,
-    asked,
+    requestedReset: asked,
     log: { info: (text) => logged.push(text), warn: (text) => logged.push(text) },
     isIdle: () => seen.busy !== true,
     seen: {
@@ -91,15 +91,15 @@ test('a watchdog that could not be armed blocks claims for a minute, and is then
 test('a watchdog in use by another process is reported before any claim, and again when it is free', async () => {
   const { fencing, logged, seen, events, changes } = nodeFencing(WATCHDOG);
   fencing.follow(LEASE_PROFILES.default);
-  await fencing.look();
+  await fencing.checkWatchdog();
   seen.holder = 'sh (process 77)';
-  await fencing.look();
+  await fencing.checkWatchdog();
   equal(fencing.report().problem, '/dev/watchdog is in use by sh (process 77)');
   equal(fencing.isEnoughFor('watchdog'), false);
-  await fencing.look();
+  await fencing.checkWatchdog();
   deepEqual([events, changes()], [['agent.watchdog-taken'], 1], 'once');
   delete seen.holder;
-  await fencing.look();
+  await fencing.checkWatchdog();
   equal(fencing.report().problem, undefined);
   deepEqual(logged, [
     'nothing is started here: /dev/watchdog is in use by sh (process 77)',
@@ -112,13 +112,13 @@ test('the watchdog’s holder may be unknown; it is not taken while the guard ha
   const { fencing, seen, changes } = nodeFencing(WATCHDOG);
   fencing.follow(LEASE_PROFILES.default);
   seen.open = true;
-  await fencing.look();
+  await fencing.checkWatchdog();
   equal(fencing.report().problem, undefined);
   Object.assign(seen, { open: false, holder: 'systemd (process 1)', busy: true });
-  await fencing.look();
+  await fencing.checkWatchdog();
   deepEqual([fencing.report().problem, changes()], [undefined, 0]);
   Object.assign(seen, { busy: false, hidden: true });
-  await fencing.look();
+  await fencing.checkWatchdog();
   equal(fencing.report().problem, '/dev/watchdog is in use by an unknown process');
 });
 
@@ -127,9 +127,9 @@ test('a watchdog that is free again may be armed at once, although arming it had
   fencing.follow(LEASE_PROFILES.default);
   seen.holder = 'sh (process 77)';
   fencing.notArmed('/dev/watchdog is in use by sh (process 77)');
-  await fencing.look();
+  await fencing.checkWatchdog();
   delete seen.holder;
-  await fencing.look();
+  await fencing.checkWatchdog();
   equal(fencing.isEnoughFor('watchdog'), true);
   fencing.dispose();
 });
@@ -166,7 +166,7 @@ test('a nowayout watchdog and a refused timing are logged', async () => {
       resetReport: () => Promise.reject(new GuardError('range', 'out of range')),
     },
     reset: WATCHDOG,
-    asked: 'watchdog',
+    requestedReset: 'watchdog',
     log: { info: () => undefined, warn: (text) => logged.push(text) },
     isIdle: () => true,
     seen: { flaw: () => undefined, runs: () => false, holder: () => undefined },

@@ -4,25 +4,25 @@
  */
 
 import type { LeaseTiming } from '../../schemas/limits.ts';
-import { RESOURCE_ABILITIES } from '../../schemas/resources/index.ts';
+import { RESOURCE_CAPABILITIES } from '../../schemas/resources/index.ts';
 import {
   ABSTAINS,
   CHECKS,
   DEFERS_STARTS,
   DELAYS_ABSTENTION,
   DRILLS,
-  EXAMINES,
-  KEEPS_SPARE,
+  EXTENDS_PAUSED_LEASES,
+  KEEPS_RECOVERY_SNAPSHOT,
   OLD_GUARD,
-  PASSES_THINGS,
   RELEASES_ON_REQUEST,
+  REPORTS_NEEDS,
   RESETS_ALWAYS,
   RESTARTS,
   RESTARTS_FEWEST,
-  RESTS_PAUSED,
   RUNS_EVERYWHERE,
+  RUNS_PREFLIGHT,
   SHORT_LEASES,
-  TELLS_NEEDS,
+  TRANSFERS_RESOURCES,
 } from '../../schemas/wire/abilities.ts';
 import { type Fencing as FuseReport, fencingProblem, timingWith } from '../../schemas/wire/fencing.ts';
 import { type GuardClient, GuardError, type GuardReset } from '../guard/index.ts';
@@ -30,21 +30,21 @@ import type { Journal } from '../link/index.ts';
 import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
 
 /** The optional capabilities that an agent with this guard reports. */
-export function abilitiesWith(
+export function capabilitiesWith(
   guard: { readonly resets: boolean; readonly passes: boolean; readonly rests: boolean },
   isOld: boolean,
 ): string[] {
   return [
     RESTARTS_FEWEST,
-    KEEPS_SPARE,
-    EXAMINES,
+    KEEPS_RECOVERY_SNAPSHOT,
+    RUNS_PREFLIGHT,
     DRILLS,
     ...(guard.resets ? [RESETS_ALWAYS] : []),
-    ...(guard.passes ? [PASSES_THINGS] : []),
-    ...(guard.rests ? [RESTS_PAUSED] : []),
-    ...RESOURCE_ABILITIES,
+    ...(guard.passes ? [TRANSFERS_RESOURCES] : []),
+    ...(guard.rests ? [EXTENDS_PAUSED_LEASES] : []),
+    ...RESOURCE_CAPABILITIES,
     RESTARTS,
-    TELLS_NEEDS,
+    REPORTS_NEEDS,
     RUNS_EVERYWHERE,
     CHECKS,
     SHORT_LEASES,
@@ -65,7 +65,7 @@ export interface NodeFencingOptions {
   readonly guard: Pick<GuardClient, 'setReset' | 'resetReport'>;
   readonly reset: GuardReset;
   /** The value of this agent's `--reset`. */
-  readonly asked: string;
+  readonly requestedReset: string;
   readonly log: Log;
   /** Default: the system clock. */
   readonly clock?: Clock;
@@ -100,7 +100,7 @@ export class NodeFencing {
   constructor(options: NodeFencingOptions) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
-    const { reset, asked, log, seen } = options;
+    const { reset, requestedReset: asked, log, seen } = options;
     const flaw = reset.kind === 'watchdog' ? seen.flaw(reset.device) : undefined;
     if (reset.kind === 'watchdog' && flaw !== undefined) {
       this.#flaw = `${reset.device} is not suitable for fencing: ${flaw}`;
@@ -115,11 +115,11 @@ export class NodeFencing {
         `${reset.device} cannot be stopped once it is armed (nowayout): after the first lease, the machine is reset if its guard exits`,
       );
     if (reset.kind === 'watchdog')
-      this.#checkTimer = this.#clock.setInterval(() => void this.look(), CHECK_INTERVAL_MS).unref();
+      this.#checkTimer = this.#clock.setInterval(() => void this.checkWatchdog(), CHECK_INTERVAL_MS).unref();
   }
 
   /** Checks whether another process uses the watchdog, and reports a change. */
-  async look(): Promise<void> {
+  async checkWatchdog(): Promise<void> {
     const { reset, guard, isIdle, seen, onChange } = this.#options;
     if (reset.kind !== 'watchdog') return;
     const { device } = reset;

@@ -6,14 +6,14 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { OLD_GUARD } from '../../schemas/wire/abilities.ts';
-import { type Around, around } from '../agent/testing/loop.ts';
+import { type AgentFixture, setUpAgent } from '../agent/testing/loop.ts';
 import { bootMs } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 
 const WHY = 'the guard that runs goes on: the group db has fired there';
 
 /** A guard executable that runs this script for `--replace`. */
-function install({ dir }: Around, script: string): string {
+function install({ dir }: AgentFixture, script: string): string {
   const path = join(dir, 'holdfast-guard');
   writeFileSync(path, `#!/bin/sh\necho "$@" >>${dir}/asked\n${script}\n# holdfast-guard 0.2.0 abc123\n\0`, {
     mode: 0o755,
@@ -21,10 +21,10 @@ function install({ dir }: Around, script: string): string {
   return path;
 }
 
-const reportsOldGuard = ({ coordinator }: Around) => coordinator.last?.abilities?.includes(OLD_GUARD);
+const reportsOldGuard = ({ coordinator }: AgentFixture) => coordinator.last?.abilities?.includes(OLD_GUARD);
 
 test('a guard that cannot be replaced keeps running, and appears in reports and local status', async (t) => {
-  const all = await around(t);
+  const all = await setUpAgent(t);
   const loop = await all.start({ guardPath: install(all, `echo "holdfast-guard: ${WHY}" >&2; exit 1`) });
   equal(loop.status().oldGuard, WHY);
   ok(all.warnings.some((line) => line.includes(WHY)));
@@ -33,7 +33,7 @@ test('a guard that cannot be replaced keeps running, and appears in reports and 
 });
 
 test('a replaced guard, or one of the same build, is not reported as old', async (t) => {
-  const all = await around(t);
+  const all = await setUpAgent(t);
   const guardPath = install(all, 'exit 0');
   equal((await all.start({ guardPath })).status().oldGuard, null);
   equal(await until('a report', () => all.coordinator.last && reportsOldGuard(all) === false), true);
@@ -42,7 +42,7 @@ test('a replaced guard, or one of the same build, is not reported as old', async
 });
 
 test('a supervised agent whose guard was busy exits once it holds no lease', async (t) => {
-  const all = await around(t);
+  const all = await setUpAgent(t);
   all.coordinator.grant = false;
   const deadline = Math.floor(bootMs()) - 100;
   all.guard.state = [
@@ -50,13 +50,13 @@ test('a supervised agent whose guard was busy exits once it holds no lease', asy
     `group db 4 ${deadline} ${deadline - 350} fired 2:alice,bob`,
     `fired db 4 ${deadline - 350} 100 clean`,
   ];
-  const loop = await all.start({ guardPath: install(all, 'exit 1'), startedAgain: true });
+  const loop = await all.start({ guardPath: install(all, 'exit 1'), isSupervised: true });
   const { code, reason } = await loop.ended;
   deepEqual([code, /next agent/.test(reason)], [0, true]);
 });
 
 test('a hung guard is killed, so that the next agent can stop the groups without a lease', async (t) => {
-  const all = await around(t);
+  const all = await setUpAgent(t);
   const program = join(all.dir, 'holdfast-guard');
   copyFileSync('/bin/sleep', program);
   const hanging = spawn(program, ['60']);

@@ -8,7 +8,7 @@ import type { GuardGroup } from '../guard/index.ts';
 import type { Holding } from '../resources/index.ts';
 import { Addresses, silent } from '../system/index.ts';
 import { isAlive, noCgroups, testCgroups } from '../system/testing/system.ts';
-import { GuardedLeases, heldBy } from './guarded-leases.ts';
+import { GuardedLeases, leasesInGuard } from './guarded-leases.ts';
 
 const voters = { version: 1, names: ['alice'] };
 const lease = { group: 'db', epoch: 7, deadlineMs: 1_000, fireMs: 900 };
@@ -87,7 +87,7 @@ test('only running leases are resumed from the guard, with their voters, and pau
   const taken = (group: GuardGroup, nowMs: number) => {
     const promises = new Map();
     const state = { incarnation: 'alice-1', notes: new Map(), promises, groups: new Map([['db', group]]) };
-    return heldBy(state, nowMs, 1_500).db;
+    return leasesInGuard(state, nowMs, 1_500).db;
   };
   const lease = taken(armed, 8_499);
   deepEqual([lease?.phase, lease?.epoch, lease?.deadlineMs], ['active', 7, 10_000]);

@@ -28,7 +28,7 @@ export interface GuardedLeasesOptions {
   /** The watchdog could not be armed. */
   readonly onNotArmed?: (why: string) => void;
   /** If absent, the guard fences every group without a reset. */
-  readonly leaseEnds?: Pick<LeaseEnds, 'tell' | 'lost' | 'needsReset'>;
+  readonly leaseEnds?: Pick<LeaseEnds, 'sync' | 'lost' | 'needsReset'>;
 }
 
 /** The expected errors of `disarm` for a lost lease: a holding is left, or the guard no longer has the lease. */
@@ -73,7 +73,7 @@ export class GuardedLeases {
       if (error instanceof GuardError && error.code === 'watchdog') this.#options.onNotArmed?.(error.message);
       throw error;
     }
-    await this.#options.leaseEnds?.tell(group, epoch); // mutant: watchdog/told-first
+    await this.#options.leaseEnds?.sync(group, epoch); // mutant: watchdog/told-first
     await this.#holdCgroup(group); // mutant: arm-first/cgroup
   }
 
@@ -110,12 +110,12 @@ export class GuardedLeases {
     if (!stillHeld() || this.#closing.has(effect.group)) return false; // mutant: release-closing/pet
     const { group, epoch } = effect;
     await this.#options.guard.pet(this.#renewed(effect));
-    await this.#options.leaseEnds?.tell(group, epoch);
+    await this.#options.leaseEnds?.sync(group, epoch);
     return true;
   }
 
   /** O6. @returns false if the lease is not held any more. @throws GuardError. */
-  async rest({ group, epoch, deadlineMs, fireMs }: PauseEffect, stillHeld: () => boolean): Promise<boolean> {
+  async extendForPause({ group, epoch, deadlineMs, fireMs }: PauseEffect, stillHeld: () => boolean): Promise<boolean> {
     await (this.#arming.get(group) ?? Promise.resolve());
     if (!stillHeld() || this.#closing.has(group)) return false;
     await this.#options.guard.rest({ group, epoch, deadlineMs, fireAtMs: fireMs });
@@ -215,7 +215,7 @@ export function endOfProcess(pid: number): () => boolean {
  * guard fires at the time that the dead agent set (decision 0018) and has the remainder of S. Nor is a pet needed: a
  * group that is down can be disarmed, fired or not.
  */
-export function heldBy(found: GuardState, nowMs: number, stopMs: number): KeepState['leases'] {
+export function leasesInGuard(found: GuardState, nowMs: number, stopMs: number): KeepState['leases'] {
   return Object.fromEntries(
     [...found.groups].map(([group, lease]) => {
       const { epoch, voters, deadlineMs: endMs, renewedMs } = lease;

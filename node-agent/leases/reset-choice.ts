@@ -37,7 +37,7 @@ export const LOAD_SOFTDOG = [
 const INITIAL_PID_NAMESPACE = 'pid:[4026531836]';
 
 /** @returns why the guard would not start with this choice, as far as is known without opening the device. */
-export function resetObstacle(choice: ResetChoice): { readonly what: string; readonly next: string } | undefined {
+export function resetBlocker(choice: ResetChoice): { readonly what: string; readonly next: string } | undefined {
   if (choice.kind === 'none') return undefined;
   if (readlinkSync('/proc/self/ns/pid') !== INITIAL_PID_NAMESPACE)
     return {

@@ -20,7 +20,7 @@ function setUp(wanted: LeaseEnd | undefined, known = true) {
   };
   const log: Log = { info: () => undefined, warn: (line) => void logged.push(line) };
   return {
-    leaseEnds: new LeaseEnds({ guard, known, wanted: () => now.wanted, called: (group) => group, log }),
+    leaseEnds: new LeaseEnds({ guard, known, wanted: () => now.wanted, displayName: (group) => group, log }),
     sent,
     logged,
     now,
@@ -29,19 +29,19 @@ function setUp(wanted: LeaseEnd | undefined, known = true) {
 
 test('the guard gets each lease’s fencing mode, and every change of it', async () => {
   const { leaseEnds, sent, now } = setUp('sweep');
-  await leaseEnds.tell('db', 1);
-  await leaseEnds.tell('db', 1);
+  await leaseEnds.sync('db', 1);
+  await leaseEnds.sync('db', 1);
   now.wanted = 'reset';
-  await leaseEnds.tell('db', 1);
-  await leaseEnds.tell('db', 2);
+  await leaseEnds.sync('db', 1);
+  await leaseEnds.sync('db', 2);
   deepEqual(sent, ['end db 1 sweep', 'end db 1 reset', 'end db 2 reset']);
 });
 
 test('a group removed from the configuration keeps its fencing mode until it is down', async () => {
   const { leaseEnds, sent, now } = setUp('reset');
-  await leaseEnds.tell('db', 1);
+  await leaseEnds.sync('db', 1);
   now.wanted = undefined;
-  await leaseEnds.tell('db', 1);
+  await leaseEnds.sync('db', 1);
   deepEqual([sent, leaseEnds.needsReset('db')], [['end db 1 reset'], true]);
   const never = setUp(undefined).leaseEnds;
   deepEqual(never.needsReset('db'), false);
@@ -73,9 +73,9 @@ test('with `fence: watchdog`, resources that the guard cannot remove need a rese
 test('a mode that the guard refused is sent again', async () => {
   const { leaseEnds, sent, now } = setUp('reset');
   now.refusal = new GuardError('late', 'late');
-  await rejects(leaseEnds.tell('db', 1), /late/);
+  await rejects(leaseEnds.sync('db', 1), /late/);
   now.refusal = undefined;
-  await leaseEnds.tell('db', 1);
+  await leaseEnds.sync('db', 1);
   deepEqual(sent, ['end db 1 reset']);
 });
 
@@ -93,10 +93,10 @@ test('a lost lease causes an immediate reset only if the document demands it', (
 
 test('an older guard gets no mode, with a warning if a reset is needed', async () => {
   const { leaseEnds, sent, logged, now } = setUp('sweep', false);
-  await leaseEnds.tell('db', 1);
+  await leaseEnds.sync('db', 1);
   deepEqual(logged, []);
   now.wanted = 'always';
-  await leaseEnds.tell('db', 1);
+  await leaseEnds.sync('db', 1);
   leaseEnds.lost('db', 1);
   deepEqual(sent, []);
   match(logged.join('\n'), /^db: the guard is older than this agent[^\n]*$/);

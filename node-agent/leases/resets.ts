@@ -26,7 +26,7 @@ export interface LeaseEndsOptions {
   /** The fencing that the group needs as it is declared and runs now; undefined: unchanged. */
   readonly wanted: (group: string) => LeaseEnd | undefined;
   /** Returns a group's display name. */
-  readonly called: (group: string) => string;
+  readonly displayName: (group: string) => string;
   readonly log: Log;
 }
 
@@ -40,8 +40,8 @@ export class LeaseEnds {
   }
 
   /** Sends the guard the fencing mode of an armed lease, if that has changed. @throws GuardError. */
-  async tell(group: string, epoch: number): Promise<void> {
-    const { guard, known, called, log } = this.#options;
+  async sync(group: string, epoch: number): Promise<void> {
+    const { guard, known, displayName: called, log } = this.#options;
     const how = this.#endOf(group);
     const last = this.#sent.get(group);
     if (last?.epoch === epoch && last.how === how) return;
@@ -67,7 +67,7 @@ export class LeaseEnds {
 
   /** The lease has ended without a graceful stop. With `always` this fires the guard, which kills this process. */
   lost(group: string, epoch: number): void {
-    const { guard, known, wanted, called, log } = this.#options;
+    const { guard, known, wanted, displayName: called, log } = this.#options;
     if (!known || wanted(group) !== 'always') return;
     log.warn(
       `${called(group)}: the machine is reset, because its lease ended without an orderly stop (fence: always)`,

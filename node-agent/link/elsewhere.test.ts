@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { Reply } from '../../schemas/wire/reply.ts';
-import { publicHalf } from '../../schemas/wire/session.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { type Coordinator, startCoordinator } from '../../test/coordinator/harness.ts';
 import { identityFiles } from '../state/paths.ts';
-import { findElsewhere, MovableLink } from './elsewhere.ts';
+import { MovableLink, probeCoordinator } from './elsewhere.ts';
 import { type Identity, joinCluster, loadIdentity, updateNodeFile } from './identity.ts';
 import { joinRequest } from './testing/join.ts';
 import type { TransportOptions } from './transport.ts';
@@ -45,18 +45,18 @@ test('a coordinator is accepted if it has the named key, the cluster’s history
     equal(status, 200, JSON.stringify(body));
     return body.clusterKey as string;
   };
-  const clusterKey = await adopt(publicHalf(key), 'h1');
+  const clusterKey = await adopt(rawPublicKey(key), 'h1');
   const url = `${coordinator.origin}/`;
-  const found = await findElsewhere(stateDir, { url, clusterKey });
+  const found = await probeCoordinator(stateDir, { url, clusterKey });
   if ('problem' in found) throw new Error(found.problem);
   equal(found.identity.url, url);
   equal(found.generation >= 2 ** 24, true);
 
   const problem = async (place: { url: string; clusterKey: string }) => {
-    const wrong = await findElsewhere(stateDir, place);
+    const wrong = await probeCoordinator(stateDir, place);
     return 'problem' in wrong ? wrong.problem : 'none';
   };
-  const another = publicHalf(generateKeyPairSync('ed25519').privateKey);
+  const another = rawPublicKey(generateKeyPairSync('ed25519').privateKey);
   match(await problem({ url, clusterKey: another }), /does not have the key|status 4/);
   match(await problem({ url: 'http://127.0.0.1:1/', clusterKey }), /nothing listens/);
   await updateNodeFile(stateDir, { history: 'another' });
@@ -86,7 +86,7 @@ test('late messages from the previous coordinator are ignored', () => {
       identity: { url: 'http://old/' },
       onReply: ({ id }: Reply) => received.push(id),
       onRefused: () => received.push('refused'),
-      onOtherWay: () => received.push('other way'),
+      onTransportChange: () => received.push('other way'),
     } as unknown as TransportOptions, // the link hands the other options on unread
   );
   link.start();

@@ -8,13 +8,13 @@ import { askForKey } from './rekey.ts';
 import { problemText } from './signed-http.ts';
 import type { Transport, TransportOptions } from './transport.ts';
 
-export interface Place {
+export interface CoordinatorLocation {
   readonly url: string;
   /** Public key of the cluster there. */
   readonly clusterKey: string;
 }
 
-export type Elsewhere =
+export type CoordinatorProbe =
   /** This node's identity there, the generation of the data, and the instance id, which older coordinators omit. */
   | { readonly identity: Identity; readonly generation: number; readonly instance?: string }
   | { readonly problem: string };
@@ -23,10 +23,10 @@ export type Elsewhere =
  * Probes with a rekey to the node's current key, which changes nothing. A bad or missing response does not throw.
  * @param place without a key, the known cluster key or a successor signed by it is expected.
  */
-export async function findElsewhere(
+export async function probeCoordinator(
   stateDir: string,
-  { url, clusterKey }: Pick<Place, 'url'> & Partial<Place>,
-): Promise<Elsewhere> {
+  { url, clusterKey }: Pick<CoordinatorLocation, 'url'> & Partial<CoordinatorLocation>,
+): Promise<CoordinatorProbe> {
   const known = await loadIdentity(stateDir);
   let problem = 'this node has no key';
   for (const key of await nodeKeys(stateDir)) {
@@ -48,7 +48,7 @@ export async function findElsewhere(
   return { problem };
 }
 
-function verify(identity: Identity, body: unknown): Elsewhere {
+function verify(identity: Identity, body: unknown): CoordinatorProbe {
   const { history, generation, instance } = (body ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof generation !== 'number') return { problem: 'the coordinator there is of an earlier version' };
   if (identity.history !== null && history !== identity.history)
@@ -78,7 +78,7 @@ export class MovableLink {
     this.#current = this.#linkTo(identity);
     before.close();
     if (this.#isStarted) this.#current.start();
-    this.#options.onOtherWay();
+    this.#options.onTransportChange();
   }
 
   start(): void {
@@ -103,8 +103,8 @@ export class MovableLink {
       identity,
       onReply: ifCurrent(options.onReply),
       onRefused: ifCurrent(options.onRefused),
-      onNudge: ifCurrent(options.onNudge),
-      onOtherWay: ifCurrent(options.onOtherWay),
+      onWake: ifCurrent(options.onWake),
+      onTransportChange: ifCurrent(options.onTransportChange),
       onLost: ifCurrent(options.onLost),
       onRenewals: ifCurrent(options.onRenewals),
     });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
-import { isSignedBy, joinText, publicHalf } from '../../schemas/wire/session.ts';
+import { isSignedBy, joinText, rawPublicKey } from '../../schemas/wire/session.ts';
 import { identityFiles } from '../state/paths.ts';
 import { StateFile } from '../state/state-file.ts';
 import {
@@ -114,11 +114,15 @@ describe('joining', () => {
         return testCluster.enrolled(body);
       };
       await assert.rejects(joinCluster(request({ membership, enrol })), /answer was lost/);
-      assert.equal(publicHalf((await loadIdentity(stateDir)).key), publicHalf(before.key), 'nothing is changed before');
+      assert.equal(
+        rawPublicKey((await loadIdentity(stateDir)).key),
+        rawPublicKey(before.key),
+        'nothing is changed before',
+      );
       assert.deepEqual(await joinCluster(request({ membership, enrol })), { outcome: 'joined', policy: 'kept' });
       const after = await loadIdentity(stateDir);
-      assert.deepEqual(keys, Array(2).fill(publicHalf(after.key)), 'the same token can be used again');
-      assert.notEqual(publicHalf(after.key), publicHalf(before.key));
+      assert.deepEqual(keys, Array(2).fill(rawPublicKey(after.key)), 'the same token can be used again');
+      assert.notEqual(rawPublicKey(after.key), rawPublicKey(before.key));
       assert.notEqual(after.joinId, before.joinId);
       assert.deepEqual(after.lan, lan);
       assert.ok(!(await readdir(stateDir)).some((name) => name.startsWith('node.key.')));
@@ -133,10 +137,10 @@ describe('joining', () => {
       freshDirectory();
       const { key, node } = identityFiles(stateDir);
       await joinCluster(request());
-      const before = publicHalf((await loadIdentity(stateDir)).key);
+      const before = rawPublicKey((await loadIdentity(stateDir)).key);
       await spoil(key);
       assert.equal((await joinCluster(request())).outcome, 'joined');
-      assert.notEqual(publicHalf((await loadIdentity(stateDir)).key), before);
+      assert.notEqual(rawPublicKey((await loadIdentity(stateDir)).key), before);
       await rm(node);
       await spoil(key);
       assert.equal((await joinCluster(request())).outcome, 'joined');

@@ -20,7 +20,7 @@ import {
   isSignedBy,
   joinText,
   memberSchema,
-  publicHalf,
+  rawPublicKey,
   signText,
 } from '../../schemas/wire/session.ts';
 import { identityFiles, resetFile, StateFile } from '../state/index.ts';
@@ -235,7 +235,7 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
   const key = createPrivateKey(pem);
   // on disk before the enrolment: if the answer is lost, the same key can repeat the same token
   await writeFileDurably(keyFile, pem, 0o600);
-  const publicKey = publicHalf(key);
+  const publicKey = rawPublicKey(key);
   const proof = signText(key, joinText(cluster, node, publicKey, request.token));
   const { history, clusterKey, signature } = await request.enrol({ token: request.token, node, publicKey, proof });
   const signed = isSignedBy(clusterKey, signature, enrolledText(cluster, node, publicKey, history));

@@ -1,5 +1,11 @@
 /** The link to the coordinator: this node's identity, its signed requests, and its queue of unreported events. */
-export { type Elsewhere, findElsewhere, type Link, MovableLink, type Place } from './elsewhere.ts';
+export {
+  type CoordinatorLocation,
+  type CoordinatorProbe,
+  type Link,
+  MovableLink,
+  probeCoordinator,
+} from './elsewhere.ts';
 export {
   type Identity,
   IdentityError,

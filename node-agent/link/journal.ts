@@ -36,7 +36,7 @@ export class Journal {
   }
 
   /** Events that the coordinator has not acknowledged for this time, oldest first. */
-  unheard(forMs: number): { readonly id: string; readonly agoMs: number; readonly entry: JournalEntry }[] {
+  unreported(forMs: number): { readonly id: string; readonly agoMs: number; readonly entry: JournalEntry }[] {
     const nowMs = this.#now();
     return this.#queue
       .map(({ id, atMs, entry }) => ({ id, agoMs: nowMs - atMs, entry }))

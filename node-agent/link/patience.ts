@@ -6,7 +6,7 @@
 const FRACTION = 1 / 4;
 const MAX_MS = 15_000;
 
-export class Patience {
+export class AdaptiveTimeout {
   readonly #clock: () => number;
   #lastReplyMs: number;
   /** The backoff as of `atMs`. It decays with time. */
@@ -19,23 +19,23 @@ export class Patience {
   }
 
   /** Records a reply. The backoff is not reset, because other nodes may still be waiting. */
-  heard(): void {
+  onReply(): void {
     this.#backoff = { ms: this.#ms(), atMs: this.#clock() };
     this.#lastReplyMs = this.#clock();
   }
 
   /** Records that a request timed out after this time. */
-  late(withinMs: number): void {
+  onTimeout(withinMs: number): void {
     this.#backoff = { ms: Math.max(this.#ms(), Math.min(MAX_MS, 2 * withinMs)), atMs: this.#clock() };
   }
 
   /** @param usualMs the timeout while the coordinator is healthy. @returns the current timeout, an integer. */
-  within(usualMs: number): number {
+  timeoutMs(usualMs: number): number {
     return Math.max(usualMs, Math.round(this.#ms()));
   }
 
   /** True while backing off, when only one request should be in flight. */
-  isLong(usualMs: number): boolean {
+  isBackingOff(usualMs: number): boolean {
     return this.#ms() > usualMs;
   }
 

@@ -5,7 +5,7 @@
 import { type KeyObject, randomUUID } from 'node:crypto';
 import type { Read } from '../../schemas/wire/read.ts';
 import { type Identity, loadIdentity, nodeKeys } from './identity.ts';
-import { type HttpAnswer, nonceRefusal, SignedHttp } from './signed-http.ts';
+import { nonceRefusal, SignedHttp, type SignedResponse } from './signed-http.ts';
 
 export class Reader {
   readonly #http: SignedHttp;
@@ -28,7 +28,7 @@ export class Reader {
   }
 
   /** @param signal ends the request. @throws {Error} when the coordinator does not answer in time. */
-  async ask(question: Read, timeoutMs: number, signal?: AbortSignal): Promise<HttpAnswer> {
+  async ask(question: Read, timeoutMs: number, signal?: AbortSignal): Promise<SignedResponse> {
     const end = () => this.#http.close();
     signal?.addEventListener('abort', end, { once: true });
     try {

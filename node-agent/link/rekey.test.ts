@@ -4,7 +4,7 @@ import { chmod, copyFile, mkdtemp, readdir, readFile, rm } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
-import { publicHalf } from '../../schemas/wire/session.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { type Coordinator, startCoordinator } from '../../test/coordinator/harness.ts';
 import { identityFiles } from '../state/paths.ts';
 import { type Identity, joinCluster, loadIdentity, nodeKeys, saveNodeFile, updateNodeFile } from './identity.ts';
@@ -54,14 +54,14 @@ async function responseTo(identity: Identity): Promise<string> {
   return code ?? String(status);
 }
 
-const key = async () => publicHalf((await loadIdentity(stateDir)).key);
+const key = async () => rawPublicKey((await loadIdentity(stateDir)).key);
 
 test('the new key replaces the old one on both sides', async () => {
   const before_ = await loadIdentity(stateDir);
   equal(await responseTo(before_), 'malformed-body');
   const publicKey = await rekey(stateDir);
   equal(await key(), publicKey);
-  notEqual(publicKey, publicHalf(before_.key));
+  notEqual(publicKey, rawPublicKey(before_.key));
   equal(await responseTo(await loadIdentity(stateDir)), 'malformed-body');
   equal(await responseTo(before_), 'signature-invalid');
   const files = await readdir(stateDir);
@@ -85,7 +85,7 @@ test('a rekey interrupted after the coordinator accepted the key leaves both key
     'malformed-body',
   ]);
   const publicKey = await rekey(stateDir);
-  equal(known.map(publicHalf).includes(publicKey), false, 'whoever has read the disk meanwhile has those two');
+  equal(known.map(rawPublicKey).includes(publicKey), false, 'whoever has read the disk meanwhile has those two');
   equal((await readdir(stateDir)).includes('node.key.next'), false);
   equal(await responseTo(await loadIdentity(stateDir)), 'malformed-body');
 });

@@ -4,11 +4,11 @@
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { publicHalf, rekeyText, signText } from '../../schemas/wire/session.ts';
+import { rawPublicKey, rekeyText, signText } from '../../schemas/wire/session.ts';
 import { identityFiles } from '../state/index.ts';
 import { syncDirectory, writeFileDurably } from '../system/index.ts';
 import { type Identity, loadIdentity, readKey, updateNodeFile } from './identity.ts';
-import { fieldIn, type HttpAnswer, nonceRefusal, problemText, SignedHttp } from './signed-http.ts';
+import { fieldIn, nonceRefusal, problemText, SignedHttp, type SignedResponse } from './signed-http.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -33,13 +33,13 @@ export async function rekey(stateDir: string): Promise<string> {
   if (begun !== undefined) identity = await change(stateDir, identity, begun);
   const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
   await writeFileDurably(nextKey, pem, 0o600);
-  return publicHalf((await change(stateDir, identity, createPrivateKey(pem))).key);
+  return rawPublicKey((await change(stateDir, identity, createPrivateKey(pem))).key);
 }
 
 /** @param next the new key, already on disk. @returns the identity with that key. */
 async function change(stateDir: string, identity: Identity, next: KeyObject): Promise<Identity> {
   const files = identityFiles(stateDir);
-  const publicKey = publicHalf(next);
+  const publicKey = rawPublicKey(next);
   const trust = async (clusterKey: string) => {
     await updateNodeFile(stateDir, { clusterKey });
     return true;
@@ -53,7 +53,7 @@ async function change(stateDir: string, identity: Identity, next: KeyObject): Pr
   // written, not renamed: another `rekey` may have put its own key there meanwhile
   await writeFileDurably(files.key, next.export({ type: 'pkcs8', format: 'pem' }), 0o600);
   const left = await readKey(files.nextKey);
-  if (left !== undefined && publicHalf(left) === publicKey) {
+  if (left !== undefined && rawPublicKey(left) === publicKey) {
     await rm(files.nextKey, { force: true });
     await syncDirectory(stateDir);
   }
@@ -68,11 +68,11 @@ export async function askForKey(
   identity: Identity,
   next: KeyObject,
   trust: (clusterKey: string) => Promise<boolean>,
-): Promise<HttpAnswer> {
+): Promise<SignedResponse> {
   const { cluster, node } = identity;
   const http = new SignedHttp(identity, `rekey-${randomUUID()}`, trust);
   try {
-    const publicKey = publicHalf(next);
+    const publicKey = rawPublicKey(next);
     const proof = signText(next, rekeyText(cluster, node, publicKey));
     return await http.post('rekey', JSON.stringify({ publicKey, proof }), TIMEOUT_MS).catch(nonceRefusal);
   } finally {

@@ -6,7 +6,6 @@ import { randomBytes } from 'node:crypto';
 import { type Agent, request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
 import { nonceSchema } from '../../schemas/api/api.ts';
 import {
-  answerText,
   fingerprintOf,
   isSignedBy,
   memberHeader,
@@ -14,6 +13,7 @@ import {
   SIGNATURE_HEADERS,
   type Successor,
   sha256Hex,
+  signedResponseText,
   signText,
   successionText,
   successorIn,
@@ -27,7 +27,7 @@ const NONCE_TIMEOUT_MS = 3_000;
 
 type Headers = Readonly<Record<string, string | string[] | undefined>>;
 
-export interface HttpAnswer {
+export interface SignedResponse {
   readonly status: number;
   readonly body: string;
   /** The cluster's key has signed this response to this request. For a refusal that covers the code, not the text. */
@@ -41,8 +41,8 @@ export interface HttpAnswer {
 
 /** The coordinator did not issue a nonce. */
 export class NoNonceError extends Error {
-  readonly answer: HttpAnswer;
-  constructor(answer: HttpAnswer) {
+  readonly answer: SignedResponse;
+  constructor(answer: SignedResponse) {
     super(
       answer.status === 200
         ? 'the server does not have the key of this cluster'
@@ -54,7 +54,7 @@ export class NoNonceError extends Error {
 }
 
 /** For `catch`: treats a refused nonce request as the response, and rethrows any other error. */
-export function nonceRefusal(error: unknown): HttpAnswer {
+export function nonceRefusal(error: unknown): SignedResponse {
   if (error instanceof NoNonceError) return error.answer;
   throw error;
 }
@@ -89,7 +89,7 @@ export class SignedHttp {
    * Posts JSON. Retries once with the fresh nonce from a refusal, and again if the cluster has a new key.
    * @throws {NoNonceError}, and Error if the coordinator cannot be reached in time.
    */
-  async post(name: string, body: string, timeoutMs: number, nonceMs = NONCE_TIMEOUT_MS): Promise<HttpAnswer> {
+  async post(name: string, body: string, timeoutMs: number, nonceMs = NONCE_TIMEOUT_MS): Promise<SignedResponse> {
     const url = new URL(name, this.base);
     for (let attempt = 0; ; attempt++) {
       const headers = this.#sign('POST', url.pathname, await this.takeNonce(nonceMs), body);
@@ -112,7 +112,7 @@ export class SignedHttp {
     if (kept !== undefined) return kept;
     const { node } = this.identity;
     const url = new URL('nonce', this.base);
-    let answer: HttpAnswer;
+    let answer: SignedResponse;
     do {
       const headers = { [SIGNATURE_HEADERS.clusterKey]: fingerprintOf(this.identity.clusterKey), ...this.#member() };
       // the first request of every client is this one
@@ -173,7 +173,7 @@ export class SignedHttp {
     return member === undefined ? {} : { [SIGNATURE_HEADERS.member]: memberHeader(member) };
   }
 
-  #request(url: URL, body: string, signed: Record<string, string>, timeoutMs: number): Promise<HttpAnswer> {
+  #request(url: URL, body: string, signed: Record<string, string>, timeoutMs: number): Promise<SignedResponse> {
     const id = randomBytes(16).toString('base64url');
     // the trusted key may change before the response arrives
     const { clusterKey } = this.identity;
@@ -205,11 +205,11 @@ export class SignedHttp {
     status: number,
     headers: IncomingHttpHeaders,
     bytes: Buffer,
-  ): HttpAnswer {
+  ): SignedResponse {
     const body = bytes.toString('utf8');
     const code = status === 200 ? undefined : fieldIn(body, 'code');
     const received = code === undefined ? { sha256: sha256Hex(bytes) } : { refused: code };
-    const text = answerText({ path: asked.path, node: this.identity.node, request: asked.id, body: received });
+    const text = signedResponseText({ path: asked.path, node: this.identity.node, request: asked.id, body: received });
     const authentic = isSignedBy(asked.clusterKey, String(headers[SIGNATURE_HEADERS.signature] ?? ''), text);
     return { status, body, authentic, code, successor: successorIn(headers[SIGNATURE_HEADERS.successor]), headers };
   }

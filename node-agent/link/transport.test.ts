@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { LEASE_PROFILES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import { type Member, publicHalf } from '../../schemas/wire/session.ts';
+import { type Member, rawPublicKey } from '../../schemas/wire/session.ts';
 import { until } from '../../test/lab/tools/until.ts';
 import { identityAt } from '../agent/testing/loop.ts';
 import { WAIT_MS } from '../system/testing/system.ts';
@@ -78,8 +78,8 @@ async function bench(t: TestContext, keys: () => readonly KeyObject[] = () => []
     log: { info: () => undefined, warn: (message) => logged.push(message) },
     onReply: (reply) => replies.push(reply),
     onRefused: ({ code }) => refusals.push(code),
-    onNudge: () => undefined,
-    onOtherWay: () => undefined,
+    onWake: () => undefined,
+    onTransportChange: () => undefined,
     onLost: () => undefined,
     onRenewals: () => undefined,
     onClusterKey: async (publicKey) => {
@@ -106,7 +106,7 @@ async function bench(t: TestContext, keys: () => readonly KeyObject[] = () => []
     );
     return replies.find(({ id }) => id === asked.id) as Reply;
   };
-  const publicKey = publicHalf(identity.key);
+  const publicKey = rawPublicKey(identity.key);
   const recorded = { replies, refusals, logged, clusterKeys, members };
   const made: Bench = { coordinator, transport, ...recorded, publicKey, writable: true, ask };
   return made;

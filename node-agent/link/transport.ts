@@ -15,7 +15,7 @@ import {
   type Member,
   memberText,
   newSessionKey,
-  publicHalf,
+  rawPublicKey,
   SEAL_LENGTH,
   type Seal,
   SIGNATURE_HEADERS,
@@ -34,8 +34,8 @@ import {
   unreachableBecause,
 } from '../system/index.ts';
 import type { Identity } from './identity.ts';
-import { Patience } from './patience.ts';
-import { fieldIn, type HttpAnswer, MAX_REPLY_BYTES, NoNonceError, problemText, SignedHttp } from './signed-http.ts';
+import { AdaptiveTimeout } from './patience.ts';
+import { fieldIn, MAX_REPLY_BYTES, NoNonceError, problemText, SignedHttp, type SignedResponse } from './signed-http.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /**
@@ -55,9 +55,9 @@ export interface TransportOptions {
   readonly onReply: (reply: Reply) => void;
   /** The coordinator has rejected this node before reading its report. */
   readonly onRefused: (problem: NonNullable<Reply['problem']>) => void;
-  readonly onNudge: () => void;
+  readonly onWake: () => void;
   /** Reports use another transport from now on; those in flight may be lost. */
-  readonly onOtherWay: () => void;
+  readonly onTransportChange: () => void;
   /** This report was dropped, or failed over HTTP, and will get no reply. */
   readonly onLost: (id: string) => void;
   readonly onRenewals: (renewals: Renewals['renewals']) => void;
@@ -89,9 +89,9 @@ export class Transport {
   #isUnreachable = false;
   /** The number of HTTP reports in flight. */
   #posting = 0;
-  readonly #replyTimeout = new Patience();
+  readonly #replyTimeout = new AdaptiveTimeout();
   /** Separate for WebSocket connections, which a proxy may block while HTTP works. */
-  readonly #connectTimeout = new Patience();
+  readonly #connectTimeout = new AdaptiveTimeout();
   readonly #machine = machineIdentity();
   #address: string | undefined;
   /** Since when no WebSocket has delivered a useful message; undefined while one does. */
@@ -163,8 +163,8 @@ export class Transport {
       return;
     }
     const nowMs = performance.now();
-    const withinMs = this.#replyTimeout.within(timeoutMs);
-    const isBackingOff = this.#replyTimeout.isLong(timeoutMs);
+    const withinMs = this.#replyTimeout.timeoutMs(timeoutMs);
+    const isBackingOff = this.#replyTimeout.isBackingOff(timeoutMs);
     const session = this.#session?.socket.open === true ? this.#session : undefined;
     if (session === undefined) {
       const asks = this.#posting > 0 || this.#isUnreachable || (this.#connecting && this.#problems.has('http'));
@@ -206,7 +206,7 @@ export class Transport {
       'websocket',
       'the WebSocket delivered data that is not the next message of its session: changed, lost or repeated in transit',
     );
-    this.#options.onOtherWay();
+    this.#options.onTransportChange();
     this.#scheduleReconnect();
   }
 
@@ -224,9 +224,9 @@ export class Transport {
       const early = session.early ?? [];
       session.early = undefined;
       for (const text of early) this.#receive(session, text);
-      this.#options.onOtherWay();
+      this.#options.onTransportChange();
     } catch (error) {
-      if (isTimeout(error)) this.#connectTimeout.late(this.#connectTimeout.within(CONNECT_TIMEOUT_MS));
+      if (isTimeout(error)) this.#connectTimeout.onTimeout(this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
       // a removal is logged once, when a report is refused
       if (!this.#closed && !(error instanceof NoNonceError && isRemoval(error.answer)))
         this.#warnOnce(
@@ -244,7 +244,7 @@ export class Transport {
   async #upgrade(): Promise<Session> {
     for (let attempt = 0; ; attempt++) {
       this.#isUnreachable = true;
-      const nonce = await this.#http.takeNonce(this.#connectTimeout.within(CONNECT_TIMEOUT_MS));
+      const nonce = await this.#http.takeNonce(this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
       this.#isUnreachable = false;
       try {
         return await this.#open(nonce);
@@ -283,7 +283,7 @@ export class Transport {
     const { cluster, node, clusterKey } = this.#http.identity;
     const own = newSessionKey();
     const headers = this.#http.upgrade(url.pathname, nonce, own.publicKey);
-    const timeoutMs = this.#connectTimeout.within(CONNECT_TIMEOUT_MS);
+    const timeoutMs = this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS);
     const limits = { timeoutMs, maxBytes: MAX_REPLY_BYTES + SEAL_LENGTH };
     const agent = agentFor(new URL(this.#http.identity.url));
     const socket = await TextWebSocket.open(url, { headers, agent, ...limits }, handlers);
@@ -311,7 +311,7 @@ export class Transport {
     this.#warnOnce('websocket', `the WebSocket was closed (${code}${reason === '' ? '' : `, ${reason}`})`);
     // A report in flight may be lost, so report again over any open transport. The close reason is unsigned; if this
     // node was removed, the reply will confirm that.
-    this.#options.onOtherWay();
+    this.#options.onTransportChange();
     this.#scheduleReconnect();
   }
 
@@ -327,13 +327,18 @@ export class Transport {
 
   /** Long-polls for a wake-up while there is no WebSocket. */
   async #poll(): Promise<void> {
-    if (this.#polling || this.#closed || this.#session !== undefined || this.#replyTimeout.isLong(CONNECT_TIMEOUT_MS))
+    if (
+      this.#polling ||
+      this.#closed ||
+      this.#session !== undefined ||
+      this.#replyTimeout.isBackingOff(CONNECT_TIMEOUT_MS)
+    )
       return;
     this.#polling = true;
     try {
       const { status, authentic, body } = await this.#http.post('wait', '{}', LONG_POLL_MS + 5_000);
       const waited = status === 200 && authentic ? waitedSchema.safeParse(parseJson(body)) : undefined;
-      if (waited?.data?.nudge === true) this.#options.onNudge();
+      if (waited?.data?.nudge === true) this.#options.onWake();
     } catch {
       // failed reports already log that the coordinator is unreachable
     } finally {
@@ -345,7 +350,7 @@ export class Transport {
   async #post(text: string, timeoutMs: number): Promise<boolean> {
     this.#posting += 1;
     try {
-      const answer = await this.#http.post('report', text, timeoutMs, this.#replyTimeout.within(CONNECT_TIMEOUT_MS));
+      const answer = await this.#http.post('report', text, timeoutMs, this.#replyTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
       if (answer.status !== 200) {
         if (!isRemoval(answer))
           this.#warnOnce('http', `a report was answered with status ${answer.status}: ${problemText(answer.body)}`);
@@ -368,7 +373,7 @@ export class Transport {
       return true;
     } catch (error) {
       if (error instanceof NoNonceError) this.#onRefusal(error.answer);
-      if (isTimeout(error)) this.#replyTimeout.late(timeoutMs);
+      if (isTimeout(error)) this.#replyTimeout.onTimeout(timeoutMs);
       if (!(error instanceof NoNonceError && isRemoval(error.answer)))
         this.#warnOnce('http', `the coordinator cannot be reached: ${unreachableBecause(error, this.#http.base)}`);
       return false;
@@ -381,7 +386,7 @@ export class Transport {
    * Passes an HTTP refusal to the lease keeper. Only the coordinator's signed refusals about membership and version
    * count, not the responses of a proxy.
    */
-  #onRefusal(answer: HttpAnswer): void {
+  #onRefusal(answer: SignedResponse): void {
     const code = refusalIn(answer);
     if (answer.authentic) this.#removed = code === 'node-removed';
     if (code !== undefined) this.#options.onRefused({ code, detail: problemText(answer.body) });
@@ -391,8 +396,8 @@ export class Transport {
   async #tryOtherKey(refusal: string): Promise<void> {
     if (fieldIn(refusal, 'code') !== 'signature-invalid') return;
     const { identity } = this.#http;
-    const refused = publicHalf(identity.key);
-    const key = (await this.#options.keys()).find((one) => publicHalf(one) !== refused);
+    const refused = rawPublicKey(identity.key);
+    const key = (await this.#options.keys()).find((one) => rawPublicKey(one) !== refused);
     if (key !== undefined) this.#http.identity = { ...this.#http.identity, key };
   }
 
@@ -401,7 +406,7 @@ export class Transport {
     const { identity } = this.#http;
     if (this.#proven?.member === member && this.#proven.identity === identity) return true;
     const { cluster, node, clusterKey, key } = identity;
-    if (member.publicKey !== publicHalf(key)) return false;
+    if (member.publicKey !== rawPublicKey(key)) return false;
     if (!isSignedBy(clusterKey, member.signature, memberText(cluster, node, member))) return false;
     this.#proven = { member, identity };
     return true;
@@ -420,8 +425,8 @@ export class Transport {
   #onReply(reply: Reply): void {
     this.#removed = reply.problem?.code === 'node-removed';
     this.#waitReason = reply.problem?.code === 'gathering' ? reply.problem.detail : undefined;
-    this.#replyTimeout.heard();
-    this.#connectTimeout.heard();
+    this.#replyTimeout.onReply();
+    this.#connectTimeout.onReply();
     if (reply.member !== undefined) void this.#keepMember(reply.member);
     const session = this.#session;
     if (reply.successor !== undefined)
@@ -462,7 +467,7 @@ export class Transport {
     }
     switch (message.data.type) {
       case 'nudge':
-        this.#options.onNudge();
+        this.#options.onWake();
         return;
       case 'renewals':
         this.#options.onRenewals(message.data.renewals);
@@ -483,7 +488,7 @@ export class Transport {
   }
 }
 
-function refusalIn({ authentic, code }: HttpAnswer): 'node-removed' | 'version-unsupported' | undefined {
+function refusalIn({ authentic, code }: SignedResponse): 'node-removed' | 'version-unsupported' | undefined {
   if (!authentic) return undefined; // mutant: answer-signed/refusal
   if (code === 'unauthorized' || code === 'node-unknown') return 'node-removed';
   return code === 'version-unsupported' ? code : undefined;
@@ -498,4 +503,4 @@ const isUrgent = ({ leases, claims }: Report) => claims.length > 0 || leases.som
 /** True if the request connected but timed out. */
 const isTimeout = (error: unknown) => error instanceof Error && error.name === 'AbortError';
 
-const isRemoval = (answer: HttpAnswer) => refusalIn(answer) === 'node-removed';
+const isRemoval = (answer: SignedResponse) => refusalIn(answer) === 'node-removed';

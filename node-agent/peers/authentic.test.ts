@@ -14,7 +14,7 @@ describe('an unauthenticated datagram', () => {
     alice.asksFor('bob');
     await bob.dropped('forged');
     assert.deepEqual(bob.asks, []);
-    assert.equal(bob.peers.lastHeard('alice'), undefined);
+    assert.equal(bob.peers.lastContactAt('alice'), undefined);
     assert.match(bob.lines.join(), /dropped a packet from 127\.0\.0\.1 .*not authenticated by the key of the peer/);
   });
 
@@ -120,7 +120,7 @@ describe('an unauthenticated datagram', () => {
     const [alice, bob] = await pair();
     await alice.speaksWith('bob');
     bob.peers.setPeers([]);
-    assert.equal(bob.peers.lastHeard('alice'), undefined);
+    assert.equal(bob.peers.lastContactAt('alice'), undefined);
     const asks = bob.asks.length;
     alice.asksFor('bob');
     await bob.dropped('unknown-sender');

@@ -16,7 +16,7 @@ const LISTEN_AGAIN_MS = 5_000;
 type KnownPeers = NonNullable<Reply['peers']>;
 
 /** The transport to the other nodes. */
-export type PeerSocket = Pick<Peers, 'start' | 'close' | 'setPeers' | 'ask' | 'where' | 'endpoint' | 'lastHeard'>;
+export type PeerSocket = Pick<Peers, 'start' | 'close' | 'setPeers' | 'ask' | 'where' | 'endpoint' | 'lastContactAt'>;
 
 export const udpSocket = (options: PeersOptions): PeerSocket => new Peers(options);
 
@@ -106,11 +106,11 @@ export class Lan {
   }
 
   /** The age of each peer's last message, ms; null if there was none since this agent started. */
-  heard(): Record<string, number | null> {
+  contactAges(): Record<string, number | null> {
     const nowMs = this.#clock.bootMs();
     return Object.fromEntries(
       this.members().map((node) => {
-        const atMs = this.#peers.lastHeard(node);
+        const atMs = this.#peers.lastContactAt(node);
         return [node, atMs === undefined ? null : nowMs - atMs];
       }),
     );

@@ -44,7 +44,7 @@ describe('replay protection', () => {
     assert.deepEqual([told.promised, told.refused], [[], []]);
     assert.notEqual(told.session, session);
     assert.deepEqual(again.asks, []);
-    assert.equal(again.peers.lastHeard('alice'), undefined, 'a recording is no sign of life');
+    assert.equal(again.peers.lastContactAt('alice'), undefined, 'a recording is no sign of life');
     // alice has no such request pending, and ignores the answer
     await alice.dropped('spare');
     await alice.speaksWith('bob');

@@ -31,11 +31,11 @@ describe('peers', () => {
 
   it('record the time of the last contact', async () => {
     const [alice, bob] = await pair();
-    assert.equal(alice.peers.lastHeard('bob'), undefined);
+    assert.equal(alice.peers.lastContactAt('bob'), undefined);
     await alice.speaksWith('bob');
-    assert.equal(alice.peers.lastHeard('bob'), alice.nowMs);
-    assert.equal(bob.peers.lastHeard('alice'), bob.nowMs);
-    assert.equal(alice.peers.lastHeard('carol'), undefined);
+    assert.equal(alice.peers.lastContactAt('bob'), alice.nowMs);
+    assert.equal(bob.peers.lastContactAt('alice'), bob.nowMs);
+    assert.equal(alice.peers.lastContactAt('carol'), undefined);
   });
 
   it('may answer several requests later, in any order', async () => {

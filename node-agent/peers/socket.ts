@@ -203,7 +203,7 @@ export class Peers {
   }
 
   /** When an authentic, new message of this peer was received last, on this host's CLOCK_BOOTTIME, ms. */
-  lastHeard(node: string): number | undefined {
+  lastContactAt(node: string): number | undefined {
     return this.#known.get(node)?.lastContact?.atMs;
   }
 

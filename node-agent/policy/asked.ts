@@ -1,6 +1,6 @@
 /** The allow list `check`: the local addresses, ports and paths that a check or a need may probe. */
 import ipaddr from 'ipaddr.js';
-import { type BareDeclaration, type Condition, dependenceOf, thingsOf } from '../../schemas/resources/index.ts';
+import { type BareDeclaration, type Condition, dependenceOf, exclusiveKeysOf } from '../../schemas/resources/index.ts';
 import { type AllowList, fixedDefaults, listPermission, type Permission } from '../resources/index.ts';
 
 export type Target = Extract<Condition, { kind: 'http' | 'tcp' }>;
@@ -57,7 +57,7 @@ export function conditionPermissions(condition: Condition, group: readonly BareD
   if (condition.kind !== 'http' && condition.kind !== 'tcp') return [];
   const entry = entryFor(condition);
   const own = addressesOf(group);
-  return [listPermission('check', entry, `the check of ${entry}`, (one) => mayAsk(one, condition, own))];
+  return [listPermission('check', entry, `the check of ${entry}`, (one) => mayProbe(one, condition, own))];
 }
 
 function entryFor(target: Target): string {
@@ -66,7 +66,7 @@ function entryFor(target: Target): string {
   return `${scheme}://${host.includes(':') ? `[${host}]` : host}${isUsual ? '' : `:${port}`}${path}`;
 }
 
-export function mayAsk(entry: string, target: Target, own: readonly string[]): boolean {
+export function mayProbe(entry: string, target: Target, own: readonly string[]): boolean {
   const probed = endpointOf(target);
   if (DEFAULT_ENTRIES.includes(entry)) return hostMatches(entry, probed.host, own);
   const allowed = readEntry(entry);
@@ -99,6 +99,6 @@ export function addressesOf(resources: readonly BareDeclaration[]): string[] {
   return resources.flatMap((one) => {
     // an agent names its address in one of its parameters
     if (one.type === 'ocf') return dependenceOf(one) === 'independent' ? Object.values(one.params) : [];
-    return thingsOf(one).flatMap(({ what, name }) => (what === 'address' ? [name] : []));
+    return exclusiveKeysOf(one).flatMap(({ what, name }) => (what === 'address' ? [name] : []));
   });
 }

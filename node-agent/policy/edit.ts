@@ -1,7 +1,7 @@
 /** Adds entries to a policy file, preserving its comments, order and list styles. */
 import { isMap, isScalar, isSeq, type Node, type Pair, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml';
 import { parseAgentName } from '../resources/index.ts';
-import { isNothing, PolicyError, type PolicyRules, parsePolicy, rulesIn } from './file.ts';
+import { isEmptyNode, PolicyError, type PolicyRules, parsePolicy, rulesIn } from './file.ts';
 import type { Allowed } from './option.ts';
 import { scalar } from './text.ts';
 import { LISTS } from './types.ts';
@@ -84,10 +84,10 @@ function addTo(text: string, node: unknown, steps: readonly string[], values: Va
     return isSeq(node) ? addItems(text, node, values) : addToScalar(text, node, values);
   }
   if (!isMap(node))
-    return isNothing(node) ? `${text.replace(/\n*$/, '\n').replace(/^\n$/, '')}${block(steps, values)}` : undefined;
+    return isEmptyNode(node) ? `${text.replace(/\n*$/, '\n').replace(/^\n$/, '')}${block(steps, values)}` : undefined;
   const pair = node.items.find(({ key }) => isKey(key, step));
   if (pair === undefined) return addKey(text, node, steps, values);
-  if (!isNothing(pair.value)) return addTo(text, pair.value, rest, values);
+  if (!isEmptyNode(pair.value)) return addTo(text, pair.value, rest, values);
   // a key with nothing but comments below it
   const key = pair.key as Node;
   if (node.flow === true || key.range === undefined || key.range === null) return undefined;
@@ -130,7 +130,7 @@ function endOf(part: unknown): number | undefined {
   if (isSeq(part) || isMap(part)) return part.flow === true ? part.range?.[1] : endOf(part.items.at(-1));
   if (isScalar(part)) return part.range?.[1];
   const { key, value } = part as Pair;
-  return isNothing(value) ? endOf(key) : endOf(value);
+  return isEmptyNode(value) ? endOf(key) : endOf(value);
 }
 
 function addItems(text: string, list: YAMLSeq, values: readonly string[]): string | undefined {

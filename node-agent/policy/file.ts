@@ -36,7 +36,7 @@ export interface AgentEntry {
 /** The parsed policy. An absent list has its defaults. */
 export interface PolicyRules {
   /** Whether the file has the key `allow`. */
-  readonly isSaid: boolean;
+  readonly hasAllowKey: boolean;
   readonly lists: Readonly<Partial<Record<ListName, readonly Entry[]>>>;
   /** By `provider:type`. */
   readonly agents: ReadonlyMap<string, AgentEntry>;
@@ -96,7 +96,7 @@ export async function readPolicyFile(path: string): Promise<string | undefined> 
 }
 
 /** True if a key has no value. */
-export const isNothing = (node: unknown): boolean => node === null || (isScalar(node) && node.value === null);
+export const isEmptyNode = (node: unknown): boolean => node === null || (isScalar(node) && node.value === null);
 
 /** @returns undefined if the text is invalid. */
 export function rulesIn(text: string, path: string): PolicyRules | undefined {
@@ -164,7 +164,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
     const key = `${name.provider}:${name.type}`;
     if (agents.has(key)) fail(`${key} is listed twice`, pair.key);
     const params = new Map<string, { line: number; values: readonly Entry[] }>();
-    for (const parameter of isNothing(pair.value) ? [] : mapOf(pair.value, key).items) {
+    for (const parameter of isEmptyNode(pair.value) ? [] : mapOf(pair.value, key).items) {
       const parameterName = textOf(parameter.key);
       if (!isParameterName(parameterName))
         fail(`${JSON.stringify(parameterName)} cannot be the name of a parameter`, parameter.key);
@@ -180,7 +180,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   };
 
   const scripts = new Map<string, Entry>();
-  if (isNothing(document.contents)) return { isSaid: false, lists, agents, scripts };
+  if (isEmptyNode(document.contents)) return { hasAllowKey: false, lists, agents, scripts };
   let isSaid = false;
   let followsCoordinator = true;
   for (const top of mapOf(document.contents, 'the policy').items) {
@@ -192,9 +192,9 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       continue;
     }
     if (key === 'scripts') {
-      for (const { key, value } of isNothing(top.value) ? [] : mapOf(top.value, 'scripts').items) {
+      for (const { key, value } of isEmptyNode(top.value) ? [] : mapOf(top.value, 'scripts').items) {
         const name = textOf(key);
-        const entry = isNothing(value) ? fail(`${name} has no command`, key) : entryOf(value);
+        const entry = isEmptyNode(value) ? fail(`${name} has no command`, key) : entryOf(value);
         const problem = scriptProblem(name, entry.value);
         if (problem !== undefined) fail(problem, key);
         scripts.set(name, entry);
@@ -202,16 +202,16 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       continue;
     }
     isSaid = true;
-    if (isNothing(top.value)) continue;
+    if (isEmptyNode(top.value)) continue;
     for (const pair of mapOf(top.value, 'allow').items) {
       const key = knownKey(pair, [...LISTS, 'ocf']);
       const list = LISTS.find((name) => name === key);
       if (list === undefined) {
-        if (isNothing(pair.value)) continue;
+        if (isEmptyNode(pair.value)) continue;
         for (const agent of mapOf(pair.value, 'ocf').items) readAgent(agent);
         continue;
       }
-      if (isNothing(pair.value))
+      if (isEmptyNode(pair.value))
         return fail(`${list} is empty; write \`${list}: []\` to allow none, or leave it out`, pair.key);
       const entries = listOf(pair.value).map((entry) => ({ ...entry, value: plainValue(entry.value) }));
       for (const entry of entries) {
@@ -221,7 +221,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       lists[list] = entries;
     }
   }
-  return { isSaid, lists, agents, scripts, ...(followsCoordinator ? {} : { followsCoordinator }) };
+  return { hasAllowKey: isSaid, lists, agents, scripts, ...(followsCoordinator ? {} : { followsCoordinator }) };
 }
 
 /** @returns why the name or the command is invalid. */

@@ -18,7 +18,7 @@ export interface PolicyInForce {
   readonly mistake?: PolicyError;
 }
 
-const DEFAULTS: PolicyRules = { isSaid: false, lists: {}, agents: new Map(), scripts: new Map() };
+const DEFAULTS: PolicyRules = { hasAllowKey: false, lists: {}, agents: new Map(), scripts: new Map() };
 /** A file truncated by a full disk or a broken transfer ends at a multiple of this size. */
 const BLOCK_BYTES = 4_096;
 
@@ -71,7 +71,7 @@ export async function keepCopy(path: string, text: string): Promise<void> {
 /** @returns why the file appears to be deleted, emptied or truncated by accident. */
 function suspectedDamage(text: string | undefined, rules: PolicyRules, before: string): string | undefined {
   if (text === undefined) return 'is missing; recreate it, with just `allow: {}` to allow only the defaults';
-  if (!rules.isSaid) return 'has no `allow` key; write `allow: {}` to allow only the defaults';
+  if (!rules.hasAllowKey) return 'has no `allow` key; write `allow: {}` to allow only the defaults';
   const isPrefix = before.length > text.length && before.startsWith(text);
   if (text.endsWith('\n') || (!isPrefix && Buffer.byteLength(text) % BLOCK_BYTES !== 0)) return undefined;
   return 'ends in the middle of a line and may be truncated; if it is complete, add a final newline';

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { isScalar, visit } from 'yaml';
 import * as z from 'zod';
-import { plainValue, slipOfPair } from '../../schemas/text.ts';
+import { mistypedPair, plainValue } from '../../schemas/text.ts';
 import { NO_ALIAS, PolicyError, readPolicyFile, readYaml, unknownKeyText } from './file.ts';
 
 const fileSchema = z.strictObject({
@@ -44,7 +44,7 @@ function parseNotify(text: string, path: string): Notify {
     },
   });
   if (isScalar(document.contents)) {
-    const slip = slipOfPair(String(document.contents.value), KEYS);
+    const slip = mistypedPair(String(document.contents.value), KEYS);
     if (slip !== undefined) throw new PolicyError(path, `${slip.detail}; write \`${slip.suggestion}\``);
   }
   const value: unknown = document.toJS({ maxAliasCount: 0 });

@@ -140,7 +140,7 @@ export class Policy {
   }
 
   /** The `holdfast policy allow` options that this node needs to probe these conditions. */
-  optionsToLookAt(conditions: readonly Condition[], group: readonly BareDeclaration[]): string[] {
+  optionsToProbe(conditions: readonly Condition[], group: readonly BareDeclaration[]): string[] {
     const text = new PolicyText();
     for (const one of conditions) if (!this.checkCondition(one, group).allowed) text.addCondition(one);
     return text.options();

@@ -48,7 +48,7 @@ test('a start reports the missing unit, and a stop succeeds', async () => {
   deepEqual(await resource.probe({ recurring: false, signal }), { state: 'stopped' });
   deepEqual(await resource.holdings(), []);
   deepEqual(await resource.start(signal), { ok: false, severity: 'hard', reason: problem });
-  deepEqual(await resource.obstacle(), { reason: problem });
+  deepEqual(await resource.blocker(), { reason: problem });
   deepEqual(await resource.stop(signal), { ok: true });
 });
 
@@ -58,7 +58,7 @@ test('once installed, the real resource is guarded, started, watched and stopped
   const end = resource.watch((what) => events.push(what));
   const installed = new Installed();
   found.is = installed;
-  equal(await resource.obstacle(), undefined, 'it is tried again at once');
+  equal(await resource.blocker(), undefined, 'it is tried again at once');
   deepEqual(await resource.holdings(), [{ kind: 'cgroup', path: '/exporter' }]);
   deepEqual(await resource.start(signal), { ok: true });
   deepEqual(await resource.probe({ recurring: true, signal }), { state: 'running' });

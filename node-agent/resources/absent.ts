@@ -5,8 +5,17 @@
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { kindOf } from '../../schemas/resources/index.ts';
 import type { Cgroup } from '../system/index.ts';
-import type { Created, Holding, LetGo, Obstacle, OperationTimes, Outcome, Probe, Resource } from './resource.ts';
-import { couldNotLook, fail, failedProbe, type ProbeOptions, timesWith } from './resource.ts';
+import type {
+  Created,
+  Holding,
+  OperationTimes,
+  Outcome,
+  Probe,
+  ReleaseHoldings,
+  Resource,
+  StartBlocker,
+} from './resource.ts';
+import { fail, failedProbe, type ProbeOptions, probeError, timesWith } from './resource.ts';
 
 export interface AbsentOptions {
   readonly problem: string;
@@ -58,7 +67,7 @@ export class AbsentResource implements Resource {
       const present = await this.#resolve();
       if (present !== undefined) return await present.probe(options);
     } catch (error) {
-      return couldNotLook(error);
+      return probeError(error);
     }
     const { cgroup } = this.#options;
     if (cgroup?.populated() !== true) return { state: 'stopped' };
@@ -70,11 +79,11 @@ export class AbsentResource implements Resource {
     return this.#present?.start(signal) ?? fail(this.#problem, 'hard');
   }
 
-  async stop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  async stop(signal: AbortSignal, letGo?: ReleaseHoldings): Promise<Outcome> {
     return this.#present?.stop(signal, letGo) ?? this.#killOrphans();
   }
 
-  async forceStop(signal: AbortSignal, letGo?: LetGo): Promise<Outcome> {
+  async forceStop(signal: AbortSignal, letGo?: ReleaseHoldings): Promise<Outcome> {
     return this.#present?.forceStop(signal, letGo) ?? this.#killOrphans();
   }
 
@@ -92,9 +101,9 @@ export class AbsentResource implements Resource {
   }
 
   /** Polled while the group runs degraded, so that the resource starts soon after it is installed. */
-  async obstacle(): Promise<Obstacle | undefined> {
+  async blocker(): Promise<StartBlocker | undefined> {
     const present = await this.#resolve();
-    return present === undefined ? { reason: this.#problem } : present.obstacle?.();
+    return present === undefined ? { reason: this.#problem } : present.blocker?.();
   }
 
   inherit(before: Resource): void {

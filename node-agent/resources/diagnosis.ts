@@ -3,7 +3,7 @@
 import { accessSync, constants } from 'node:fs';
 import { join } from 'node:path';
 import type { Check } from '../../schemas/doctor.ts';
-import { type Finding, sayer } from '../../schemas/doctor.ts';
+import { type Finding, findingMaker } from '../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import type { DeclarationOf, ResourceDeclaration, ResourceKind } from '../../schemas/resources/index.ts';
 import { type Systemd, tolerating } from '../system/index.ts';
@@ -18,7 +18,7 @@ export interface Diagnosed<Declaration> {
   readonly everywhere?: boolean;
   readonly resource: Declaration;
 }
-export type Wanted<Type extends ResourceKind> = Diagnosed<DeclarationOf<Type>>;
+export type DiagnosedOf<Type extends ResourceKind> = Diagnosed<DeclarationOf<Type>>;
 
 /** By section of the output, the checks of one type. They run in this order; one that throws is reported as `unknown`. */
 export type Diagnosis = Partial<Record<Check, () => Finding[] | Promise<Finding[]>>>;
@@ -31,7 +31,7 @@ export interface DiagnosisContext {
   isAllowed(declaration: ResourceDeclaration): boolean;
   ownerOf(group: string): Owner;
   /** @returns for each question, in order, the answer or why there is none. */
-  askNeighbours(questions: readonly Question[]): Promise<Asked[]>;
+  probeNeighbours(questions: readonly ConflictProbe[]): Promise<ConflictProbeResult[]>;
 }
 
 /** The node that holds the lease on the address, as far as this node knows. */
@@ -40,14 +40,14 @@ export type Owner =
   | { readonly is: 'node'; readonly node: string; readonly running: boolean }
   | { readonly is: 'unknown'; readonly why: string };
 
-export interface Question {
+export interface ConflictProbe {
   readonly interface: string;
   /** Without prefix. */
   readonly address: string;
 }
 
 /** The result of a conflict probe. Undefined if no interface fits the address, so that no probe was sent. */
-export type Asked =
+export type ConflictProbeResult =
   | { readonly taken: false }
   | { readonly taken: true; readonly mac: string }
   | { readonly notAsked: string }
@@ -61,7 +61,7 @@ export const subjectsOf = (resources: readonly Diagnosed<unknown>[]) =>
   resources.map(({ subject }) => subject).join(', ');
 
 export function missingProgram(program: string, from: string, users: readonly Diagnosed<unknown>[]): Finding[] {
-  return sayer('packages').error(program, `is not installed; ${subjectsOf(users)} need it`, aptGet(from));
+  return findingMaker('packages').error(program, `is not installed; ${subjectsOf(users)} need it`, aptGet(from));
 }
 
 /** By path, or by name on the PATH of OCF agents. */

@@ -13,23 +13,23 @@ import { vip } from './vip/type.ts';
 
 export { AbsentResource } from './absent.ts';
 export {
-  type Asked,
+  type ConflictProbe,
+  type ConflictProbeResult,
+  type DiagnosedOf,
   type Diagnosis,
   type DiagnosisContext,
   NO_SYSTEMD,
   type Owner,
-  type Question,
-  type Wanted,
 } from './diagnosis.ts';
 export { Drbd } from './drbd/command.ts';
-export { copyFrom } from './drbd/state.ts';
+export { replicaFrom } from './drbd/state.ts';
 export { isParameterName, parseAgentName } from './ocf/agents.ts';
 export { Instances, type PromotionContext } from './ocf/promotable/instances.ts';
 export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.ts';
 export * from './permission.ts';
 export type * from './resource.ts';
-export { AGENT_UNIT, leaveUnits, releaseUnits } from './service/drop-in.ts';
-export { leaveAddress } from './vip/leave.ts';
+export { AGENT_UNIT, releaseUnits, unmanageUnits } from './service/drop-in.ts';
+export { unmanageAddress } from './vip/leave.ts';
 export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';
 

@@ -19,7 +19,7 @@ const context: ResourceContext = {
 
 async function blockerAndStart(created: Resource | { readonly problem: string }) {
   if ('problem' in created) assert.fail(created.problem);
-  const obstacle = await created.obstacle?.();
+  const obstacle = await created.blocker?.();
   const started = await created.start(AbortSignal.timeout(5_000));
   return {
     obstacle: obstacle?.reason,
@@ -36,7 +36,7 @@ test('vip: an interface without link, without an address of the subnet, or with 
   const vip = (more: { interface?: string } = {}) =>
     VipResource.create(declare({ type: 'vip', address: '192.0.2.10/24', ...more }), context);
   const free = await vip();
-  assert.equal('problem' in free ? free.problem : await free.obstacle(), undefined);
+  assert.equal('problem' in free ? free.problem : await free.blocker(), undefined);
 
   const cases = [
     {
@@ -72,7 +72,7 @@ test('vip: an interface without link, without an address of the subnet, or with 
   const late = (more: { interface?: string } = {}) =>
     VipResource.create(declare({ type: 'vip', address: '192.0.2.10/24', ...more }), {
       ...context,
-      comesLate: () => true,
+      mayBeProvided: () => true,
     });
   links = [{ ...eth0, up: false }];
   assert.match((await blockerAndStart(await late())).obstacle ?? '', /the link of eth0 is down/);

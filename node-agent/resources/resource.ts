@@ -22,7 +22,7 @@
 import type { OperationTimes } from '../../schemas/limits.ts';
 import type { common, DeclaredTimes, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { kindOf } from '../../schemas/resources/index.ts';
-import type { Copy } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/copies.ts';
 import { type Addresses, type Cgroups, type Log, textOf } from '../system/index.ts';
 import type { Diagnosed, Diagnosis, DiagnosisContext } from './diagnosis.ts';
 import type { AllowList, Permission } from './permission.ts';
@@ -41,7 +41,7 @@ export interface ResourceType<Declaration, Context = ResourceContext> {
   /** What the policy must grant, all of it, before the resource is created. The declaration is untrusted input. */
   permissions(declaration: Omit<Declaration, keyof typeof common>): readonly Permission[];
   /** What a second instance on another node damages at once. Undefined: neither, so a graceful stop is safe. */
-  secondHarms(declaration: Declaration): 'data' | 'traffic' | undefined;
+  splitBrainRisk(declaration: Declaration): 'data' | 'traffic' | undefined;
   /** Its checks in `holdfast doctor`. @param resources all of this type that the node may run, at least one. */
   diagnose?(resources: readonly Diagnosed<Declaration>[], context: DiagnosisContext): Diagnosis;
   /** Candidates on this node for a mistyped name. Absent if the declaration has no name that can be looked up. */
@@ -81,13 +81,13 @@ export interface ResourceContext {
   /** True if a heartbeat:IPsrcaddr in the group's current configuration makes this the host's source address. */
   isSource(address: string): boolean;
   /** True if an earlier resource may provide the device or interface that this one needs. Absent: it may. */
-  comesLate?(id: string): boolean;
+  mayBeProvided?(id: string): boolean;
   /** The group's scripts, for `onStart` and `onStop`. Absent: the agent runs none. */
   readonly scripts?: Scripts;
   /** How long an address may live without being refreshed: what is left of the group's lease, in seconds. */
   lifetimeSeconds(): number;
   /** Set for a preflight: `create` changes nothing, not even a unit's settings in systemd. */
-  readonly looksOnly?: true;
+  readonly isPreflight?: true;
   readonly log: Log;
 }
 
@@ -141,7 +141,7 @@ export type Outcome =
     };
 
 /** Why a start would fail on this node now. */
-export interface Obstacle {
+export interface StartBlocker {
   readonly reason: string;
   /** The blocker is transient and no fault of the declaration: a link that is down, an occupied mount point. */
   readonly passes?: true;
@@ -177,11 +177,11 @@ export type Probe =
     };
 
 /** A node's report on its replica. The caller adds the group and the resource. */
-export type CopyFacts = Omit<Copy, 'group' | 'resource'>;
+export type ReplicaFacts = Omit<DrbdReplica, 'group' | 'resource'>;
 
-export interface Attendance {
+export interface ReplicaMonitor {
   /** Probes now, and settles once the result is reported. @returns false if the replica's state could not be read. */
-  look(): Promise<boolean>;
+  probe(): Promise<boolean>;
   /** True if the last probe found writes frozen until the coordinator knows of a lost peer. */
   readonly frozen?: boolean;
   /** Resumes writes once the coordinator knows of the lost peer, if the lease is still held. @returns true if so. */
@@ -193,7 +193,7 @@ export interface Attendance {
  * Called when nothing more can be released by force and the resource's own stop commands come next. Settles when the
  * guard, which would kill those commands, has forgotten the holdings.
  */
-export type LetGo = () => Promise<void>;
+export type ReleaseHoldings = () => Promise<void>;
 
 /** Why resources of a group stop. `restart`: they start again here. */
 export type StopReason = 'stop' | 'failure' | 'restart';
@@ -218,12 +218,12 @@ export interface Resource {
   prepare?(): void;
   start(signal: AbortSignal): Promise<Outcome>;
   /** Succeeds only with the proof that the resource is gone (`endings` of its `Kind`; docs/safety.md). */
-  stop(signal: AbortSignal, release?: LetGo, why?: StopReason): Promise<Outcome>;
+  stop(signal: AbortSignal, release?: ReleaseHoldings, why?: StopReason): Promise<Outcome>;
   /**
    * Called when `stop` has failed or the lease ends: releases every holding by force within the lease's stop time. Stop commands that do the
    * work themselves are never killed: when the signal fires first, this fails, they continue, and the next call waits for them.
    */
-  forceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome>;
+  forceStop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome>;
   /**
    * Calls `changed` when the resource may have left its desired state: it stopped by itself (address deleted, last
    * process gone) or was started unexpectedly. The runner then probes. Only the monitor finds changes without events.
@@ -237,9 +237,9 @@ export interface Resource {
    * Why a start would fail on this node now. Uses the same checks as `start`, but starts nothing. Undefined if in
    * doubt, because a wrongly excluded node is unavailable for a failover.
    */
-  obstacle?(): Promise<Obstacle | undefined>;
+  blocker?(): Promise<StartBlocker | undefined>;
   /** Probes the network for a host that has what `start` would take. Called only while no cluster node may have it. */
-  stranger?(): Promise<string | undefined>;
+  findConflict?(): Promise<string | undefined>;
   /**
    * Adopts the state of the same resource from another group on this node, without stopping it. Absent if the next
    * probe finds all of that state.
@@ -249,7 +249,7 @@ export interface Resource {
    * Monitors a replica on every eligible node, with or without a lease: keeps it up and connected, never promotes it,
    * and calls `report` now and on every change. Absent if nothing runs on the other nodes.
    */
-  attend?(report: (copy: CopyFacts) => void): Attendance;
+  monitorReplica?(report: (copy: ReplicaFacts) => void): ReplicaMonitor;
 }
 
 /** A failed probe. A `soft` failure may be transient. */
@@ -258,7 +258,7 @@ export function failedProbe(reason: string, severity: Severity = 'soft'): Extrac
 }
 
 /** A probe that throws counts as a failure, because nothing shows that the resource is running. */
-export function couldNotLook(error: unknown): Probe {
+export function probeError(error: unknown): Probe {
   return failedProbe(textOf(error));
 }
 
@@ -299,9 +299,9 @@ export abstract class BaseResource<Declaration extends ResourceDeclaration> {
   protected abstract runProbe(options: ProbeOptions): Promise<Probe>;
   protected abstract runStart(signal: AbortSignal): Promise<Outcome>;
   protected abstract runStop(signal: AbortSignal, why?: StopReason): Promise<Outcome>;
-  protected abstract runForceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome>;
+  protected abstract runForceStop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome>;
 
-  readonly probe: Resource['probe'] = (options) => this.runProbe(options).catch(couldNotLook);
+  readonly probe: Resource['probe'] = (options) => this.runProbe(options).catch(probeError);
   readonly start: Resource['start'] = (signal) => this.runStart(signal).catch(failure);
   readonly stop: Resource['stop'] = (signal, _release, why) => this.runStop(signal, why).catch(failure);
   readonly forceStop: Resource['forceStop'] = (signal, release) => this.runForceStop(signal, release).catch(failure);

@@ -17,7 +17,7 @@ import {
   type Reply,
   replySchema,
 } from '../../schemas/wire/reply.ts';
-import { type Spare, spareSchema } from '../../schemas/wire/spare.ts';
+import { type RecoverySnapshot, recoverySnapshotSchema } from '../../schemas/wire/spare.ts';
 import { parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
 
 const epochsSchema = z.object({
@@ -222,11 +222,11 @@ export class StateFile {
   }
 
   /** The recovery snapshot for a new coordinator. If it is missing or damaged, the coordinator sends it again. */
-  async spare(): Promise<Spare | undefined> {
-    return parseFile(spareSchema, await this.#read('spare.json'));
+  async snapshot(): Promise<RecoverySnapshot | undefined> {
+    return parseFile(recoverySnapshotSchema, await this.#read('spare.json'));
   }
 
-  async saveSpare(spare: Spare): Promise<void> {
+  async saveSnapshot(spare: RecoverySnapshot): Promise<void> {
     await this.#write('spare.json', spare);
   }
 

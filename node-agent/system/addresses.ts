@@ -7,7 +7,7 @@ import { readIp } from './ip-read.ts';
 import { type Log, silent } from './log.ts';
 import { aborted } from './timers.ts';
 import { type Link, linksUp } from './uplinks.ts';
-import { Ways } from './ways.ts';
+import { Routing } from './ways.ts';
 
 export interface InterfaceAddress {
   readonly family: 4 | 6;
@@ -53,7 +53,7 @@ const IP_PLACES = ['/usr/sbin/ip', '/sbin/ip', '/usr/bin/ip', '/bin/ip'];
 export class Addresses {
   readonly #ip: string;
   /** Routes and rules that belong to addresses. */
-  readonly ways: Ways;
+  readonly routing: Routing;
   readonly #changes: IpBatch;
   readonly #monitor: AddressMonitor;
   /** A read that has not started yet, so that more callers can share it. */
@@ -67,7 +67,7 @@ export class Addresses {
     if (ip === undefined) throw new Error(`no ip command at ${IP_PLACES.join(', ')}; install iproute2`);
     this.#ip = ip;
     this.#changes = new IpBatch(ip);
-    this.ways = new Ways(ip, log);
+    this.routing = new Routing(ip, log);
     this.#monitor = new AddressMonitor(ip, log);
   }
 

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { FileWriteError, noRoomFor, writeFileDurably } from './files.ts';
+import { FileWriteError, whyUnwritable, writeFileDurably } from './files.ts';
 import { notRoot } from './testing/system.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-files-'));
@@ -57,12 +57,12 @@ test('on a full disk the old file stays intact and the next write can succeed', 
     await writeFileDurably(path, 'new');
     assert.equal(readFileSync(path, 'utf8'), 'new');
 
-    assert.match((await noRoomFor(mount)) ?? '', /^nothing can be written in \S+: no space left on the device/);
+    assert.match((await whyUnwritable(mount)) ?? '', /^nothing can be written in \S+: no space left on the device/);
     assert.deepEqual(readdirSync(mount), ['state.json']);
     execFileSync('mount', ['-o', 'remount,size=1m', mount]);
-    assert.equal(await noRoomFor(mount), undefined);
+    assert.equal(await whyUnwritable(mount), undefined);
     execFileSync('mount', ['-o', 'remount,ro', mount]);
-    assert.match((await noRoomFor(mount)) ?? '', /the file system is read-only/);
+    assert.match((await whyUnwritable(mount)) ?? '', /the file system is read-only/);
   } finally {
     execFileSync('umount', [mount]);
     rmSync(mount, { recursive: true });

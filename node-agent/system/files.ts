@@ -87,7 +87,7 @@ async function replace(path: string, content: string | Uint8Array, mode: number)
 }
 
 /** @returns why the directory is not writable, or undefined. A test write costs a sync, so it is made only in doubt. */
-export async function noRoomFor(directory: string): Promise<string | undefined> {
+export async function whyUnwritable(directory: string): Promise<string | undefined> {
   const { bavail, bsize, files, ffree } = await statfs(directory);
   const writable = await access(directory, constants.W_OK).then(
     () => true,

@@ -16,12 +16,12 @@ export { bootMs } from './clock.ts';
 export { DbusError } from './dbus.ts';
 export { diskIds } from './disk-identity.ts';
 export { errnoOf, textOf, tolerating } from './errors.ts';
-export { FileWriteError, noRoomFor, readIfThere, syncDirectory, watchForFile, writeFileDurably } from './files.ts';
+export { FileWriteError, readIfThere, syncDirectory, watchForFile, whyUnwritable, writeFileDurably } from './files.ts';
 export { type Followed, followLines } from './follow.ts';
 export { connectInTime, readAnswer } from './http.ts';
 export { journalLog } from './journal-log.ts';
 export { parseJson } from './json.ts';
-export { type About, type Log, logAbout, logLine, silent } from './log.ts';
+export { type Log, type LogFields, logLine, silent, withLogFields } from './log.ts';
 export {
   containerKind,
   knownFileSystems,
@@ -50,7 +50,7 @@ export {
   findDevice,
   loopsOn,
   type MountEntry,
-  mountsWithAllUpon,
+  mountsWithSubmounts,
   otherNamespaces,
   readDevice,
   readMounts,
@@ -61,12 +61,12 @@ export {
 } from './mounts.ts';
 export { type RunResult, run } from './process.ts';
 export { type LivingProcess, livingProcesses, processIdentity } from './processes.ts';
-export { journalReads, tellServiceManager } from './service-manager.ts';
+export { journalReads, notifyServiceManager } from './service-manager.ts';
 export { SCRIPT_ENVIRONMENT, shellWord } from './shell.ts';
 export { controlGroupOf, type Supervision, Systemd } from './systemd.ts';
 export { aborted, anySignal, type Clock, pause, systemClock, type Timer } from './timers.ts';
 export { agentFor, handshakeWith, PIN_MISMATCH, withSystemAuthorities } from './tls-trust.ts';
 export type { Activity, UnitOrigin, UnitState } from './unit-state.ts';
-export { isByDate, unreachableBecause } from './unreachable.ts';
-export type { Way, WaysOfAddress } from './ways.ts';
+export { isValidityError, unreachableBecause } from './unreachable.ts';
+export type { AddressRouting, RoutingEntry } from './ways.ts';
 export { TextWebSocket, UpgradeRefused } from './websocket.ts';

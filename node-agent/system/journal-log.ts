@@ -3,7 +3,7 @@
  * (node-agent/journal-socket), an entry with fields, by which `journalctl HOLDFAST_GROUP=web` finds it.
  */
 import { writeSync } from 'node:fs';
-import { type About, type Log, logLine } from './log.ts';
+import { type Log, type LogFields, logLine } from './log.ts';
 import { journalReads } from './service-manager.ts';
 
 const FIRST_PASSED = 3;
@@ -32,7 +32,7 @@ export function journalLog(
   const isRead = journalReads(env);
   const passed = passedSocket(env);
   const socket = isRead ? passed : undefined;
-  const write = (priority: Priority, message: string, about: About = {}) => {
+  const write = (priority: Priority, message: string, about: LogFields = {}) => {
     const line = logLine(message);
     const group = about.group === undefined ? undefined : called(about.group);
     if (socket !== undefined && trySend(socket, entryOf(priority, line, { node, cluster, ...about, group }))) return;

@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 
 /** The journal fields of a log line. */
-export interface About {
+export interface LogFields {
   /** The group's name as the node knows it. */
   readonly group?: string | undefined;
   readonly resource?: string | undefined;
@@ -11,14 +11,14 @@ export interface About {
 
 /** Messages for the operator, one line each. */
 export interface Log {
-  info(message: string, about?: About): void;
-  warn(message: string, about?: About): void;
+  info(message: string, about?: LogFields): void;
+  warn(message: string, about?: LogFields): void;
 }
 
 export const silent: Log = { info: () => undefined, warn: () => undefined };
 
 /** A log that adds these fields to every line. */
-export const logAbout = (log: Log, about: About): Log => ({
+export const withLogFields = (log: Log, about: LogFields): Log => ({
   info: (message, more) => log.info(message, { ...about, ...more }),
   warn: (message, more) => log.warn(message, { ...about, ...more }),
 });

@@ -7,7 +7,7 @@ import {
   findDevice,
   liesOn,
   type MountEntry,
-  mountsWithAllUpon,
+  mountsWithSubmounts,
   parseMountinfo,
   readMounts,
   topAt,
@@ -67,7 +67,7 @@ test('nested mounts are unmounted first, in whatever order the kernel lists them
     entry(6, 1, '7:1', '/bound'),
     entry(8, 1, '7:2', '/srv/ab'),
   ];
-  const order = mountsWithAllUpon(mounts, '7:1')
+  const order = mountsWithSubmounts(mounts, '7:1')
     .toReversed()
     .map(({ id }) => id);
   assert.deepEqual(order.slice(0, 2), [9, 7]);
@@ -76,7 +76,7 @@ test('nested mounts are unmounted first, in whatever order the kernel lists them
   assert.equal(topAt(mounts, '/srv/ab')?.id, 8);
   assert.equal(topAt(mounts, '/srv'), undefined);
   const circle = [entry(1, 2, '7:1', '/a'), entry(2, 1, '7:2', '/b')];
-  assert.equal(mountsWithAllUpon(circle, '7:1').length, 2, 'a list that was read while it changed ends all the same');
+  assert.equal(mountsWithSubmounts(circle, '7:1').length, 2, 'a list that was read while it changed ends all the same');
 });
 
 test('a path is below a directory only by whole components', () => {

@@ -64,7 +64,7 @@ export function readMounts(pid: number | 'self' = 'self'): MountEntry[] {
 }
 
 /** @returns the mounts of a file system and all mounts on top of them. The last one has to be unmounted first. */
-export function mountsWithAllUpon(mounts: readonly MountEntry[], device: string): MountEntry[] {
+export function mountsWithSubmounts(mounts: readonly MountEntry[], device: string): MountEntry[] {
   const byId = new Map(mounts.map((entry) => [entry.id, entry]));
   const found = mounts.flatMap((entry) => {
     let upon = false;
@@ -125,14 +125,14 @@ export function findDevice(path: string): FoundDevice {
  * Whether the kernel uses the block device: for a file system that is mounted in any namespace or still being written out, a volume manager, or
  * DRBD. Found by opening it exclusively, which changes nothing.
  */
-export async function deviceClaim(path: string): Promise<'free' | 'claimed' | { readonly cannotTell: string }> {
+export async function deviceClaim(path: string): Promise<'free' | 'claimed' | { readonly unknown: string }> {
   try {
     const file = await open(path, constants.O_RDONLY | constants.O_EXCL | constants.O_NONBLOCK);
     await file.close();
     return 'free';
   } catch (error) {
     const code = errnoOf(error);
-    return code === 'EBUSY' ? 'claimed' : { cannotTell: code ?? String(error) };
+    return code === 'EBUSY' ? 'claimed' : { unknown: code ?? String(error) };
   }
 }
 

@@ -5,7 +5,7 @@ import { existsSync, fstatSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { journalReads, tellServiceManager } from './service-manager.ts';
+import { journalReads, notifyServiceManager } from './service-manager.ts';
 
 /** Prints each datagram with its sender, as the kernel reports it. */
 const LISTENER = `
@@ -53,8 +53,8 @@ test('the notification is sent as this process, as NotifyAccess=main requires', 
   });
   while (lines.length === 0) await once(listener.stdout, 'data');
   const env = { NOTIFY_SOCKET: socket };
-  equal(await tellServiceManager({ state: 'ready', status: 'node alice\nof shop' }, env), undefined);
-  equal(await tellServiceManager({ state: 'stopping', status: 'handing over' }, env), undefined);
+  equal(await notifyServiceManager({ state: 'ready', status: 'node alice\nof shop' }, env), undefined);
+  equal(await notifyServiceManager({ state: 'stopping', status: 'handing over' }, env), undefined);
   const told = () => lines.slice(1).filter((line) => !line.includes('BARRIER'));
   while (told().length < 2) await once(listener.stdout, 'data');
   deepEqual(told(), [
@@ -64,13 +64,13 @@ test('the notification is sent as this process, as NotifyAccess=main requires', 
 });
 
 test('without a service manager nothing is started', async () => {
-  equal(await tellServiceManager({ state: 'ready', status: 'x' }, {}), undefined);
-  equal(await tellServiceManager({ state: 'ready', status: 'x' }, { NOTIFY_SOCKET: '' }), undefined);
+  equal(await notifyServiceManager({ state: 'ready', status: 'x' }, {}), undefined);
+  equal(await notifyServiceManager({ state: 'ready', status: 'x' }, { NOTIFY_SOCKET: '' }), undefined);
 });
 
 test('a failed notification is returned, not thrown', { skip: missing() }, async () => {
   match(
-    (await tellServiceManager({ state: 'ready', status: 'x' }, { NOTIFY_SOCKET: '/nonexistent/notify' })) ?? '',
+    (await notifyServiceManager({ state: 'ready', status: 'x' }, { NOTIFY_SOCKET: '/nonexistent/notify' })) ?? '',
     /fail/,
   );
 });

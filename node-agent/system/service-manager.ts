@@ -20,7 +20,7 @@ export interface Notification {
 }
 
 /** @returns why the notification failed; undefined on success, or without NOTIFY_SOCKET. */
-export async function tellServiceManager(
+export async function notifyServiceManager(
   { state, status }: Notification,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<string | undefined> {

@@ -162,7 +162,7 @@ export class Systemd {
   }
 
   /** True if the unit has a stop job. A restart job does not count. */
-  async isToldToStop(name: string): Promise<boolean> {
+  async hasStopJob(name: string): Promise<boolean> {
     const job = await this.#jobOf(name);
     return job !== undefined && text(await this.#properties(job.path, JOB), 'JobType') === 'stop';
   }

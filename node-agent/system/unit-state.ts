@@ -17,7 +17,7 @@ interface UnitCommand {
   readonly path: string;
   readonly began: boolean;
   /** The command exited with 0, or with any code if the unit ignores failures (`-`). */
-  readonly well: boolean;
+  readonly succeeded: boolean;
   /** Undefined while the command runs, or if a signal ended it. */
   readonly exitCode?: number | undefined;
 }
@@ -90,7 +90,7 @@ function commandsOf(commands: DbusValue | undefined): UnitCommand[] {
     return {
       path: String(path),
       began: Number(beganAt) > 0,
-      well: exited && (ignored === true || Number(status) === 0),
+      succeeded: exited && (ignored === true || Number(status) === 0),
       exitCode: exited ? Number(status) : undefined,
     };
   });

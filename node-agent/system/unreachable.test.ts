@@ -1,6 +1,6 @@
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { isByDate, unreachableBecause } from './unreachable.ts';
+import { isValidityError, unreachableBecause } from './unreachable.ts';
 
 const now = new Date('2015-01-01T00:03:59Z');
 const failed = (code: string) => Object.assign(new Error(`message of ${code}`), { code });
@@ -47,8 +47,8 @@ test('a connection error is explained, with what to check', () => {
 });
 
 test('only certificate validity errors are attributed to the clock', () => {
-  equal(isByDate(failed('CERT_HAS_EXPIRED')), true);
-  equal(isByDate(failed('CERT_NOT_YET_VALID')), true);
-  equal(isByDate(failed('CERT_REVOKED')), false);
-  equal(isByDate(new Error('toString')), false);
+  equal(isValidityError(failed('CERT_HAS_EXPIRED')), true);
+  equal(isValidityError(failed('CERT_NOT_YET_VALID')), true);
+  equal(isValidityError(failed('CERT_REVOKED')), false);
+  equal(isValidityError(new Error('toString')), false);
 });

@@ -12,7 +12,7 @@ const OWN_CERTIFICATE =
   'if it is self-signed, use the URL with the fingerprint, which `holdfast coordinator url` prints on the coordinator’s machine; otherwise ';
 
 /** @returns whether the clock of this machine may be the cause. */
-export function isByDate(error: unknown): boolean {
+export function isValidityError(error: unknown): boolean {
   return Object.hasOwn(BY_DATE, errnoOf(error) ?? '');
 }
 

@@ -17,12 +17,12 @@ const NOT_THERE =
   /No such (process|file or directory)|FIB table does not exist|Cannot find device|argument .* is wrong: /;
 
 /** The arguments of `ip route` or `ip rule`, without the verb. */
-export interface Way {
+export interface RoutingEntry {
   readonly kind: 'route' | 'rule';
   readonly words: readonly string[];
 }
 
-function commandOf(verb: string, { kind, words }: Way): string[] {
+function commandOf(verb: string, { kind, words }: RoutingEntry): string[] {
   if (kind === 'route') return ['route', verb, ...words, 'proto', PROTOCOL];
   const priority = words.includes('priority') ? [] : ['priority', `${RULE_PRIORITY}`];
   return ['rule', verb, ...words, ...priority, 'protocol', PROTOCOL];
@@ -34,7 +34,7 @@ function wordAfter(words: readonly string[], key: string): string | undefined {
 }
 
 /** Routes and rules that come and go with addresses. */
-export class Ways {
+export class Routing {
   readonly #ip: string;
   readonly #listeners = new Set<(dev: string | undefined) => void>();
   readonly #monitor: IpMonitor;
@@ -51,8 +51,8 @@ export class Ways {
   }
 
   /** Each address has its own batch, because one bad argument, such as an unknown table, aborts a whole batch. */
-  of(address: string): WaysOfAddress {
-    return new WaysOfAddress(this.#ip, address);
+  of(address: string): AddressRouting {
+    return new AddressRouting(this.#ip, address);
   }
 
   /**
@@ -75,7 +75,7 @@ export class Ways {
   }
 }
 
-export class WaysOfAddress {
+export class AddressRouting {
   readonly #ip: string;
   readonly #address: string;
   readonly #family: '-4' | '-6';
@@ -93,7 +93,11 @@ export class WaysOfAddress {
    * @param known true in a repair: the entries were added before, so an existing one is ours.
    * @returns for each entry, whether it was missing.
    */
-  async put(ways: readonly Way[], known: boolean, within: Within): Promise<(IpOutcome & { added?: boolean })[]> {
+  async put(
+    ways: readonly RoutingEntry[],
+    known: boolean,
+    within: Within,
+  ): Promise<(IpOutcome & { added?: boolean })[]> {
     return await Promise.all(
       ways.map(async (way) => {
         const added = await this.#changes.run(commandOf(known && way.kind === 'route' ? 'append' : 'add', way), within);
@@ -109,17 +113,17 @@ export class WaysOfAddress {
   }
 
   /** @returns the first error; undefined if all entries are gone. */
-  async remove(ways: readonly Way[], signal: AbortSignal): Promise<string | undefined> {
+  async remove(ways: readonly RoutingEntry[], signal: AbortSignal): Promise<string | undefined> {
     const outcomes = await Promise.all(ways.map((way) => this.#changes.run(commandOf('delete', way), { signal })));
     return outcomes.flatMap((one) => (one.ok || NOT_THERE.test(one.reason) ? [] : [one.reason]))[0];
   }
 
   /** Deletes the orphaned routes and rules that an earlier document declared for this source address. */
-  async tidy(ways: readonly Way[], signal: AbortSignal): Promise<void> {
+  async removeOrphans(ways: readonly RoutingEntry[], signal: AbortSignal): Promise<void> {
     const rules = await this.#read(['rule', 'show']);
     const routes = await this.#read(['route', 'show', 'table', 'all', 'proto', PROTOCOL]);
     const numbers = numbersOfTables();
-    const keyOf = ({ kind, words }: Way) => {
+    const keyOf = ({ kind, words }: RoutingEntry) => {
       const table = wordAfter(words, 'table') ?? 'main';
       const to = kind === 'rule' ? '' : words[0]?.replace(/^(0\.0\.0\.0|::)\/0$/, 'default');
       // the document may give the table's number while `ip` prints its name, or the reverse
@@ -129,12 +133,12 @@ export class WaysOfAddress {
     const left = [
       ...rules
         .filter(({ protocol, src }) => protocol === PROTOCOL && src === this.#address)
-        .map(({ priority, table }): Way => {
+        .map(({ priority, table }): RoutingEntry => {
           return { kind: 'rule', words: ['from', this.#address, 'priority', `${priority}`, 'table', `${table}`] };
         }),
       ...routes
         .filter(({ prefsrc }) => prefsrc === this.#address)
-        .map(({ dst, gateway, table = 'main' }): Way => {
+        .map(({ dst, gateway, table = 'main' }): RoutingEntry => {
           const via = gateway === undefined ? [] : ['via', `${gateway}`];
           return { kind: 'route', words: [`${dst}`, ...via, 'src', this.#address, 'table', `${table}`] };
         }),
@@ -143,7 +147,7 @@ export class WaysOfAddress {
   }
 
   /** @returns the first entry that `put` could not add now, and why. */
-  async obstacle<Kind extends Way>(
+  async firstConflict<Kind extends RoutingEntry>(
     ways: readonly Kind[],
   ): Promise<{ readonly way: Kind; readonly why: string } | undefined> {
     for (const way of ways) {
@@ -153,7 +157,7 @@ export class WaysOfAddress {
     return undefined;
   }
 
-  async #conflict(way: Way): Promise<string | undefined> {
+  async #conflict(way: RoutingEntry): Promise<string | undefined> {
     const table = wordAfter(way.words, 'table') ?? 'main';
     if (way.kind === 'rule' && /^\d+$/.test(table)) return undefined;
     try {
@@ -182,7 +186,7 @@ export class WaysOfAddress {
     return false;
   }
 
-  #routesTo({ words }: Way, ...only: readonly string[]) {
+  #routesTo({ words }: RoutingEntry, ...only: readonly string[]) {
     const table = wordAfter(words, 'table') ?? 'main';
     return this.#read(['route', 'show', 'exact', words[0] ?? '', 'table', table, ...only]);
   }

@@ -7,7 +7,7 @@ import { NEWER_WRITES_RISK } from '../wire/copies.ts';
 import { deletionSchema } from './backup.ts';
 import { drilledSchema, roundTripSchema } from './drill.ts';
 import { dueSchema, scheduledSchema, trialSchema } from './schedule.ts';
-import { coordinatorPlaceSchema, doubtSchema, riskSchema } from './warnings.ts';
+import { coordinatorPlaceSchema, groupPreflightSchema, riskSchema } from './warnings.ts';
 
 export * from './drill.ts';
 export * from './problem.ts';
@@ -114,7 +114,7 @@ export const planSchema = z.object({
   /** By group: resources that could run on two nodes at once, unless the risk is accepted. */
   risks: z.record(z.string(), riskSchema).optional(),
   /** By new or changed group: the problems that the preflight found, if any. */
-  doubts: z.record(z.string(), doubtSchema).optional(),
+  doubts: z.record(z.string(), groupPreflightSchema).optional(),
   /** Nodes whose agents are too old to run the document's checks, if any. */
   unchecked: z.array(nameSchema).optional(),
   /** As in `status`. */

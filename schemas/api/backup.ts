@@ -75,4 +75,4 @@ export const deletableSchema = z.object({
 });
 export type Deletable = z.infer<typeof deletableSchema>;
 
-export const deletionAnswerSchema = z.union([clusterDeletedSchema, deletableSchema]);
+export const deletionResponseSchema = z.union([clusterDeletedSchema, deletableSchema]);

@@ -10,7 +10,7 @@ import { setUrlSchema, urlProgressSchema } from '../wire/url-order.ts';
 import * as access from './access.ts';
 import * as api from './api.ts';
 import { anyAuditChainPageSchema, auditChainPageSchema } from './audit-chain.ts';
-import { backupSchema, deletionAnswerSchema, restoredSchema } from './backup.ts';
+import { backupSchema, deletionResponseSchema, restoredSchema } from './backup.ts';
 import { COPIED_PARTS, copyPageSchema, takenPagesSchema } from './copy.ts';
 import { incidentListSchema, incidentStorySchema } from './incident.ts';
 import { type Route, route } from './route.ts';
@@ -59,7 +59,7 @@ export const ROUTES = {
   deleteCluster: route('DELETE', CLUSTER, 'admin', {
     summary: 'Delete a cluster in which nothing runs; `confirm` repeats its name, `force` says that every node is off',
     query: { confirm: text, dryRun: flag, force: flag },
-    response: deletionAnswerSchema,
+    response: deletionResponseSchema,
     problems: ['not-possible'],
   }),
   // Backups and copies contain keys and secrets, which would outlive a revoked token. Their paths are therefore not
@@ -117,7 +117,7 @@ export const ROUTES = {
   }),
   getStatus: route('GET', `${CLUSTER}/status`, 'viewer', {
     summary: 'Get the status of groups and nodes',
-    response: api.statusAnswerSchema,
+    response: api.statusResponseSchema,
     clientResponse: api.statusSchema,
   }),
   listEvents: route('GET', `${CLUSTER}/events`, 'viewer', {

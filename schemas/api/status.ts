@@ -1,7 +1,7 @@
 /** The state of a cluster (`status`), and why a group is where it is (`why`). */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
-import { copySchema } from '../wire/copies.ts';
+import { drbdReplicaSchema } from '../wire/copies.ts';
 import { fencingSchema } from '../wire/fencing.ts';
 import { peerEndpointSchema } from '../wire/peer.ts';
 import { CONDITIONS, LINKS } from '../wire/replication.ts';
@@ -309,7 +309,7 @@ export const statusSchema = z.object({
       /** The agent is too old to run the checks that its groups have. */
       unchecked: z.literal(true).optional(),
       /** The states of the node's replicas, if any. */
-      copies: z.array(copySchema).optional(),
+      copies: z.array(drbdReplicaSchema).optional(),
     }),
   ),
 });
@@ -317,11 +317,11 @@ export type Status = z.infer<typeof statusSchema>;
 export type GroupStatus = Status['groups'][string];
 export type NodeStatus = Status['nodes'][string];
 
-export const statusAnswerSchema = statusSchema.extend({
+export const statusResponseSchema = statusSchema.extend({
   /** Derived from the other fields, worst first. Older coordinators omit it. */
   findings: z.array(findingSchema).optional(),
 });
-export type StatusAnswer = z.infer<typeof statusAnswerSchema>;
+export type StatusResponse = z.infer<typeof statusResponseSchema>;
 
 export const nodesSchema = z.object({ schema: z.literal('holdfast/nodes/v1'), nodes: statusSchema.shape.nodes });
 

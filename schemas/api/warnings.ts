@@ -6,7 +6,7 @@ import { nameSchema } from '../names.ts';
 export const UNABLE_RISK = 'may-not-start';
 
 /** The preflight result for a group of a document that is not applied yet. */
-export const doubtSchema = z.object({
+export const groupPreflightSchema = z.object({
   cannot: z.array(
     z.object({
       node: z.string(),
@@ -28,7 +28,7 @@ export const doubtSchema = z.object({
   /** Nodes that could not be asked, and why. */
   unknown: z.array(z.object({ node: z.string(), reason: z.string() })),
 });
-export type Doubt = z.infer<typeof doubtSchema>;
+export type Doubt = z.infer<typeof groupPreflightSchema>;
 
 /** A group that could run on two nodes at once. */
 export const riskSchema = z.object({

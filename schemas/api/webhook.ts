@@ -22,7 +22,7 @@ export const MAX_WEBHOOK_ATTEMPTS = 200;
 /** How long a receiver may take to answer one attempt. */
 export const WEBHOOK_TIMEOUT_MS = 10_000;
 /** The stored prefix of a receiver's response. */
-export const MAX_WEBHOOK_ANSWER_BYTES = 500;
+export const MAX_WEBHOOK_RESPONSE_BYTES = 500;
 /** Retry delays, 21 hours in all, each with 20% jitter. After the last attempt the webhook is disabled. */
 export const WEBHOOK_RETRY_MS: readonly number[] = [
   2_000,
@@ -135,7 +135,7 @@ export const webhookSchema = z.object({
 export type Webhook = z.infer<typeof webhookSchema>;
 
 /** Encodes a format as the `format` and `sendsAs` of a response. */
-export function formatInAnswers(format: WebhookFormat): Pick<Webhook, 'format' | 'sendsAs'> {
+export function formatFields(format: WebhookFormat): Pick<Webhook, 'format' | 'sendsAs'> {
   const later = laterFormats.find((one) => one === format);
   const first = firstFormats.find((one) => one === format);
   return { format: first ?? 'standard', ...(later === undefined ? {} : { sendsAs: later }) };

@@ -14,19 +14,19 @@ import {
   MAX_GROUPS,
   timingProblem,
 } from '../limits.ts';
-import { addressAsked, readNeed } from '../resources/conditions.ts';
+import { probedAddress, readNeed } from '../resources/conditions.ts';
 import type { ResourceDeclaration } from '../resources/index.ts';
-import { belongsToOne, TWICE_RISK } from '../resources/index.ts';
+import { exclusivityOf, TWICE_RISK } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
 import { fencingProblem } from '../wire/fencing.ts';
 import type { Config, GroupConfig } from './config.ts';
 import { acceptedRisks, fenceOf } from './fence.ts';
-import type { InParts } from './in-parts.ts';
+import type { Incremental } from './in-parts.ts';
 import { problem } from './issues.ts';
 import type { Parts, PartsOfGroup, Report, WrittenLease, WrittenOutage } from './parts.ts';
 import { withPromotion } from './promotion.ts';
 import { rulesOf } from './relations.ts';
-import { checkResources, scriptsOf, type Taken } from './resources.ts';
+import { type ClaimedKeys, checkResources, scriptsOf } from './resources.ts';
 import { checkRules } from './rules.ts';
 import type { Source } from './source.ts';
 
@@ -39,7 +39,7 @@ export interface Checked {
   readonly config: Config;
 }
 
-export function* check(parts: Parts, source: Source): InParts<Checked> {
+export function* check(parts: Parts, source: Source): Incremental<Checked> {
   const errors: ProblemError[] = [];
   const report: Report = {
     atValue: (path, ...message) => void errors.push(problem(path, source.valueAt(path), ...message)),
@@ -51,7 +51,7 @@ export function* check(parts: Parts, source: Source): InParts<Checked> {
   if (parts.groups.length > MAX_GROUPS)
     report.atKey(['groups'], `${parts.groups.length} groups; at most ${MAX_GROUPS} fit into one cluster`);
   const nodes = [...new Set(defined(parts.nodes ?? []))];
-  const taken: Taken = new Map();
+  const taken: ClaimedKeys = new Map();
   const groups: Record<string, GroupConfig> = {};
   for (const [index, group] of parts.groups.entries()) {
     if (index % GROUPS_PER_PART === 0) yield;
@@ -101,7 +101,7 @@ function needsOf(
         [...path, found.kind],
         'this group starts the unit, so no other node could ever meet this need; remove the need, or the resource if the unit runs on every node',
       );
-    const probed = found && addressAsked(found);
+    const probed = found && probedAddress(found);
     if (found !== undefined && probed !== undefined && own.has(probed))
       report.atValue(
         [...path, found.kind],
@@ -178,7 +178,7 @@ function everywhereOf(
 ): Pick<GroupConfig, 'everywhere'> {
   if (rules.everywhere !== true) return {};
   declared.forEach(([resource], index) => {
-    const what = resource && belongsToOne(resource);
+    const what = resource && exclusivityOf(resource);
     if (resource === undefined || what === undefined) return;
     const path = ['groups', name, 'resources', index, resource.type];
     report.atKey(

@@ -7,7 +7,7 @@ import { nameSchema } from '../names.ts';
 import { needSchema } from '../resources/conditions.ts';
 import { check } from './checks.ts';
 import { type Config, documentSchema, groupSchema, labelSchema, resourceSchema } from './config.ts';
-import { atOnce, type InParts } from './in-parts.ts';
+import { type Incremental, runToCompletion } from './in-parts.ts';
 import { problemsOf } from './issues.ts';
 import { withPlainStructure } from './lenient-yaml.ts';
 import type { Parts, PartsOfGroup } from './parts.ts';
@@ -25,11 +25,11 @@ const MAX_LOCATED = 500;
  * @returns the configuration with every default filled in, or the errors in line order.
  */
 export function parseDocument(text: string): DocumentResult {
-  return atOnce(parseInParts(text));
+  return runToCompletion(parseIncrementally(text));
 }
 
 /** Like `parseDocument`, but yields so that the coordinator stays responsive. */
-export function* parseInParts(text: string): InParts<DocumentResult> {
+export function* parseIncrementally(text: string): Incremental<DocumentResult> {
   const result = yield* parseAsWritten(text);
   const plain = result.ok ? text : withPlainStructure(text);
   const normalized = plain === text ? result : yield* parseAsWritten(plain);
@@ -54,7 +54,7 @@ function withUnfilled(errors: readonly ProblemError[], text: string): ProblemErr
   });
 }
 
-function* parseAsWritten(text: string): InParts<DocumentResult> {
+function* parseAsWritten(text: string): Incremental<DocumentResult> {
   const reading = yield* readSource(text);
   if (!reading.ok) return { ok: false, errors: reading.errors.slice(0, MAX_PROBLEMS) };
   const { source } = reading;

@@ -8,10 +8,10 @@ import type { ProblemError } from '../api/api.ts';
 import { namesText } from '../phrases.ts';
 import { RESOURCE_KINDS } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
-import { slipOfPair } from '../text.ts';
-import { keepalivedWord, needMeant } from './keepalived-words.ts';
+import { mistypedPair } from '../text.ts';
+import { equivalentNeed, keepalivedHint } from './keepalived-words.ts';
 import { firstAccepted, firstAcceptedKey, isDuration, knownKeys, schemaAt, spellingsOf } from './keys.ts';
-import { pacemakerWord } from './pacemaker-words.ts';
+import { pacemakerHint } from './pacemaker-words.ts';
 import { isMapping, type Path, type Position, pathText, type Source } from './source.ts';
 
 type Issue = z.core.$ZodIssue;
@@ -65,7 +65,7 @@ function problemsOfIssue(issue: Issue, path: Path, source: Source): ProblemError
     default:
       if (typeof value !== 'string') return here(issue.message);
       if (path.at(-1) === 'script' && /[\s/]/.test(value)) {
-        const meant = path[2] === 'needs' ? needMeant(value) : undefined;
+        const meant = path[2] === 'needs' ? equivalentNeed(value) : undefined;
         const instead = meant === undefined ? '' : `, or write \`${meant}\` in its place`;
         return here(`“${shortened(value)}”: ${issue.message}${instead}`);
       }
@@ -89,10 +89,10 @@ function unknownKey(path: Path, parent: Path, source: Source): ProblemError {
   const known = knownKeys(parent);
   const where = parent.length === 0 ? 'the document' : pathText(parent);
   const here = (detail: string, suggestion?: string) => problem(path, source.keyAt(path), detail, suggestion);
-  const typo = slipOfPair(key, known);
+  const typo = mistypedPair(key, known);
   if (typo !== undefined) return here(typo.detail, typo.suggestion);
   const hint =
-    keepalivedWord(key, valueAt(source.value, path), parent) ?? pacemakerWord(key, valueAt(source.value, path), parent);
+    keepalivedHint(key, valueAt(source.value, path), parent) ?? pacemakerHint(key, valueAt(source.value, path), parent);
   if (hint !== undefined) return here(hint);
   if (known.includes('resources') && RESOURCE_KINDS.some((kind) => kind === key))
     return here(`\`${key}\` is a resource: write it as an item of \`resources\`, as in \`- ${key}: …\``);
@@ -157,7 +157,7 @@ function wrongType(expected: string, path: Path, value: unknown, source: Source,
       'in a list a node is a bare name; to give nodes labels, write `nodes` without dashes: `alice: { labels: [disk=ssd] }`',
     );
   if (expected === 'boolean') return here(`must be true or false, not ${described(value)}`, asBoolean(value));
-  const typo = typeof value === 'string' ? slipOfPair(value, knownKeys(path)) : undefined;
+  const typo = typeof value === 'string' ? mistypedPair(value, knownKeys(path)) : undefined;
   if (typo !== undefined) return here(typo.detail, typo.suggestion);
   if (expected === 'array' && path.at(-1) === 'resources' && isMapping(value))
     return here(...withoutDashes(value, path));
@@ -218,7 +218,7 @@ function asMapping(value: unknown, path: Path): string | undefined {
 }
 
 function listOf(text: string, path: Path): string | undefined {
-  const pair = slipOfPair(text, knownKeys([...path, 0]))?.suggestion;
+  const pair = mistypedPair(text, knownKeys([...path, 0]))?.suggestion;
   if (path.length === 3 && path[2] === 'needs' && UNIT.test(text)) return `[{ service: ${text} }]`;
   const spellings = [`[${text}]`, `[${text.split(/[\s,;]+/).join(', ')}]`];
   return firstAccepted(path, pair === undefined ? spellings : [...spellings, `[{ ${pair} }]`]);

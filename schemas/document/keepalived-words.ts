@@ -1,5 +1,5 @@
 /** Hints for keepalived keywords found in a document. */
-import { durationMeant } from '../duration.ts';
+import { suggestDuration } from '../duration.ts';
 import type { Path } from './source.ts';
 
 const ORDER = 'the order of `on` says which node is preferred';
@@ -62,7 +62,7 @@ const ADDRESS_HINTS: Readonly<Record<string, string>> = {
 };
 
 /** @returns a hint if this unknown key of the mapping at `parent` is a keepalived keyword. */
-export function keepalivedWord(key: string, value: unknown, parent: Path): string | undefined {
+export function keepalivedHint(key: string, value: unknown, parent: Path): string | undefined {
   const isCondition = parent[2] === 'needs' || parent[4] === 'check';
   if (isCondition && key === 'interval') return hint(key, `write \`every: ${timeOf(value, '5s')}\``);
   if (parent.length === 2 && key === 'preempt' && value === false) return hint(key, STAYS);
@@ -84,7 +84,7 @@ const COMMANDS: readonly (readonly [RegExp, (found: string, more: string) => str
 ];
 
 /** @returns the equivalent need for a well-known command written in place of a script name. */
-export function needMeant(command: string): string | undefined {
+export function equivalentNeed(command: string): string | undefined {
   for (const [pattern, write] of COMMANDS) {
     const [, found, more = ''] = pattern.exec(command.trim()) ?? [];
     if (found !== undefined) return write(found, more);
@@ -97,5 +97,5 @@ const hint = (key: string, advice: string) => `\`${key}\` is a keepalived keywor
 /** keepalived counts in seconds. */
 function timeOf(value: unknown, example: string): string {
   if (typeof value !== 'number' || value <= 0) return example;
-  return durationMeant(String(value)) ?? example;
+  return suggestDuration(String(value)) ?? example;
 }

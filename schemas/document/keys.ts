@@ -1,7 +1,7 @@
 /** Looks up the document schema by path. */
 import { parse } from 'yaml';
 import * as z from 'zod';
-import { durationMeant } from '../duration.ts';
+import { suggestDuration } from '../duration.ts';
 import { documentSchema } from './config.ts';
 import type { Path } from './source.ts';
 
@@ -72,5 +72,11 @@ function accepts(schema: z.core.$ZodType, text: string): boolean {
 /** Candidate corrections for an invalid word. */
 export function spellingsOf(word: string): readonly (string | undefined)[] {
   const lower = word.replace(/^[^=]*/, (name) => name.toLowerCase());
-  return [lower, durationMeant(word), `heartbeat:${word}`, lower.replaceAll(/ +/g, '-'), lower.replace(/[.,;]+$/, '')];
+  return [
+    lower,
+    suggestDuration(word),
+    `heartbeat:${word}`,
+    lower.replaceAll(/ +/g, '-'),
+    lower.replace(/[.,;]+$/, ''),
+  ];
 }

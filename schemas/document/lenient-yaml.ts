@@ -52,7 +52,7 @@ function plainBlank(run: string, offset: number, text: string): string {
   return isStructure ? withPlainBlanks(run) : run;
 }
 
-export function takeAsMeant(document: Document): void {
+export function normalizeTree(document: Document): void {
   visit(document.contents, 'document');
 }
 

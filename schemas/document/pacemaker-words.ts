@@ -1,5 +1,5 @@
 /** Hints for Pacemaker keywords found in a document. */
-import { durationMeant } from '../duration.ts';
+import { suggestDuration } from '../duration.ts';
 import { type Path, property } from './source.ts';
 
 const POLICY = 'write `failures: { count: 3, window: 10m }` and `onFail: restart` beside `ocf`';
@@ -31,7 +31,7 @@ const GROUP_HINTS: Readonly<Record<string, string>> = {
 };
 
 /** @returns a hint if this unknown key of the mapping at `parent` is a Pacemaker keyword. */
-export function pacemakerWord(key: string, value: unknown, parent: Path): string | undefined {
+export function pacemakerHint(key: string, value: unknown, parent: Path): string | undefined {
   const inResource = parent.length > 2;
   if (inResource && (key === 'op' || key === 'operations'))
     return `\`${key}\` is a Pacemaker keyword: ${timesOf(value)}`;
@@ -45,7 +45,7 @@ const ACTIONS = ['start', 'stop', 'monitor'] as const;
 function timesOf(value: unknown): string {
   const time = (action: string, name: string) => {
     const given = property(property(value, action), name);
-    return typeof given === 'string' || typeof given === 'number' ? durationMeant(String(given)) : undefined;
+    return typeof given === 'string' || typeof given === 'number' ? suggestDuration(String(given)) : undefined;
   };
   const timeouts = ACTIONS.flatMap((action) => {
     const timeout = time(action, 'timeout');

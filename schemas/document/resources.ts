@@ -4,7 +4,13 @@
  */
 
 import { formatDuration } from '../duration.ts';
-import { MAX_COPIES, MAX_NAME_LENGTH, MAX_OPERATION_MS, MAX_RESOURCES_PER_GROUP, MIN_INTERVAL_MS } from '../limits.ts';
+import {
+  MAX_NAME_LENGTH,
+  MAX_OPERATION_MS,
+  MAX_REPLICAS,
+  MAX_RESOURCES_PER_GROUP,
+  MIN_INTERVAL_MS,
+} from '../limits.ts';
 import { namesText } from '../phrases.ts';
 import { checkRange, readCheck } from '../resources/conditions.ts';
 import {
@@ -13,6 +19,8 @@ import {
   type DeclaredTimes,
   declare,
   defaultId,
+  type ExclusiveKey,
+  exclusiveKeysOf,
   type FailurePolicy,
   isBelow,
   kindOf,
@@ -20,8 +28,6 @@ import {
   RESOURCE_KINDS,
   type ResourceDeclaration,
   readScripts,
-  type Thing,
-  thingsOf,
 } from '../resources/index.ts';
 import { definedFields } from '../resources/kind.ts';
 import type { PartsOfGroup, Report, WrittenResource } from './parts.ts';
@@ -33,7 +39,7 @@ interface Claim {
 }
 
 /** The exclusive keys claimed so far, by type and name, each with its first use. */
-export type Taken = Map<Thing['what'], Map<string, Claim>>;
+export type ClaimedKeys = Map<ExclusiveKey['what'], Map<string, Claim>>;
 
 /**
  * @param on the nodes that may run the group, if known.
@@ -41,7 +47,7 @@ export type Taken = Map<Thing['what'], Map<string, Claim>>;
  */
 export function checkResources(
   group: PartsOfGroup,
-  taken: Taken,
+  taken: ClaimedKeys,
   report: Report,
   on: readonly string[] | undefined,
 ): ResourceDeclaration[][] {
@@ -101,7 +107,7 @@ function checkOf({ check }: WrittenResource, path: Path, report: Report): Pick<R
 function declarationsOf(
   resource: WrittenResource,
   path: Path,
-  taken: Taken,
+  taken: ClaimedKeys,
   report: Report,
   on: readonly string[] | undefined,
 ): BareDeclaration[] {
@@ -125,7 +131,7 @@ function declarationsOf(
   const read = [kindOf(kind).read(written, problem, on)].flat();
   return read.flatMap((declared, index) => {
     if (declared === undefined) return [];
-    for (const key of thingsOf(declared)) {
+    for (const key of exclusiveKeysOf(declared)) {
       const at = isListed(written, key.part) ? [key.part, index] : key.part;
       claimKey(key, taken, path, (detail) => problem(at, detail));
     }
@@ -136,7 +142,12 @@ function declarationsOf(
 /** True if the part is written as a list. */
 const isListed = (written: unknown, part: string) => Array.isArray(written) || Array.isArray(property(written, part));
 
-function claimKey({ what, name }: Thing, taken: Taken, path: Path, problem: (detail: string) => void): void {
+function claimKey(
+  { what, name }: ExclusiveKey,
+  taken: ClaimedKeys,
+  path: Path,
+  problem: (detail: string) => void,
+): void {
   // two agents with equal parameters may do different work, such as two heartbeat:Delay
   if (what === 'agent') return;
   const claims = taken.get(what) ?? new Map<string, Claim>();
@@ -145,8 +156,8 @@ function claimKey({ what, name }: Thing, taken: Taken, path: Path, problem: (det
   if (first === undefined) claims.set(name, { group: path[1], at: pathText(path) });
   else problem(`the ${what} ${name} is already used by ${first.at}`);
   if (what === 'directory') checkNesting(name, claims, path[1], problem);
-  if (what === 'DRBD resource' && first === undefined && claims.size === MAX_COPIES + 1)
-    problem(`at most ${MAX_COPIES} DRBD resources; put several volumes into one`);
+  if (what === 'DRBD resource' && first === undefined && claims.size === MAX_REPLICAS + 1)
+    problem(`at most ${MAX_REPLICAS} DRBD resources; put several volumes into one`);
 }
 
 /** A nested mount point must be in the same group as the outer one, and come after it. */

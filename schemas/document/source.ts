@@ -20,10 +20,10 @@ import {
 } from 'yaml';
 import type { ProblemError } from '../api/api.ts';
 import { MAX_BODY_BYTES } from '../limits.ts';
-import { slipOfPair } from '../text.ts';
-import type { InParts } from './in-parts.ts';
-import { takeAsMeant } from './lenient-yaml.ts';
-import { MERGE, placeAliases } from './yaml-aliases.ts';
+import { mistypedPair } from '../text.ts';
+import type { Incremental } from './in-parts.ts';
+import { normalizeTree } from './lenient-yaml.ts';
+import { expandAliases, MERGE } from './yaml-aliases.ts';
 
 export type Path = readonly PropertyKey[];
 export interface Position {
@@ -64,7 +64,7 @@ const TOO_DEEP = { detail: 'the document is nested too deeply' };
 type Reading = { ok: true; source: Source } | { ok: false; errors: ProblemError[] };
 
 /** Reads YAML. Every syntax error is returned with its line; nothing is thrown. */
-export function* readSource(text: string): InParts<Reading> {
+export function* readSource(text: string): Incremental<Reading> {
   if (new TextEncoder().encode(text).length > MAX_BODY_BYTES)
     return refused({ detail: `the document is larger than ${MAX_BODY_BYTES / 1024} KiB` });
   if (text.includes('\0'))
@@ -104,9 +104,9 @@ export function* readSource(text: string): InParts<Reading> {
     return refused({ line: 1, column: 1, detail: 'the document must be YAML 1.2; leave the %YAML line out' });
   const structure = structureProblems(document, at);
   if (structure.length > 0) return { ok: false, errors: structure };
-  const aliasError = placeAliases(document, MAX_DEPTH);
+  const aliasError = expandAliases(document, MAX_DEPTH);
   if (aliasError !== undefined) return refused({ ...positionOf(aliasError.node, at), detail: aliasError.detail });
-  takeAsMeant(document);
+  normalizeTree(document);
   return { ok: true, source: located(document, withoutExtensions(document.toJS()), at) };
 }
 
@@ -197,7 +197,7 @@ function keyTypo(code: string, text: string, offset: number): { detail: string; 
   if (!/^[ -]*$/.test(before)) return undefined;
   const [, key] = /^([\w-]+)\s*(?:#.*)?$/.exec(rest) ?? [];
   return key === undefined
-    ? slipOfPair(rest)
+    ? mistypedPair(rest)
     : { detail: `a colon is missing after \`${key}\``, suggestion: `${key}:` };
 }
 
@@ -290,7 +290,7 @@ const OPTIONS = {
 } as const;
 
 /** An incremental version of the library's `parseDocument`. @throws RangeError if the nesting is too deep. */
-function* yamlInParts(text: string, lines: LineCounter): InParts<Document.Parsed> {
+function* yamlInParts(text: string, lines: LineCounter): Incremental<Document.Parsed> {
   const tokens: CST.Token[] = [];
   const parser = new Parser(lines.addNewLine);
   lines.addNewLine(0);

@@ -32,9 +32,9 @@ interface AliasError {
 }
 
 /** Expands the document in place. @returns the first error. */
-export function placeAliases(document: Document, maxDepth: number): AliasError | undefined {
+export function expandAliases(document: Document, maxDepth: number): AliasError | undefined {
   const expander = new Expander(maxDepth);
-  expander.fill(document.contents);
+  expander.expand(document.contents);
   return expander.problem;
 }
 
@@ -52,7 +52,7 @@ class Expander {
   }
 
   /** @returns the node with its aliases expanded. */
-  fill(node: unknown): unknown {
+  expand(node: unknown): unknown {
     if (this.problem !== undefined) return node;
     if (isAlias(node)) {
       const named = this.#resolve(node);
@@ -61,11 +61,11 @@ class Expander {
     if (!isNode(node)) return node;
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, node);
     this.#ancestors.add(node);
-    if (isSeq(node)) node.items = node.items.map((item) => this.fill(item));
+    if (isSeq(node)) node.items = node.items.map((item) => this.expand(item));
     if (isMap(node)) {
       for (const pair of node.items) {
-        this.fill(pair.key);
-        if (!isMerge(pair)) pair.value = this.fill(pair.value);
+        this.expand(pair.key);
+        if (!isMerge(pair)) pair.value = this.expand(pair.value);
       }
       if (node.items.some(isMerge)) this.#merge(node);
     }
@@ -88,7 +88,7 @@ class Expander {
     for (const { value } of map.items.filter(isMerge)) {
       // the first merged mapping that has a key wins
       for (const one of isSeq(value) ? value.items : [value]) {
-        const source = isAlias(one) ? this.#resolve(one) : this.fill(one);
+        const source = isAlias(one) ? this.#resolve(one) : this.expand(one);
         if (this.problem !== undefined) return;
         if (!isMap(source)) {
           this.#refuse(one, '`<<` takes a mapping by its alias, as in `<<: *defaults`, or a list of such');

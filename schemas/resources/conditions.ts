@@ -366,7 +366,7 @@ const endpointText = ({ address, port }: Extract<Target, { kind: 'tcp' }>) =>
   `${address.includes(':') ? `[${address}]` : address}:${port}`;
 
 /** The address that the condition probes, if any, without brackets. */
-export function addressAsked(condition: Condition): string | undefined {
+export function probedAddress(condition: Condition): string | undefined {
   if (condition.kind === 'http') return new URL(condition.url).hostname.replace(/^\[(.*)\]$/, '$1');
   return condition.kind === 'tcp' || condition.kind === 'ping' ? condition.address : undefined;
 }

@@ -28,9 +28,9 @@ export const drbd: Kind<typeof drbdSchema, typeof drbdDeclaration> = {
   capabilities: [],
   read: (written) => ({ type: 'drbd', resource: typeof written === 'string' ? written : written.resource }),
   defaultId: ({ resource }) => nameFrom(`drbd-${resource.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`, 'drbd'),
-  things: ({ resource }) => [{ what: 'DRBD resource', name: resource, part: 'resource' }],
+  exclusiveKeys: ({ resource }) => [{ what: 'DRBD resource', name: resource, part: 'resource' }],
   exclusive: () => 'a DRBD resource',
-  endings: [
+  teardowns: [
     {
       proof: 'DRBD reports that it is not Primary',
       by: 'the guard, which demotes it when its file system is gone',

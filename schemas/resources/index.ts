@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { type common, DEFAULT_POLICY } from './common.ts';
 import { drbd } from './drbd.ts';
-import type { Capability, Dependence, Ending, Kind, Remainder, Thing } from './kind.ts';
+import type { Capability, Dependence, ExclusiveKey, Kind, Remainder, Teardown } from './kind.ts';
 import { mount } from './mount.ts';
 import { ocf } from './ocf.ts';
 import { promote } from './promote.ts';
@@ -12,7 +12,14 @@ import { vip } from './vip.ts';
 
 export * from './common.ts';
 export { type Check, type Condition, conditionDanger, conditionText, type Need } from './conditions.ts';
-export { type Dependence, type Ending, type ProblemAt, type Remainder, type Thing, TWICE_RISK } from './kind.ts';
+export {
+  type Dependence,
+  type ExclusiveKey,
+  type ProblemAt,
+  type Remainder,
+  type Teardown,
+  TWICE_RISK,
+} from './kind.ts';
 export { FSCK_POLICIES, SHARED_DISK_RISK } from './mount.ts';
 export { isBelow } from './mount-fields.ts';
 export { OCF_REMAINDERS } from './ocf-remainders.ts';
@@ -62,17 +69,17 @@ export function defaultId(declaration: BareDeclaration): string {
 }
 
 /** The exclusive keys that identify the resource, regardless of its group and id. */
-export function thingsOf(declaration: BareDeclaration): readonly Thing[] {
-  return kindOf(declaration.type).things(declaration);
+export function exclusiveKeysOf(declaration: BareDeclaration): readonly ExclusiveKey[] {
+  return kindOf(declaration.type).exclusiveKeys(declaration);
 }
 
 /** The exclusive keys as strings, which leases store and agents report. */
-export function thingNames(declaration: BareDeclaration): string[] {
-  return thingsOf(declaration).map(({ what, name }) => `${what} ${name}`);
+export function exclusiveKeyNames(declaration: BareDeclaration): string[] {
+  return exclusiveKeysOf(declaration).map(({ what, name }) => `${what} ${name}`);
 }
 
 /** True if the resource can change to another group on its node while it runs. */
-export function canBePassed({ type }: BareDeclaration): boolean {
+export function canChangeGroup({ type }: BareDeclaration): boolean {
   return kindOf(type).isBoundToGroup !== true;
 }
 
@@ -88,14 +95,14 @@ export function keyOf(declaration: BareDeclaration): WrittenKind | keyof Written
 }
 
 /** Resource ids by exclusive key. */
-export type Things = Readonly<Record<string, string>>;
+export type ExclusiveKeys = Readonly<Record<string, string>>;
 
-export function thingsIn(resources: readonly (BareDeclaration & Pick<Common, 'id'>)[]): Things {
-  return Object.fromEntries(resources.flatMap((one) => thingNames(one).map((thing) => [thing, one.id])));
+export function exclusiveKeysIn(resources: readonly (BareDeclaration & Pick<Common, 'id'>)[]): ExclusiveKeys {
+  return Object.fromEntries(resources.flatMap((one) => exclusiveKeyNames(one).map((thing) => [thing, one.id])));
 }
 
-export function endingsOf(type: ResourceKind): readonly Ending[] {
-  return KINDS[type].endings;
+export function teardownsOf(type: ResourceKind): readonly Teardown[] {
+  return KINDS[type].teardowns;
 }
 
 /** Determines which resources restart together when the document changes. */
@@ -104,7 +111,7 @@ export function dependenceOf(declaration: BareDeclaration): Dependence | undefin
 }
 
 /** Describes why the resource needs a lease: `an address`. Undefined if it may run on several nodes. */
-export function belongsToOne(resource: ResourceDeclaration): string | undefined {
+export function exclusivityOf(resource: ResourceDeclaration): string | undefined {
   return kindOf(resource.type).exclusive(resource);
 }
 
@@ -119,7 +126,7 @@ export function declare<Declared extends BareDeclaration & Partial<Common>>(decl
 }
 
 /** The capabilities that an agent of this version reports for its resource types. */
-export const RESOURCE_ABILITIES = [
+export const RESOURCE_CAPABILITIES = [
   ...new Set(ALL_KINDS.flatMap((type) => KINDS[type].capabilities).map(({ name }) => name)),
 ];
 

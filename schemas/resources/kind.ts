@@ -26,7 +26,7 @@ export const durationSchema = z
  * Identifies, by `what` and `name`, an object that only one node may hold at a time, such as an address. Independent of
  * the names of its resource and group.
  */
-export interface Thing {
+export interface ExclusiveKey {
   /** `address`, `directory`, `unit` … Stored in leases, so it never changes. */
   readonly what: string;
   readonly name: string;
@@ -35,7 +35,7 @@ export interface Thing {
 }
 
 /** How a resource is stopped and fenced. The table in docs/safety.md is generated from these. */
-export interface Ending {
+export interface Teardown {
   /** The resources that this row covers, if the type has several rows: `with processes`. */
   readonly of?: string;
   /** The evidence that the resource is fully stopped on a node. */
@@ -111,10 +111,10 @@ export interface Kind<Schema extends z.ZodType, Declaration extends z.ZodType, D
   /** A descriptive id that is a valid name. */
   defaultId(declared: Declared): string;
   /** The exclusive keys that identify the resource. */
-  things(declared: Declared): readonly Thing[];
+  exclusiveKeys(declared: Declared): readonly ExclusiveKey[];
   /** The addresses at which clients reach the resource, without prefix lengths. Absent if the type has none. */
   addresses?(declared: Declared): readonly string[];
-  readonly endings: readonly Ending[];
+  readonly teardowns: readonly Teardown[];
   /** Describes why the resource needs a lease: `an address`. Undefined if it may run everywhere. */
   exclusive(declared: Declared): string | undefined;
   /** Its processes stay in the cgroup of the group that started them, so it cannot change groups while it runs. */

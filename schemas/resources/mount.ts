@@ -90,12 +90,12 @@ export const mount: Kind<typeof mountSchema, typeof mountDeclaration> = {
     const name = `mount${directory.toLowerCase().replaceAll(/[^a-z0-9_.]/g, '-')}`;
     return name.slice(0, MAX_NAME_LENGTH - 4).replaceAll(/[^a-z0-9]+$/g, '');
   },
-  things: ({ device, directory }) => [
+  exclusiveKeys: ({ device, directory }) => [
     { what: 'device', name: device, part: 'device' },
     { what: 'directory', name: directory, part: 'directory' },
   ],
   exclusive: ({ disk }) => (disk === 'shared' ? 'a shared disk' : undefined),
-  endings: [
+  teardowns: [
     {
       proof: 'no process sees it mounted',
       by: 'the guard, which kills the processes that use it and unmounts it',

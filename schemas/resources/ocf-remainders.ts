@@ -65,7 +65,7 @@ const EXCLUSIVE: ReadonlyMap<Remainder, string> = new Map([
 const DISKS = new Set(['heartbeat:Filesystem', 'heartbeat:ZFS', 'heartbeat:crypt']);
 
 /** Describes the exclusive resource that the agent manages. Undefined if there is none or the agent is unknown. */
-export function ofOneNode(agent: string, params: Readonly<Record<string, string>>): string | undefined {
+export function agentExclusivity(agent: string, params: Readonly<Record<string, string>>): string | undefined {
   const remainder = remainderOf(agent, params);
   if (remainder === 'nothing' || remainder === 'unknown') return undefined;
   return DISKS.has(agent) ? 'a disk' : EXCLUSIVE.get(remainder);

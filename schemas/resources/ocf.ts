@@ -3,7 +3,7 @@ import { MAX_PARAMETERS, OPERATION_TIMES } from '../limits.ts';
 import { nameSchema, scriptNameSchema } from '../names.ts';
 import { common } from './common.ts';
 import { BY_RESET, type Kind, line, nameFrom, twiceRiskSchema } from './kind.ts';
-import { ofOneNode, remainderOf } from './ocf-remainders.ts';
+import { agentExclusivity, remainderOf } from './ocf-remainders.ts';
 import { PROMOTION } from './promote.ts';
 
 /** Value of an OCF parameter: YAML numbers and booleans are taken as they are written. */
@@ -103,7 +103,7 @@ export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
   },
   defaultId: ({ agent }) => nameFrom(agent.slice(agent.indexOf(':') + 1), 'ocf'),
   /** Two resources may have the same key: only the agent knows whether they conflict. */
-  things({ agent, params }) {
+  exclusiveKeys({ agent, params }) {
     const sorted = Object.entries(params).toSorted(([a], [b]) => (a < b ? -1 : 1));
     return [
       { what: 'agent', name: [agent, ...sorted.map(([key, value]) => `${key}=${value}`)].join(' '), part: 'agent' },
@@ -115,8 +115,8 @@ export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
     return address === undefined || address === '' ? [] : [address];
   },
   dependence: ({ agent }) => (ADDRESSES.test(agent) ? 'independent' : undefined),
-  exclusive: ({ agent, params }) => ofOneNode(agent, params),
-  endings: [
+  exclusive: ({ agent, params }) => agentExclusivity(agent, params),
+  teardowns: [
     {
       of: 'with processes',
       proof: 'its `stop` succeeded and no process is left; or they were killed, and its monitor reports "not running"',

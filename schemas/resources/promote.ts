@@ -25,10 +25,10 @@ export const promote: Kind<typeof promoteSchema, typeof promoteDeclaration> = {
   ],
   read: (group) => ({ type: 'promote', group }),
   defaultId: ({ group }) => nameFrom(`promote-${group}`, 'promote'),
-  things: ({ group }) => [{ what: 'promotion of', name: group, part: 'promote' }],
+  exclusiveKeys: ({ group }) => [{ what: 'promotion of', name: group, part: 'promote' }],
   exclusive: () => 'the promoted role',
   isBoundToGroup: true,
-  endings: [
+  teardowns: [
     {
       proof: 'its `demote` succeeded and its monitor no longer reports "promoted"; or its processes were killed',
       by: 'the guard, which kills the instance',

@@ -65,11 +65,11 @@ export const scripts: Kind<typeof scriptSchema, typeof scriptDeclaration> = {
   capabilities: [{ name: RUNS_SCRIPTS, omit: 'resource', refusal: 'neither `onStart` nor `onStop` of a group' }],
   read: readScripts,
   defaultId: () => 'scripts',
-  things: () => [],
+  exclusiveKeys: () => [],
   dependence: () => 'leaf',
   exclusive: () => undefined,
   isBoundToGroup: true,
-  endings: [
+  teardowns: [
     {
       proof: 'the script has exited, with any status',
       ...BY_RESET,

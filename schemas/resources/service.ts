@@ -31,10 +31,10 @@ export const service: Kind<typeof serviceSchema, typeof serviceDeclaration> = {
   },
   /** `nginx`, `app-1` */
   defaultId: ({ unit }) => nameFrom(unit.slice(0, -'.service'.length).replaceAll(/[^A-Za-z0-9._-]/g, '-'), 'service'),
-  things: ({ unit }) => [{ what: 'unit', name: unit, part: 'unit' }],
+  exclusiveKeys: ({ unit }) => [{ what: 'unit', name: unit, part: 'unit' }],
   dependence: () => 'leaf',
   exclusive: () => undefined,
-  endings: [
+  teardowns: [
     {
       of: 'with processes',
       proof: 'systemd reports the unit down, and no process is left',

@@ -1,6 +1,12 @@
 import * as z from 'zod';
 import { formatDuration } from '../duration.ts';
-import { LINK_PATIENCE_MS, MAX_OPERATION_MS, MAX_RESOURCES_PER_GROUP, MAX_WAYS, OPERATION_TIMES } from '../limits.ts';
+import {
+  LINK_GRACE_MS,
+  MAX_OPERATION_MS,
+  MAX_RESOURCES_PER_GROUP,
+  MAX_ROUTES_OR_RULES,
+  OPERATION_TIMES,
+} from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { readVirtualAddress } from './address.ts';
 import { common } from './common.ts';
@@ -12,7 +18,9 @@ const addressLine = line('the address').describe('`address/prefix`');
 const several = z.array(addressLine).min(1, 'name at least one address').max(MAX_RESOURCES_PER_GROUP);
 const routingLines = (what: string) => {
   const one = line(what);
-  return z.union([one.transform((text) => [text]), z.array(one).max(MAX_WAYS, `at most ${MAX_WAYS}`)]).optional();
+  return z
+    .union([one.transform((text) => [text]), z.array(one).max(MAX_ROUTES_OR_RULES, `at most ${MAX_ROUTES_OR_RULES}`)])
+    .optional();
 };
 
 const vipSchema = z
@@ -33,7 +41,7 @@ const vipSchema = z
       patience: durationSchema
         .optional()
         .describe(
-          `Grace period for a link that is down, after which the node releases the group. Default: ${formatDuration(LINK_PATIENCE_MS)}. \`0s\`: no grace period.`,
+          `Grace period for a link that is down, after which the node releases the group. Default: ${formatDuration(LINK_GRACE_MS)}. \`0s\`: no grace period.`,
         ),
       route: routingLines('the route').describe(
         'Routes that are added and removed with the address, in the syntax of `ip route`: `default via 192.0.2.1 table 100`. Known are `via`, `dev`, `table`, `metric` and `onlink`; their source is the address. Default: none.',
@@ -58,8 +66,8 @@ const vipDeclaration = z.strictObject({
   /** Per-node interface names. `onNode` resolves them to `interface`. */
   interfaces: z.record(nameSchema, z.string()).optional(),
   /** Added and removed with the address. Only agents with the capability `ROUTES` may run such an address. */
-  routes: z.array(routeDeclaration).max(MAX_WAYS).optional(),
-  rules: z.array(ruleDeclaration).max(MAX_WAYS).optional(),
+  routes: z.array(routeDeclaration).max(MAX_ROUTES_OR_RULES).optional(),
+  rules: z.array(ruleDeclaration).max(MAX_ROUTES_OR_RULES).optional(),
 });
 
 type Vip = Bare<typeof vipDeclaration>;
@@ -104,7 +112,7 @@ type Written = z.output<typeof vipSchema>;
 type Long = Exclude<Written, string | readonly string[]>;
 
 /** The agent supports `patience`, the grace period for a link that is down. */
-export const KNOWS_PATIENCE = 'knows-patience';
+export const SUPPORTS_LINK_GRACE = 'knows-patience';
 /** The agent supports routes and rules of an address. */
 export const ROUTES = 'routes';
 
@@ -113,7 +121,7 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
   declaration: vipDeclaration,
   times: OPERATION_TIMES.vip,
   capabilities: [
-    { name: KNOWS_PATIENCE, keys: ['patienceMs'], omit: 'keys' },
+    { name: SUPPORTS_LINK_GRACE, keys: ['patienceMs'], omit: 'keys' },
     { name: ROUTES, keys: ['routes', 'rules'], omit: 'keys', refusal: 'no routes and rules of an address' },
   ],
   read(written, problem, on) {
@@ -147,11 +155,11 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
     const name = `vip-${ipOf(declared).replaceAll(':', '-')}`;
     return name.endsWith('-') ? `${name}0` : name;
   },
-  things: (declared) => [{ what: 'address', name: ipOf(declared), part: 'address' }],
+  exclusiveKeys: (declared) => [{ what: 'address', name: ipOf(declared), part: 'address' }],
   addresses: (declared) => [ipOf(declared)],
   dependence: () => 'independent',
   exclusive: () => 'an address',
-  endings: [
+  teardowns: [
     {
       proof: 'no interface has the address, unless the host configures it statically',
       by: 'the guard; without one the address expires with the lease',

@@ -8,26 +8,26 @@ import { missingCapabilities } from '../resources/index.ts';
 export { PROBES_REPLICATION } from '../resources/ocf.ts';
 export { PROMOTES } from '../resources/promote.ts';
 export { RUNS_SCRIPTS } from '../resources/script.ts';
-export { KNOWS_PATIENCE, ROUTES } from '../resources/vip.ts';
+export { ROUTES, SUPPORTS_LINK_GRACE } from '../resources/vip.ts';
 
 /** The guard resets the node whenever a lease of the group ends without an orderly stop. */
 export const RESETS_ALWAYS = 'resets-always';
 /** A resource that moves to another group keeps running there (C8). */
-export const PASSES_THINGS = 'passes-things';
+export const TRANSFERS_RESOURCES = 'passes-things';
 /** The guard leaves a paused group alone, however long the coordinator is away (O6). */
-export const RESTS_PAUSED = 'rests-paused';
+export const EXTENDS_PAUSED_LEASES = 'rests-paused';
 /** A new document restarts only changed resources and dependents, not all after the first change (restarts.ts). */
 export const RESTARTS_FEWEST = 'restarts-fewest';
 /** The agent obeys `startsDeferred` of a group. */
 export const DEFERS_STARTS = 'defers-starts';
 /** Preflight: before a document is applied, the agent reports which resources it could not run. */
-export const EXAMINES = 'examines';
+export const RUNS_PREFLIGHT = 'examines';
 /** The agent stores a recovery snapshot for a new coordinator, and knows the problem code `gathering`. */
-export const KEEPS_SPARE = 'keeps-spare';
+export const KEEPS_RECOVERY_SNAPSHOT = 'keeps-spare';
 /** The agent runs the `check` of a resource. */
 export const CHECKS = 'checks';
 /** The agent probes and reports the `needs` of groups. */
-export const TELLS_NEEDS = 'tells-needs';
+export const REPORTS_NEEDS = 'tells-needs';
 /** The agent runs groups with `everywhere: true`, which have no lease. */
 export const RUNS_EVERYWHERE = 'runs-everywhere';
 /** The agent restarts a group or a single resource on request. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Copy, copySchema, diverged, wasPrimary } from './copies.ts';
+import { type DrbdReplica, diverged, drbdReplicaSchema, wasPrimary } from './copies.ts';
 
-const copy = (generation?: string): Copy => ({
+const copy = (generation?: string): DrbdReplica => ({
   group: 'db',
   resource: 'drbd-r0',
   name: 'r0',
@@ -42,5 +42,5 @@ test('the lowest bit of the generation says who was Primary', () => {
 });
 
 test('an unknown state of DRBD does not make the report invalid', () => {
-  assert.ok(copySchema.safeParse({ ...copy(), disk: 'Elsewhere' }).success);
+  assert.ok(drbdReplicaSchema.safeParse({ ...copy(), disk: 'Elsewhere' }).success);
 });

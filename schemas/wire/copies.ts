@@ -3,7 +3,7 @@
  * Placement depends on it (worker/decide/leases/copies.ts).
  */
 import * as z from 'zod';
-import { MAX_COPY_PEERS } from '../limits.ts';
+import { MAX_REPLICA_PEERS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 
 /** Any text: newer versions of DRBD have more states, and an unknown one must not make the report invalid. */
@@ -23,9 +23,9 @@ const copyPeerSchema = z.object({
   /** KiB that differ, as far as this node knows; only while they are not connected. */
   behindKiB: z.int().nonnegative().optional(),
 });
-export type CopyPeer = z.infer<typeof copyPeerSchema>;
+export type ReplicaPeer = z.infer<typeof copyPeerSchema>;
 
-export const copySchema = z.object({
+export const drbdReplicaSchema = z.object({
   group: nameSchema,
   /** Id of the resource in its group. */
   resource: nameSchema,
@@ -47,11 +47,11 @@ export const copySchema = z.object({
   config: z.string().max(80).optional(),
   /** Data generation while some peer is StandAlone: current, base of the bitmap, two earlier ones, hexadecimal, with colons. */
   generation: z.string().max(100).optional(),
-  peers: z.array(copyPeerSchema).max(MAX_COPY_PEERS),
+  peers: z.array(copyPeerSchema).max(MAX_REPLICA_PEERS),
   /** Why it is not up and connected, and what to do. */
   problem: z.string().max(400).optional(),
 });
-export type Copy = z.infer<typeof copySchema>;
+export type DrbdReplica = z.infer<typeof drbdReplicaSchema>;
 
 /**
  * The parts of a DRBD resource's configuration that must be equal on all nodes and that DRBD does not compare. `volumes`: the devices. `net`, `disk`
@@ -87,7 +87,7 @@ const PRIMARY_BIT = 1n;
  * tells whether the node was Primary.
  * @returns undefined if a generation is unknown.
  */
-export function diverged(one: Copy, other: Copy): boolean | undefined {
+export function diverged(one: DrbdReplica, other: DrbdReplica): boolean | undefined {
   const mine = generations(one.generation);
   const theirs = generations(other.generation);
   if (mine === undefined || theirs === undefined) return undefined;
@@ -104,17 +104,17 @@ function generations(text: string | undefined): bigint[] | undefined {
 }
 
 /** The lowest bit of the current generation: the node is Primary, or was when it was last in contact. */
-export function wasPrimary(copy: Pick<Copy, 'generation'>): boolean | undefined {
+export function wasPrimary(copy: Pick<DrbdReplica, 'generation'>): boolean | undefined {
   const current = copy.generation?.split(':')[0];
   if (current === undefined || !/^[0-9A-Fa-f]{1,16}$/.test(current)) return undefined;
   return (BigInt(`0x${current}`) & PRIMARY_BIT) !== 0n;
 }
 
-export function peerOf(copy: Copy, other: string): CopyPeer | undefined {
+export function peerOf(copy: DrbdReplica, other: string): ReplicaPeer | undefined {
   return copy.peers.find(({ host: name }) => name === other);
 }
 
 /** Connected and UpToDate: the two replicas are equal. */
-export function isCurrent(peer: CopyPeer): boolean {
+export function isCurrent(peer: ReplicaPeer): boolean {
   return peer.connection === 'Connected' && peer.disk === 'UpToDate';
 }

@@ -23,7 +23,7 @@ import { peerSchema } from './peer.ts';
 import { epoch, leaseListSchema, versionSchema, votersSchema } from './report.ts';
 import { roleViewSchema } from './roles.ts';
 import { memberSchema, successorSchema } from './session.ts';
-import { spareSchema } from './spare.ts';
+import { recoverySnapshotSchema } from './spare.ts';
 import { taskInputFields } from './tasks.ts';
 
 /** No time of a lease is longer than twice the longest lease. */
@@ -127,7 +127,7 @@ const leaseAnswerSchema = z.discriminatedUnion('verdict', [
   }),
   z.object({ verdict: z.literal('refused'), group: nameSchema, epoch, reason: text }),
 ]);
-export type LeaseAnswer = z.infer<typeof leaseAnswerSchema>;
+export type LeaseVerdict = z.infer<typeof leaseAnswerSchema>;
 
 const grantSchema = z.object({
   group: nameSchema,
@@ -221,7 +221,7 @@ export const replySchema = z.object({
   /** The node's full peer list, if it reported another version. */
   peers: z.object({ version: identifier, list: z.array(peerSchema).max(MAX_NODES) }).optional(),
   /** The recovery snapshot, if the node can store one and has another version. */
-  spare: spareSchema.optional(),
+  spare: recoverySnapshotSchema.optional(),
   /** Only to a node that asks for it (`unproven`). */
   member: memberSchema.optional(),
   ...taskInputFields,
@@ -229,7 +229,7 @@ export const replySchema = z.object({
 export type Reply = z.infer<typeof replySchema>;
 
 const nudgeSchema = z.object({ type: z.literal('nudge') });
-export type Nudge = z.infer<typeof nudgeSchema>;
+export type WakeMessage = z.infer<typeof nudgeSchema>;
 
 /**
  * The newest renewals, for nodes that had no part in the commit that recorded them: they start their wait (C2) at once instead of at

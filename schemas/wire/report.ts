@@ -5,8 +5,7 @@
 import * as z from 'zod';
 import { agentEventSchema } from '../events.ts';
 import {
-  MAX_ABILITIES,
-  MAX_COPIES,
+  MAX_CAPABILITIES,
   MAX_DISK_IDS,
   MAX_DISKS,
   MAX_EPOCH,
@@ -16,14 +15,15 @@ import {
   MAX_NODES,
   MAX_OUTPUT_BYTES,
   MAX_PROMOTABLE,
+  MAX_REPLICAS,
+  MAX_REPORTED_EPOCH,
   MAX_RESOURCES_PER_GROUP,
-  MAX_TOLD_EPOCH,
   PROTOCOL_MAJOR,
   PROTOCOL_MINOR,
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { refusalSchema } from './conditions.ts';
-import { copySchema } from './copies.ts';
+import { drbdReplicaSchema } from './copies.ts';
 import { fencingSchema } from './fencing.ts';
 import { durationMs, identifier, text } from './fields.ts';
 import { peerEndpointSchema } from './peer.ts';
@@ -31,7 +31,7 @@ import { roleReportSchema } from './roles.ts';
 import { taskResultFields } from './tasks.ts';
 
 export const epoch = z.int().nonnegative().max(MAX_EPOCH);
-const reportedEpoch = z.int().nonnegative().max(MAX_TOLD_EPOCH);
+const reportedEpoch = z.int().nonnegative().max(MAX_REPORTED_EPOCH);
 
 export const leaseListSchema = z.array(z.object({ group: nameSchema, epoch })).max(MAX_GROUPS);
 export const versionSchema = z.tuple([z.int().nonnegative(), z.int().nonnegative()]);
@@ -93,7 +93,7 @@ export type GroupReport = z.infer<typeof groupReportSchema>;
 
 /** The exclusive keys that a lease covers, each with the id of its resource. */
 const heldKeysSchema = z.object({ group: nameSchema, things: z.record(z.string(), nameSchema) });
-export type HeldThings = z.infer<typeof heldKeysSchema>;
+export type HeldKeys = z.infer<typeof heldKeysSchema>;
 
 /**
  * Whether the node, owner or not, meets a group's `needs` as of this `revision`. `sinceMs`: when that last changed, by
@@ -108,24 +108,24 @@ const needsStatusSchema = z.object({
   /** `need`: as `conditionText` calls it. `leader`: only one node at a time meets it. */
   unmet: z.array(z.object({ need: z.string().max(300), reason: text, leader: z.boolean().optional() })).max(MAX_NEEDS),
 });
-export type Standing = z.infer<typeof needsStatusSchema>;
+export type NeedsStatus = z.infer<typeof needsStatusSchema>;
 
 export type Refusal = z.infer<typeof refusalSchema>;
 
 /** An orphan: a resource that runs on the node without a lease, and why. One is reported per group. */
 const orphanSchema = z.object({ group: nameSchema, resource: nameSchema, reason: text });
-export type Leftover = z.infer<typeof orphanSchema>;
+export type OrphanReport = z.infer<typeof orphanSchema>;
 
 /** Non-critical resources of a group that would not start on this node; empty if all would. */
 const missingResourcesSchema = z.object({
   group: nameSchema,
   parts: z.array(z.object({ resource: nameSchema, reason: text })).max(MAX_RESOURCES_PER_GROUP),
 });
-export type Lacking = z.infer<typeof missingResourcesSchema>;
+export type MissingResources = z.infer<typeof missingResourcesSchema>;
 
 /** The node's files changed since this resource failed there, so the failure no longer counts. */
 const repairedSchema = z.object({ group: nameSchema, resource: nameSchema });
-export type Mended = z.infer<typeof repairedSchema>;
+export type RepairedResource = z.infer<typeof repairedSchema>;
 
 /** The running resources of a group that never had an owner. Empty: probed, and none runs. */
 const foundSchema = z.object({ group: nameSchema, resources: z.array(nameSchema).max(MAX_RESOURCES_PER_GROUP) });
@@ -226,7 +226,7 @@ export const FACTS = {
   leftovers: { schema: z.array(orphanSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
   mended: { schema: z.array(repairedSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
   /** Of every DRBD resource in groups that may run there. */
-  copies: { schema: z.array(copySchema).max(MAX_COPIES), sent: 'on-change-from-empty', kept: 'custom' },
+  copies: { schema: z.array(drbdReplicaSchema).max(MAX_REPLICAS), sent: 'on-change-from-empty', kept: 'custom' },
   /** Groups that leave the document may still be among them. */
   roles: { schema: z.array(roleReportSchema).max(2 * MAX_PROMOTABLE), sent: 'if-any', kept: 'custom' },
   /** Of every mount in groups that may run there. Omitted by older agents. */
@@ -240,7 +240,7 @@ export const FACTS = {
   /** Its fencing. Omitted by older agents. */
   fuse: { schema: fencingSchema, sent: 'on-change', kept: 'custom' },
   /** The capabilities of agent and guard, such as `RESETS_ALWAYS`. */
-  abilities: { schema: z.array(identifier).max(MAX_ABILITIES), sent: 'always', kept: 'record' },
+  abilities: { schema: z.array(identifier).max(MAX_CAPABILITIES), sent: 'always', kept: 'record' },
   /** Id of the machine since its boot. The coordinator compares it with its own. Omitted by older agents. */
   machine: { schema: identifier, sent: 'always', kept: 'memory' },
   /** Address to which the WebSocket is connected; left out: there was none yet. */

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { dependenceOf, kindOf } from '../resources/index.ts';
-import { type Member, takenDown } from './restarts.ts';
+import { type Member, resourcesToStop } from './restarts.ts';
 
 const DEPENDENCE: Readonly<Record<string, Member['dependence']>> = {
   ip: 'independent',
@@ -29,7 +29,7 @@ const changes: [what: string, before: string, after: string, down: string][] = [
 ];
 for (const [what, before, after, down] of changes)
   test(`${what} takes down: ${down || 'nothing'}`, () => {
-    deepEqual([...takenDown(members(before), members(after))].join(' '), down);
+    deepEqual([...resourcesToStop(members(before), members(after))].join(' '), down);
   });
 
 test('addresses are independent, also those of OCF agents', () => {

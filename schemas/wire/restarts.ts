@@ -8,7 +8,7 @@ export interface Member {
 }
 
 /** @returns the keys of `before` that must stop: those missing from `after`, and those whose dependencies change. */
-export function takenDown(before: readonly Member[], after: readonly Member[]): ReadonlySet<string> {
+export function resourcesToStop(before: readonly Member[], after: readonly Member[]): ReadonlySet<string> {
   const [was, is] = [needsOf(before), needsOf(after)];
   return new Set(
     before.flatMap(({ key, dependence }) => {

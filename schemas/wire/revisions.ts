@@ -5,7 +5,7 @@
  */
 const REVISIONS = 2 ** 32;
 
-export function toldRevision(document: number, missing: number): number {
+export function nodeRevision(document: number, missing: number): number {
   return document + missing * REVISIONS;
 }
 

@@ -6,7 +6,7 @@ import {
   fingerprintOf,
   isSignedBy,
   newSessionKey,
-  publicHalf,
+  rawPublicKey,
   SEAL_LENGTH,
   Seal,
   sealsOf,
@@ -76,8 +76,8 @@ test('a point of low order and an invalid key give no shared secret', () => {
 
 test('a signature is valid for its text and key alone', () => {
   const { privateKey } = generateKeyPairSync('ed25519');
-  const own = publicHalf(privateKey);
-  const other = publicHalf(generateKeyPairSync('ed25519').privateKey);
+  const own = rawPublicKey(privateKey);
+  const other = rawPublicKey(generateKeyPairSync('ed25519').privateKey);
   const signature = signText(privateKey, 'text');
   ok(isSignedBy(own, signature, 'text'));
   equal(isSignedBy(own, signature, 'texts'), false);

@@ -77,7 +77,7 @@ export function requestText(request: {
 }
 
 /** Signed by the coordinator over HTTP: a success's body or a refusal's code. `request`: the node's request id. */
-export function answerText(answer: {
+export function signedResponseText(answer: {
   readonly path: string;
   readonly node: string;
   readonly request: string;
@@ -205,7 +205,7 @@ function publicKeyOf(crv: 'Ed25519' | 'X25519', x: string): KeyObject {
 }
 
 /** The raw public key of a key pair, base64url. */
-export function publicHalf(key: KeyObject): string {
+export function rawPublicKey(key: KeyObject): string {
   const { x } = (key.type === 'private' ? createPublicKey(key) : key).export({ format: 'jwk' });
   if (x === undefined) throw new TypeError(`a key of type ${key.asymmetricKeyType} has no raw public half`);
   return x;
@@ -272,7 +272,7 @@ export class Seal {
 /** A fresh X25519 key of one session. */
 export function newSessionKey(): { readonly key: KeyObject; readonly publicKey: string } {
   const { privateKey, publicKey } = generateKeyPairSync('x25519');
-  return { key: privateKey, publicKey: publicHalf(publicKey) };
+  return { key: privateKey, publicKey: rawPublicKey(publicKey) };
 }
 
 /**

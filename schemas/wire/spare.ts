@@ -11,8 +11,8 @@ import {
   MAX_EPOCH,
   MAX_GROUPS,
   MAX_NODES,
+  MAX_REPORTED_EPOCH,
   MAX_SCHEDULED,
-  MAX_TOLD_EPOCH,
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { peerEndpointSchema } from './peer.ts';
@@ -20,7 +20,7 @@ import { peerEndpointSchema } from './peer.ts';
 const time = z.int().nonnegative();
 const pauseSchema = z.object({ since: time, until: time, reason: z.string().max(2_000) });
 
-export const spareSchema = z.object({
+export const recoverySnapshotSchema = z.object({
   /** `GENERATION.TIME.HASH`: the coordinator's generation and time at creation, and the hash of the contents. */
   version: z.string().regex(/^\d{1,13}\.\d{1,16}\.[0-9a-f]{16}$/),
   cluster: nameSchema,
@@ -72,16 +72,16 @@ export const spareSchema = z.object({
   /** There are webhooks. Their URLs are secrets and stay with the coordinator, so they have to be added again. */
   webhooks: z.boolean(),
 });
-export type Spare = z.infer<typeof spareSchema>;
+export type RecoverySnapshot = z.infer<typeof recoverySnapshotSchema>;
 
 /** A node's input for a new coordinator: the recovery snapshot, and the epochs and generation that it has seen. */
 export const adoptionSchema = z.strictObject({
-  spare: spareSchema,
+  spare: recoverySnapshotSchema,
   /** By lease. */
-  epochs: z.record(nameSchema, z.int().nonnegative().max(MAX_TOLD_EPOCH)),
+  epochs: z.record(nameSchema, z.int().nonnegative().max(MAX_REPORTED_EPOCH)),
   /** The newest start of the coordinator that the node has seen; null: none. */
   coordinator: z
-    .strictObject({ generation: z.int().nonnegative().max(MAX_TOLD_EPOCH), instance: z.string().max(64) })
+    .strictObject({ generation: z.int().nonnegative().max(MAX_REPORTED_EPOCH), instance: z.string().max(64) })
     .nullable(),
 });
 export type Adoption = z.infer<typeof adoptionSchema>;
@@ -101,22 +101,22 @@ export function readVersion(version: string): Version {
 }
 
 /** Orders recovery snapshots by their creation. */
-export function compareSpares(one: string, other: string): number {
+export function compareSnapshots(one: string, other: string): number {
   const [a, b] = [readVersion(one), readVersion(other)];
   return a.generation - b.generation || a.at - b.at;
 }
 
 /** True if the first snapshot was created later and has different contents. */
-export function isLaterSpare(one: string, other: string): boolean {
-  return readVersion(one).hash !== readVersion(other).hash && compareSpares(one, other) > 0;
+export function isLaterSnapshot(one: string, other: string): boolean {
+  return readVersion(one).hash !== readVersion(other).hash && compareSnapshots(one, other) > 0;
 }
 
 /** A replacement coordinator begins a new term, whose generations exceed all that the old one can still reach. */
 const GENERATIONS_PER_TERM = 2 ** 24;
 
-export const eraOf = (generation: number): number => Math.floor(generation / GENERATIONS_PER_TERM);
+export const termOf = (generation: number): number => Math.floor(generation / GENERATIONS_PER_TERM);
 
 /** The first generation of the next term. */
-export function nextEra(generation: number): number {
-  return Math.min((eraOf(generation) + 1) * GENERATIONS_PER_TERM, MAX_EPOCH);
+export function nextTerm(generation: number): number {
+  return Math.min((termOf(generation) + 1) * GENERATIONS_PER_TERM, MAX_EPOCH);
 }

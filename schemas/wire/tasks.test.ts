@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXAMINES } from './abilities.ts';
+import { RUNS_PREFLIGHT } from './abilities.ts';
 import { dispatch } from './tasks.ts';
 
 const examine = { id: 'q', groups: [] };
@@ -9,7 +9,7 @@ const urlOrder = { number: 1, url: 'https://coordinator.example/' };
 test('an agent receives only the tasks that it supports', () => {
   const sources = { examine: () => examine, urlOrder: () => urlOrder };
   deepEqual(dispatch({}, sources), {});
-  deepEqual(dispatch({ abilities: [EXAMINES] }, sources), { examine });
+  deepEqual(dispatch({ abilities: [RUNS_PREFLIGHT] }, sources), { examine });
   deepEqual(dispatch({ urlOrder: { done: 0 } }, sources), { urlOrder });
 });
 

@@ -5,16 +5,16 @@
  * A new kind needs an entry here, a handler in node-agent/agent/tasks.ts, and a source that is passed to `dispatch`.
  */
 import * as z from 'zod';
-import { MAX_EXAMINED_REFUSALS, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
-import { DRILLS, EXAMINES } from './abilities.ts';
+import { MAX_GROUPS, MAX_PREFLIGHT_REFUSALS, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
+import { DRILLS, RUNS_PREFLIGHT } from './abilities.ts';
 import { refusalSchema } from './conditions.ts';
 import { drillFindingsSchema, drillOrderSchema } from './drill.ts';
 import { identifier } from './fields.ts';
 import { nodeGroupSchema } from './node-group.ts';
-import { urlOrderSchema, urlStandingSchema } from './url-order.ts';
+import { urlOrderSchema, urlStatusSchema } from './url-order.ts';
 
 /** Asks whether the node could run these groups of a document that is not applied yet. */
-export const questionSchema = z.object({
+export const preflightRequestSchema = z.object({
   id: identifier,
   groups: z.array(nodeGroupSchema).max(MAX_GROUPS),
   /** Addresses that no node has under the current document, so any responder is foreign. Older coordinators omit it. */
@@ -23,7 +23,7 @@ export const questionSchema = z.object({
     .max(MAX_GROUPS * MAX_RESOURCES_PER_GROUP)
     .optional(),
 });
-export type Question = z.infer<typeof questionSchema>;
+export type PreflightRequest = z.infer<typeof preflightRequestSchema>;
 
 /** A preflight result: the resources of the proposed document that the node could not run. */
 const preflightResultSchema = z.object({
@@ -48,18 +48,23 @@ const preflightResultSchema = z.object({
         taken: z.boolean().optional(),
       }),
     )
-    .max(MAX_EXAMINED_REFUSALS),
+    .max(MAX_PREFLIGHT_REFUSALS),
 });
-export type Examined = z.infer<typeof preflightResultSchema>;
+export type PreflightResult = z.infer<typeof preflightResultSchema>;
 
 /**
  * By the key of the input in a reply. `resultKey`: that of the result in a report. `capability`: the agent must name it
  * in `abilities`; null: a capable agent has a result in every report.
  */
 export const TASKS = {
-  examine: { input: questionSchema, result: preflightResultSchema, resultKey: 'examined', capability: EXAMINES },
+  examine: {
+    input: preflightRequestSchema,
+    result: preflightResultSchema,
+    resultKey: 'examined',
+    capability: RUNS_PREFLIGHT,
+  },
   drill: { input: drillOrderSchema, result: drillFindingsSchema, resultKey: 'drill', capability: DRILLS },
-  urlOrder: { input: urlOrderSchema, result: urlStandingSchema, resultKey: 'urlOrder', capability: null },
+  urlOrder: { input: urlOrderSchema, result: urlStatusSchema, resultKey: 'urlOrder', capability: null },
 } as const;
 
 type Tasks = typeof TASKS;

@@ -21,13 +21,13 @@ export const urlOrderSchema = z.object({ number: urlOrderNumberSchema, url: z.st
 export type UrlOrder = z.infer<typeof urlOrderSchema>;
 
 /** In every report of an agent that can carry such an order out. */
-export const urlStandingSchema = z.object({
+export const urlStatusSchema = z.object({
   /** The newest order that the node has carried out; 0: none. */
   done: urlOrderNumberSchema,
   /** Why it has not carried out a later one. */
   failed: z.object({ number: urlOrderNumberSchema, problem: z.string().max(MAX_URL_PROBLEM) }).optional(),
 });
-export type UrlStanding = z.infer<typeof urlStandingSchema>;
+export type UrlStatus = z.infer<typeof urlStatusSchema>;
 
 const nodeMoveSchema = z.object({
   /**

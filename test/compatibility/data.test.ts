@@ -95,7 +95,7 @@ for (const release of RELEASES) {
       const files = new StateFile(state);
       for (const name of ['epochs', 'peers', 'everywhere', 'spare'] as const)
         if (existsSync(join(state, `${name}.json`)))
-          partialDeepStrictEqual(await files[name](), jsonOf(state, `${name}.json`));
+          partialDeepStrictEqual(await files[name === 'spare' ? 'snapshot' : name](), jsonOf(state, `${name}.json`));
       const config = await files.config();
       ok(config !== undefined, node);
       const { revision, groups, everywhere = [] } = jsonOf(state, 'config.json');

@@ -1,5 +1,5 @@
 /** A report with every field, about the groups of second-release.yaml. Its type demands a value for each field that is added. */
-import { abilitiesWith } from '../../node-agent/leases/index.ts';
+import { capabilitiesWith } from '../../node-agent/leases/index.ts';
 import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 
@@ -113,7 +113,7 @@ export const FULL_REPORT: Required<Report> = {
   letGo: [lease],
   endpoint: { addresses: ['192.0.2.2'], port: 7480, key: 'k'.repeat(43) },
   fuse: { kind: 'watchdog', timeoutMs: 1_000 },
-  abilities: abilitiesWith({ resets: true, passes: true, rests: true }, true),
+  abilities: capabilitiesWith({ resets: true, passes: true, rests: true }, true),
   examined: { id: 'q1', judged: 1, refusals: [{ ...refusal, meant: 'nginx1', passes: true, absent: true }] },
   drill: { id: 'd1', forMs: 1, isOver: true, stops: [{ group: 'web', afterMs: 1, silent: ['bob'] }] },
   machine: 'm1',

@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import * as z from 'zod';
-import { abilitiesWith } from '../../node-agent/leases/index.ts';
+import { capabilitiesWith } from '../../node-agent/leases/index.ts';
 import { type Epochs, type KeptGroup, StateFile } from '../../node-agent/state/index.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { peerMessageSchema } from '../../schemas/wire/peer.ts';
 import { downMessageSchema, type Reply, replySchema } from '../../schemas/wire/reply.ts';
 import { type Report, reportSchema, versionProblem } from '../../schemas/wire/report.ts';
 import type { AttributeWrite, Role } from '../../schemas/wire/roles.ts';
-import type { Spare } from '../../schemas/wire/spare.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import { statusOf, whyOf } from '../../worker/decide/index.ts';
 import { ClusterWithAgents, SOON_MS } from '../../worker/decide/testing/cluster-with-agents.ts';
 import { RELEASES, releaseUnavailable, SECOND_RELEASE } from '../lab/product/released.ts';
@@ -25,7 +25,7 @@ const document = readFileSync(join(import.meta.dirname, 'second-release.yaml'), 
 const plain = { paint: (_: unknown, text: string) => text };
 
 const today = {
-  abilitiesWith,
+  abilitiesWith: capabilitiesWith,
   ClusterWithAgents,
   downMessageSchema,
   parseDocument,
@@ -72,7 +72,10 @@ function exchange(coordinator: Version, agents: Version) {
     standings: [{ group: 'web', revision: 1, sinceMs: 0, unmet: [] }],
   };
   const reportRole = (node: string, role: Role, writes: AttributeWrite[] = []) => {
-    cluster.agent(node).told = { ...common, roles: [{ group: 'postgres', session: 's1', role, prepared: 0, writes }] };
+    cluster.agent(node).reportFields = {
+      ...common,
+      roles: [{ group: 'postgres', session: 's1', role, prepared: 0, writes }],
+    };
   };
   let number = 0;
   const write = (node: string | null, name: string, value: string): AttributeWrite => {
@@ -194,7 +197,7 @@ for (const direction of ['downgrade', 'upgrade'] as const)
       version: 'p1',
       list: [{ node: 'alice', addresses: ['192.0.2.2'], port: 7480, key: 'k'.repeat(43) }],
     };
-    const snapshot: Spare = {
+    const snapshot: RecoverySnapshot = {
       version: `1.1.${'0'.repeat(16)}`,
       cluster: 'shop',
       history: 'h1',
@@ -210,11 +213,11 @@ for (const direction of ['downgrade', 'upgrade'] as const)
       writer.saveEpochs(epochs),
       writer.saveEverywhere(everywhere),
       writer.savePeers(peers),
-      writer.saveSpare(snapshot),
+      writer.saveSnapshot(snapshot),
     ]);
 
     const read = (files: StateFile) =>
-      Promise.all([files.config(), files.epochs(), files.everywhere(), files.peers(), files.spare()]);
+      Promise.all([files.config(), files.epochs(), files.everywhere(), files.peers(), files.snapshot()]);
     const found = await read(reader);
     const resourcesOf = ({ groups }: typeof config) =>
       Object.fromEntries(groups.map(({ name, resources }) => [name, resources.map(({ id }) => id)]));

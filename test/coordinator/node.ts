@@ -8,18 +8,18 @@ import { LEASE_PROFILES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/li
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import {
-  answerText,
   fingerprintOf,
   isSignedBy,
   joinText,
   newSessionKey,
-  publicHalf,
+  rawPublicKey,
   requestText,
   type Seal,
   SIGNATURE_HEADERS,
   sessionSchema,
   sessionWith,
   sha256Hex,
+  signedResponseText,
   signText,
 } from '../../schemas/wire/session.ts';
 import { within } from '../lab/tools/until.ts';
@@ -145,7 +145,7 @@ export class TestNode {
   }
 
   get publicKey(): string {
-    return publicHalf(this.#key);
+    return rawPublicKey(this.#key);
   }
 
   path(route: string): string {
@@ -222,7 +222,7 @@ export class TestNode {
   }
 
   isAuthentic(route: string, asked: Record<string, string>, answer: Answer): boolean {
-    const text = answerText({
+    const text = signedResponseText({
       path: this.path(route),
       node: this.name,
       request: asked[SIGNATURE_HEADERS.request] ?? '',

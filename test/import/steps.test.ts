@@ -27,7 +27,7 @@ function eventOf(command: string, config: Config): CoordinatorEvent | undefined 
 function followed(draft: Partial<Draft>): ClusterWithAgents {
   const { config, steps } = written(draft);
   const cluster = new ClusterWithAgents({ ...config, groups: {} });
-  for (const agent of cluster.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE] };
+  for (const agent of cluster.agents.values()) agent.reportFields = { abilities: [RUNS_EVERYWHERE] };
   for (const command of [...steps.before, steps.apply, ...steps.after].flatMap(({ commands }) => commands)) {
     const event = eventOf(command, config);
     if (event === undefined) continue;

@@ -5,7 +5,7 @@ import { force, keep, remove, set } from './source/edits.ts';
 const TEST = 'node-agent/leases/keeper/abstentions.test.ts';
 const COORDINATOR_TEST = 'worker/decide/leases/abstentions.test.ts';
 const LET_GO_TEST = 'node-agent/agent/let-go.test.ts';
-const KEEPS_OUT = 'abstains on disk before it says so, and then takes the group from nobody';
+const KEEPS_OUT = 'stores an abstention before it replies, and then never takes over the group';
 
 export const ABSTENTIONS: readonly Mutant[] = [
   {
@@ -30,7 +30,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a node that abstains does not release a grant that it never used',
     edit: remove('operand 2'),
     why: 'the release frees all abstaining voters while the owner keeps running',
-    check: [TEST, 'gives no grant back that it never took up: the owner would count as gone'],
+    check: [TEST, 'does not release a grant that it never accepted: the owner would count as gone'],
   },
   {
     name: 'abstention-durable',
@@ -38,7 +38,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'an abstention is on disk before it is sent',
     edit: remove('condition > operand 3'),
     why: 'a voter reboots, forgets its abstention, and takes over',
-    check: [TEST, 'writes an abstention down although it has promised the same before'],
+    check: [TEST, 'stores an abstention even if it has already promised for that lease'],
   },
   {
     name: 'abstain-only-in-outage',
@@ -46,10 +46,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a voter in contact with the coordinator does not abstain',
     edit: remove('operand 3'),
     why: 'if only the owner has lost the coordinator, no node can take over',
-    check: [
-      TEST,
-      'does not abstain while the coordinator answers it, unless it is leaving, nor where nobody would end that',
-    ],
+    check: [TEST, 'abstains only in an outage or when exiting, and only if the coordinator can end abstentions'],
   },
   {
     name: 'abstain-after-delay',
@@ -65,10 +62,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'no voter abstains under a coordinator that cannot end abstentions',
     edit: remove('operand 2'),
     why: 'a coordinator of an earlier version never frees the node',
-    check: [
-      TEST,
-      'does not abstain while the coordinator answers it, unless it is leaving, nor where nobody would end that',
-    ],
+    check: [TEST, 'abstains only in an outage or when exiting, and only if the coordinator can end abstentions'],
   },
   {
     name: 'count-when-guarded',
@@ -99,27 +93,21 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a promise request ends an abstention only together with a promise',
     edit: set('argument 3', 'leases'),
     why: 'the voter starts before the deadline that the owner had when it revoked the abstention',
-    check: [
-      TEST,
-      'is free only with a promise: what it refuses ends nothing, neither a higher number nor a later epoch',
-    ],
+    check: [TEST, 'is not freed by a request that it refuses, even with a higher number or a later epoch'],
   },
   {
     name: 'over-known',
     rule: 'A5',
     edit: remove('operand 2 > operand 2'),
     why: 'the end of an earlier incarnation frees the voters of the one that runs',
-    check: [TEST, 'is free when the coordinator says that this incarnation of the owner is over'],
+    check: [TEST, 'is freed when the coordinator confirms that the owner’s incarnation has ended'],
   },
   {
     name: 'followed-confirmed',
     rule: 'A5',
     edit: remove('condition > operand 2 > operand 2 > operand 2'),
     why: 'a grant that no node has received frees the voters of the previous owner',
-    check: [
-      COORDINATOR_TEST,
-      'is free when the owner of a later epoch is dead, unless that one never said that it had begun',
-    ],
+    check: [COORDINATOR_TEST, 'is free when the owner of a later epoch is dead, unless that one never confirmed it'],
   },
   {
     name: 'free-when-guarded',
@@ -127,10 +115,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a voter is freed only when the guard requires its promise again',
     edit: keep('', 'else > property free'),
     why: 'the voter takes over from an owner that does without it',
-    check: [
-      TEST,
-      'takes a voter back when the coordinator answers: first in the guard, then in words, and old answers count no more',
-    ],
+    check: [TEST, 'cancels an abstention after the outage, in the guard before the voter, and ignores old replies'],
   },
   {
     name: 'free-by-number',
@@ -138,7 +123,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a revocation does not end a newer abstention',
     edit: set('condition > operand 2 > operand 2', 'true'),
     why: 'a late revocation ends the abstention that the owner relies on',
-    check: [TEST, 'keeps the number of its abstention, and is free by one that is not lower, with a new promise'],
+    check: [TEST, 'keeps its abstention number, and is freed by an equal or higher one, with a new promise'],
   },
   {
     name: 'free-per-message',
@@ -154,7 +139,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a number that stands for several leases is the lowest of their numbers',
     edit: set('member', 'max'),
     why: 'a revoked abstention counts under the number of another',
-    check: [TEST, 'says one number for all leases of a message, the lowest'],
+    check: [TEST, 'replies with the lowest number among the leases of a message'],
   },
   {
     name: 'over-after-quarantine',
@@ -162,7 +147,10 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'the owner’s next incarnation frees nobody before its quarantine is over',
     edit: remove('condition > operand 3'),
     why: 'the new incarnation is still stopping the resources of the previous one',
-    check: [COORDINATOR_TEST, 'is free when the owner’s machine reports anew, and its quarantine is over'],
+    check: [
+      COORDINATOR_TEST,
+      'is free when the owner’s machine reports as a new incarnation, and its quarantine is over',
+    ],
   },
   {
     name: 'free-when-copies-told',
@@ -170,10 +158,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'a voter with a replica is freed only when the coordinator knows which replicas are up to date',
     edit: remove('then > operand 2'),
     why: 'the owner dies, and the voter takes over without the last writes',
-    check: [
-      TEST,
-      'takes back no voter with a copy of its data before it can tell the coordinator whose copies are whole',
-    ],
+    check: [TEST, 'keeps the abstention of a voter with a replica until the coordinator has the replica states'],
   },
   {
     name: 'alone-copy-behind',
@@ -183,7 +168,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     why: 'writes that were acknowledged are lost',
     check: [
       'worker/decide/leases/copies.test.ts',
-      'has the only copy that is known to be whole, also when it is confirmed dead',
+      'has the only replica known to be complete, even when it is confirmed dead',
     ],
   },
   {
@@ -192,7 +177,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'an owner does not report the end of a lease that it still holds',
     edit: remove('operand 2'),
     why: 'a voter takes over while the owner runs the group, or still stops it',
-    check: [LET_GO_TEST, 'says nothing while it has the lease, also one that is lost'],
+    check: [LET_GO_TEST, 'confirms nothing while it holds the lease, even a lost one'],
   },
   {
     name: 'let-go-when-down',
@@ -200,7 +185,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'an owner reports the end of a lease only when the group is down',
     edit: remove('body > operand 2'),
     why: 'a voter takes over while a stop command still runs',
-    check: [LET_GO_TEST, 'says nothing while something of the group is not down'],
+    check: [LET_GO_TEST, 'confirms nothing until the whole group is down'],
   },
   {
     name: 'let-go-durable',
@@ -208,7 +193,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'an owner reports the end of a lease only when its epoch is on disk',
     edit: remove(),
     why: 'the next agent is granted the same epoch, and the old report frees the voters that it relies on',
-    check: [LET_GO_TEST, 'says nothing of an epoch that it could still be granted'],
+    check: [LET_GO_TEST, 'confirms nothing for an epoch that it could still be granted'],
   },
   {
     name: 'let-go-of-that-epoch',
@@ -216,6 +201,6 @@ export const ABSTENTIONS: readonly Mutant[] = [
     guard: 'an owner’s report frees the voters from that one lease only',
     edit: remove('body > operand 2'),
     why: 'the end of one lease frees the voters that the next lease relies on',
-    check: [COORDINATOR_TEST, 'is not free by the word of another node, or about another lease'],
+    check: [COORDINATOR_TEST, 'is not freed by a confirmation from another node, or for another lease'],
   },
 ];

@@ -43,7 +43,7 @@ export const AGENT: readonly Mutant[] = [
     why: 'whoever controls the coordinator sends arbitrary requests from every node, to local services and other machines',
     check: [
       'node-agent/policy/asked.test.ts',
-      'what no document can say is refused, whatever the list has: its texts would go to sockets and command lines',
+      'a condition that no document can declare is refused regardless of the list',
     ],
   },
   {
@@ -54,7 +54,7 @@ export const AGENT: readonly Mutant[] = [
     why: 'the text of a route becomes a command line',
     check: [
       'node-agent/policy/ways.test.ts',
-      'what no document can say is refused, whatever the list has: its words go to the command line of ip',
+      'a route or rule that no document can declare is refused regardless of the list',
     ],
   },
   {
@@ -65,7 +65,7 @@ export const AGENT: readonly Mutant[] = [
     why: 'two nodes have one address',
     check: [
       'node-agent/groups/plan.test.ts',
-      'a group that runs everywhere has no lease, so the node refuses it what belongs to one node at a time',
+      'a node refuses exclusive resources in an everywhere group, which has no lease',
     ],
   },
   {
@@ -74,7 +74,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the guard is armed when the epoch is on disk',
     edit: set('', 'persisted.catch(() => undefined);'),
     why: 'a node runs in an epoch that it has forgotten after a power cut',
-    check: [FUSE_TEST, 'nothing starts before the fuse is armed, and not at all when the disk failed'],
+    check: [FUSE_TEST, 'nothing starts before the guard is armed, or after a failed write'],
   },
   {
     name: 'arm-first/on-disk',
@@ -82,7 +82,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'arming the guard waits for the write of this very epoch',
     edit: keep('argument 2', 'then'),
     why: 'a node runs in an epoch that it has forgotten after a power cut',
-    check: [LOOP_TEST, 'that cannot be written to disk is neither armed nor started, and is given back'],
+    check: [LOOP_TEST, 'that cannot be written to disk is neither armed nor started, and is released'],
   },
   {
     name: 'arm-first/start',
@@ -90,7 +90,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the group starts only after the guard has confirmed that it is armed',
     edit: set('receiver', 'Promise.resolve()'),
     why: 'an agent paused between decision and start continues long after its lease has ended',
-    check: [LOOP_TEST, 'is on disk before the guard is asked, and the group starts when that has answered'],
+    check: [LOOP_TEST, 'is on disk before the guard is armed, and the group starts after the guard’s reply'],
   },
   {
     name: 'arm-first/cgroup',
@@ -106,7 +106,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the guard knows a resource’s holdings before the start begins',
     edit: force(true),
     why: 'an address stays up unknown to the guard',
-    check: [GROUP_TEST, 'nothing is started that the guard does not take'],
+    check: [GROUP_TEST, 'a resource does not start if the guard refuses its holdings'],
   },
   {
     name: 'hold-first/order',
@@ -115,7 +115,7 @@ export const AGENT: readonly Mutant[] = [
     edit: set('', 'const held = await start(); await this.hold(resource);'),
     and: keep('value', 'else'),
     why: 'an agent that is paused in between leaves an address up unknown to the guard',
-    check: [GROUP_TEST, 'what a start makes exclusive is known to the guard before it begins'],
+    check: [GROUP_TEST, 'the guard knows the holdings of a resource before its start begins'],
   },
   {
     name: 'hold-first/found',
@@ -123,7 +123,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a running resource is adopted only once the guard knows of it',
     edit: remove(),
     why: 'an address stays up unknown to the guard',
-    check: [GROUP_TEST, 'what already runs is taken up under a lease only when the guard knows of it'],
+    check: [GROUP_TEST, 'a running resource is adopted only if the guard accepts its holdings'],
   },
   {
     name: 'hold-first/more',
@@ -131,7 +131,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'further holdings of a running resource are registered with the guard when they are found',
     edit: remove('operand 3'),
     why: 'a unit that has opened a session by `su -` keeps running past its lease',
-    check: [GROUP_TEST, 'what a resource holds besides, once it runs, is known to the guard when it is found'],
+    check: [GROUP_TEST, 'holdings that a running resource gains are registered when a probe finds them'],
   },
   {
     name: 'read-back',
@@ -139,7 +139,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a stop is believed only when the guard too finds nothing left',
     edit: set('condition > operand 2', 'false'),
     why: 'an exit code is taken for proof',
-    check: [GROUP_TEST, 'a stop is believed when the guard finds nothing left; otherwise it is forced'],
+    check: [GROUP_TEST, 'a stop succeeds only if the guard finds no holding left; otherwise it is forced'],
   },
   {
     name: 'one-action',
@@ -147,7 +147,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a stop waits until the cancelled start has ended',
     edit: set('value > receiver', 'Promise.resolve()'),
     why: 'a start that ends after the stop brings the resource up again',
-    check: [GROUP_TEST, 'a stop waits for the end of the start that was called off'],
+    check: [GROUP_TEST, 'a stop waits until an aborted start has ended'],
   },
   {
     name: 'unprotected/pet',
@@ -163,7 +163,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the keeper is notified of a release before the guard is disarmed',
     edit: remove(),
     why: 'a group whose guard was still being armed starts in the middle of its release',
-    check: [LOOP_TEST, 'that is being given back while the guard arms it is not started any more'],
+    check: [LOOP_TEST, 'that is being released while the guard arms it is not started'],
   },
   {
     name: 'release-closing/arm',
@@ -171,7 +171,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a lease that is being released is not armed',
     edit: force(false),
     why: 'the next agent finds a released lease armed, and adopts it',
-    check: [FUSE_TEST, 'a lease that was given back while its epoch was being written is never armed, nor petted'],
+    check: [FUSE_TEST, 'a lease that was released while its epoch was being written is never armed or petted'],
   },
   {
     name: 'release-closing/pet',
@@ -179,7 +179,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a lease that is being released is not renewed',
     edit: remove(),
     why: 'the guard fires too late for a released lease',
-    check: [FUSE_GUARDS, 'a lease that is being given back, or is not held any more, is not petted'],
+    check: [FUSE_GUARDS, 'a lease that is being released, or is no longer held, is not petted'],
   },
   {
     name: 'release-stopped',
@@ -187,7 +187,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a lease is released only after the guard is disarmed, which requires that nothing is held',
     edit: remove(),
     why: 'the next owner starts while an address is still here',
-    check: [LOOP_TEST, 'is not told while the guard still finds something held'],
+    check: [LOOP_TEST, 'is not reported while the guard still finds a holding'],
   },
   {
     name: 'release-stopped/told',
@@ -195,10 +195,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a holding that the guard still finds after three probes counts as held',
     edit: set('then > value', "{ is: 'closed' }"),
     why: 'the next owner starts while an address is still here',
-    check: [
-      FUSE_TEST,
-      'what the guard still finds is ended by force and looked at again; what cannot be ended keeps the lease',
-    ],
+    check: [FUSE_TEST, 'remaining holdings are removed by force and checked again; one that stays blocks the release'],
   },
   {
     name: 'disarm-first',
@@ -206,7 +203,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a lease is not released before the guard has replied',
     edit: set('value', "(void $(receiver).close($(argument 1), $(argument 2)), { is: 'closed' })"),
     why: 'the next agent finds a released lease armed, and adopts it',
-    check: [LOOP_TEST, 'is told when the guard has forgotten the lease, which is renewed until then'],
+    check: [LOOP_TEST, 'is reported once the lease is disarmed, and renewals continue until then'],
   },
   {
     name: 'disarm-first/unsure',
@@ -214,7 +211,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a lease is not released if the guard’s reply is unreliable',
     edit: remove(),
     why: 'the next agent finds a released lease armed, and adopts it',
-    check: [LOOP_TEST, 'is not told when the guard gives no answer that can be relied on'],
+    check: [LOOP_TEST, 'is not reported without a reliable reply from the guard'],
   },
   {
     name: 'disarm-first/proven',
@@ -222,10 +219,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a connection that ended does not prove the guard dead',
     edit: set('operand 1 > operator', '!=='),
     why: 'the next agent finds a released lease armed, and adopts it',
-    check: [
-      FUSE_TEST,
-      'a guard that does not answer may still have the lease armed: nothing is given back unless its process is gone',
-    ],
+    check: [FUSE_TEST, 'a silent guard may still have the lease armed, so it is released only if that guard is dead'],
   },
   {
     name: 'confirm/kept',
@@ -233,7 +227,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the keeper treats epoch and lease as stored only after the guard has replied',
     edit: set('receiver', 'Promise.resolve()'),
     why: 'the coordinator builds on an epoch that its owner may still forget',
-    check: [LOOP_TEST, 'is on disk before the guard is asked, and the group starts when that has answered'],
+    check: [LOOP_TEST, 'is on disk before the guard is armed, and the group starts after the guard’s reply'],
   },
   {
     name: 'gone/unwatched',
@@ -241,7 +235,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the guard forgets a resource’s holdings before its stop commands begin',
     edit: remove(),
     why: 'the guard kills the agent over a stop command that outlasts the lease, and the command’s cleanup never happens',
-    check: [OCF_TEST, 'a stop that does the work is never cut short: whoever asks again waits for it'],
+    check: [OCF_TEST, 'a stop action that does the work is never killed, and a second call waits for it'],
   },
   {
     name: 'gone/held',
@@ -249,7 +243,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'the guard forgets a lost lease early only where it finds nothing held',
     edit: remove(),
     why: 'an agent that hangs during a forced stop leaves an address unguarded',
-    check: [GROUP_TEST, 'the guard is not to forget a group that still holds something'],
+    check: [GROUP_TEST, 'the guard does not forget a group that still has a holding'],
   },
   {
     name: 'gone/by-monitor',
@@ -257,7 +251,7 @@ export const AGENT: readonly Mutant[] = [
     guard: 'a resource without a process is stopped only when its monitor confirms that',
     edit: force(true),
     why: 'a container outlives a stop that wrongly reports success, and another node starts it',
-    check: [OCF_TEST, 'of what is no process only the monitor says that it is gone'],
+    check: [OCF_TEST, 'a resource without processes counts as stopped only if its monitor confirms it'],
   },
   {
     name: 'gone/by-stop-commands',
@@ -267,7 +261,7 @@ export const AGENT: readonly Mutant[] = [
     why: 'systemd reports a unit as down after its ExecStop= was killed, but the workload keeps running',
     check: [
       'node-agent/resources/service/state.test.ts',
-      'a unit whose stop commands did not end well is not gone, until somebody has looked and says so to systemd',
+      'a unit whose stop commands failed does not count as stopped until reset-failed',
     ],
   },
 ];

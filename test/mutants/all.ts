@@ -19,13 +19,13 @@ import { PAUSED } from './paused.ts';
 import { PEER_MESSAGES } from './peers.ts';
 import { PROMISES } from './promises.ts';
 import { PROMOTION } from './promotion.ts';
-import { QUESTIONS } from './questions.ts';
+import { PREFLIGHT } from './questions.ts';
 import { RESET_BY_GUARD } from './reset.ts';
 import { RESTART } from './restart.ts';
 import { BETWEEN_GROUPS } from './rules.ts';
 import { SESSIONS } from './sessions.ts';
 import { UNLEASED } from './strays.ts';
-import { COVERED_THINGS } from './things.ts';
+import { EXCLUSIVE_KEYS } from './things.ts';
 import { TIMING } from './timing.ts';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -33,7 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KEEPER,
   ...PROMISES,
   ...AGENT,
-  ...QUESTIONS,
+  ...PREFLIGHT,
   ...DURABLE,
   ...RESTART,
   ...GUARD,
@@ -43,7 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PEER_MESSAGES,
   ...COORDINATOR,
   ...LOST_AND_RESTORED,
-  ...COVERED_THINGS,
+  ...EXCLUSIVE_KEYS,
   ...EVERYWHERE,
   ...ENGINE,
   ...SESSIONS,

@@ -45,7 +45,10 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C1',
     edit: remove(),
     why: 'a new incarnation, which knows nothing of the lease, keeps it from everybody else',
-    check: [LEASE_TEST, 'of another incarnation is refused, even when the coordinator has forgotten who lives'],
+    check: [
+      LEASE_TEST,
+      'of another incarnation is refused, even when the coordinator has forgotten which one is alive',
+    ],
   },
   {
     name: 'incarnation/claim',
@@ -63,7 +66,7 @@ export const COORDINATOR: readonly Mutant[] = [
     why: 'an owner that was superseded since the snapshot starts beside its successor',
     check: [
       LEASE_TEST,
-      'is not granted again from data that others may know to be old (C7): one of them may have been granted it since',
+      'is not granted again from data that may be stale (C7): another node may hold the group by now',
     ],
   },
   {
@@ -164,7 +167,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C2',
     edit: remove(),
     why: 'a node is granted the lease whose promise the owner did not need',
-    check: [VOTERS_TEST, 'is refused to a node that does not vote, with who may'],
+    check: [VOTERS_TEST, 'is refused to a node that does not vote, with the eligible nodes'],
   },
   {
     name: 'repeat-renews',
@@ -219,7 +222,7 @@ export const COORDINATOR: readonly Mutant[] = [
     why: 'a group that is removed and comes back is granted while its owner lives on promises',
     check: [
       VOTERS_TEST,
-      'is not forgotten for a machine that was joined anew under its owner’s name: that proves nothing of the one before',
+      'is not forgotten for a machine that rejoined under its owner’s name: that proves nothing of the one before',
     ],
   },
   {
@@ -228,7 +231,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'even a refused report can prove that the data is stale',
     edit: set('value', '{ state: $(argument 1), effects: [] }'),
     why: 'stale data rejects the newest owner, and grants its epoch again',
-    check: [HISTORY_TEST, 'is betrayed also by a node that it takes for another, and refuses'],
+    check: [HISTORY_TEST, 'is detected even in a report that is refused for its identity'],
   },
   {
     name: 'restored/voters',
@@ -236,7 +239,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'a change of voters raises the generation of the data',
     edit: remove(),
     why: 'a snapshot from before the change lets a former voter take over',
-    check: [HISTORY_TEST, 'is betrayed by a node that has heard of a change of voters since it was saved'],
+    check: [HISTORY_TEST, 'is detected when a node has seen a later voter change'],
   },
   {
     name: 'kept-out',
@@ -244,10 +247,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'a group is not granted while a voter has promised it to the owner, whichever node is confirmed dead',
     edit: remove(),
     why: 'a false confirm-dead creates two owners, although a voter knows that the owner is alive',
-    check: [
-      VOTERS_TEST,
-      'is granted to nobody, not even to another incarnation of its owner or after a word that it is off',
-    ],
+    check: [VOTERS_TEST, 'is granted to nobody, not even to another incarnation of its owner or after confirm-dead'],
   },
   {
     name: 'void-by-release/grant',
@@ -263,14 +263,14 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'candidates are notified of a release only if there was one',
     edit: set('value', '$(then > receiver)?.epoch ?? null'),
     why: 'a voter claims in spite of a promise that still counts',
-    check: [GUARDS, 'a candidate is not told of a release before there was one'],
+    check: [GUARDS, 'a candidate is sent no release before there was one'],
   },
   {
     name: 'current-voters',
     rule: 'C3',
     edit: set('receiver > receiver', 'newestVoters(lease)'),
     why: 'a new voter takes over before the owner knows that it needs its promise',
-    check: [VOTERS_TEST, 'while a change is under way only who is in both may take over'],
+    check: [VOTERS_TEST, 'while a change is under way only nodes in both sets may take over'],
   },
   {
     name: 'current-peers',
@@ -287,7 +287,7 @@ export const COORDINATOR: readonly Mutant[] = [
     rule: 'C3',
     edit: remove('body > operand 2'),
     why: 'a node takes over whose promise the owner needs no longer',
-    check: [VOTERS_TEST, 'while a change is under way only who is in both may take over'],
+    check: [VOTERS_TEST, 'while a change is under way only nodes in both sets may take over'],
   },
   {
     name: 'one-change',
@@ -303,7 +303,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'a change is complete only when the owner’s request carries it',
     edit: remove('condition > operand 2'),
     why: 'a new voter takes over while the owner still relies on the old voters',
-    check: [VOTERS_TEST, 'change one step at a time, told with the renewal, complete when the request carries it'],
+    check: [VOTERS_TEST, 'change one step at a time, sent with the renewal, complete when the request carries it'],
   },
   {
     name: 'owner-votes',
@@ -311,7 +311,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'the owner is always a voter',
     edit: remove('element 1'),
     why: 'a rebooted owner cannot take its group again, and an empty V stops the group for ever',
-    check: [VOTERS_TEST, 'are its owner and every node of `on` that is there'],
+    check: [VOTERS_TEST, 'are its owner and every node of `on` that is alive'],
   },
   {
     name: 'unknown-voters',
@@ -322,10 +322,7 @@ export const COORDINATOR: readonly Mutant[] = [
       '{ ...$(), voters: { version: $(argument 2), names: voters.names }, pendingVoters: null }',
     ),
     why: 'after a restore a node takes over whose promise the owner needs no longer',
-    check: [
-      HISTORY_TEST,
-      'does not know the voters that its owner names: those are dropped, as it may do without one that is another machine by now',
-    ],
+    check: [HISTORY_TEST, 'drops unrecorded voters of an owner, because one of them may be another machine by now'],
   },
   {
     name: 'rejoined-voter',
@@ -345,7 +342,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'a rejoined machine does not take over as a pending voter either',
     edit: set('property node > receiver', '$(argument 1).voters'),
     why: 'the new machine has promised nothing, and starts while the owner lives on the old machine’s promise',
-    check: [GUARDS, 'C7: a machine joined anew during a change of the voters does not take over by it either'],
+    check: [GUARDS, 'C7: a machine that rejoined during a change of the voters does not take over by it either'],
   },
   {
     name: 'confirm/base',
@@ -353,14 +350,14 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'an unconfirmed epoch records the nodes that may succeed it',
     edit: set('', 'eligibleBase: null'),
     why: 'a grant that was never received changes who may take over next',
-    check: [VOTERS_TEST, 'C6: until an epoch is confirmed only who could have been granted it counts'],
+    check: [VOTERS_TEST, 'C6: until an epoch is confirmed only nodes that were eligible for it may take over'],
   },
   {
     name: 'confirm',
     rule: 'C6',
     edit: remove('body > operand 3'),
     why: 'a grant that was never received changes who may take over next',
-    check: [VOTERS_TEST, 'C6: until an epoch is confirmed only who could have been granted it counts'],
+    check: [VOTERS_TEST, 'C6: until an epoch is confirmed only nodes that were eligible for it may take over'],
   },
   {
     name: 'confirm/renewal',
@@ -368,7 +365,7 @@ export const COORDINATOR: readonly Mutant[] = [
     guard: 'a renewal that names no voters confirms nothing',
     edit: keep('operand 2', 'else'),
     why: 'the coordinator builds on an epoch that its owner may still forget',
-    check: [VOTERS_TEST, 'C6: until an epoch is confirmed only who could have been granted it counts'],
+    check: [VOTERS_TEST, 'C6: until an epoch is confirmed only nodes that were eligible for it may take over'],
   },
   {
     name: 'gone/granted',
@@ -378,7 +375,7 @@ export const COORDINATOR: readonly Mutant[] = [
     why: 'a second node starts a resource that the first has reported it cannot stop',
     check: [
       'worker/decide/placement/strays.test.ts',
-      'keeps the group from others while the node answers, with the way out',
+      'blocks grants to other nodes while its node reports, and status shows the fix',
     ],
   },
 ];

@@ -4,7 +4,7 @@ import { keep, remove, set } from './source/edits.ts';
 
 const TEST = 'node-agent/guard/drbd.test.ts';
 const HANDLER_TEST = 'node-agent/drbd-handler/handler.test.ts';
-const NEITHER = 'forgets neither the role nor the group while it is Primary, or while nobody can say';
+const NEITHER = 'keeps the holding and the group while the role is Primary or unknown';
 const IN_ORDER = 'demotes DRBD 9 when nobody uses the device any more, and by force when the lease is over';
 
 export const DRBD_ROLE: readonly Mutant[] = [
@@ -14,7 +14,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     guard: 'firing demotes DRBD',
     edit: set('then > argument 1', 'PROBE'),
     why: 'DRBD refuses the next owner, or the old one writes once more',
-    check: [TEST, 'demotes every volume when the lease of a stopped agent runs out, and reads the role back'],
+    check: [TEST, 'demotes every volume when the lease of a stopped agent expires, and verifies the role'],
   },
   {
     name: 'fuse/demotes-last',
@@ -38,7 +38,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     guard: 'requests to DRBD use the version that its module reports',
     edit: set('value', '1'),
     why: 'DRBD 9 refuses to be demoted, by force as well',
-    check: [TEST, 'demotes all volumes of DRBD 9 by the name'],
+    check: [TEST, 'demotes all volumes of DRBD 9 by resource name'],
   },
   {
     name: 'fuse/role-told',
@@ -94,7 +94,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     guard: 'a probe from before the lease ended does not count',
     edit: remove('operand 4'),
     why: 'a resource promoted after the last probe is reported as demoted',
-    check: [TEST, 'believes no look from before it fired'],
+    check: [TEST, 'ignores a probe result from before it fired'],
   },
   {
     name: 'fuse/role-lateness',
@@ -136,7 +136,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     why: 'an isolated Primary keeps writing while its peer is promoted',
     check: [
       'node-agent/groups/drbd-thaw.test.ts',
-      'frozen writes that no handler asks for go on by the same answer as for a handler',
+      'frozen writes without a handler resume on the same verdict as with a handler',
     ],
   },
 ];

@@ -29,7 +29,7 @@ export const DURABLE: readonly Mutant[] = [
     guard: 'an agent that starts keeps the promises that the guard remembers',
     edit: set('value', '{}'),
     why: 'a restarted agent claims a group despite its promise',
-    check: [RESTART_TEST, 'with a guard that remembers a promise keeps out, and says so'],
+    check: [RESTART_TEST, 'with a promise in the guard claims nothing, and reports the promise'],
   },
   {
     name: 'highest-durable/answer',
@@ -95,7 +95,7 @@ export const DURABLE: readonly Mutant[] = [
     why: 'a node reboots, forgets its epoch and promises to the owner before it',
     check: [
       RESTART_TEST,
-      'with a new guard waits as long as the longest promise of the one before may run, and notes that before its own name',
+      'with a new guard waits out the longest earlier promise, and notes that before the incarnation',
     ],
   },
   {
@@ -115,6 +115,6 @@ export const DURABLE: readonly Mutant[] = [
     guard: 'a newer coordinator start is stored as soon as the agent learns of it',
     edit: remove('condition > operand 1'),
     why: 'a restarted agent vouches for an older snapshot of the data',
-    check: [KEEPER_GUARDS, 'later than any before is on disk with the answer that tells of it'],
+    check: [KEEPER_GUARDS, 'is stored with its first reply'],
   },
 ];

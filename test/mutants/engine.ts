@@ -35,7 +35,7 @@ export const ENGINE: readonly Mutant[] = [
     guard: 'if a tick is long overdue, the decisions learn of the delay before the next event',
     edit: force(false),
     why: 'a coordinator that was stalled considers every owner silent',
-    check: [TEST, 'the decisions hear of a late tick before anything else'],
+    check: [TEST, 'a late tick is decided before any other event'],
   },
   {
     name: 'signature',

@@ -19,7 +19,7 @@ export const EVERYWHERE: readonly Mutant[] = [
     guard: 'a resource that leaves an everywhere group starts elsewhere only when every node has released it',
     edit: remove('body > body'),
     why: 'a unit runs on two nodes',
-    check: [TEST, 'a unit that leaves it for a group with one owner starts there when every node has let go of it'],
+    check: [TEST, 'a unit that leaves it for a group with one owner starts there when every node has released it'],
   },
   {
     name: 'everywhere/silent-turn',
@@ -27,6 +27,6 @@ export const EVERYWHERE: readonly Mutant[] = [
     guard: 'a node that loses contact keeps its rollout slot',
     edit: set('condition', '$() || isGone($(receiver > receiver), turn.node, now)'),
     why: 'a change that breaks one node after the other ends the service',
-    check: [TEST, 'goes on without a node that was lost before, and waits for one that is lost in its turn'],
+    check: [TEST, 'skips a node that was already lost, and waits for one that is lost in its rollout slot'],
   },
 ];

@@ -7,7 +7,7 @@ const ADDRESS_TEST = 'node-agent/guard/address.test.ts';
 const FIRING_TEST = 'node-agent/guard/firing.test.ts';
 const KEEPER_TEST = 'node-agent/guard/keeper.test.ts';
 const PROMISE_TEST = 'node-agent/guard/promise.test.ts';
-const WEAKEN = 'refuses what would keep the guard from firing in time';
+const WEAKEN = 'refuses requests that would keep it from firing in time';
 
 export const GUARD: readonly Mutant[] = [
   {
@@ -31,7 +31,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'firing kills the group’s processes',
     edit: remove(),
     why: 'a service keeps running past its lease',
-    check: [TEST, 'takes everything away from a stopped agent when its lease runs out, and kills the agent'],
+    check: [TEST, 'removes all holdings when the lease of a stopped agent expires, and kills the agent'],
   },
   {
     name: 'fuse/left',
@@ -39,7 +39,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'firing kills processes that have escaped the group’s cgroup',
     edit: remove(),
     why: 'a program started by `su -` keeps running past its lease if its keeper is not running',
-    check: [KEEPER_TEST, 'is taken away by the guard alone when the keeper does not run'],
+    check: [KEEPER_TEST, 'is killed by the guard alone when the keeper does not run'],
   },
   {
     name: 'fuse/left-is-held',
@@ -47,7 +47,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'a process that has escaped the group’s cgroup counts as held',
     edit: remove('operand 2'),
     why: 'a lease is released while a program started by `su -` keeps running',
-    check: [KEEPER_TEST, 'keeps the lease from being given back when it is all that is left'],
+    check: [KEEPER_TEST, 'blocks the release of the lease when it is the only process left'],
   },
   {
     name: 'fuse/keeper',
@@ -55,7 +55,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'killing a cgroup also kills the processes that have escaped it',
     edit: remove('then'),
     why: 'a program started by `su -` survives a forced stop, and a guard of an older version',
-    check: [KEEPER_TEST, 'ends with its cgroup, whoever kills that'],
+    check: [KEEPER_TEST, 'dies whenever its cgroup is killed'],
   },
   {
     name: 'fuse/addresses',
@@ -63,7 +63,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'firing deletes the addresses',
     edit: remove('body'),
     why: 'clients reach two owners',
-    check: [TEST, 'takes everything away from a stopped agent when its lease runs out, and kills the agent'],
+    check: [TEST, 'removes all holdings when the lease of a stopped agent expires, and kills the agent'],
   },
   {
     name: 'fuse/mounts',
@@ -71,7 +71,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'firing unmounts the file systems',
     edit: remove('body > then'),
     why: 'a file system is written to past its lease',
-    check: ['node-agent/guard/mount.test.ts', 'takes away what a mount that was under way brings back'],
+    check: ['node-agent/guard/mount.test.ts', 'unmounts again after a mount in progress completes'],
   },
   {
     name: 'fuse/read-back',
@@ -79,7 +79,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard retries until a probe shows that nothing is held',
     edit: set('body > value', 'false'),
     why: 'a resource that survives the first attempt stays up',
-    check: [FIRING_TEST, 'is done only when a look shows that nothing is held any more'],
+    check: [FIRING_TEST, 'is clean only after a probe finds no holding'],
   },
   {
     name: 'fuse/looks-on',
@@ -87,7 +87,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard keeps probing until the group is disarmed',
     edit: set('condition', '$() && !g->clean'),
     why: 'a command that a child of the dead agent had already begun restores the address',
-    check: [FIRING_TEST, 'looks on when it is done: what comes back is taken away again'],
+    check: [FIRING_TEST, 'keeps probing when clean, and removes a holding that reappears'],
   },
   {
     name: 'fuse/unknown-is-held',
@@ -95,7 +95,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'a holding in an unknown state counts as held',
     edit: set('value', 'strstr($(left > argument 1), "populated 1") != NULL'),
     why: 'the guard forgets a group of which it knows nothing',
-    check: [FIRING_TEST, 'forgets neither a holding nor a group of which it does not know that nothing is held'],
+    check: [FIRING_TEST, 'unregisters a holding or a group only when it is proven gone'],
   },
   {
     name: 'fuse/lifetime',
@@ -112,7 +112,7 @@ export const GUARD: readonly Mutant[] = [
     edit: force(false),
     and: remove(),
     why: 'a renewal that was late revives a lease that has ended',
-    check: [FIRING_TEST, 'is moved by nothing once its instant has passed, even when the guard was stopped over it'],
+    check: [FIRING_TEST, 'cannot be postponed after its firing time, even if it was suspended then'],
   },
   {
     name: 'fuse/never-shorter',
@@ -176,7 +176,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'a new agent ends the one before: two would decide about the same leases',
     edit: remove(),
     why: 'an agent that was stopped releases a lease that its successor has adopted',
-    check: [TEST, 'lets a newer hello take the place of the older, which ends, and anyone read'],
+    check: [TEST, 'kills the previous agent on a new hello, and lets any client read'],
   },
   {
     name: 'one-guard',
@@ -192,7 +192,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'a guard with an armed lease does not exit on a signal',
     edit: remove('condition > operand 1'),
     why: 'stopping the guard’s unit leaves running groups unguarded',
-    check: [TEST, 'ignores SIGTERM while anything is armed and ends on it otherwise'],
+    check: [TEST, 'ignores SIGTERM while a lease is armed, and exits on it otherwise'],
   },
   {
     name: 'guard-keeps-incarnation',
@@ -208,7 +208,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard keeps epoch, times and voters of an armed lease for the next agent',
     edit: set('argument 2', '"1:-"'),
     why: 'the next agent keeps the lease without any promise',
-    check: [PROMISE_TEST, 'gives back the voters with their version'],
+    check: [PROMISE_TEST, 'returns the voters with their version'],
   },
   {
     name: 'guard-keeps-promise/state',
@@ -232,7 +232,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard refuses a promise for an epoch below that of the current promise',
     edit: force(false),
     why: 'a promise is replaced by one to an earlier owner',
-    check: [PROMISE_TEST, 'refuses a lower epoch as long as the promise runs, and forgets it when its time has come'],
+    check: [PROMISE_TEST, 'refuses a lower epoch while the promise runs, and drops the promise when it expires'],
   },
   {
     name: 'guard-keeps-promise/longest',
@@ -240,7 +240,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard never shortens a promise within its epoch',
     edit: remove('then'),
     why: 'the next agent starts before the longest promise has expired',
-    check: [PROMISE_TEST, 'makes a promise longer within an epoch, never shorter, and lets a higher epoch replace it'],
+    check: [PROMISE_TEST, 'extends but never shortens a promise within an epoch, and lets a higher epoch replace it'],
   },
   {
     name: 'disarm-first/guard',
@@ -248,7 +248,7 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard forgets a group only when it finds nothing of it held',
     edit: set('body > condition', 'false'),
     why: 'a lease is released while one of its resources is still up',
-    check: [FIRING_TEST, 'forgets neither a holding nor a group of which it does not know that nothing is held'],
+    check: [FIRING_TEST, 'unregisters a holding or a group only when it is proven gone'],
   },
   {
     name: 'disarm-first/holding',
@@ -256,6 +256,6 @@ export const GUARD: readonly Mutant[] = [
     guard: 'the guard forgets a holding only when it is gone',
     edit: force(false),
     why: 'the guard forgets a resource that is still up',
-    check: [FIRING_TEST, 'forgets neither a holding nor a group of which it does not know that nothing is held'],
+    check: [FIRING_TEST, 'unregisters a holding or a group only when it is proven gone'],
   },
 ];

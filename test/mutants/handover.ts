@@ -11,7 +11,7 @@ export const HANDED_OVER: readonly Mutant[] = [
     guard: 'a guard that is being replaced accepts changes only from its successor',
     edit: set('argument 1', '"reset"'),
     why: 'an agent extends a lease that the new guard ends at the old time, or considers its guard lost',
-    check: [TEST, 'passes on a pause whose lease has run out, and what the state does not say'],
+    check: [TEST, 'inherits a pause past its lease’s deadline, and details that `state` omits'],
   },
   {
     name: 'handover/fired',
@@ -19,7 +19,7 @@ export const HANDED_OVER: readonly Mutant[] = [
     guard: 'a guard that is removing resources is not replaced',
     edit: set('then', 'return;'),
     why: 'the remaining resources are never removed',
-    check: [TEST, 'leaves another build alone, with a reason, where a group has fired or is about to'],
+    check: [TEST, 'refuses to replace another build, with a reason, if a group has fired or is about to'],
   },
   {
     name: 'handover/whole',
@@ -27,7 +27,7 @@ export const HANDED_OVER: readonly Mutant[] = [
     guard: 'the handover includes the data that the guard’s state report omits',
     edit: set('value', '"end"'),
     why: 'a group that only a reset ends is swept, and resources invisible to the guard keep running',
-    check: [TEST, 'passes on a pause whose lease has run out, and what the state does not say'],
+    check: [TEST, 'inherits a pause past its lease’s deadline, and details that `state` omits'],
   },
   {
     name: 'handover/watchdog',
@@ -35,6 +35,6 @@ export const HANDED_OVER: readonly Mutant[] = [
     guard: 'the watchdog passes to the new guard without being closed',
     edit: set('else > condition', 'false'),
     why: 'the machine is reset by an upgrade, or no longer by a guard that hangs',
-    check: ['node-agent/guard/reset.test.ts', 'passes to a guard that takes over, petted and never closed'],
+    check: ['node-agent/guard/reset.test.ts', 'hands the watchdog to a replacement guard, petted and never closed'],
   },
 ];

@@ -22,7 +22,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a grant counts from the sending of the claim',
     edit: set('value', 'nowMs + $(argument 1).timing.leaseMs'),
     why: 'a grant that comes late gives a lease that outlasts the coordinator’s wait',
-    check: [TEST, 'is made durable, then the fuse is armed, then the group may start: in this order'],
+    check: [TEST, 'is stored, then armed in the guard, and only then started'],
   },
   {
     name: 'request-ids',
@@ -69,7 +69,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the reply to a renewal does not extend a lost lease',
     edit: remove(),
     why: 'a lease that was lost before its time is renewed in the guard while it is being stopped',
-    check: [GUARDS, 'a lease that was lost before its time is not petted by an answer that was under way'],
+    check: [GUARDS, 'a lease that was lost early is not petted by a reply in flight'],
   },
   {
     name: 'lost-is-lost/late-answer',
@@ -109,7 +109,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a resource that cannot be stopped costs the lease',
     edit: set('value', 'nothing($(argument 1))'),
     why: 'the lease of a group that will not stop is renewed for ever, also in the guard',
-    check: [TEST, 'is not renewed any more, and everything else of the group is forced down at once'],
+    check: [TEST, 'is no longer renewed, and its other resources are stopped by force at once'],
   },
   {
     name: 'revocation',
@@ -117,7 +117,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a refused renewal ends the lease now',
     edit: set('value', 'nothing($(argument 1))'),
     why: 'a group keeps running until its deadline under an epoch that is known to be over',
-    check: [TEST, 'a refused renewal ends it now; of another epoch it says nothing'],
+    check: [TEST, 'a refused renewal ends it at once, unless that is for another epoch'],
   },
   {
     name: 'revocation/node',
@@ -133,7 +133,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'no renewal is sent to the guard after that renewal’s own firing time',
     edit: remove(),
     why: 'the agent relies on a renewal that came after the guard had to fire',
-    check: [GUARDS, 'I2: no pet is sent after the instant at which the fuse would act upon it'],
+    check: [GUARDS, 'I2: no pet is sent after its own firing time'],
   },
   {
     name: 'unattended',
@@ -141,7 +141,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the guard acts soon after deadline − S when no agent has begun to stop by force',
     edit: keep('argument 2', 'argument 1'),
     why: 'the guard of an agent that died has a tenth of S to unmount and to demote',
-    check: [TEST, 'is taken away by the guard soon after deadline − S, unless the agent says that it has begun'],
+    check: [TEST, 'is fenced by the guard soon after deadline − S, unless the agent has begun the forced stop'],
   },
   {
     name: 'unprotected',
@@ -149,7 +149,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a lease that could not be armed or renewed in the guard is lost now',
     edit: set('value', 'nothing($(argument 1))'),
     why: 'a group runs without a guard',
-    check: [TEST, 'a fuse that cannot be armed or petted ends it now'],
+    check: [TEST, 'a guard that cannot be armed or petted ends it at once'],
   },
   {
     name: 'highest-durable',
@@ -157,7 +157,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'an epoch is written to disk before it is acted upon',
     edit: remove(),
     why: 'a node reboots, forgets its epoch and promises to the owner before it',
-    check: [TEST, 'is made durable, then the fuse is armed, then the group may start: in this order'],
+    check: [TEST, 'is stored, then armed in the guard, and only then started'],
   },
   {
     name: 'arm-first',
@@ -165,7 +165,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the guard is armed with the grant, before the start',
     edit: set('value', '[ $(element 1), $(element 3), $(element 2), ]'),
     why: 'an agent paused between decision and start continues long after its lease has ended',
-    check: [TEST, 'is made durable, then the fuse is armed, then the group may start: in this order'],
+    check: [TEST, 'is stored, then armed in the guard, and only then started'],
   },
   {
     name: 'incarnation/grant',
@@ -180,7 +180,7 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'P2',
     edit: set('condition > operator', '==='),
     why: 'the group starts on a superseded grant, or on one from before a restore',
-    check: [TEST, 'after epoch 5 was seen is given back: nothing of it runs here'],
+    check: [TEST, 'after epoch 5 was seen is released: nothing of it runs here'],
   },
   {
     name: 'release-final',
@@ -194,7 +194,7 @@ export const KEEPER: readonly Mutant[] = [
     rule: 'O5',
     edit: remove('condition > operand 3'),
     why: 'an owner two epochs back lives on the promise that the releasing node has given',
-    check: [PROMISES, 'O5: releases nothing meanwhile: neither what it has stopped, nor what was granted to it again'],
+    check: [PROMISES, 'O5: releases neither a stopped group nor a repeated grant meanwhile'],
   },
   {
     name: 'release-closing',
@@ -202,7 +202,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a group that is being released is not started',
     edit: keep('value', 'else'),
     why: 'a group whose grant was still on its way to the disk starts in the middle of its release',
-    check: [TEST, 'has nothing started once it is being made, though its grant was still on the way to the disk'],
+    check: [TEST, 'in progress prevents the start, even if the grant was still being stored'],
   },
   {
     name: 'start-valid',
@@ -233,7 +233,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'nothing is claimed within the quarantine',
     edit: remove('condition > operand 1'),
     why: 'a node is repeatedly granted a group that it may not start, and no other node gets it',
-    check: [REPORTS, 'claims nothing before its quarantine has ended'],
+    check: [REPORTS, 'claims nothing during its quarantine, reports its length, and reports again when it ends'],
   },
   {
     name: 'verified-down',
@@ -249,7 +249,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the claimant restarts its wait at each newer renewal',
     edit: set('property sinceMs > value', '$(then > receiver)?.sinceMs ?? $(else)'),
     why: 'the claimant’s clock vouches for a wait that it has not seen',
-    check: [REPORTS, 'begins anew with a newer renewal, told by'],
+    check: [REPORTS, 'restarts with a newer renewal, received by'],
   },
   {
     name: 'wait-claimant/told',
@@ -257,7 +257,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the claimant also restarts its wait at a renewal that the coordinator pushes',
     edit: remove('property sinceMs'),
     why: 'the claimant’s clock vouches for a wait that it has not seen',
-    check: [REPORTS, 'begins anew with a newer renewal, told by'],
+    check: [REPORTS, 'restarts with a newer renewal, received by'],
   },
   {
     name: 'wait-claimant/steps',
@@ -281,7 +281,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'nothing is claimed while a promise runs',
     edit: set('argument 1 > body', 'true'),
     why: 'a node is granted a group that it may not start, and meanwhile refuses the promises that the owner needs',
-    check: [PROMISES, 'does not claim before that is over, says so meanwhile, and then claims at once'],
+    check: [PROMISES, 'reports the promise instead of claiming, and claims as soon as it expires'],
   },
   {
     name: 'lease-length/told',
@@ -289,7 +289,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the reported lease shrinks only as fast as the earlier deadlines expire',
     edit: keep('value', 'argument 1'),
     why: 'the coordinator’s wait ends before the guard’s deadline',
-    check: [REPORTS, 'a shorter lease is not told before the deadline that the guard was given has come'],
+    check: [REPORTS, 'a shorter lease is not reported before the guard’s old deadline, which cannot be shortened'],
   },
   {
     name: 'lease-length/asked',
@@ -297,7 +297,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a reply gives no longer a lease than its request named',
     edit: keep('right', 'argument 2'),
     why: 'an owner uses a longer lease than it has reported to the coordinator',
-    check: [REPORTS, 'a longer lease is counted from requests that named it, not from those under way'],
+    check: [REPORTS, 'a longer lease counts from requests that named it, not from those in flight'],
   },
   {
     name: 'lease-length/under-way',
@@ -305,7 +305,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a reply gives no longer a lease than the current timing allows',
     edit: keep('right', 'argument 1'),
     why: 'a late reply gives a longer lease than the owner has reported since',
-    check: [REPORTS, 'a shorter lease is counted from requests under way as well'],
+    check: [REPORTS, 'a shorter lease also applies to requests in flight'],
   },
   {
     name: 'guard-keeps-voters',
@@ -322,7 +322,7 @@ export const KEEPER: readonly Mutant[] = [
     why: 'a node reports no leases to the new instance, and then starts on a grant of the previous one',
     check: [
       'node-agent/leases/keeper/guards.test.ts',
-      'C7: a grant of an earlier start of the coordinator than one that was heard is not taken up',
+      'C7: a grant from an outdated coordinator instance is not accepted',
     ],
   },
   {
@@ -332,7 +332,7 @@ export const KEEPER: readonly Mutant[] = [
     why: 'the owner applies voters that restored data lacks, and does without a node that takes over',
     check: [
       'node-agent/leases/keeper/guards.test.ts',
-      'C7: an answer that is older than a lease tells of no voters: restored data may know of others by now',
+      'C7: a reply older than a lease changes no voters, since restored data may have others',
     ],
   },
   {
@@ -357,7 +357,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a confirmation of disk and guard for another epoch does not count for this one',
     edit: remove('condition > operand 2'),
     why: 'the coordinator builds on an epoch that its owner may still forget',
-    check: [GUARDS, 'C6: that an earlier epoch is kept does not confirm the one that followed'],
+    check: [GUARDS, 'C6: arming an earlier epoch does not confirm the next one'],
   },
   {
     name: 'tells-epochs',
@@ -365,10 +365,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the epochs seen are reported to each coordinator instance until it acknowledges them',
     edit: remove('operand 2'),
     why: 'a restored coordinator does not detect the restore',
-    check: [
-      REPORTS,
-      'tells its epochs until this instance of the coordinator has acknowledged them, then no more (C7)',
-    ],
+    check: [REPORTS, 'reports its epochs until this coordinator instance has acknowledged them (C7)'],
   },
   {
     name: 'tells-generation',
@@ -376,6 +373,6 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the newest coordinator start is stored on disk, and reported with the epochs',
     edit: remove(),
     why: 'data that lacks a change of voters, but no epoch, is trusted',
-    check: [GUARDS, 'that is the newest heard is told to every other instance'],
+    check: [GUARDS, 'is reported to every other instance'],
   },
 ];

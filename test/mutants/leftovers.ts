@@ -8,7 +8,7 @@ export function endGroup(leader: number | undefined): void {
 }
 
 /** Kills the processes in this directory: a guard outlives its test, and is not in the test's process group. */
-export function endStrays(directory: string): void {
+export function killOrphans(directory: string): void {
   for (const name of readdirSync('/proc')) {
     const pid = Number(name);
     if (!Number.isInteger(pid) || pid === process.pid) continue;
@@ -18,7 +18,7 @@ export function endStrays(directory: string): void {
 }
 
 /** Networks and cgroups that tests of the guard and of the agent name by the id of their process. */
-export function removeLeftovers(pid: number | undefined): void {
+export function removeNetworksAndCgroups(pid: number | undefined): void {
   for (const name of [`hfg-${pid}`, `hfg-${pid}-n`])
     if (existsSync(`/run/netns/${name}`)) execFileSync('ip', ['netns', 'del', name]);
   const mount = / (\/\S+) \S+ (?:\S+ )*?- cgroup2 /.exec(readFileSync('/proc/self/mountinfo', 'utf8'))?.[1];

@@ -1,6 +1,6 @@
 /** `npm run mutants -- --list`: each guard with its rule, its place in the code and the test that fails without it. */
 import { EXEMPT } from './all.ts';
-import { changesOf, type Mutant, wordsOf } from './mutant.ts';
+import { changesOf, descriptionOf, type Mutant } from './mutant.ts';
 import { functionAt } from './place.ts';
 import { type Change, preview } from './source/changes.ts';
 import type { Marker } from './source/markers.ts';
@@ -18,7 +18,7 @@ function linesOfChange(change: Change): string[] {
 export function textOfMutant(mutant: Mutant, markers: readonly Marker[]): string {
   const [file, test] = mutant.check;
   return [
-    `${mutant.name} (${mutant.rule}): ${wordsOf(mutant)}`,
+    `${mutant.name} (${mutant.rule}): ${descriptionOf(mutant)}`,
     ...changesOf(mutant, markers).flatMap(linesOfChange),
     `  without  ${mutant.why}`,
     `  test     ${file} “${test}”`,

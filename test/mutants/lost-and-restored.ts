@@ -38,7 +38,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'proof, 0015',
     edit: remove('operand 1'),
     why: 'the dead owner never received its grant, boots, and keeps promising to the owner before it',
-    check: [VOTERS_TEST, '0015: a proof of death widens who may only if the epoch was confirmed'],
+    check: [VOTERS_TEST, '0015: a proof of death widens the eligible nodes only if the epoch was confirmed'],
   },
   {
     name: 'dead-incarnation',
@@ -46,7 +46,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'the incarnation that was declared dead may never act again',
     edit: set('condition > argument 2', "''"),
     why: 'a machine that was not off renews and claims again',
-    check: [REPORT_TEST, 'the incarnation that was declared dead stays refused; a new one lifts the word'],
+    check: [REPORT_TEST, 'the incarnation that was declared dead stays refused; a new one clears the declaration'],
   },
   {
     name: 'one-incarnation',
@@ -75,7 +75,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     why: 'a restarted coordinator refuses a healthy owner, which stops its groups',
     check: [
       HISTORY_TEST,
-      'a restart does not take a node’s newest incarnation for a stranger because an earlier one left a lease behind',
+      'a restart does not refuse a node’s newest incarnation because an earlier one left a lease behind',
     ],
   },
   {
@@ -107,7 +107,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'the wait for a lease recorded as suspect does not restart at every wake',
     edit: set('argument 3 > value', 'true'),
     why: 'a coordinator that wakes up again and again never lets anybody take over (liveness)',
-    check: [LEASE_TEST, 'an earlier doubt stays on record: waking up again and again ends in a failover all the same'],
+    check: [LEASE_TEST, 'an earlier suspicion is kept, so repeated restarts still end in a failover'],
   },
   {
     name: 'restart-doubt/longest',
@@ -117,7 +117,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     why: 'a node with a watchdog keeps running on a grant that restored data lacks, while another node gets the group',
     check: [
       'worker/decide/leases/short.test.ts',
-      'C7: a coordinator that starts waits for the longest leases that a node counts by',
+      'C7: a coordinator that starts waits for the longest leases that a node uses',
     ],
   },
   {
@@ -126,14 +126,14 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a renewal watched before the restart is no longer the newest',
     edit: set('property id > value', "renewal?.id ?? 'granted-' + lease.epoch"),
     why: 'a claimant’s wait continues across renewals that the coordinator has forgotten',
-    check: [GUARDS, 'a doubt that a renewal has ended is not the same as the next one'],
+    check: [GUARDS, 'a suspicion that a renewal has cleared differs from the next one'],
   },
   {
     name: 'clock-back',
     rule: 'clock',
     edit: keep('argument 1', 'argument 1'),
     why: 'the age of the last renewal is read from a clock that has been stepped',
-    check: [LEASE_TEST, 'makes every lease suspect from now on, durably, and is told'],
+    check: [LEASE_TEST, 'makes every lease suspect from now on, durably, and emits an event'],
   },
   {
     name: 'clock-back/again',
@@ -141,7 +141,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a backward clock step restarts the wait for a lease that is already suspect',
     edit: set('argument 1 > value', 'false'),
     why: 'a wait that began 55 minutes ago counts, although the clock has been stepped back by an hour and forward again',
-    check: [GUARDS, 'a step back of the clock that does not reach the doubt on record counts it anew all the same'],
+    check: [GUARDS, 'a backward clock step restarts the wait even if it does not reach the recorded suspicion'],
   },
   {
     name: 'clock-late',
@@ -149,7 +149,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'after a stall or a clock jump, the coordinator restarts the wait for every owner',
     edit: force(false),
     why: 'all leases expire the moment the coordinator resumes',
-    check: [CLOCK_TEST, 'gives the owner its whole wait again, under the name that claimants know'],
+    check: [CLOCK_TEST, 'restarts the owner’s timeout, and keeps the renewal id that claimants know'],
   },
   {
     name: 'clock-late/doubt',
@@ -157,7 +157,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'after a stall, the coordinator restarts the wait of a new instance',
     edit: keep('value', 'else'),
     why: 'a clock jump ends the wait for nodes that could prove the data stale',
-    check: [CLOCK_TEST, 'counts the doubt of a new instance anew'],
+    check: [CLOCK_TEST, 'restarts the startup wait of a new instance'],
   },
   {
     name: 'clock-late/restored',
@@ -165,7 +165,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'after a stall, the coordinator restarts the wait for leases that restored data lacks',
     edit: remove(),
     why: 'a clock jump ends the wait for an owner that the data lacks',
-    check: [CLOCK_TEST, 'is not over because the clock leapt forward'],
+    check: [CLOCK_TEST, 'does not end because the clock stepped forward'],
   },
   {
     name: 'history',
@@ -173,7 +173,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'data that has proved to be old grants nothing',
     edit: remove(),
     why: 'a restored coordinator grants a group that another node runs in an unknown epoch',
-    check: [REPORT_TEST, 'grants nothing until every node has told its epochs, then continues above the highest'],
+    check: [REPORT_TEST, 'grants nothing until every node has reported its epochs, then continues above the highest'],
   },
   {
     name: 'history/epoch',
@@ -181,7 +181,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a node that has seen a higher epoch proves that the data is old',
     edit: remove(),
     why: 'a restored coordinator does not detect the restore',
-    check: [REPORT_TEST, 'grants nothing until every node has told its epochs, then continues above the highest'],
+    check: [REPORT_TEST, 'grants nothing until every node has reported its epochs, then continues above the highest'],
   },
   {
     name: 'history/lease',
@@ -207,7 +207,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     why: 'data that lacks a change of voters, but no epoch, is trusted',
     check: [
       HISTORY_TEST,
-      'is betrayed by a node that has heard a later start of the coordinator, or another one of the same count',
+      'is detected when a node has seen a later generation, or another instance of the same generation',
     ],
   },
   {
@@ -218,7 +218,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     why: 'a snapshot that was started as often as the original is trusted',
     check: [
       HISTORY_TEST,
-      'is betrayed by a node that has heard a later start of the coordinator, or another one of the same count',
+      'is detected when a node has seen a later generation, or another instance of the same generation',
     ],
   },
   {
@@ -234,14 +234,14 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     edit: force(false),
     why: 'grants continue below an epoch that an absent node has seen',
-    check: [GUARDS, 'C7: old data grants nothing before every node has told its epochs, however long that takes'],
+    check: [GUARDS, 'C7: old data grants nothing before every node has reported its epochs, however long that takes'],
   },
   {
     name: 'told-late',
     rule: 'C7',
     edit: remove('condition > operand 2'),
     why: 'a node reports no lease, and then starts on a grant that was in flight during the restore',
-    check: [HISTORY_TEST, 'asks every node what it has seen when a grant that it does not know of can begin no more'],
+    check: [HISTORY_TEST, 'asks every node for its epochs once no unrecorded grant can begin'],
   },
   {
     name: 'told-late/asked',
@@ -249,14 +249,14 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a report counts only if it was composed after the node was asked',
     edit: remove('operand 1'),
     why: 'a report from before a grant reached the node arrives late, and counts',
-    check: [HISTORY_TEST, 'asks every node what it has seen when a grant that it does not know of can begin no more'],
+    check: [HISTORY_TEST, 'asks every node for its epochs once no unrecorded grant can begin'],
   },
   {
     name: 'enter-owner',
     rule: 'C7',
     edit: remove(),
     why: 'a healthy owner is refused, and stops its group',
-    check: [HISTORY_TEST, 'is renewed, entered as the owner with itself as the only voter, and told of'],
+    check: [HISTORY_TEST, 'is renewed and recorded as owner and only voter, with an event'],
   },
   {
     name: 'enter-owner/overtaken',
@@ -272,7 +272,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'no later epoch is believed while the recorded owner is reporting',
     edit: remove(),
     why: 'one node that is wrong about an epoch takes the groups of all others',
-    check: [HISTORY_TEST, 'does not take the place of one that this instance has heard: it cannot be right'],
+    check: [HISTORY_TEST, 'does not replace an owner that has renewed with this instance'],
   },
   {
     name: 'enter-owner/incarnation',
@@ -282,7 +282,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     why: 'an owner whose machine has restarted since the snapshot is refused, and stops its groups',
     check: [
       HISTORY_TEST,
-      'is heard as the newest incarnation of its node, whatever leases of an earlier one are on record',
+      'is accepted as the newest incarnation of its node, whatever leases of an earlier one are on record',
     ],
   },
   {
@@ -290,7 +290,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     rule: 'C7',
     edit: set('', 'voters: { version: $(argument 2), names: Object.keys(before.durable.nodes) }, pendingVoters: null'),
     why: 'a node takes over whose promise the owner does not need',
-    check: [HISTORY_TEST, 'is renewed, entered as the owner with itself as the only voter, and told of'],
+    check: [HISTORY_TEST, 'is renewed and recorded as owner and only voter, with an event'],
   },
   {
     name: 'enter-alone/voters',
@@ -298,10 +298,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'voters change only when no reply with voters that the data lacks can still arrive',
     edit: force(false),
     why: 'the owner uses voters from before the restore whose version now denotes other voters',
-    check: [
-      HISTORY_TEST,
-      'drops its voters, and gets others when nothing is heard any more of those that the data lacks',
-    ],
+    check: [HISTORY_TEST, 'drops its voters, and gets new ones once no unrecorded voter set can arrive'],
   },
   {
     name: 'restored/stays',
@@ -309,10 +306,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'no owner is ordered to release while grants are suspended',
     edit: remove(),
     why: 'a decision from before the snapshot stops a group that no other node is granted',
-    check: [
-      HISTORY_TEST,
-      'orders nobody away while nobody else would be granted the group, but stops what an operator has stopped now',
-    ],
+    check: [HISTORY_TEST, 'orders no release while grants are blocked, unless an operator stops the group'],
   },
   {
     name: 'restored/config',
@@ -340,10 +334,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
       'a new instance grants an apparently free group only when every node has reported its epochs, or T_C has passed',
     edit: remove(),
     why: 'restored data shows a group as never owned, and grants it beside its owner',
-    check: [
-      LEASE_TEST,
-      'what looks free is not granted before T_C has passed: a node that holds nothing may be granted it by what is on its way',
-    ],
+    check: [LEASE_TEST, 'an apparently free lease is not granted before T_C, because a grant may be in flight'],
   },
   {
     name: 'doubt/newest-only',
@@ -351,10 +342,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a node’s epochs count only if it accepts no more grants of earlier instances',
     edit: set('operand 2', 'false'),
     why: 'a node reports no lease, and then starts on a grant that the data lacks',
-    check: [
-      LEASE_TEST,
-      'what looks free is not granted before T_C has passed: a node that holds nothing may be granted it by what is on its way',
-    ],
+    check: [LEASE_TEST, 'an apparently free lease is not granted before T_C, because a grant may be in flight'],
   },
   {
     name: 'verified-up',
@@ -362,7 +350,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a group’s state is accepted only from its owner, in its epoch',
     edit: remove('condition > operand 3'),
     why: 'a report from the previous epoch completes a move',
-    check: [REPORT_TEST, 'is believed from the owner in its epoch only'],
+    check: [REPORT_TEST, 'is accepted from the owner in its epoch only'],
   },
   {
     name: 'recall/removed-since',
@@ -370,7 +358,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     guard: 'a proof of membership that is older than the removal counts no more',
     edit: remove('operand 2'),
     why: 'a removed machine, or whoever has its first key, is a member again',
-    check: [RECALL_TEST, 'is none if the data knows that it was removed, or got another key, after that'],
+    check: [RECALL_TEST, 'is not readmitted if it was removed or rekeyed after the date of its proof'],
   },
   {
     name: 'recall/unknown-members',

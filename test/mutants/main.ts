@@ -8,7 +8,7 @@ import { chosenBy, EXEMPT } from './all.ts';
 import { textOfExempt, textOfMutant } from './list.ts';
 import { checkOf } from './mutant.ts';
 import { findMarkers } from './source/markers.ts';
-import { type Sound, Trial, type Tried } from './trial.ts';
+import { type Baseline, Trial, type Tried } from './trial.ts';
 import { checksOf, root } from './workspace.ts';
 
 const USAGE = `npm run mutants [-- OPTION… NAME…]
@@ -22,7 +22,7 @@ function print(line: string): void {
 
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 
-function textOfSound({ file, problem, ms }: Sound): string {
+function textOfSound({ file, problem, ms }: Baseline): string {
   return problem === undefined ? `passes    ${file} (${seconds(ms)})` : `UNSOUND   ${file}: ${problem}`;
 }
 

@@ -33,7 +33,7 @@ export function guardOf({ name }: Pick<Mutant, 'name'>): string {
 }
 
 /** The description of the mutant's guard. */
-export function wordsOf(mutant: Mutant): string {
+export function descriptionOf(mutant: Mutant): string {
   const name = guardOf(mutant);
   const ofModel = Object.hasOwn(GUARDS, name) ? GUARDS[name as keyof typeof GUARDS].text : undefined;
   return mutant.guard ?? ofModel ?? name;

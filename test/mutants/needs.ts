@@ -11,7 +11,7 @@ export const NEEDED: readonly Mutant[] = [
     guard: 'a group starts only on a node that meets its needs',
     edit: force(false),
     why: 'an address goes to a node whose haproxy is dead',
-    check: [TEST, 'it starts on the first node that meets them'],
+    check: [TEST, 'the group starts on the first node that meets them'],
   },
   {
     name: 'needs/document',
@@ -19,7 +19,7 @@ export const NEEDED: readonly Mutant[] = [
     guard: 'a needs status reported under an earlier document does not count',
     edit: remove('condition > operand 2'),
     why: 'a node is assumed to meet needs that it has never probed',
-    check: [TEST, 'what a node has said by an earlier document does not count: it may have had other needs'],
+    check: [TEST, 'a status reported for an earlier document is ignored: the needs may have differed'],
   },
   {
     name: 'needs/hold-down',
@@ -27,7 +27,7 @@ export const NEEDED: readonly Mutant[] = [
     guard: 'the time for which a node must have met the needs doubles with each move',
     edit: set('argument 1 > right > left', '1'),
     why: 'a condition that flaps on two nodes moves the group back and forth',
-    check: [TEST, 'conditions that come and go on all nodes do not send it to and fro'],
+    check: [TEST, 'needs that flap on all nodes do not bounce the group'],
   },
   {
     name: 'needs/doubt',
@@ -35,7 +35,7 @@ export const NEEDED: readonly Mutant[] = [
     guard: 'a node whose last probe failed does not preempt an owner',
     edit: remove('condition > operand 4'),
     why: 'when both have lost their gateway, the group is moved for nothing',
-    check: [TEST, 'a node whose last look failed takes nothing from an owner: both may have lost the same gateway'],
+    check: [TEST, 'a node whose last probe failed does not replace the owner: both may have lost the same gateway'],
   },
   {
     name: 'needs/mends',
@@ -43,7 +43,7 @@ export const NEEDED: readonly Mutant[] = [
     guard: 'an owner whose last probe succeeded keeps the group',
     edit: remove('condition > operand 2'),
     why: 'when the gateway of all nodes is back, the group is moved for nothing',
-    check: [TEST, 'an owner whose last look was good again keeps the group, though another node was a moment sooner'],
+    check: [TEST, 'an owner whose last probe passed keeps the group, even if another node recovered sooner'],
   },
   {
     name: 'needs/taken-back',
@@ -51,6 +51,6 @@ export const NEEDED: readonly Mutant[] = [
     guard: 'an owner that has yielded takes the group back if no node meets the needs any more',
     edit: remove(),
     why: 'a group that was up stays down',
-    check: [TEST, 'when the node that was to take it fails in that moment, the last owner takes it back'],
+    check: [TEST, 'the last owner takes the group back if the successor fails during the move'],
   },
 ];

@@ -37,7 +37,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     guard: 'the guard neither deletes a DHCP address of the host nor sets its expiry',
     edit: remove('operand 1'),
     why: 'the guard cuts the host off where DHCP gave it the address of a group',
-    check: [ROUTES_TEST, 'leaves an address alone that the host has from DHCP'],
+    check: [ROUTES_TEST, 'keeps an address that the host has from DHCP, and removes only its own duplicate'],
   },
   {
     name: 'own/routes',
@@ -45,7 +45,10 @@ export const HOSTS_OWN: readonly Mutant[] = [
     guard: 'a host route that disappears with a virtual address is restored',
     edit: set('value', 'false'),
     why: 'a host whose default route has the virtual address as its source is cut off when the address moves',
-    check: [ROUTES_TEST, 'puts the host’s own routes back when the address goes that was made their source'],
+    check: [
+      ROUTES_TEST,
+      'restores the host’s routes when their virtual source address is removed, and those of services when it returns',
+    ],
   },
   {
     name: 'own/renumbered',
@@ -53,7 +56,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     guard: 'routes that disappear with one of the host’s own addresses are not restored',
     edit: set('else > condition', '$() || ifa->ifa_family == AF_INET'),
     why: 'a host whose address is moved to a bridge keeps the old routes, and is cut off',
-    check: [ROUTES_TEST, 'leaves it to the host what becomes of its routes when it gives up an address of its own'],
+    check: [ROUTES_TEST, 'does not touch the routes when the host removes one of its own addresses'],
   },
   {
     name: 'own/time',
@@ -63,7 +66,7 @@ export const HOSTS_OWN: readonly Mutant[] = [
     why: 'the group restarts at once, the guard kills the agent repeatedly, and the node takes no other group',
     check: [
       'node-agent/agent/loop-restart.test.ts',
-      'with a guard that had to end what could not be stopped says that the group has failed here',
+      'with a guard that has fenced a stuck group reports the group as failed',
     ],
   },
 ];

@@ -13,7 +13,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'the coordinator waits as long as the owner of a paused group may rely on its lease',
     edit: keep('argument 1', 'argument 1'),
     why: 'the pause is ended while the owner is cut off, and another node starts the group that still runs there',
-    check: [COORDINATOR_TEST, 'whose owner has not heard of that, before the time is over that it has named'],
+    check: [COORDINATOR_TEST, 'whose owner is unaware of the end, until its pause extension expires'],
   },
   {
     name: 'rest/named',
@@ -23,7 +23,7 @@ export const PAUSED: readonly Mutant[] = [
     why: 'the owner relies on a pause of which a coordinator that restarts knows nothing',
     check: [
       AGENT_TEST,
-      'rests by an answer to a request that has named how long, and no longer than the coordinator says',
+      'is extended only after a request has named the length, and no longer than the coordinator allows',
     ],
   },
   {
@@ -32,7 +32,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a stale reply does not end a pause',
     edit: force(false),
     why: 'the link comes back, and a reply that leaves no lease time stops the group',
-    check: [AGENT_TEST, 'goes on when the link comes back with an old answer'],
+    check: [AGENT_TEST, 'continues when a recovered link delivers an old reply'],
   },
   {
     name: 'rest/named-on',
@@ -40,7 +40,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'the owner reports the pause extension until its guard has dropped it',
     edit: keep('argument 1 > left', 'argument 1'),
     why: 'the agent dies, its guard leaves the group alone for another hour, and another node starts it',
-    check: [AGENT_TEST, 'ends as any other when the pause is over, but is named until the guard knows that'],
+    check: [AGENT_TEST, 'expires as usual after the pause, but reports its extension until the guard confirms the end'],
   },
   {
     name: 'rest/named-later',
@@ -48,7 +48,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a pause extension is no longer than any later request has named',
     edit: remove('element 2'),
     why: 'the owner relies on a pause extension that its next report has ended or shortened',
-    check: [AGENT_TEST, 'rests for no longer by a late answer when a later request has named a shorter rest'],
+    check: [AGENT_TEST, 'is limited by a later request’s shorter extension, despite a late reply'],
   },
   {
     name: 'rest/overtaken',
@@ -56,7 +56,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a reply that arrives after the end of a pause does not resume the pause',
     edit: remove('condition > operand 2 > operand 1'),
     why: 'the owner relies on a pause that the coordinator knows to be over',
-    check: [AGENT_TEST, 'does not rest again by an answer that was overtaken by the end of the pause'],
+    check: [AGENT_TEST, 'is not extended again by a reply that the end of the pause has overtaken'],
   },
   {
     name: 'rest/overtaken-report',
@@ -72,7 +72,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a restart proves that a lease is over only if the machine has seen its epoch',
     edit: set('else', 'true'),
     why: 'a clone under the owner’s name frees a group that the owner still runs',
-    check: [COORDINATOR_TEST, 'by the word of a machine of its name that has never seen the epoch'],
+    check: [COORDINATOR_TEST, 'on the report of a machine with the same name that has never seen the epoch'],
   },
   {
     name: 'rest/lost',
@@ -82,7 +82,7 @@ export const PAUSED: readonly Mutant[] = [
     why: 'a late report from before the grant frees a group that its cut-off owner still runs',
     check: [
       COORDINATOR_TEST,
-      'but as soon as an ordinary lease ends, when its owner has lost it and cannot give it back',
+      'but as soon as an ordinary lease ends, when its owner has lost it and cannot release it',
     ],
   },
   {
@@ -91,7 +91,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a restarted machine gets one ordinary lease time to report the resources that still run there',
     edit: remove('property lease > property suspectSince'),
     why: 'the guard is killed while the agent is stopped, and another node starts the group that still runs there',
-    check: [COORDINATOR_TEST, 'but not before that machine has had the time to say what still runs there'],
+    check: [COORDINATOR_TEST, 'but not before that machine has had time to report its orphans'],
   },
   {
     name: 'rest/restored',
@@ -99,7 +99,7 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a longer pause that an owner relies on raises the generation of the data',
     edit: remove(),
     why: 'with a snapshot from before the pause, another node starts a group that its cut-off owner still runs',
-    check: [COORDINATOR_TEST, 'by a copy of the data that was made before the pause'],
+    check: [COORDINATOR_TEST, 'by data that was saved before the pause'],
   },
   {
     name: 'rest/epoch',
@@ -107,6 +107,6 @@ export const PAUSED: readonly Mutant[] = [
     guard: 'a pause of an earlier epoch does not cover a later one',
     edit: keep('value', 'value'),
     why: 'the guard leaves a lease alone that nobody has paused',
-    check: [GUARD_TEST, 'forgets the pause with the epoch'],
+    check: [GUARD_TEST, 'drops the pause when the epoch changes'],
   },
 ];

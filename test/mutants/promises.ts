@@ -12,7 +12,7 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'a promise counts from the sending of the request',
     edit: set('argument 2', '{ ...$(), untilMs: nowMs + state.timing.leaseMs }'),
     why: 'the owner keeps running after the promise has expired on the voter',
-    check: [TEST, 'lengthen the lease as an answer of the coordinator does: from the sending of the question'],
+    check: [TEST, 'extend the lease from the sending of the request, like a renewal'],
   },
   {
     name: 'request-ids/promise',
@@ -20,7 +20,7 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'replies to requests that this process did not send are ignored',
     edit: set('value', '$() ?? Object.values($(receiver)).at(-1)'),
     why: 'a reply to the previous agent is mistaken for the reply to a current request',
-    check: [TEST, 'of a question that was not put, of another node, of another epoch, or twice, count for nothing'],
+    check: [TEST, 'do not count if unsolicited, from another node, for another epoch, or repeated'],
   },
   {
     name: 'asked-voter',
@@ -28,7 +28,7 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'a promise counts for the node that was asked',
     edit: remove('condition > operand 2'),
     why: 'one voter’s promise is credited to another',
-    check: [GUARDS, 'to a question that was put to another voter counts for nobody'],
+    check: [GUARDS, 'in reply to another voter’s request does not count'],
   },
   {
     name: 'asked-lease',
@@ -36,7 +36,7 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'a promise counts only for the leases that the request named',
     edit: remove(),
     why: 'a promise is counted from a request that did not ask for it',
-    check: [GUARDS, 'for a lease that its question did not name extends nothing'],
+    check: [GUARDS, 'for a lease that its request did not name extends nothing'],
   },
   {
     name: 'promised-epoch',
@@ -100,7 +100,7 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'a sole voter extends its own lease only once the guard has the lease with these voters',
     edit: remove('operand 1'),
     why: 'an unconfirmed epoch is extended for ever',
-    check: [GUARDS, 'an owner that is the only voter does not go on by itself before the guard has its lease'],
+    check: [GUARDS, 'a sole voter does not extend its lease before the guard is armed'],
   },
   {
     name: 'refuse-lower',
@@ -241,6 +241,6 @@ export const PROMISES: readonly Mutant[] = [
     guard: 'no lease is released during the quarantine, because earlier promises are unknown',
     edit: remove('operand 1'),
     why: 'an owner two epochs back lives on a promise that the releasing node has given and forgotten',
-    check: ['node-agent/leases/keeper/keeper.test.ts', 'is not sent during the quarantine: the lease runs out instead'],
+    check: ['node-agent/leases/keeper/keeper.test.ts', 'is not sent during the quarantine: the lease expires instead'],
   },
 ];

@@ -15,7 +15,7 @@ export const PROMOTION: readonly Mutant[] = [
     guard: 'a group that promotes is not granted to a node with a negative score',
     edit: force(true),
     why: 'a standby that lacks acknowledged writes becomes the primary',
-    check: [ROLES_TEST, 'standbys that are behind take over only when a person accepts the loss'],
+    check: [ROLES_TEST, 'standbys that are behind take over only when an operator accepts the loss'],
   },
   {
     name: 'promotion/old-view',
@@ -47,7 +47,7 @@ export const PROMOTION: readonly Mutant[] = [
     guard: 'an attribute contains no shell metacharacter',
     edit: remove('body > operand 3'),
     why: 'another node, or the coordinator, gets a command into a script that runs as root',
-    check: [`${PROMOTABLE}/tools.test.ts`, 'no value that means something to a shell comes from another node'],
+    check: [`${PROMOTABLE}/tools.test.ts`, 'attribute values that are unsafe in a shell are refused'],
   },
   {
     name: 'promotion/ability',
@@ -55,7 +55,10 @@ export const PROMOTION: readonly Mutant[] = [
     guard: 'an agent that cannot promote is neither sent `promote` nor granted its group',
     edit: remove(),
     why: 'an older agent drops every reply, and loses its leases',
-    check: [ROLES_TEST, 'an agent that cannot promote is told neither the instances nor the promotion'],
+    check: [
+      ROLES_TEST,
+      'an agent that cannot promote is sent neither the instances nor the promotion, and is not granted the group',
+    ],
   },
   {
     name: 'promotion/replicating',
@@ -71,7 +74,7 @@ export const PROMOTION: readonly Mutant[] = [
     guard: 'a standby stops being current when it has no link, or lags, under a healthy primary',
     edit: remove(),
     why: 'a failover silently loses all that was written since replication broke',
-    check: [FAILOVER_TEST, 'standbys whose link was stalled under a healthy primary are promoted only by a person'],
+    check: [FAILOVER_TEST, 'standbys whose link was stalled under a healthy primary are promoted only by an operator'],
   },
   {
     name: 'promotion/handover',

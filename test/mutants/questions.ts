@@ -5,10 +5,10 @@ import { force, remove, set } from './source/edits.ts';
 const KEEPER_TEST = 'node-agent/policy/in-use.test.ts';
 const QUESTIONED: Mutant['check'] = [
   'node-agent/agent/questioned.test.ts',
-  'whatever a node is asked about a document, it only looks, and tells of nothing that its policy does not name',
+  'any preflight only reads, and reveals nothing that the policy does not name',
 ];
 
-export const QUESTIONS: readonly Mutant[] = [
+export const PREFLIGHT: readonly Mutant[] = [
   {
     name: 'examine/policy',
     rule: 'policy',
@@ -39,10 +39,7 @@ export const QUESTIONS: readonly Mutant[] = [
     guard: 'a policy file that other users can write is rejected',
     edit: force(false),
     why: 'whoever can write to the file decides what the node runs as root',
-    check: [
-      KEEPER_TEST,
-      'what others could have written counts for nothing, and takes nothing away; a copy that they can write is none',
-    ],
+    check: [KEEPER_TEST, 'a policy or copy that others can write is ignored'],
   },
   {
     name: 'policy/older-copy',
@@ -50,9 +47,6 @@ export const QUESTIONS: readonly Mutant[] = [
     guard: 'if the copy of the policy cannot be written, the older copy is removed',
     edit: remove(),
     why: 'a revoked permission returns after an error in the policy and a reboot',
-    check: [
-      KEEPER_TEST,
-      'where the copy cannot be written, no older one is left, and it is written with the next look',
-    ],
+    check: [KEEPER_TEST, 'a failed write deletes the older copy, and the next load retries it'],
   },
 ];

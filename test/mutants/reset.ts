@@ -16,7 +16,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a watchdog is petted only while the reset that would follow is over by the deadline of every lease',
     edit: keep('condition > operand 2 > left', 'left > left'),
     why: 'the machine is reset when the next owner has started already',
-    check: [TEST, 'pets no longer than the reset would be over by the deadline of every lease'],
+    check: [TEST, 'pets only while a reset would still finish before every lease’s deadline'],
   },
   {
     name: 'watchdog/held',
@@ -24,7 +24,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'the watchdog is not petted while a fired group is still held',
     edit: remove(),
     why: 'no reset follows a failed forced stop',
-    check: [TEST, 'lets the watchdog act when it has fired and something is still held'],
+    check: [TEST, 'lets the watchdog expire if a holding remains after firing'],
   },
   {
     name: 'watchdog/only-a-reset',
@@ -32,7 +32,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a fired group that only a reset ends counts as held until the reset, whatever the probes find',
     edit: set('value', 'false'),
     why: 'a container keeps running beside the one on the next owner',
-    check: [TEST, 'lets the watchdog act when it has fired for a group that only a reset ends, whatever it finds'],
+    check: [TEST, 'always lets the watchdog expire after firing for a group that needs a reset'],
   },
   {
     name: 'watchdog/not-called-off',
@@ -40,7 +40,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'an agent cannot disarm a fired group that only a reset ends',
     edit: force(false),
     why: 'the next agent cancels the reset',
-    check: [TEST, 'lets the watchdog act when it has fired for a group that only a reset ends, whatever it finds'],
+    check: [TEST, 'always lets the watchdog expire after firing for a group that needs a reset'],
   },
   {
     name: 'watchdog/told-first',
@@ -59,10 +59,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a lost lease that only a reset ends stays in the guard until the group is down',
     edit: remove('condition > operand 3'),
     why: 'a container that is slow to stop keeps running beside the one on the next owner',
-    check: [
-      'node-agent/agent/effects.test.ts',
-      'is not forgotten where the machine has to be reset unless they are done in time',
-    ],
+    check: ['node-agent/agent/effects.test.ts', 'stays armed if the machine must be reset unless they finish in time'],
   },
   {
     name: 'watchdog/able',
@@ -70,7 +67,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a group that always requires a reset is granted only to a node with that capability',
     edit: force(true),
     why: 'an older agent runs the group with a watchdog that the guard may cancel',
-    check: [FENCE_TEST, 'is for nodes that know it, which they tell with each report'],
+    check: [FENCE_TEST, 'is granted only to nodes that list the capability in each report'],
   },
   {
     name: 'watchdog/armed-first',
@@ -86,7 +83,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a lease that ends before the watchdog would act does not arm it',
     edit: keep('condition > left', 'left > left'),
     why: 'the reset comes after the deadline of the lease that armed it',
-    check: [TEST, 'refuses a lease that would end before the watchdog acts: to arm it is to pet it'],
+    check: [TEST, 'refuses a lease that would expire before the watchdog, since arming also pets it'],
   },
   {
     name: 'watchdog/longer-counts',
@@ -94,7 +91,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'the device’s current timeout applies until a new one is set',
     edit: force(false),
     why: 'after a change of the lease, the watchdog fires later than the guard assumes',
-    check: [TEST, 'goes by the longer time-out until the next lease brings the other one'],
+    check: [TEST, 'uses the longer timeout until the next lease applies the new one'],
   },
   {
     name: 'watchdog/read-back',
@@ -102,7 +99,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'the time-out is read back, and a driver that did not take it is refused',
     edit: remove('operand 2'),
     why: 'the watchdog acts when the driver likes, after the deadline',
-    check: [TEST, 'refuses a lease when the driver does not take the time-out, and leaves the watchdog stopped'],
+    check: [TEST, 'refuses a lease if the driver rejects the timeout, and leaves the watchdog stopped'],
   },
   {
     name: 'watchdog/outlives-its-guard',
@@ -118,7 +115,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a watchdog that another process holds is refused',
     edit: set('then > value', 'NULL'),
     why: 'a group runs that no watchdog would end',
-    check: [TEST, 'refuses a lease while something else has the watchdog'],
+    check: [TEST, 'refuses a lease while another process has the watchdog'],
   },
   {
     name: 'watchdog/stays-armed',
@@ -142,10 +139,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a watchdog that cannot be stopped is still petted without a lease',
     edit: remove('condition > operand 2'),
     why: 'the machine is reset when the last group has left it',
-    check: [
-      TEST,
-      'says at the start that a watchdog cannot be stopped, never closes it, and leaves its successor a minute',
-    ],
+    check: [TEST, 'warns at startup of a nowayout watchdog, never closes it, and leaves its successor a minute'],
   },
   {
     name: 'watchdog/container',
@@ -161,7 +155,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a sysrq reset happens only if a resource is still held',
     edit: remove('condition > operand 2'),
     why: 'a lease that expires cleanly resets the machine',
-    check: [TEST, 'resets by sysrq what is still held when the deadline is near, and nothing else'],
+    check: [TEST, 'resets by sysrq only if a holding remains shortly before the deadline'],
   },
   {
     name: 'sysrq/in-time',
@@ -169,7 +163,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a sysrq reset happens δ before the deadline',
     edit: set('then', '$(left) + 3600000'),
     why: 'a resource that the guard cannot stop is still up when the next owner starts',
-    check: [TEST, 'resets by sysrq before the deadline, not before it has tried'],
+    check: [TEST, 'resets by sysrq before the deadline, but only after trying to sweep'],
   },
   {
     name: 'watchdog/too-slow',
@@ -196,10 +190,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'the minimum lease time for a start includes the watchdog',
     edit: remove('left > operand 1'),
     why: 'a group is started whose lease ends before the watchdog that is armed for it',
-    check: [
-      FUSE_TEST,
-      'with a last word the guard acts earlier, and what must be left for a start counts the watchdog',
-    ],
+    check: [FUSE_TEST, 'with a host reset the guard acts earlier, and the activation reserve includes the watchdog'],
   },
   {
     name: 'watchdog/own-timing',
@@ -207,7 +198,10 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     guard: 'a node’s timing follows its actual fencing, whatever the configuration says',
     edit: keep('value', 'argument 1'),
     why: 'after the next change of the document the watchdog is not counted any more',
-    check: ['node-agent/leases/keeper/keeper.test.ts', 'the timing of a new configuration gets this node’s own fuse'],
+    check: [
+      'node-agent/leases/keeper/keeper.test.ts',
+      'the timing of a new configuration is adjusted to this node’s fencing',
+    ],
   },
   {
     name: 'fence',

@@ -15,7 +15,7 @@ export const RESTART: readonly Mutant[] = [
     why: 'an agent that is killed between the two begins without a quarantine',
     check: [
       RESTART_TEST,
-      'with a new guard waits as long as the longest promise of the one before may run, and notes that before its own name',
+      'with a new guard waits out the longest earlier promise, and notes that before the incarnation',
     ],
   },
   {
@@ -24,7 +24,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'a new incarnation starts nothing for T_P',
     edit: keep('else', 'left'),
     why: 'a voter reboots, forgets its promise and starts',
-    check: [RESTART_TEST, 'waits as long as a promise of its own, whatever is on disk'],
+    check: [RESTART_TEST, 'waits at least its own promise length, whatever is on disk'],
   },
   {
     name: 'quarantine-length',
@@ -34,7 +34,7 @@ export const RESTART: readonly Mutant[] = [
     why: 'a voter reboots, and starts before a promise for a longer lease has expired',
     check: [
       RESTART_TEST,
-      'with a new guard waits as long as the longest promise of the one before may run, and notes that before its own name',
+      'with a new guard waits out the longest earlier promise, and notes that before the incarnation',
     ],
   },
   {
@@ -53,7 +53,7 @@ export const RESTART: readonly Mutant[] = [
     why: 'a restarted agent restores the resources that the guard has removed',
     check: [
       FUSE_GUARDS,
-      'of what a guard remembers only a lease that runs is gone on with, by its voters, and nothing is touched before an order',
+      'only running leases are resumed from the guard, with their voters, and paused until an order arrives',
     ],
   },
   {
@@ -62,7 +62,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'a lease that the guard has armed counts as held',
     edit: set('argument 1', '{ ...$(), groups: new Map() }'),
     why: 'the next agent knows no deadline for the running group',
-    check: [RESTART_TEST, 'with a guard that remembers a lease goes on with it, as the same incarnation'],
+    check: [RESTART_TEST, 'with a lease in the guard continues it as the same incarnation'],
   },
   {
     name: 'guard-keeps-voters/found',
@@ -72,7 +72,7 @@ export const RESTART: readonly Mutant[] = [
     why: 'the next agent keeps the lease without any promise',
     check: [
       FUSE_GUARDS,
-      'of what a guard remembers only a lease that runs is gone on with, by its voters, and nothing is touched before an order',
+      'only running leases are resumed from the guard, with their voters, and paused until an order arrives',
     ],
   },
   {
@@ -80,7 +80,7 @@ export const RESTART: readonly Mutant[] = [
     rule: 'P3',
     edit: force(false),
     why: 'a new incarnation knows of no lease, and the resources of the old one stay up',
-    check: [RESTART_TEST, 'with a new guard ends what it finds of groups that it knows nothing of'],
+    check: [RESTART_TEST, 'with a new guard kills the processes of unknown groups'],
   },
   {
     name: 'restart-stops/found',
@@ -96,7 +96,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'a group counts as down only when all its resources were probed',
     edit: remove('condition > operand 1'),
     why: 'a node claims a group that it may still run',
-    check: [RUN_TEST, 'nothing is said to be down before everything was looked at'],
+    check: [RUN_TEST, 'the group is not reported as down until every resource is probed'],
   },
   {
     name: 'restart-stops/operations',
@@ -104,10 +104,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'a restarted agent kills the operations of its predecessor',
     edit: remove(),
     why: 'a start by the previous agent completes after this agent’s stop',
-    check: [
-      FUSE_GUARDS,
-      'a lease that is taken up has the operations of the agent before ended, and its cgroup in the guard',
-    ],
+    check: [FUSE_GUARDS, 'adopting a lease kills the previous agent’s operations and registers the cgroup'],
   },
   {
     name: 'restart-stops/known',
@@ -123,7 +120,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'a stop waits for nothing',
     edit: remove(),
     why: 'everything is still up at the deadline, and only the guard is left to act',
-    check: [RESTART_TEST, 'and may still live costs the lease at once, and is given back by nobody'],
+    check: [RESTART_TEST, 'but may still be alive costs the lease at once, which is not released'],
   },
   {
     name: 'one-incarnation/retiring',
@@ -131,7 +128,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'an agent reports that another incarnation may follow only when it holds no lease',
     edit: remove('operand 2'),
     why: 'the next incarnation is accepted while this one is still stopping',
-    check: [RESTART_TEST, 'and may still live costs the lease at once, and is given back by nobody'],
+    check: [RESTART_TEST, 'but may still be alive costs the lease at once, which is not released'],
   },
   {
     name: 'guard-lost',
@@ -139,7 +136,7 @@ export const RESTART: readonly Mutant[] = [
     guard: 'a lost guard costs every lease',
     edit: remove('body'),
     why: 'groups run without a guard',
-    check: [RESTART_TEST, 'and may still live costs the lease at once, and is given back by nobody'],
+    check: [RESTART_TEST, 'but may still be alive costs the lease at once, which is not released'],
   },
   {
     name: 'guard-lost/claims',
@@ -147,6 +144,6 @@ export const RESTART: readonly Mutant[] = [
     guard: 'nothing is claimed any more without a guard',
     edit: keep('value', 'then'),
     why: 'a node is granted a group that it cannot protect',
-    check: [RESTART_TEST, 'while it holds nothing: what it claimed until then it claims no more'],
+    check: [RESTART_TEST, 'while the node holds no lease ends its claims'],
   },
 ];

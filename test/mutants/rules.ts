@@ -26,7 +26,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     guard: 'a group yields only to a group that can start at once',
     edit: set('value', 'true'),
     why: 'a service is stopped for a group that may never start',
-    check: [WAY_TEST, 'nothing is stopped before what the named group is `after` is up'],
+    check: [WAY_TEST, 'nothing is stopped until the `after` groups of the named group are up'],
   },
   {
     name: 'gives-way/retries',
@@ -50,6 +50,6 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     guard: 'an instance that has to wait is paused, and never ordered to stop',
     edit: set('then', "'stop'"),
     why: 'a coordinator that has just started stops every instance while the other group is down',
-    check: [ORDER_TEST, 'holds up the start of an instance, and never stops one that runs'],
+    check: [ORDER_TEST, 'delays the start of an instance, and never stops a running one'],
   },
 ];

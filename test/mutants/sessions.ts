@@ -29,7 +29,7 @@ export const SESSIONS: readonly Mutant[] = [
     guard: 'a session counts only if the cluster’s key has signed its handshake',
     edit: remove(),
     why: 'whoever has a certificate that the node trusts is its coordinator',
-    check: [TRANSPORT_TEST, 'a WebSocket whose beginning another key has signed is not used'],
+    check: [TRANSPORT_TEST, 'a WebSocket session signed by another key is not used; HTTP continues'],
   },
   {
     name: 'answer-signed',
@@ -37,7 +37,7 @@ export const SESSIONS: readonly Mutant[] = [
     guard: 'an HTTP response counts only if the cluster’s key has signed it for this request',
     edit: set('condition', '$(receiver).status === 200'),
     why: 'a proxy in between grants and renews',
-    check: [TRANSPORT_TEST, 'a report is answered over HTTP, and only what is signed for it counts'],
+    check: [TRANSPORT_TEST, 'an HTTP reply counts only if it is signed for that report'],
   },
   {
     name: 'answer-signed/refusal',
@@ -45,7 +45,10 @@ export const SESSIONS: readonly Mutant[] = [
     guard: 'a refusal counts only if the cluster’s key has signed it',
     edit: remove(),
     why: 'a proxy stops every group of a node with one forged refusal',
-    check: [TRANSPORT_TEST, 'who answers without the cluster’s key is not heard'],
+    check: [
+      TRANSPORT_TEST,
+      'a server without the cluster’s key is ignored on a WebSocket, over HTTP, and when it refuses',
+    ],
   },
   {
     name: 'cluster-key/successor',
@@ -53,7 +56,7 @@ export const SESSIONS: readonly Mutant[] = [
     guard: 'a new cluster key is trusted only if the previous key has signed it',
     edit: remove(),
     why: 'a man in the middle adds a header, and takes the node over for good',
-    check: [TRANSPORT_TEST, 'the key that the trusted one names takes its place'],
+    check: [TRANSPORT_TEST, 'a successor key is stored and then trusted only if the trusted key has signed it'],
   },
   {
     name: 'cluster-key/on-disk',
@@ -61,7 +64,7 @@ export const SESSIONS: readonly Mutant[] = [
     guard: 'a new cluster key is trusted only once it is on disk',
     edit: set('condition', '(void this.#trust($(argument 1)), false)'),
     why: 'after its next start the node knows only a retired key',
-    check: [TRANSPORT_TEST, 'a key of the cluster that cannot be written down is not trusted yet'],
+    check: [TRANSPORT_TEST, 'a cluster key is not trusted until it can be saved, and the failure is logged once'],
   },
   {
     name: 'cluster-key/joined',

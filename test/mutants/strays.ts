@@ -15,7 +15,7 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'an orphan is stopped unless its group is known to have no owner',
     edit: set('value', "'unheard'"),
     why: 'a new incarnation leaves its predecessor’s resources running while another node owns the group',
-    check: [STRAYS_TEST, 'before the coordinator has spoken it is left alone unless an earlier lease may have left it'],
+    check: [STRAYS_TEST, 'before the first reply an orphan is left running, unless it may stem from an earlier lease'],
   },
   {
     name: 'unleased/owned',
@@ -23,7 +23,7 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'an orphan is stopped if another node owns the group, unless the group is unmanaged',
     edit: set('value', "'unmanaged'"),
     why: 'a service that an administrator or a package starts runs on two nodes for good',
-    check: [STRAYS_TEST, 'by what the coordinator says of the group'],
+    check: [STRAYS_TEST, 'after a reply the group’s state decides whether an orphan is left running'],
   },
   {
     name: 'unleased/harm',
@@ -31,7 +31,7 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'an orphan that could corrupt data is stopped by force at once',
     edit: remove('operand 2'),
     why: 'two nodes write to one disk for as long as a service takes to stop',
-    check: [RUN_TEST, 'is stopped by force at once, all of it, where two copies damage data'],
+    check: [RUN_TEST, 'is stopped by force at once if two instances of the group damage data'],
   },
   {
     name: 'unleased/wanted',
@@ -39,7 +39,7 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'the probe of a stopped group is cancelled by the next lease',
     edit: set('condition', "$(operand 2) && $(operand 3) && is !== 'starting'"),
     why: 'a probe in flight when the lease arrives mistakes the starting resource for an orphan',
-    check: [RUN_TEST, 'a look that ends when the group is wanted here says nothing'],
+    check: [RUN_TEST, 'an idle probe is ignored once the group is to run here'],
   },
   {
     name: 'first-owner/looked',
@@ -47,7 +47,7 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'the first grant of a group waits until its nodes have probed it',
     edit: force(true),
     why: 'a group starts beside the service that it is to take over, which is then stopped',
-    check: [FIRST_TEST, 'waits until every living node has looked, and then goes by the `on` list'],
+    check: [FIRST_TEST, 'waits until every live node has probed, and then follows the `on` list'],
   },
   {
     name: 'first-owner/runs',
@@ -71,6 +71,9 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'a node distinguishes its own first grant from another node’s',
     edit: remove(),
     why: 'a node mistakes its own late first grant for another node’s, and stops the service that it should adopt',
-    check: [FIRST_TEST, 'is told as the first until it is confirmed'],
+    check: [
+      FIRST_TEST,
+      'is marked as the first until confirmed, so that the owner does not mistake its lease for another’s',
+    ],
   },
 ];

@@ -7,14 +7,14 @@ const REGROUP_TEST = 'node-agent/groups/regroup.test.ts';
 const NAMES_TEST = 'worker/decide/documents/successors.test.ts';
 const RESTORED_TEST = 'worker/decide/leases/things-restored.test.ts';
 
-export const COVERED_THINGS: readonly Mutant[] = [
+export const EXCLUSIVE_KEYS: readonly Mutant[] = [
   {
     name: 'things-stay',
     rule: 'C8',
     guard: 'a resource that a document removes from a group stays covered by its lease',
     edit: remove('property lease'),
     why: 'a resource that goes to another group starts there while its old owner still stops it',
-    check: [THINGS_TEST, 'a new group with a thing of another one is not granted while that one has it'],
+    check: [THINGS_TEST, 'a new group with a resource of another one is not granted while that one has it'],
   },
   {
     name: 'things-stay/told',
@@ -22,7 +22,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'an exclusive key is free only when its owner reports that under the new revision',
     edit: force(false),
     why: 'a report from before the new document frees a resource that the owner still runs',
-    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has let go of it'],
+    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
   },
   {
     name: 'things-stay/withheld',
@@ -30,7 +30,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'an owner is not sent a resource that another lease covers',
     edit: remove('body > operand 1'),
     why: 'a running group at once starts a resource that another node still runs',
-    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has let go of it'],
+    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
   },
   {
     name: 'things-stay/disks',
@@ -38,7 +38,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'a disk is the same under another name',
     edit: force(true),
     why: 'a shared disk is mounted by another of its names while its old owner still writes to it',
-    check: [THINGS_TEST, 'a disk is the same under another name, where nodes say so'],
+    check: [THINGS_TEST, 'a disk is the same under another name, if nodes report the same ids'],
   },
   {
     name: 'things-stay/same-disk',
@@ -56,7 +56,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     why: 'a node restarts a resource that it has released, and that another node now runs',
     check: [
       'node-agent/leases/keeper/reports.test.ts',
-      'an older configuration is not put in force again by an answer that was overtaken (C8)',
+      'an older configuration in an overtaken reply is not applied again (C8)',
     ],
   },
   {
@@ -78,7 +78,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     why: 'a revision of a lost document is mistaken for the newest, which frees resources that the node still runs',
     check: [
       RESTORED_TEST,
-      'the numbers of revisions repeat: what a node says by one before it has heard this instance frees nothing',
+      'revision numbers repeat, so a report from before contact with this instance releases no key',
     ],
   },
   {
@@ -87,7 +87,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'after a coordinator start, an owner holds the exclusive keys that it reports',
     edit: set('value', '[]'),
     why: 'a resource that a lost document had given to another node runs twice',
-    check: [RESTORED_TEST, 'an owner has what it says, and not what the data says'],
+    check: [RESTORED_TEST, 'the keys that an owner reports override the stored ones'],
   },
   {
     name: 'old-data/first-word',
@@ -95,7 +95,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'only an owner’s first report removes exclusive keys from it',
     edit: remove('condition > operand 1'),
     why: 'a node is assumed not to have a resource that it was ordered to start meanwhile',
-    check: [RESTORED_TEST, 'what an owner says later takes nothing from it: a configuration may be on its way to it'],
+    check: [RESTORED_TEST, 'a later report removes no keys, because a configuration may be in flight'],
   },
   {
     name: 'old-data/untold',
@@ -103,7 +103,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'a node is sent no configuration before it has reported its exclusive keys',
     edit: set('value', '$(left) !== undefined'),
     why: 'a node starts a resource from stale data before the resource’s owner has reported',
-    check: [RESTORED_TEST, 'a node is told of no configuration before it has said what it has'],
+    check: [RESTORED_TEST, 'a node is sent no configuration before it has reported its keys'],
   },
   {
     name: 'old-data/nothing-new',
@@ -111,7 +111,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'no resource is added to a group while the data may be stale',
     edit: set('value', 'false'),
     why: 'a resource is started whose owner has not reported since the restore',
-    check: [RESTORED_TEST, 'nothing new comes into a group while somebody is unheard'],
+    check: [RESTORED_TEST, 'no group gains a key while a node has not reported'],
   },
   {
     name: 'old-data/claims',
@@ -119,7 +119,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'no group is taken over before the owners of the other groups have reported',
     edit: remove(),
     why: 'a group is taken over with a resource that a lost document had given to another owner',
-    check: [RESTORED_TEST, 'a group whose lease has run out waits for the owners of others'],
+    check: [RESTORED_TEST, 'a group whose lease has expired waits for the owners of others'],
   },
   {
     name: 'old-data/passes',
@@ -127,7 +127,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'a node passes a resource between groups only under a lease that it has renewed',
     edit: remove('operand 1'),
     why: 'a node adopts a resource that another node now runs',
-    check: [RESTORED_TEST, 'a node passes on only what it has by a lease that it has renewed'],
+    check: [RESTORED_TEST, 'a node transfers only keys of a lease that it has renewed'],
   },
   {
     name: 'lease-name',
@@ -135,7 +135,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'a lease keeps its name when its group is renamed',
     edit: force(true),
     why: 'promises and epochs of the group do not bind under its new name',
-    check: [NAMES_TEST, 'keeps its lease, by which nodes go on knowing it, and what people have said of it'],
+    check: [NAMES_TEST, 'keeps its lease name and the state that operators have set'],
   },
   {
     name: 'lease-name/free',
@@ -151,7 +151,10 @@ export const COVERED_THINGS: readonly Mutant[] = [
     guard: 'only the node that runs a resource adopts it without a restart',
     edit: remove(),
     why: 'another node starts the resource at once, as if it already ran there',
-    check: [THINGS_TEST, 'is told at once what comes into another of its groups, and lets go of it by its own word'],
+    check: [
+      THINGS_TEST,
+      'is sent a resource at once that moves between its groups, and releases the old key by its report',
+    ],
   },
   {
     name: 'passes-on/guard',
@@ -170,7 +173,7 @@ export const COVERED_THINGS: readonly Mutant[] = [
     why: 'a resource that a removed group leaves to another group on its node is restarted',
     check: [
       'node-agent/leases/keeper/reports.test.ts',
-      'a configuration is put in force before what is to be stopped by it: another group may take that over',
+      'a configuration is applied before its stops, so that another group can take over resources',
     ],
   },
   {

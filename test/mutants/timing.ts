@@ -33,7 +33,7 @@ export const TIMING: readonly Mutant[] = [
     rule: 'O4, I2',
     edit: keep('value', 'left > left'),
     why: 'the guard acts when the next owner has started already',
-    check: [TEST, 'I2: the fuse has acted by the deadline, and not before the agent had its time'],
+    check: [TEST, 'I2: fencing completes by the deadline, and begins only after the agent’s time to stop'],
   },
   {
     name: 'start-valid/reserve',
@@ -41,7 +41,7 @@ export const TIMING: readonly Mutant[] = [
     guard: 'a start requires a remaining lease time of S + W + δ',
     edit: keep('value', 'left > operand 2'),
     why: 'a group starts when it should already be stopping, with no time left to stop',
-    check: [TEST, 'I6: what is started can still be stopped in its time'],
+    check: [TEST, 'I6: a started resource can still be stopped in time'],
   },
   {
     name: 'timing-refused',
@@ -49,7 +49,7 @@ export const TIMING: readonly Mutant[] = [
     guard: 'a lease that does not outlast its lost renewals is refused',
     edit: force(false),
     why: 'one lost renewal stops the services',
-    check: [TEST, 'I1: a lease in which lost renewals find no room is refused, with the sum'],
+    check: [TEST, 'I1: a lease too short for lost renewals is refused, with the sum'],
   },
   {
     name: 'timing-refused/fuse',
@@ -57,6 +57,6 @@ export const TIMING: readonly Mutant[] = [
     guard: 'a stop budget that the guard does not fit into is refused',
     edit: force(false),
     why: 'the guard acts before the agent has begun to stop',
-    check: [TEST, 'I2: a stop budget in which the fuse finds no room is refused, with the sum'],
+    check: [TEST, 'I2: a stop budget too short for fencing is refused, with the sum'],
   },
 ];

@@ -15,7 +15,7 @@ export interface Tried {
 }
 
 /** The result of a file's tests without any mutant. */
-export interface Sound {
+export interface Baseline {
   readonly file: string;
   readonly problem: string | undefined;
   readonly ms: number;
@@ -37,7 +37,7 @@ export class Trial {
   }
 
   /** A test that fails anyway would kill every mutant. */
-  sound(file: string, tests: readonly string[]): Promise<Sound> {
+  sound(file: string, tests: readonly string[]): Promise<Baseline> {
     return this.#inOne(async (workspace) => {
       const run = await workspace.run(file, tests);
       return { file, problem: unsound(run, tests), ms: run.ms };

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { endGroup, endStrays, removeLeftovers } from './leftovers.ts';
+import { endGroup, killOrphans, removeNetworksAndCgroups } from './leftovers.ts';
 import { type Check, changesOf, type Mutant } from './mutant.ts';
 import type { Ended } from './reporter.ts';
 import { applyChanges } from './source/changes.ts';
@@ -54,7 +54,7 @@ export class Workspace {
   }
 
   remove(): void {
-    endStrays(this.directory);
+    killOrphans(this.directory);
     rmSync(this.directory, { recursive: true, force: true });
   }
 
@@ -116,11 +116,11 @@ export class Workspace {
       overtime = true;
       endGroup(child.pid);
       // otherwise the run would wait for any process that still has the pipe open
-      endStrays(this.directory);
+      killOrphans(this.directory);
     }, RUN_MS);
     await new Promise((done) => child.once('close', done));
     clearTimeout(timer);
-    if (overtime) removeLeftovers(child.pid);
+    if (overtime) removeNetworksAndCgroups(child.pid);
     const lines = existsSync(report) ? readFileSync(report, 'utf8').split('\n') : [];
     const ended = lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Ended);
     return { ended, ms: Math.round(performance.now() - started), overtime, output };

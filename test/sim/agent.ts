@@ -5,8 +5,8 @@ import type { FenceVerdict } from '../../node-agent/groups/index.ts';
 import type { RunState } from '../../node-agent/groups/runner/runner.ts';
 import { GuardError } from '../../node-agent/guard/index.ts';
 import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
-import type { Identity, Place, TransportOptions } from '../../node-agent/link/index.ts';
-import type { Call, Said } from '../../node-agent/resources/ocf/promotable/calls.ts';
+import type { CoordinatorLocation, Identity, TransportOptions } from '../../node-agent/link/index.ts';
+import type { Call, ToolResult } from '../../node-agent/resources/ocf/promotable/calls.ts';
 import { DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/abilities.ts';
 import { nodeConfigSchema, type Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
@@ -34,18 +34,18 @@ export class Agent {
   onGuardLost: ((reason: Error) => void) | undefined;
   onPolicy: (() => void) | undefined;
   /** Answers an OCF agent's calls of Pacemaker's tools. */
-  answerCall: ((call: Call) => Promise<Said>) | undefined;
+  answerCall: ((call: Call) => Promise<ToolResult>) | undefined;
   /** True while the agent shuts down on purpose. */
   ending = false;
   /** True time of the agent's start, or of the last reply that its keeper accepted. */
-  answeredAt: number;
+  lastReplyAt: number;
   /** Pending requests of DRBD's fence-peer handler, which end when the agent dies. */
   readonly #fenceRequests = new Set<() => void>();
 
   constructor(host: Host, guard: Guard) {
     this.host = host;
     this.guard = guard;
-    this.answeredAt = host.world.now;
+    this.lastReplyAt = host.world.now;
     this.process = new Process(host);
     this.disk = new ProcessDisk(host.disk, this.process, host.troubles);
   }
@@ -103,17 +103,17 @@ export class Agent {
     if (link?.identity.url !== url) return;
     this.process.act(() => {
       if (message.type === 'not-a-member') link.onRefused({ code: 'node-removed', detail: 'the node is not a member' });
-      else if (message.type === 'nudge') link.onNudge();
+      else if (message.type === 'nudge') link.onWake();
       else if (message.type === 'renewals') link.onRenewals(message.renewals);
       else link.onReply(asParsed(message));
     });
   }
 
-  changesWay(): void {
-    this.process.act(() => this.#link?.onOtherWay());
+  switchTransport(): void {
+    this.process.act(() => this.#link?.onTransportChange());
   }
 
-  hear(message: LanMessage): void {
+  receiveFromPeer(message: LanMessage): void {
     this.process.act(() => this.peers?.receive(message));
   }
 
@@ -133,8 +133,8 @@ export class Agent {
   }
 
   /** `holdfast coordinator adopt`. */
-  goOver(place: Place): void {
-    this.process.act(() => void this.#loop?.goOver(place));
+  switchCoordinator(place: CoordinatorLocation): void {
+    this.process.act(() => void this.#loop?.switchTo(place));
   }
 
   fencePeer(resource: string): Promise<Pick<FenceVerdict, 'verdict'>> {
@@ -154,7 +154,7 @@ export class Agent {
   }
 
   /** The policy of the node has changed. */
-  review(): void {
+  reloadPolicy(): void {
     this.process.act(() => this.onPolicy?.());
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { successor } from '../../messages/takeover.ts';
-import { TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
+import { CLAIM_TIMEOUT_MS } from '../../schemas/limits.ts';
 import { Availability } from './availability.ts';
 import type { Cluster } from './cluster.ts';
 import type { Faults } from './faults/faults.ts';
@@ -56,7 +56,7 @@ export class Calm {
   endFaults(dead?: Host): void {
     const { cluster } = this.#faults;
     cluster.world.note('FAULT', () => `all faults end${dead === undefined ? '' : `, and ${dead.name} stays dead`}`);
-    this.#operator.go();
+    this.#operator.leave();
     this.#availability.lift();
     this.#faults.endAll();
     cluster.wan.clear();
@@ -78,7 +78,7 @@ export class Calm {
   /** Ends all faults and calls in the operator. */
   heal(): void {
     this.endFaults();
-    this.#operator.come();
+    this.#operator.arrive();
   }
 
   /**
@@ -174,7 +174,7 @@ export class Calm {
       const diesInMs = random.between(0, outageMs + timing.renewMs);
       world.after(diesInMs, () => world.quiet || owner.powerOff());
       const withinMs =
-        Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + TAKE_PATIENCE_MS * (cluster.database === undefined ? 1 : 3);
+        Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + CLAIM_TIMEOUT_MS * (cluster.database === undefined ? 1 : 3);
       // between two standbys the last probes of their positions decide
       const hasRivals =
         owner.server !== undefined && owner.server === cluster.database?.primary && cluster.database.servers.length > 2;
@@ -226,7 +226,7 @@ export class Calm {
     this.heal();
     world.after(SETTLE_MS * Math.max(1, this.#faults.scale) + random.between(0, 10_000), () => {
       if (world.quiet) return;
-      this.#operator.go();
+      this.#operator.leave();
       world.count('fault');
       world.count(`fault: ${kind}`);
       inject();

@@ -1,6 +1,6 @@
 /** A simulated cluster: its hosts, its coordinator and the networks between them. */
 
-import type { Place } from '../../node-agent/link/index.ts';
+import type { CoordinatorLocation } from '../../node-agent/link/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
@@ -118,7 +118,7 @@ export class Cluster {
   }
 
   /** @param config absent: the coordinator has no cluster. */
-  newCoordinator(place: Place, config?: Config): Coordinator {
+  newCoordinator(place: CoordinatorLocation, config?: Config): Coordinator {
     const send = (node: string, message: DownMessage) => {
       const host = this.#sockets.get(node);
       if (host !== undefined) this.#toHost(host, message, place.url);
@@ -179,7 +179,7 @@ export class Cluster {
     const instance = coordinator.state?.volatile.instance;
     if (instance === undefined || this.#sessions.get(host) === instance) return;
     this.#sessions.set(host, instance);
-    host.changesWay();
+    host.switchTransport();
   }
 
   /** True if the report is late, and a newer incarnation runs on the host by now. */
@@ -204,7 +204,7 @@ export class Cluster {
 
   #overLan(from: Host, address: string, message: LanMessage): void {
     const to = this.hosts.find((one) => one.address === address) ?? this.clones.find((one) => one.address === address);
-    if (to !== undefined && to !== from) this.lan.carry(from.name, to.name, () => to.hear(message));
+    if (to !== undefined && to !== from) this.lan.carry(from.name, to.name, () => to.receiveFromPeer(message));
   }
 
   /** Another machine with a copy of this one's disk. */

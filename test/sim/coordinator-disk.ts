@@ -5,7 +5,7 @@
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { CopySource } from '../../worker/cluster/copy/source.ts';
-import type { Surroundings } from '../../worker/cluster/engine.ts';
+import type { EngineDeps } from '../../worker/cluster/engine.ts';
 import type { Database } from '../../worker/cluster/sql.ts';
 import { type Change, ClusterStorage } from '../../worker/cluster/storage.ts';
 import { newDatabase, store } from '../../worker/cluster/testing/storage.ts';
@@ -127,7 +127,7 @@ export class CoordinatorDisk {
   }
 
   /** The storage interface for this instance's engine. */
-  storageFor(by: Writer): Surroundings['storage'] {
+  storageFor(by: Writer): EngineDeps['storage'] {
     return { transaction: (body) => body(), save: (change) => this.#begin({ by, change, messages: [] }) };
   }
 

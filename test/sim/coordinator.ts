@@ -4,21 +4,21 @@
  * not notice for a while. On Cloudflare the engine sleeps, and an instance with no timer is hibernated after ten idle
  * seconds.
  */
-import type { Place } from '../../node-agent/link/index.ts';
+import type { CoordinatorLocation } from '../../node-agent/link/index.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import { HIBERNATES_AFTER_MS } from '../../schemas/cloudflare.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import { BACKSTOP_ALARM_MS, RENEWAL_GATHER_MS } from '../../schemas/limits.ts';
+import { BACKSTOP_ALARM_MS, RENEWAL_BATCH_MS } from '../../schemas/limits.ts';
 import type { DownMessage, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import type { Adoption } from '../../schemas/wire/spare.ts';
 import type { Time } from '../../worker/cluster/clock.ts';
 import { planRestore, writeBackup } from '../../worker/cluster/copy/restore.ts';
-import { type Decisions, Engine, type Surroundings } from '../../worker/cluster/engine.ts';
+import { type Decisions, Engine, type EngineDeps } from '../../worker/cluster/engine.ts';
 import { done } from '../../worker/cluster/result.ts';
-import { Spares } from '../../worker/cluster/spares.ts';
+import { RecoverySnapshots } from '../../worker/cluster/spares.ts';
 import type { Reporter } from '../../worker/cluster/usage/reporter.ts';
-import { type ClusterState, type CoordinatorEvent, emptyState, takesSpare } from '../../worker/decide/index.ts';
+import { adoptsSnapshot, type ClusterState, type CoordinatorEvent, emptyState } from '../../worker/decide/index.ts';
 import { CoordinatorDisk, StorageError, textOf, type Writer } from './coordinator-disk.ts';
 import { watchedDecisions } from './decisions.ts';
 import { FIRST_PLACE } from './host.ts';
@@ -34,7 +34,7 @@ interface Instance extends Writer {
   engine: Engine | undefined;
   /** How many of its timers are pending. */
   timers: number;
-  readonly spares: Spares;
+  readonly spares: RecoverySnapshots;
   reporter?: Reporter | undefined;
 }
 
@@ -44,7 +44,7 @@ export interface Platform {
   /** The wall clock at the start of the run. */
   readonly beginsAt?: number;
   /** Default: the address of the cluster's first coordinator. */
-  readonly place?: Place;
+  readonly place?: CoordinatorLocation;
   /** Creates the usage reporter of an instance. */
   readonly reporter?: (time: Time) => Reporter;
 }
@@ -94,7 +94,7 @@ export class Coordinator {
     this.begin();
   }
 
-  get place(): Place {
+  get place(): CoordinatorLocation {
     return this.#platform.place ?? FIRST_PLACE;
   }
 
@@ -129,7 +129,7 @@ export class Coordinator {
       ended: false,
       engine: undefined,
       timers: 0,
-      spares: new Spares(this.disk.database.sql),
+      spares: new RecoverySnapshots(this.disk.database.sql),
       fails: () => this.#fails(instance),
     };
     instance.reporter = this.#platform.reporter?.(this.#timeOf(instance));
@@ -141,7 +141,7 @@ export class Coordinator {
     });
   }
 
-  #dependencies(instance: Instance): Surroundings {
+  #dependencies(instance: Instance): EngineDeps {
     const send = (node: string, message: DownMessage) =>
       this.disk.gate(instance, () => {
         if (!instance.ended) this.#send(node, message);
@@ -151,8 +151,8 @@ export class Coordinator {
       sleeps: this.#platform.sleeps === true,
       storage: this.disk.storageFor(instance),
       decisions: this.#decisions,
-      nudge: (node) => send(node, { type: 'nudge' }),
-      tell: send,
+      wake: (node) => send(node, { type: 'nudge' }),
+      notify: send,
       lost: () => undefined,
       stored: () => undefined,
       setAlarm: (afterMs) => {
@@ -178,7 +178,7 @@ export class Coordinator {
         };
         instance.timers += 1;
         // batched renewals are written on time: a process that is put to sleep has nothing to write
-        const isLate = this.timersLateMs > 0 && ms > RENEWAL_GATHER_MS;
+        const isLate = this.timersLateMs > 0 && ms > RENEWAL_BATCH_MS;
         world.after(ms + (isLate ? world.random.between(0, this.timersLateMs) : 0), () => {
           if (isCancelled) return;
           cancel();
@@ -275,7 +275,7 @@ export class Coordinator {
     if (kind !== 'open') this.begin();
     const adopted = { ...adoption, spare: kept.value };
     const state = this.wake();
-    const document = state !== undefined && takesSpare(state, adopted).document ? kept.value.document : undefined;
+    const document = state !== undefined && adoptsSnapshot(state, adopted).document ? kept.value.document : undefined;
     const config = JSON.parse(adoption.spare.document || 'null');
     const isAccepted = this.act({ type: 'adopt', adoption: adopted, config }, document);
     // the command waits for the response

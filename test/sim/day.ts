@@ -57,7 +57,7 @@ export class Day {
         new Host(this.world, node, 'new', {
           report: (from, report) => this.#up(from, report),
           lan: (_, address, message) =>
-            this.world.after(1, () => this.hosts.find((one) => one.address === address)?.hear(message)),
+            this.world.after(1, () => this.hosts.find((one) => one.address === address)?.receiveFromPeer(message)),
         }),
     );
     for (const host of this.hosts) host.powerOn();

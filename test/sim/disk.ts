@@ -25,7 +25,7 @@ export class HostDisk {
   }
 
   /** Replaces the contents, to simulate a lost or rolled-back disk. */
-  become(other: HostDisk): void {
+  restoreFrom(other: HostDisk): void {
     this.#files = new Map(other.#files);
   }
 

@@ -84,7 +84,7 @@ export class Guard {
 
   fireNow(group: string, epoch: number): void {
     const lease = this.#guarded(group, epoch);
-    this.#host.afterOwn(0, () => this.#fire(group, lease, RELEASE_MS));
+    this.#host.afterHostMs(0, () => this.#fire(group, lease, RELEASE_MS));
   }
 
   /** Forgets a paused group without stopping it. */
@@ -206,7 +206,7 @@ export class Guard {
   }
 
   /** Resets the timers after the clock rate has changed. */
-  rewatch(): void {
+  resetTimers(): void {
     for (const lease of this.groups.values()) this.#watch(lease);
   }
 
@@ -275,6 +275,6 @@ export class Guard {
       if (this.alive) this.#host.forceDown(group);
     };
     if (takesMs === 0) release();
-    else this.#host.afterOwn(takesMs, release);
+    else this.#host.afterHostMs(takesMs, release);
   }
 }

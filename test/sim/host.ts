@@ -6,7 +6,7 @@
  */
 
 import type { FenceVerdict } from '../../node-agent/groups/index.ts';
-import type { Elsewhere, Place } from '../../node-agent/link/index.ts';
+import type { CoordinatorLocation, CoordinatorProbe } from '../../node-agent/link/index.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { Agent } from './agent.ts';
@@ -62,13 +62,13 @@ const NO_FAULTS = {
  */
 export type Version = 'new' | 'older guard' | 'second release' | 'older';
 
-type Found = Omit<Extract<Elsewhere, { generation: number }>, 'identity'>;
+type Found = Omit<Extract<CoordinatorProbe, { generation: number }>, 'identity'>;
 
 /** A message from the coordinator, or its refusal of a non-member. */
 export type Received = DownMessage | { readonly type: 'not-a-member' };
 
 /** The address of a cluster's first coordinator. */
-export const FIRST_PLACE: Place = { url: 'http://first.invalid/', clusterKey: 'first' };
+export const FIRST_PLACE: CoordinatorLocation = { url: 'http://first.invalid/', clusterKey: 'first' };
 
 /** How the host reaches others. */
 export interface Wires {
@@ -156,7 +156,7 @@ export class Host {
   }
 
   /** Runs `act` after `ms` on this host's clock, unless the host has lost power since. */
-  afterOwn(ms: number, act: () => void): void {
+  afterHostMs(ms: number, act: () => void): void {
     const boot = this.#boots;
     this.world.after(this.clock.trueMs(ms), () => {
       if (this.powered && this.#boots === boot) this.whenAwake(act);
@@ -223,7 +223,7 @@ export class Host {
   }
 
   /** True if the host may be suspended. A resource that no guard covers would stay up for a while after the resume. */
-  get guarded(): boolean {
+  get maySuspend(): boolean {
     const { guard, agent } = this;
     if (!this.powered || guard === undefined || agent?.ending === true || this.hasWatchdog) return false;
     return this.world.referee.groups.every((group) => guard.groups.has(group) || !this.holdsAny(group));
@@ -258,7 +258,7 @@ export class Host {
     agent.die();
     for (const operation of [...this.#operations])
       if (withOperations || this.world.random.chance(0.5)) operation.kill();
-    this.afterOwn(this.world.random.between(100, 3_000), () => this.startAgent());
+    this.afterHostMs(this.world.random.between(100, 3_000), () => this.startAgent());
   }
 
   /** Kills the guard, which leaves running resources unprotected. */
@@ -284,12 +284,12 @@ export class Host {
     return this.agent?.fencePeer(resource) ?? Promise.resolve({ verdict: 'pending' });
   }
 
-  changesWay(): void {
-    if (!this.asleep) this.agent?.changesWay();
+  switchTransport(): void {
+    if (!this.asleep) this.agent?.switchTransport();
   }
 
-  hear(message: LanMessage): void {
-    if (!this.asleep) this.agent?.hear(message);
+  receiveFromPeer(message: LanMessage): void {
+    if (!this.asleep) this.agent?.receiveFromPeer(message);
   }
 
   holdsAny(group: string): boolean {
@@ -319,12 +319,12 @@ export class Host {
     };
     const operation: Operation = {
       group,
-      abort: () => this.afterOwn(this.world.random.between(1, 5), () => end('aborted')),
+      abort: () => this.afterHostMs(this.world.random.between(1, 5), () => end('aborted')),
       // the parent, if alive, sees the process end
       kill: () => end('aborted'),
     };
     this.#operations.add(operation);
-    if (Number.isFinite(ms)) this.afterOwn(ms, () => end('done'));
+    if (Number.isFinite(ms)) this.afterHostMs(ms, () => end('done'));
     return operation;
   }
 
@@ -340,6 +340,6 @@ export class Host {
       this.powerOff();
       this.powerOn();
     }
-    this.agent?.review();
+    this.agent?.reloadPolicy();
   }
 }

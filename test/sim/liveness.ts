@@ -4,11 +4,11 @@
  * the true state.
  */
 
-import { isObjection } from '../../messages/reasons.ts';
+import { isViolation } from '../../messages/reasons.ts';
 import { isServed } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Reason } from '../../schemas/api/decisions.ts';
-import { type LeaseTiming, TAKE_PATIENCE_MS } from '../../schemas/limits.ts';
+import { CLAIM_TIMEOUT_MS, type LeaseTiming } from '../../schemas/limits.ts';
 import { statusOf } from '../../worker/decide/cluster-status.ts';
 import { startHeldFor } from '../../worker/decide/instances/eligibility.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
@@ -23,7 +23,7 @@ import { isMember } from './membership.ts';
  * quarantines end, and groups start one after the other.
  */
 export function unattendedMs({ leaseMs }: LeaseTiming): number {
-  return 2 * TAKE_PATIENCE_MS + 5 * leaseMs;
+  return 2 * CLAIM_TIMEOUT_MS + 5 * leaseMs;
 }
 
 export function statusNow({ coordinator }: Cluster): Status | undefined {
@@ -133,7 +133,7 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
   if (waitReasons(state, name, now).length > 0) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   const eligible = shown.candidates.filter(
-    ({ node, reasons }) => !reasons.some((reason) => isObjection(reason) && excuses(cluster, node, owner, reason)),
+    ({ node, reasons }) => !reasons.some((reason) => isViolation(reason) && excuses(cluster, node, owner, reason)),
   );
   return eligible.length === 0 ? undefined : `${eligible.map(({ node }) => node)} could run it`;
 }

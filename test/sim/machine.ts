@@ -2,7 +2,7 @@
 
 import { generateKeyPairSync } from 'node:crypto';
 import type { Machine } from '../../node-agent/agent/machine.ts';
-import { bad, WELL } from '../../node-agent/conditions/look.ts';
+import { fail, PASSED } from '../../node-agent/conditions/look.ts';
 import type { GroupMachine } from '../../node-agent/groups/index.ts';
 import type { GroupContext } from '../../node-agent/groups/machine.ts';
 import type { Identity } from '../../node-agent/link/index.ts';
@@ -112,7 +112,7 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
       return nothing;
     },
     watchHost: () => nothing,
-    looks: {
+    probes: {
       addresses: { read: async () => [], watchHost: () => nothing },
       units: {
         activity: async () => ({ active: 'inactive', sub: 'dead', job: false }),
@@ -120,9 +120,9 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
         watch: () => nothing,
       },
       cgroup: undefined,
-      looker: (condition) => () => process.answer(() => (isMet(host, condition) ? WELL : bad('it fails'))),
+      prober: (condition) => () => process.answer(() => (isMet(host, condition) ? PASSED : fail('it fails'))),
     },
-    noRoom: () => process.answer(() => (host.troubles.diskFails ? 'the disk is full' : undefined)),
+    nodeBlocker: () => process.answer(() => (host.troubles.diskFails ? 'the disk is full' : undefined)),
     releaseUnits: async () => true,
     create: async (declared, group) => resourceOf(agent, declared, group),
     alternatives: async () => undefined,
@@ -157,7 +157,7 @@ function policyOf({ refuses }: Host): Policy {
   const agents = [VOLUME_AGENT, PLAIN_AGENT, ...(refuses.has(INSTANCE) ? [] : ['heartbeat:pgsql', 'heartbeat:redis'])];
   return new Policy(
     {
-      isSaid: true,
+      hasAllowKey: true,
       lists: {
         vip: allowed.map(entry),
         drbd: [entry(DRBD_RESOURCE)],

@@ -2,7 +2,7 @@
  * Authentication of machines without real keys and signatures (worker/cluster/authentication.ts): a key is a name, and
  * a signature is valid if the names are equal.
  */
-import { type Durable, isNews } from '../../worker/decide/index.ts';
+import { type Durable, isNewerProof } from '../../worker/decide/index.ts';
 import { memberSince } from '../../worker/decide/model/records.ts';
 import type { Coordinator } from './coordinator.ts';
 import type { Host } from './host.ts';
@@ -22,7 +22,7 @@ export function authenticate({ node, credentials }: Host, coordinator: Coordinat
   const known = () => coordinator.state?.durable.nodes[node];
   if (coordinator.wake() === undefined) return 'absent';
   const { member, keys } = credentials;
-  if (member?.clusterKey === coordinator.clusterKey && keys.includes(member.publicKey) && isNews(known(), member))
+  if (member?.clusterKey === coordinator.clusterKey && keys.includes(member.publicKey) && isNewerProof(known(), member))
     coordinator.act({ type: 'recall', node, publicKey: member.publicKey, since: member.since });
   const record = known();
   if (coordinator.state === undefined) return 'absent';

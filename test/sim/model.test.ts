@@ -8,7 +8,7 @@ import { boundsOf, boundsText } from './model/bounds.ts';
 import { Explorer } from './model/explore.ts';
 import { GUARD_NAMES, type GuardName, guardsWithout } from './model/guards.ts';
 import { MUTANTS } from './model/mutants.ts';
-import { show } from './model/replay/counterexamples.ts';
+import { replayCounterexample } from './model/replay/counterexamples.ts';
 import { SITUATIONS } from './model/replay/lockstep.ts';
 import { walkTogether } from './model/replay/walks.ts';
 import { check, counterexample, verdict } from './model/report.ts';
@@ -173,7 +173,7 @@ describe('the decision code in lockstep with the model', () => {
   function refusal(dropped: readonly GuardName[], strict: boolean): string {
     const mutant = MUTANTS.find(({ drop }) => drop.join() === dropped.join());
     ok(mutant, `no mutant without ${dropped.join(', ')}`);
-    const { refused, steps } = show({ ...mutant.bounds, strict }, dropped);
+    const { refused, steps } = replayCounterexample({ ...mutant.bounds, strict }, dropped);
     ok(refused, `the code followed all ${steps} steps`);
     return `${refused.step}: ${refused.why}`;
   }

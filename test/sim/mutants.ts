@@ -4,7 +4,7 @@
  */
 import type { KeepEvent, KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { ClusterState, GroupRecord, Lease, Outcome } from '../../worker/decide/index.ts';
-import { freedom, timingOf } from '../../worker/decide/leases/lease.ts';
+import { leaseAvailability, timingOf } from '../../worker/decide/leases/lease.ts';
 import { PRODUCT, type Product, type ShellGuard } from './product.ts';
 
 export interface Mutant {
@@ -58,7 +58,7 @@ const TRUSTING_CLAIMANT: Pick<Product, 'buildReply' | 'compose'> = {
     const reply = PRODUCT.buildReply(state, report, verdicts, now);
     const observed = reply.observed.map((seen) => {
       const lease = state.durable.groups[seen.group]?.lease ?? null;
-      const { free } = freedom(lease, state.volatile.renewals[seen.group], timingOf(state), now);
+      const { free } = leaseAvailability(lease, state.volatile.renewals[seen.group], timingOf(state), now);
       return free ? { ...seen, waitMs: 0 } : seen;
     });
     return { ...reply, observed };
@@ -167,7 +167,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       const gone = Object.values(groups).filter(
         ({ name, lease }) =>
           durable.config?.groups[name] === undefined &&
-          freedom(lease, volatile.renewals[name], timingOf(outcome.state), now).free,
+          leaseAvailability(lease, volatile.renewals[name], timingOf(outcome.state), now).free,
       );
       if (gone.length === 0) return outcome;
       const left = Object.fromEntries(Object.entries(groups).filter(([, group]) => !gone.includes(group)));

@@ -9,7 +9,7 @@ type Arrival = () => void;
 export const COORDINATOR = 'coordinator';
 
 /** Faults that affect all paths. */
-export interface Weather {
+export interface Impairments {
   /** Share of messages that get lost. */
   loss: number;
   /** Share that arrive twice. */
@@ -20,7 +20,7 @@ export interface Weather {
   spikes: number;
 }
 
-const NO_IMPAIRMENTS: Weather = { loss: 0, duplicates: 0, delayMs: 0, spikes: 0 };
+const NO_IMPAIRMENTS: Impairments = { loss: 0, duplicates: 0, delayMs: 0, spikes: 0 };
 /** Beyond every lease, and within what a recorded or delayed message may take. */
 export const SPIKE_MS = 60_000;
 const WITHHELD_SHARE = 0.3;
@@ -29,7 +29,7 @@ export class Network {
   readonly #world: World;
   readonly #fastestMs: number;
   readonly #slowestMs: number;
-  readonly weather: Weather = { ...NO_IMPAIRMENTS };
+  readonly impairments: Impairments = { ...NO_IMPAIRMENTS };
   /** The number of active cuts of each path. */
   #cuts = new Map<string, number>();
   /** The messages queued on each jammed path. */
@@ -47,7 +47,7 @@ export class Network {
   /** Sends a message. */
   carry(from: string, to: string, arrive: Arrival): void {
     const { random } = this.#world;
-    const { loss, duplicates, delayMs, spikes } = this.weather;
+    const { loss, duplicates, delayMs, spikes } = this.impairments;
     const copies = duplicates > 0 && random.chance(duplicates) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
       if (loss > 0 && random.chance(loss)) continue;
@@ -116,6 +116,6 @@ export class Network {
     for (const waiting of this.#jams.values())
       for (const arrive of waiting) this.#world.after(this.#world.random.between(0, 20), arrive);
     this.#jams.clear();
-    Object.assign(this.weather, NO_IMPAIRMENTS);
+    Object.assign(this.impairments, NO_IMPAIRMENTS);
   }
 }

@@ -38,7 +38,7 @@ export class Operator {
     this.#onPowerCycle = onPowerCycle;
   }
 
-  come(): void {
+  arrive(): void {
     const { world, coordinator, kind } = this.#cluster;
     this.#arrivedAt = world.now;
     // an edited cluster must recover without a new document
@@ -48,7 +48,7 @@ export class Operator {
     this.#round(++this.#visit);
   }
 
-  go(): void {
+  leave(): void {
     this.#visit += 1;
   }
 

@@ -36,7 +36,7 @@ export class SimulatedPeers implements PeerSocket {
     return { addresses: [this.#agent.host.address], port: 7480, key: this.#agent.host.peerKey };
   }
 
-  lastHeard(): undefined {
+  lastContactAt(): undefined {
     return undefined;
   }
 

@@ -88,7 +88,7 @@ function allCounters(): Map<string, string> {
 }
 
 /** The counters that the seeds must reach. */
-export function toPlay(): string[] {
+export function requiredCoverage(): string[] {
   const patterns = Object.keys(EXEMPT).map((pattern) => new RegExp(pattern));
   return [...allCounters()].flatMap(([name, text]) => (patterns.some((pattern) => pattern.test(text)) ? [] : [name]));
 }

@@ -22,7 +22,7 @@ export function watchedKeeper(agent: Agent): Decisions {
     keep: (before, event, nowMs) => {
       const outcome = keep(before, event, nowMs);
       agent.keep = outcome.state;
-      if (outcome.state.unanswered < before.unanswered) agent.answeredAt = host.world.now;
+      if (outcome.state.unanswered < before.unanswered) agent.lastReplyAt = host.world.now;
       if (event.type === 'ask' && outcome.state.abstentions !== before.abstentions)
         checkAbstention(agent, before, outcome.state);
       for (const effect of outcome.effects) observeEffect(host, outcome.state, effect);
@@ -54,7 +54,7 @@ export function watchedRunner(agent: Agent): typeof run {
     const outcome = run(before, event, nowMs);
     const { state, effects } = outcome;
     runs.set(state.group, state);
-    world.startOrder.judge(name, agent.keep?.revision ?? 0, before, outcome);
+    world.startOrder.check(name, agent.keep?.revision ?? 0, before, outcome);
     if (state.startsDeferred && !before.startsDeferred) world.count('starts deferred');
     for (const effect of effects) {
       if (effect.kind === 'invariant-broken') throw broken(host, effect);
@@ -71,7 +71,7 @@ function broken({ world, name }: Host, effect: Broken): Error {
 }
 
 /** Checks A1 in true time. */
-function checkAbstention({ host, answeredAt: lastReplyAt }: Agent, before: KeepState, state: KeepState): void {
+function checkAbstention({ host, lastReplyAt }: Agent, before: KeepState, state: KeepState): void {
   const { world, name } = host;
   if (Object.entries(state.abstentions).every(([group, one]) => one === before.abstentions[group])) return;
   const isShuttingDown = state.shutdown !== undefined || state.isLeaving === true;

@@ -41,7 +41,7 @@ export class StartOrder {
   }
 
   /** @param revision the newest that the agent has received. */
-  judge(host: string, revision: number, before: RunState, { state, effects }: RunOutcome): void {
+  check(host: string, revision: number, before: RunState, { state, effects }: RunOutcome): void {
     for (const move of this.#moves) {
       if (move.from !== state.group) continue;
       const has = ({ resources }: RunState) => resources.some(({ id }) => id === move.volume);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { explain } from './explain.ts';
 import { MUTANTS } from './mutants.ts';
-import { staleExemptions, toPlay } from './played.ts';
+import { requiredCoverage, staleExemptions } from './played.ts';
 import { Tally } from './report.ts';
 import { type StormOptions, storm } from './storm.ts';
 
@@ -112,7 +112,7 @@ test('a replicated database loses no write that it may not lose, and has a prima
 });
 
 test('every operation of the API and every key of the document is covered, or exempt with a reason', async () => {
-  const wanted = toPlay();
+  const wanted = requiredCoverage();
   const missing = () => wanted.filter((counter) => total.count(counter) === 0);
   for (let seed = SEEDS + 1; seed <= SHORT_STORMS.seeds && missing().length > 0; seed++)
     await runStorm(total, { seed, stormMs: SHORT_STORMS.stormMs });

@@ -64,6 +64,6 @@ export class Watchdog {
     const host = this.#host;
     // a fraction of a millisecond is lost between the two clocks
     if (this.#expiresAtMs() > host.clock.exactMs() + 0.5) this.follow();
-    else host.afterOwn(host.world.random.between(0, 0.9 * this.latencyMs), () => host.reset());
+    else host.afterHostMs(host.world.random.between(0, 0.9 * this.latencyMs), () => host.reset());
   }
 }

@@ -11,7 +11,7 @@ import { statusSchema, whySchema } from '../../schemas/api/api.ts';
 import { type Incident, incidentListSchema } from '../../schemas/api/incident.ts';
 import { DEFAULT_WEBHOOK_EVENTS, type Notice } from '../../schemas/api/webhook.ts';
 import * as abilities from '../../schemas/wire/abilities.ts';
-import type { Report, Standing } from '../../schemas/wire/report.ts';
+import type { NeedsStatus, Report } from '../../schemas/wire/report.ts';
 import type { Story } from '../../worker/cluster/incidents.ts';
 import { Ledger } from '../../worker/cluster/testing/storage.ts';
 import type { View } from '../../worker/dashboard/view.ts';
@@ -49,7 +49,7 @@ export interface Said {
 const ANYONE = {} as Me;
 
 /** Of a node: those of its `needs` that it does not meet, and since when. */
-type Unmet = Pick<Standing, 'unmet' | 'sinceMs'>;
+type Unmet = Pick<NeedsStatus, 'unmet' | 'sinceMs'>;
 
 /** Today's agents can all of it. */
 const { OLD_GUARD: _, asKnownBy: _known, knowsType: _knows, ...ABLE } = abilities;
@@ -68,7 +68,7 @@ export class Cluster extends ClusterWithAgents {
   constructor(groups: Parameters<typeof ruled>[0] = { db: { on: ['alice', 'bob'] } }) {
     super(ruled(groups));
     this.ledger = new Ledger(this.state.durable, this.now);
-    for (const agent of this.agents.values()) agent.told = { abilities: Object.values(ABLE) };
+    for (const agent of this.agents.values()) agent.reportFields = { abilities: Object.values(ABLE) };
     this.runFor(10_000);
     equal(this.place('db'), 'alice');
     this.#begun = this.ledger.records.newestEvent();
@@ -87,7 +87,7 @@ export class Cluster extends ClusterWithAgents {
   }
 
   /** From now on the node does not meet this need, or all of them. */
-  lacks(node: string, ...unmet: Standing['unmet']): void {
+  lacks(node: string, ...unmet: NeedsStatus['unmet']): void {
     this.#unmet.set(node, { unmet, sinceMs: this.now });
   }
 
@@ -186,6 +186,6 @@ export class Cluster extends ClusterWithAgents {
   /** With every report from now on. */
   says(node: string, told: Partial<Report>): void {
     const agent = this.agent(node);
-    agent.told = { ...agent.told, ...told };
+    agent.reportFields = { ...agent.reportFields, ...told };
   }
 }

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { GROUP } from './cluster/cluster.ts';
-import { PATIENT } from './cluster/lease.ts';
+import { LONG_LEASE } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import type { Machine } from './machines/machine.ts';
@@ -23,7 +23,7 @@ async function demotedAtMs(machine: Machine): Promise<number> {
 }
 
 /** Reports how long before the grant to the other node the old owner was demoted, ms. */
-async function demotedBeforeGrantMs({ say: log, cluster, owner }: Stage): Promise<number> {
+async function demotedBeforeGrantMs({ log, cluster, owner }: Stage): Promise<number> {
   const { lastGrant } = await cluster.product.why(GROUP);
   equal(lastGrant?.cause, 'lease-expired');
   const earlierMs = Date.parse(lastGrant?.at ?? '') - (await demotedAtMs(owner));
@@ -53,7 +53,7 @@ async function running(machine: Machine): Promise<Record<'agent' | 'guard' | 'da
 scenario(
   'the package is upgraded on both nodes under load: new agents and guards, and the database does not notice',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer, sinceMs } = stage;
+    const { log, cluster, owner, other, writer, sinceMs } = stage;
     const before = { owner: await running(owner), other: await running(other) };
     const epoch = (await cluster.product.why(GROUP)).lastGrant?.epoch;
     const dir = await mkdtemp(join(tmpdir(), 'holdfast-newer-'));
@@ -76,7 +76,7 @@ scenario(
     await cluster.configure({});
   },
   async (cluster) => {
-    await cluster.configure({ lease: PATIENT });
+    await cluster.configure({ lease: LONG_LEASE });
     await cluster.product.healthy(GROUP);
   },
 );
@@ -109,7 +109,7 @@ scenario(
   },
   async (cluster) => {
     // on an emulated processor a daemon-reload can hold the agent up for longer than the default lease
-    await cluster.configure({ lease: PATIENT });
+    await cluster.configure({ lease: LONG_LEASE });
     await cluster.product.healthy(GROUP);
     const owner = await cluster.owner();
     await owner.mustExec(

@@ -31,7 +31,7 @@ async function untouched({ cluster, owner, writer }: Stage, epoch: number | unde
 scenario(
   'somebody disconnects DRBD: why and doctor say StandAlone, and the command they name repairs it',
   async (stage) => {
-    const { say: log, cluster, other } = stage;
+    const { log, cluster, other } = stage;
     const epoch = (await cluster.product.why(GROUP)).lastGrant?.epoch;
     await other.mustExec('drbdadm disconnect r0');
     const doctor = async () => (await cluster.product.cli(['doctor', '--cluster-only'])).stdout;
@@ -52,7 +52,7 @@ scenario(
 scenario(
   'a DRBD resource has different settings on the two nodes: the doctor names the section and the fix',
   async (stage) => {
-    const { say: log, cluster, other } = stage;
+    const { log, cluster, other } = stage;
     const epoch = (await cluster.product.why(GROUP)).lastGrant?.epoch;
     await other.mustExec("sed -i 's/ping-int 3;/ping-int 9;/' /etc/drbd.d/r0.res && drbdadm adjust r0");
     const doctor = async () => (await cluster.product.cli(['doctor', '--cluster-only'])).stdout;

@@ -23,7 +23,7 @@ const databaseOn = async (machine: Machine) => (await machine.mustExec('pgrep -x
 scenario(
   'without the coordinator the standby is rebooted, then loses power: the database keeps writing, and the replica catches up each time',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer, epoch } = stage;
+    const { log, cluster, owner, other, writer, epoch } = stage;
     const database = await databaseOn(owner);
     await leaveAlone(stage);
     for (const [what, lose] of [
@@ -67,7 +67,7 @@ async function keepsOut({ cluster, other }: Stage): Promise<void> {
 scenario(
   'without the coordinator the standby misses writes, then the owner dies: the outdated replica is not used, also after confirm-dead; the boot of the owner restores the group',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer } = stage;
+    const { log, cluster, owner, other, writer } = stage;
     await leaveAlone(stage);
     await other.powerCut();
     await writer.acknowledgedAfter(monotonicMs(), 60_000);
@@ -92,7 +92,7 @@ scenario(
 scenario(
   'without the coordinator the standby is rebooted and catches up, then the owner dies and is confirmed dead: every acknowledged row is there',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer } = stage;
+    const { log, cluster, owner, other, writer } = stage;
     await leaveAlone(stage);
     await other.reboot();
     await untilUpToDate(cluster.machines);

@@ -16,7 +16,7 @@ scenario('power cut of the primary: the other node is promoted and serves every 
 });
 
 scenario('systemctl reboot of the owner: handed over in order, without waiting for the lease', async (stage) => {
-  const { say: log, cluster, owner, other, writer } = stage;
+  const { log, cluster, owner, other, writer } = stage;
   const sinceMs = monotonicMs();
   const rebooted = owner.reboot();
   await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 120_000 });
@@ -58,7 +58,7 @@ for (const [cables, links] of [
       await Promise.all(links.map(async (link) => await owner.cut(link)));
       await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
       equal((await cluster.product.why(GROUP)).lastGrant?.cause, 'lease-expired');
-      await Promise.all(links.map(async (link) => await owner.mend(link)));
+      await Promise.all(links.map(async (link) => await owner.repair(link)));
       await owner.ready();
       await cluster.demoted(owner);
       await cluster.configure({});

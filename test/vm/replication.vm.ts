@@ -10,7 +10,7 @@ import type { Machine } from './machines/machine.ts';
 import { linkNames } from './machines/network.ts';
 
 /** Asserts that a node without complete data does not get the group, for as long as a takeover would take. */
-async function notTakenOver({ say: log, cluster, other }: Stage): Promise<void> {
+async function notTakenOver({ log, cluster, other }: Stage): Promise<void> {
   await assertNotPromoted(cluster, other);
   const why = await cluster.product.why(GROUP);
   notEqual(why.state, 'running');
@@ -34,7 +34,7 @@ async function waitForDrbd(machine: Machine, command: 'cstate' | 'dstate', match
 scenario(
   'replication is cut, later the primary dies: the outdated node is not promoted, and the old one serves again',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer, sinceMs } = stage;
+    const { log, cluster, owner, other, writer, sinceMs } = stage;
     await other.cut('replication');
     await waitForDrbd(owner, 'cstate', (text) => text !== 'Connected');
     // writes wait until the coordinator knows of the lost peer; then the owner continues alone
@@ -62,7 +62,7 @@ scenario(
     // so much that the peer cannot catch up before the power is cut
     await owner.mustExec('dd if=/dev/zero of=/srv/mysql/much bs=1M count=40 conv=fsync');
     for (const machine of cluster.machines) await machine.mustExec('drbdadm disk-options --resync-rate=1M r0');
-    await other.mend('replication');
+    await other.repair('replication');
     await waitForDrbd(other, 'dstate', (text) => text.startsWith('Inconsistent'));
     await owner.powerCut();
     equal((await other.mustExec('drbdadm dstate r0')).trim().split('/')[0], 'Inconsistent');
@@ -78,7 +78,7 @@ scenario(
 scenario(
   'a peer is lost and the handler has given up: the agent asks in its place, and writes continue',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer, sinceMs } = stage;
+    const { log, cluster, owner, other, writer, sinceMs } = stage;
     const handler = '/usr/lib/holdfast/holdfast-drbd';
     await owner.mustExec(`mv ${handler} ${handler}.kept && ln -s /bin/false ${handler}`);
     await other.cut('replication');
@@ -88,14 +88,14 @@ scenario(
     await owner.mustExec(`mv ${handler}.kept ${handler}`);
     ok((await owner.mustExec('dmesg')).includes('fence-peer helper broken, returned 1'), 'the kernel had no answer');
     equal(await cluster.product.settled(GROUP, 'running'), owner.name);
-    await other.mend('replication');
+    await other.repair('replication');
   },
 );
 
 scenario(
   'the disk of the secondary fails: the primary keeps running, and the diskless node is refused',
   async (stage) => {
-    const { say: log, cluster, owner, other, writer } = stage;
+    const { log, cluster, owner, other, writer } = stage;
     const { lastGrant: before } = await cluster.product.why(GROUP);
     await other.pullDisk();
     const refused = await until(
@@ -147,7 +147,7 @@ scenario('a new agent brings up a standby that has neither disk nor connection',
 
 for (const link of linkNames)
   scenario(`${link} late and lossy: nothing is taken over, nothing is lost`, async (stage) => {
-    const { say: log, cluster, owner, writer } = stage;
+    const { log, cluster, owner, writer } = stage;
     const { lastGrant: before } = await cluster.product.why(GROUP);
     for (const machine of cluster.machines) await machine.impair(link, { delayMs: 40, lossPercent: 5 });
     const sinceMs = monotonicMs();

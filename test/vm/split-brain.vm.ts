@@ -14,7 +14,7 @@ const fencing = (from: string, to: string) =>
 
 scenario(
   'split brain: the status names both sides, nothing is discarded by itself, and one command on the losing side repairs it',
-  async ({ say: log, cluster, owner, other, writer }) => {
+  async ({ log, cluster, owner, other, writer }) => {
     const { epoch } = (await cluster.product.status()).groups[GROUP] ?? {};
     await other.cut('replication');
     // the owner continues alone once the coordinator knows that the other replica falls behind
@@ -31,7 +31,7 @@ scenario(
     await other.mustExec(fencing('resource-and-stonith', 'dont-care'));
     await other.mustExec('drbdadm primary --force r0 && drbdadm secondary r0', { deadlineMs: 120_000 });
     await other.mustExec(fencing('dont-care', 'resource-and-stonith'));
-    await other.mend('replication');
+    await other.repair('replication');
 
     const reported = async () =>
       (await cluster.product.events()).findLast(({ kind }) => kind === 'copy.split-brain')?.detail;

@@ -21,7 +21,7 @@ function passes(
   scenario(
     `${name}: volume group and file system are in use on one machine at a time`,
     async (stage) => {
-      const { say: log, cluster, owner, other, writer } = stage;
+      const { log, cluster, owner, other, writer } = stage;
       const watch = await DataWatch.start(cluster.machines);
       const boot = await owner.bootId();
       try {
@@ -32,8 +32,8 @@ function passes(
         await repair(stage);
         await owner.ready();
         await cluster.product.healthy(GROUP);
-        for (const resource of RESOURCES) deepEqual(watch.turns(resource), [owner.name, other.name], resource);
-        deepEqual(watch.twice(), []);
+        for (const resource of RESOURCES) deepEqual(watch.holders(resource), [owner.name, other.name], resource);
+        deepEqual(watch.overlaps(), []);
         const reset = (await owner.bootId()) === boot ? 'not reset' : 'reset by its watchdog';
         const paused = Math.round(writer.longestGap(sinceMs).ms);
         log(
@@ -60,7 +60,7 @@ passes(
 passes(
   'the node is cut off',
   ({ owner }) => Promise.all(linkNames.map(async (link) => await owner.cut(link))),
-  ({ owner }) => Promise.all(linkNames.map(async (link) => await owner.mend(link))),
+  ({ owner }) => Promise.all(linkNames.map(async (link) => await owner.repair(link))),
 );
 
 /** A drop-in that keeps systemd from restarting the agent. A reset removes it. */

@@ -11,7 +11,7 @@ import { setTimeout } from 'node:timers/promises';
 import { LOAD_SOFTDOG } from '../../node-agent/leases/reset-choice.ts';
 import { until } from '../lab/index.ts';
 import { GROUP, type VmCluster } from './cluster/cluster.ts';
-import { LEASE, PATIENT, WATCHDOG_S } from './cluster/lease.ts';
+import { LEASE, LONG_LEASE, WATCHDOG_S } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { Product } from './cluster/product.ts';
 import { scenario, scenarioAlone } from './cluster/scenario.ts';
@@ -49,7 +49,7 @@ async function enableWatchdogs(cluster: VmCluster): Promise<void> {
 }
 
 /** The watchdog is armed where the group runs, and nowhere else. */
-async function armed({ cluster, owner, other, say: log }: Stage): Promise<Machine> {
+async function armed({ cluster, owner, other, log }: Stage): Promise<Machine> {
   const doctor = await owner.exec('holdfast doctor --node-only --json', { deadlineMs: 120_000 });
   match(doctor.stdout, /"check":"watchdog"[^}]*Software Watchdog[^}]*the guard arms it/);
   const sysfs = async (machine: Machine, name: string) =>
@@ -80,7 +80,7 @@ const ended = (command: Promise<unknown>) =>
 const clock = (ms: number) => new Date(ms).toISOString().slice(11, 23);
 
 /** Waits for the grant to the other node, and asserts that the reset was before it. */
-async function grantedAfter({ cluster, say: log }: Stage, victim: Machine, resetMs: number): Promise<void> {
+async function grantedAfter({ cluster, log }: Stage, victim: Machine, resetMs: number): Promise<void> {
   const other = cluster.other(victim);
   await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
   const { lastGrant } = await cluster.product.why(GROUP);
@@ -101,7 +101,7 @@ scenario(
     const sinceMs = Date.now();
     const resetMs = await resetOf(victim, before);
     await stopped;
-    stage.say(`guard stopped after ${clock(sinceMs)}, ${victim.name} reset after ${resetMs - sinceMs} ms at most`);
+    stage.log(`guard stopped after ${clock(sinceMs)}, ${victim.name} reset after ${resetMs - sinceMs} ms at most`);
     await grantedAfter(stage, victim, resetMs);
   },
   enableWatchdogs,
@@ -123,7 +123,7 @@ scenario(
     // over the other cable the owner would continue on its voter's promise
     await Promise.all(linkNames.map(async (link) => await victim.cut(link)));
     const resetMs = await resetOf(victim, before);
-    await Promise.all(linkNames.map(async (link) => await victim.mend(link)));
+    await Promise.all(linkNames.map(async (link) => await victim.repair(link)));
     await grantedAfter(stage, victim, resetMs);
     equal(await cluster.product.settled(GROUP, 'running'), cluster.other(victim).name);
   },
@@ -158,7 +158,7 @@ scenario(
     const sinceMs = Date.now();
     const resetMs = await resetOf(victim, before);
     await killed;
-    stage.say(`${victim.name} reset after ${resetMs - sinceMs} ms at most`);
+    stage.log(`${victim.name} reset after ${resetMs - sinceMs} ms at most`);
     await grantedAfter(stage, victim, resetMs);
   },
   enableWatchdogs,
@@ -186,7 +186,7 @@ scenario(
   },
   async (cluster) => {
     await enableWatchdogs(cluster);
-    await cluster.configure({ lease: PATIENT });
+    await cluster.configure({ lease: LONG_LEASE });
     await cluster.product.healthy(GROUP);
   },
 );
@@ -196,7 +196,7 @@ const HOG = `exec 3> /dev/watchdog; trap 'printf V >&3; exit 0' TERM; while :; d
 
 scenario(
   'another program has the watchdog: the doctor names it, and the node gets no group that needs the watchdog',
-  async ({ say: log, cluster, owner, other }) => {
+  async ({ log, cluster, owner, other }) => {
     await other.mustExec(`systemd-run --quiet --unit=hog sh -c ${JSON.stringify(HOG)}`);
     try {
       const doctor = await other.exec('holdfast doctor --node-only', { deadlineMs: 120_000 });

@@ -1,12 +1,12 @@
 /** The API tokens of one cluster. */
 import { type AccessToken, type CreateAccessToken, MAX_ACCESS_TOKENS } from '../../schemas/api/access.ts';
-import type { Spare } from '../../schemas/wire/spare.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
 import { matchesHash, type NewSecret, type Presented } from './secrets.ts';
 import { insert, type Sql, select } from './sql.ts';
 
-type StoredToken = Spare['tokens'][number];
+type StoredToken = RecoverySnapshot['tokens'][number];
 const COLUMNS =
   'id, name, role, groups, secret_sha256 AS secretSha256, created_at AS createdAt, expires_at AS expiresAt';
 
@@ -59,12 +59,12 @@ export class AccessTokens {
   }
 
   /** All tokens with the hashes of their secrets. The secrets themselves are never stored. */
-  stored(): Spare['tokens'] {
+  stored(): RecoverySnapshot['tokens'] {
     return this.#rows('ORDER BY id');
   }
 
   /** Replaces all tokens. */
-  replace(tokens: Spare['tokens']): void {
+  replace(tokens: RecoverySnapshot['tokens']): void {
     this.#sql.exec('DELETE FROM access_token');
     for (const token of tokens) this.#insert(token);
   }

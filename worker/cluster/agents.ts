@@ -25,11 +25,11 @@ import { ClusterKeys } from './cluster-keys.ts';
 import { utf8 } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import { type Enrolled, type Enrolment, enrol, makeToken, type NewToken, rekey } from './enrolment.ts';
-import { Examinations } from './examinations.ts';
+import { Preflights } from './examinations.ts';
 import { problemReply, readReport, type Sender } from './reports.ts';
 import { done, type Result, refuse } from './result.ts';
 import { AgentSockets, CLOSE, type Received } from './sockets.ts';
-import { Spares } from './spares.ts';
+import { RecoverySnapshots } from './spares.ts';
 import type { Sql } from './sql.ts';
 import { JoinTokens } from './tokens.ts';
 import { UrlOrders } from './url-orders.ts';
@@ -61,8 +61,8 @@ export class Agents extends RpcTarget {
   readonly #polls: Waiters;
   /** By node, a key that it trusts and that this cluster never had. */
   readonly #unknownKeys = new Map<string, string>();
-  readonly examinations: Examinations = new Examinations((node) => this.nudge(node));
-  readonly spares: Spares;
+  readonly preflights: Preflights = new Preflights((node) => this.wake(node));
+  readonly recoverySnapshots: RecoverySnapshots;
   /** Nodes to wake as soon as they connect. */
   readonly #pendingWakes = new Set<string>();
 
@@ -85,7 +85,7 @@ export class Agents extends RpcTarget {
     this.#read = read;
     this.#tokens = new JoinTokens(sql);
     this.#keys = new ClusterKeys(sql);
-    this.spares = new Spares(sql);
+    this.recoverySnapshots = new RecoverySnapshots(sql);
     this.#sockets = new AgentSockets(ctx);
     this.#urlOrders = new UrlOrders(ctx.storage.kv);
     this.#engine = engine;
@@ -105,13 +105,13 @@ export class Agents extends RpcTarget {
   }
 
   /** Makes a node report at once; if it is not connected, as soon as it is. */
-  nudge(node: string): void {
-    const reached = this.#sockets.nudge(node) + this.#polls.wake(node);
+  wake(node: string): void {
+    const reached = this.#sockets.wake(node) + this.#polls.wake(node);
     if (reached === 0) this.#pendingWakes.add(node);
   }
 
-  tell(node: string, message: Renewals): void {
-    this.#sockets.tell(node, message);
+  notify(node: string, message: Renewals): void {
+    this.#sockets.notify(node, message);
   }
 
   /**
@@ -147,7 +147,7 @@ export class Agents extends RpcTarget {
     const { engine } = open.value;
     const at = now();
     engine.note(newEvent(at, 'cluster.key-changed', { oldKey: this.#keys.fingerprint }), () => this.#keys.rotate(at));
-    for (const { name, removed } of Object.values(engine.state.durable.nodes)) if (!removed) this.nudge(name);
+    for (const { name, removed } of Object.values(engine.state.durable.nodes)) if (!removed) this.wake(name);
     return done(this.#keys.list());
   }
 
@@ -156,8 +156,8 @@ export class Agents extends RpcTarget {
     const open = this.#open();
     if (!open.ok) return open;
     const { durable } = open.value.engine.state;
-    this.#urlOrders.give(durable, url, now());
-    for (const { name, removed } of Object.values(durable.nodes)) if (!removed) this.nudge(name);
+    this.#urlOrders.issue(durable, url, now());
+    for (const { name, removed } of Object.values(durable.nodes)) if (!removed) this.wake(name);
     return done(null);
   }
 
@@ -267,7 +267,7 @@ export class Agents extends RpcTarget {
   #report(open: Open, report: Report, clusterKey: string, answer: (reply: Reply) => void): void {
     const { engine } = open;
     // a preflight has a timeout, so its result does not wait for the commit
-    if (report.examined !== undefined) this.examinations.answered(report.node, report.examined);
+    if (report.examined !== undefined) this.preflights.answered(report.node, report.examined);
     engine.report(report, (reply) => {
       const successor = this.#keys.successorOf(clusterKey);
       answer({
@@ -283,9 +283,9 @@ export class Agents extends RpcTarget {
     const { state } = open.engine;
     const { node } = report;
     const member = report.unproven === true ? this.#memberOf(open, node) : undefined;
-    const spare = this.spares.for(state, report, now());
+    const spare = this.recoverySnapshots.for(state, report, now());
     const tasks = dispatch(report, {
-      examine: () => this.examinations.questionFor(node),
+      examine: () => this.preflights.questionFor(node),
       urlOrder: (result) => this.#urlOrders.next(state.durable, node, result),
     });
     return { ...tasks, ...(member && { member }), ...(spare && { spare }) };

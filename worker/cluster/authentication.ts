@@ -1,7 +1,6 @@
 /** Verifies requests of agents: each is signed by its node, with a nonce that this instance gave out and accepts once. */
 import { nameSchema } from '../../schemas/names.ts';
 import {
-  answerText,
   isSignedBy,
   type Member,
   memberIn,
@@ -11,8 +10,9 @@ import {
   SIGNATURE_HEADERS,
   type Successor,
   sha256Hex,
+  signedResponseText,
 } from '../../schemas/wire/session.ts';
-import { type ClusterState, isNews } from '../decide/index.ts';
+import { type ClusterState, isNewerProof } from '../decide/index.ts';
 import type { ClusterKeys } from './cluster-keys.ts';
 import { Nonces } from './nonces.ts';
 import type { Sender } from './reports.ts';
@@ -137,7 +137,7 @@ export class Authentication {
     const { path, node, request } = asked;
     const trusted = asked.clusterKey === this.#keys.fingerprint && REQUEST_ID.test(request);
     const body = result.ok ? { sha256: sha256Hex(result.value) } : { refused: result.problem.code };
-    const signature = trusted ? this.#keys.sign(answerText({ path, node, request, body })) : null;
+    const signature = trusted ? this.#keys.sign(signedResponseText({ path, node, request, body })) : null;
     return { result, nextNonce, signature, successor: this.#keys.successorOf(asked.clusterKey) };
   }
 
@@ -152,7 +152,7 @@ export class Authentication {
   #laterMember({ node, member: header }: Pick<AgentRequest, 'node' | 'member'>): Member | undefined {
     const member = header === '' || !nameSchema.safeParse(node).success ? undefined : memberIn(header);
     const { cluster, nodes } = this.#state().durable;
-    if (member === undefined || !isNews(Object.hasOwn(nodes, node) ? nodes[node] : undefined, { ...member }))
+    if (member === undefined || !isNewerProof(Object.hasOwn(nodes, node) ? nodes[node] : undefined, { ...member }))
       return undefined;
     return isSignedBy(this.#keys.publicKey, member.signature, memberText(cluster, node, member)) ? member : undefined;
   }

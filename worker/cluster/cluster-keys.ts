@@ -4,7 +4,7 @@
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { ClusterKeys as Listed } from '../../schemas/api/api.ts';
-import { fingerprintOf, publicHalf, type Successor, signText, successionText } from '../../schemas/wire/session.ts';
+import { fingerprintOf, rawPublicKey, type Successor, signText, successionText } from '../../schemas/wire/session.ts';
 import { timestamp } from './records.ts';
 import { insert, type Sql, select } from './sql.ts';
 
@@ -97,6 +97,6 @@ export class ClusterKeys {
 }
 
 function current(key: KeyObject) {
-  const publicKey = publicHalf(key);
+  const publicKey = rawPublicKey(key);
   return { key, publicKey, fingerprint: fingerprintOf(publicKey) };
 }

@@ -6,18 +6,18 @@ import type { Config } from '../../schemas/document/config.ts';
 import {
   type ClusterState,
   coordinatorPlace,
-  type Foretold,
-  obstacleToPromotion,
   onTrial,
   type PlannedChange,
+  type PreflightResults,
   planChange,
+  roleChangeBlocker,
   shortLeaseErrors,
 } from '../decide/index.ts';
 import { now } from './clock.ts';
 import type { CommitTimes } from './commit-times.ts';
 import { operationId } from './encoding.ts';
 import type { Engine } from './engine.ts';
-import type { AcceptedRisk, Examinations, Examined } from './examinations.ts';
+import type { AcceptedRisk, PreflightOutcome, Preflights } from './examinations.ts';
 import type { Records, StoredRevision } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 
@@ -40,7 +40,7 @@ export interface Applied extends Planned {
 interface Dependencies {
   readonly withEngine: With<Engine>;
   readonly records: Records;
-  readonly examinations: Examinations;
+  readonly examinations: Preflights;
   readonly commits: CommitTimes;
   /** Which machine the coordinator runs on. */
   readonly machine: string | undefined;
@@ -72,19 +72,19 @@ export class Documents extends RpcTarget {
     return this.#deps.withEngine(async (engine) => {
       const examined = await this.examine(engine, document, accepted);
       if (!examined.ok) return examined;
-      const { plan, before } = this.#plan(engine, document, examined.value.foretold);
+      const { plan, before } = this.#plan(engine, document, examined.value.preflight);
       return done({ plan: { ...plan, ...examined.value.found, ...trialOf(engine) }, before });
     });
   }
 
   /** Asks the nodes whether they could run the document. */
-  async examine(engine: Engine, document: ReadDocument, accepted: AcceptedRisk): Promise<Result<Examined>> {
+  async examine(engine: Engine, document: ReadDocument, accepted: AcceptedRisk): Promise<Result<PreflightOutcome>> {
     const { state } = engine;
     const wrong = wrongCluster(state.durable.cluster, document) ?? this.#leaseProblem(state, document);
     if (wrong !== null) return wrong;
-    const obstacle = obstacleToPromotion(state, document.config, now());
+    const obstacle = roleChangeBlocker(state, document.config, now());
     if (obstacle !== undefined) return refuse('not-possible', obstacle);
-    return await this.#deps.examinations.examine(state, document.config, accepted);
+    return await this.#deps.examinations.run(state, document.config, accepted);
   }
 
   #leaseProblem(state: ClusterState, { config }: ReadDocument): Result<never> | null {
@@ -110,7 +110,7 @@ export class Documents extends RpcTarget {
     if (!examined.ok) return examined;
     // somebody else may have applied a document while the nodes were asked
     return await atRevision<Applied>((engine) => {
-      const { plan, before } = this.#plan(engine, document, examined.value.foretold);
+      const { plan, before } = this.#plan(engine, document, examined.value.preflight);
       const { revision } = engine.state.durable;
       if (before === document.text)
         return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
@@ -150,10 +150,10 @@ export class Documents extends RpcTarget {
       });
   }
 
-  #plan(engine: Engine, { text, config }: ReadDocument, foretold: Foretold): Planned {
+  #plan(engine: Engine, { text, config }: ReadDocument, preflight: PreflightResults): Planned {
     const before = this.#deps.records.revision(null)?.document ?? '';
     const coordinator = coordinatorPlace(engine.state, this.#deps.machine, config);
-    const plan = planChange(engine.state, before, text, config, foretold);
+    const plan = planChange(engine.state, before, text, config, preflight);
     return { plan: { ...plan, ...(coordinator === undefined ? {} : { coordinator }) }, before };
   }
 }

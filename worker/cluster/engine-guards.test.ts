@@ -10,12 +10,12 @@ import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import { publicHalf, requestText, sha256Hex, signText } from '../../schemas/wire/session.ts';
+import { rawPublicKey, requestText, sha256Hex, signText } from '../../schemas/wire/session.ts';
 import { emptyState } from '../decide/index.ts';
 import { Authentication, type SignedRequest } from './authentication.ts';
 import type { Time } from './clock.ts';
 import { ClusterKeys } from './cluster-keys.ts';
-import { Engine, type Surroundings } from './engine.ts';
+import { Engine, type EngineDeps } from './engine.ts';
 import { Nonces } from './nonces.ts';
 import { readReport } from './reports.ts';
 import { newDatabase, store } from './testing/storage.ts';
@@ -67,7 +67,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
   const disk = { full: false, writeMs: 0 };
   const time = new TestTime();
   const state = emptyState('shop', 'h1', 'i1', time.now());
-  const around: Surroundings = {
+  const around: EngineDeps = {
     time,
     storage: {
       transaction: (write) => {
@@ -80,8 +80,8 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
         log.push(...effects.flatMap((effect) => (effect.kind === 'event' ? [effect.event.kind] : [])));
       },
     },
-    nudge: () => undefined,
-    tell: () => undefined,
+    wake: () => undefined,
+    notify: () => undefined,
     lost: () => undefined,
     stored: () => undefined,
     setAlarm: () => undefined,
@@ -212,7 +212,7 @@ describe('a nonce', () => {
 
 describe('a request of an agent', () => {
   const { privateKey } = generateKeyPairSync('ed25519');
-  const { engine } = desk(publicHalf(privateKey));
+  const { engine } = desk(rawPublicKey(privateKey));
   const database = newDatabase();
   store(engine.state.durable, 0, database);
   const keys = new ClusterKeys(database.sql);

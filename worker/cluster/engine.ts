@@ -31,7 +31,7 @@ import {
   type Verdicts,
 } from '../decide/index.ts';
 import type { Time } from './clock.ts';
-import { Gathering } from './gathering.ts';
+import { CommitBatching } from './gathering.ts';
 import { ALARM_AHEAD_MS, isFar, KEEPS_MEMORY_MS, Sleep, sleepAlarmMs } from './sleep.ts';
 import type { ClusterStorage } from './storage.ts';
 
@@ -48,15 +48,15 @@ const DECISIONS = { decide, restart, buildReply } as const;
 export type Decisions = typeof DECISIONS;
 
 /** The engine's dependencies, provided by the Durable Object or the simulator (test/sim/coordinator.ts). */
-export interface Surroundings {
+export interface EngineDeps {
   readonly time: Time;
   readonly storage: Pick<ClusterStorage, 'transaction' | 'save'>;
   /** Set only by the simulator, to observe the decisions and to disable safety checks in them. */
   readonly decisions?: Decisions;
   /** True if the platform bills while a timer is pending, and may evict an object that has none. */
   readonly sleeps?: boolean;
-  nudge(node: string): void;
-  tell(node: string, message: Renewals): void;
+  wake(node: string): void;
+  notify(node: string, message: Renewals): void;
   /** The node was silent for a whole lease: its earlier messages must be refused if they still arrive. */
   lost(node: string): void;
   /** Events or operations were stored: wakes the requests that wait for them. */
@@ -81,10 +81,10 @@ interface Extra {
 }
 
 export class Engine {
-  readonly #deps: Surroundings;
+  readonly #deps: EngineDeps;
   readonly #time: Time;
   readonly #decisions: Decisions;
-  readonly #batching = new Gathering();
+  readonly #batching = new CommitBatching();
   readonly #sleep = new Sleep();
   #state: ClusterState;
   #stored: Durable;
@@ -114,7 +114,7 @@ export class Engine {
    * @param alarmArmed whether an alarm is already set to fire within BACKSTOP_ALARM_MS.
    * @param heldAt the stored result of `allHeldAt`.
    */
-  static resume(deps: Surroundings, stored: Durable, instance: string, alarmArmed: boolean, heldAt?: number): Engine {
+  static resume(deps: EngineDeps, stored: Durable, instance: string, alarmArmed: boolean, heldAt?: number): Engine {
     const decisions = deps.decisions ?? DECISIONS;
     const restarted = decisions.restart(stored, instance, deps.time.now(), heldAt);
     const engine = new Engine(deps, stored, restarted, alarmArmed);
@@ -123,12 +123,12 @@ export class Engine {
   }
 
   /** Starts with a cluster that was just created and stored. */
-  static create(deps: Surroundings, state: ClusterState): Engine {
+  static create(deps: EngineDeps, state: ClusterState): Engine {
     return new Engine(deps, state.durable, { state, effects: [] }, false);
   }
 
   private constructor(
-    deps: Surroundings,
+    deps: EngineDeps,
     stored: Durable,
     outcome: Pick<Outcome, 'state' | 'effects'>,
     alarmArmed: boolean,
@@ -178,7 +178,7 @@ export class Engine {
       answer(reply);
     };
     this.#pending.push({ report, verdicts, answer: answerAndExpect });
-    this.#commitWithin(verdicts.problem === undefined ? this.#batching.patience(report, outcome, at) : 0);
+    this.#commitWithin(verdicts.problem === undefined ? this.#batching.maxWaitMs(report, outcome, at) : 0);
     this.#schedule();
   }
 
@@ -264,7 +264,7 @@ export class Engine {
       answer(this.#decisions.buildReply(this.#state, report, verdicts, at));
     this.#broadcastRenewals(new Set(pending.map(({ report }) => report.node)));
     const toWake = new Set(effects.flatMap((effect) => (effect.kind === 'nudge' ? [effect.node] : [])));
-    for (const node of toWake) this.#deps.nudge(node);
+    for (const node of toWake) this.#deps.wake(node);
     for (const effect of effects)
       if (effect.kind === 'event' && effect.event.kind === 'node.lost' && effect.event.node !== undefined)
         this.#deps.lost(effect.event.node);
@@ -281,7 +281,7 @@ export class Engine {
     for (const node of Object.keys(this.#state.volatile.nodes)) {
       if (answered.has(node)) continue;
       const renewals = newestRenewals(this.#state, renewed, node);
-      if (renewals.length > 0) this.#deps.tell(node, { type: 'renewals', renewals });
+      if (renewals.length > 0) this.#deps.notify(node, { type: 'renewals', renewals });
     }
   }
 

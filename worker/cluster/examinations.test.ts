@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { planSchema, problemSchema, simulationSchema } from '../../schemas/api/api.ts';
-import { EXAMINES } from '../../schemas/wire/abilities.ts';
+import { RUNS_PREFLIGHT } from '../../schemas/wire/abilities.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
-import type { Examined, Question } from '../../schemas/wire/tasks.ts';
+import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { startCoordinator } from '../../test/coordinator/harness.ts';
 import type { TestNode, TestSocket } from '../../test/coordinator/node.ts';
 
@@ -19,7 +19,7 @@ const documentOf = (cluster: string, nodes: readonly string[], unit: string) =>
   `cluster: ${cluster}\nnodes: [${nodes.join(', ')}]\ngroups:\n  web:\n    resources:\n      - service: ${unit}\n`;
 const path = (cluster: string) => `/v1/clusters/${cluster}/config`;
 
-type Judge = (question: Question) => Pick<Examined, 'refusals'>;
+type Judge = (question: PreflightRequest) => Pick<PreflightResult, 'refusals'>;
 const knowsNginx: Judge = ({ groups }) => ({
   refusals: groups.flatMap(({ name, resources }) =>
     resources
@@ -35,7 +35,7 @@ const REPORT_EVERY_MS = 1_000;
 
 /** An agent that reports when woken and replies to preflight questions. */
 class Agent {
-  readonly questions: Question[] = [];
+  readonly questions: PreflightRequest[] = [];
   readonly replies: Reply[] = [];
   readonly #node: TestNode;
   readonly #socket: TestSocket;
@@ -59,8 +59,8 @@ class Agent {
     return agent;
   }
 
-  async #report(told: { readonly examined?: Examined }): Promise<void> {
-    const abilities = this.#judge === undefined ? [] : [EXAMINES];
+  async #report(told: { readonly examined?: PreflightResult }): Promise<void> {
+    const abilities = this.#judge === undefined ? [] : [RUNS_PREFLIGHT];
     const reply = await this.#socket.ask(this.#node.report({ abilities, ...told }));
     this.replies.push(reply);
     const { examine } = reply;
@@ -126,11 +126,11 @@ describe('a document that no node can run', () => {
     assert.deepEqual([other.status, other.body.errors[0].path], [422, 'acceptRisk']);
     const planned = await coordinator.admin('POST', `${path('typo')}/plan?acceptRisk=may-not-start`, text, type);
     assert.equal(planSchema.parse(planned.body).doubts?.web?.cannot.length, 2);
-    const foretold = await coordinator.admin('POST', '/v1/clusters/typo/simulate', {
+    const preflight = await coordinator.admin('POST', '/v1/clusters/typo/simulate', {
       document: text,
       acceptRisk: 'may-not-start',
     });
-    assert.match(simulationSchema.parse(foretold.body).warnings[0] ?? '', /^web cannot run on alice and bob: ngnix: /);
+    assert.match(simulationSchema.parse(preflight.body).warnings[0] ?? '', /^web cannot run on alice and bob: ngnix: /);
     const applied = await coordinator.admin('PUT', `${path('typo')}?acceptRisk=may-not-start`, text, {
       ...type,
       'if-match': '"rev-1"',
@@ -142,8 +142,8 @@ describe('a document that no node can run', () => {
 test('a document that only one node can run is accepted, and the other nodes are named', async () => {
   await cluster('some', { alice: knowsNginx, bob: () => ({ refusals: [] }) });
   const document = documentOf('some', ['alice', 'bob'], 'more');
-  const foretold = await coordinator.admin('POST', '/v1/clusters/some/simulate', { document });
-  const { groups, warnings } = simulationSchema.parse(foretold.body);
+  const preflight = await coordinator.admin('POST', '/v1/clusters/some/simulate', { document });
+  const { groups, warnings } = simulationSchema.parse(preflight.body);
   assert.equal(groups.web?.after?.owner, 'bob', 'the first of `on` is alice');
   assert.deepEqual(warnings, [
     'web cannot run on alice: more: there is no such unit; can run on bob',

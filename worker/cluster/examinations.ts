@@ -5,9 +5,15 @@
 import type { Plan } from '../../schemas/api/api.ts';
 import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import { EXAMINE_ANSWER_MS, EXAMINE_LONGEST_MS } from '../../schemas/limits.ts';
-import type { Examined as Answer, Question } from '../../schemas/wire/tasks.ts';
-import { type ClusterState, type Foretold, findingsOf, type Inquiry, inquire } from '../decide/index.ts';
+import { PREFLIGHT_LONGEST_MS, PREFLIGHT_REPLY_MS } from '../../schemas/limits.ts';
+import type { PreflightResult as Answer, PreflightRequest } from '../../schemas/wire/tasks.ts';
+import {
+  type ClusterState,
+  evaluatePreflight,
+  type PreflightPlan,
+  type PreflightResults,
+  planPreflight,
+} from '../decide/index.ts';
 import { now } from './clock.ts';
 import { randomHex } from './encoding.ts';
 import { done, type Result } from './result.ts';
@@ -16,14 +22,14 @@ import { done, type Result } from './result.ts';
 export type AcceptedRisk = typeof UNABLE_RISK | undefined;
 
 /** The result of a preflight. */
-export interface Examined {
+export interface PreflightOutcome {
   /** For the plan shown to the operator. */
   readonly found: Pick<Plan, 'doubts'>;
   /** For a forecast. */
-  readonly foretold: Foretold;
+  readonly preflight: PreflightResults;
 }
 
-interface Preflight extends Pick<Inquiry, 'questions' | 'free'> {
+interface Preflight extends Pick<PreflightPlan, 'questions' | 'free'> {
   readonly id: string;
   readonly answers: Map<string, Answer>;
   readonly end: () => void;
@@ -31,7 +37,7 @@ interface Preflight extends Pick<Inquiry, 'questions' | 'free'> {
   readonly extend: () => void;
 }
 
-export class Examinations {
+export class Preflights {
   /** Oldest first: a node gets one question at a time. */
   readonly #open = new Set<Preflight>();
   readonly #wake: (node: string) => void;
@@ -45,30 +51,30 @@ export class Examinations {
    * Asks the nodes about the new and changed parts of a document.
    * @returns their findings; or a refusal, if no node can run some group and the sender has not accepted that risk.
    */
-  async examine(state: ClusterState, config: Config, accepted: AcceptedRisk): Promise<Result<Examined>> {
-    const inquiry = inquire(state, config, now());
-    const { refused, doubts, foretold } = findingsOf(inquiry, await this.#ask(inquiry));
+  async run(state: ClusterState, config: Config, accepted: AcceptedRisk): Promise<Result<PreflightOutcome>> {
+    const inquiry = planPreflight(state, config, now());
+    const { refused, doubts, preflight } = evaluatePreflight(inquiry, await this.#ask(inquiry));
     const [first] = refused;
     if (first === undefined || accepted === UNABLE_RISK)
-      return done({ found: Object.keys(doubts).length === 0 ? {} : { doubts }, foretold });
+      return done({ found: Object.keys(doubts).length === 0 ? {} : { doubts }, preflight });
     const more = refused.length > 1 ? ` (and ${refused.length - 1} more)` : '';
     const detail = `no node can run ${first.path}: ${first.detail}${more}; nothing was changed. To apply it anyway, accept the risk ${UNABLE_RISK}`;
     return { ok: false, problem: { code: 'invalid-configuration', detail, errors: refused } };
   }
 
   /** The results by node. Resolves when all nodes have replied, or at the idle or overall timeout. */
-  async #ask({ questions, free }: Inquiry): Promise<ReadonlyMap<string, Answer>> {
+  async #ask({ questions, free }: PreflightPlan): Promise<ReadonlyMap<string, Answer>> {
     const answers = new Map<string, Answer>();
     if (questions.size === 0) return answers;
     const { promise, resolve } = Promise.withResolvers<void>();
-    let idleTimer = setTimeout(resolve, EXAMINE_ANSWER_MS);
+    let idleTimer = setTimeout(resolve, PREFLIGHT_REPLY_MS);
     const extend = () => {
       clearTimeout(idleTimer);
-      idleTimer = setTimeout(resolve, EXAMINE_ANSWER_MS);
+      idleTimer = setTimeout(resolve, PREFLIGHT_REPLY_MS);
     };
     const preflight: Preflight = { id: randomHex(8), questions, free, answers, end: resolve, extend };
     this.#open.add(preflight);
-    const limit = setTimeout(resolve, EXAMINE_LONGEST_MS);
+    const limit = setTimeout(resolve, PREFLIGHT_LONGEST_MS);
     for (const node of questions.keys()) this.#wake(node);
     await promise;
     clearTimeout(idleTimer);
@@ -78,7 +84,7 @@ export class Examinations {
   }
 
   /** The question to send with the reply to this node's report. */
-  questionFor(node: string): Question | undefined {
+  questionFor(node: string): PreflightRequest | undefined {
     for (const { id, questions, free, answers } of this.#open) {
       const groups = questions.get(node);
       if (groups !== undefined && !answers.has(node)) return { id, groups: [...groups], free: [...free] };

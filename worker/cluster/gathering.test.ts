@@ -1,17 +1,17 @@
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES, RENEWAL_GATHER_MS, RETRY_GATHER_MS } from '../../schemas/limits.ts';
+import { LEASE_PROFILES, RENEWAL_BATCH_MS, RETRY_BATCH_MS } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { decide } from '../decide/index.ts';
 import { TestCluster } from '../decide/testing/cluster.ts';
-import { Gathering } from './gathering.ts';
+import { CommitBatching } from './gathering.ts';
 
 const { renewMs } = LEASE_PROFILES.default;
 
 /** alice, bob and carol, who have all reported. @returns how long the commit of a report of one of them may wait. */
 function gathered(): { reports: (node: string, told?: Partial<Report>) => number; cluster: TestCluster } {
   const cluster = new TestCluster();
-  const gathering = new Gathering();
+  const gathering = new CommitBatching();
   const reports = (node: string, told: Partial<Report> = {}) => {
     const report: Report = {
       type: 'report',
@@ -33,7 +33,7 @@ function gathered(): { reports: (node: string, told?: Partial<Report>) => number
     };
     const outcome = decide(cluster.state, { type: 'report', report }, cluster.now);
     cluster.state = outcome.state;
-    return gathering.patience(report, outcome, cluster.now);
+    return gathering.maxWaitMs(report, outcome, cluster.now);
   };
   return { reports, cluster };
 }
@@ -41,9 +41,9 @@ function gathered(): { reports: (node: string, told?: Partial<Report>) => number
 test('the first reports of a tick wait for the others and the last does not, so that all share one row', () => {
   const { reports, cluster } = gathered();
   for (let tick = 0; tick < 3; tick++) {
-    equal(reports('alice'), RENEWAL_GATHER_MS);
+    equal(reports('alice'), RENEWAL_BATCH_MS);
     cluster.now += 5;
-    equal(reports('carol'), RENEWAL_GATHER_MS);
+    equal(reports('carol'), RENEWAL_BATCH_MS);
     equal(reports('bob'), 0);
     cluster.now += renewMs - 5;
   }
@@ -52,7 +52,7 @@ test('the first reports of a tick wait for the others and the last does not, so 
 test('a node’s second report within a tick waits only for simultaneous reports', () => {
   const { reports } = gathered();
   reports('alice');
-  equal(reports('alice'), RETRY_GATHER_MS);
+  equal(reports('alice'), RETRY_BATCH_MS);
 });
 
 test('a node that has fallen silent is not waited for', () => {

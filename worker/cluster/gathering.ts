@@ -2,12 +2,12 @@
  * Decides which renewals share a commit (protocol.md, Cost). All nodes report at about the same moment. The first report waits for the
  * others, so that one written row serves all of them: for `gatherMs`, or as long as their measured round trips take (round-trips.ts).
  */
-import { gatherMs, type LeaseTiming, RETRY_GATHER_MS } from '../../schemas/limits.ts';
+import { batchWindowMs, type LeaseTiming, RETRY_BATCH_MS } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type ClusterState, type Outcome, timingOf } from '../decide/index.ts';
 import { RoundTrips } from './round-trips.ts';
 
-export class Gathering {
+export class CommitBatching {
   #startedAt = Number.NEGATIVE_INFINITY;
   #reported = new Set<string>();
   readonly #trips = new RoundTrips();
@@ -22,7 +22,7 @@ export class Gathering {
    * @returns how long its commit may wait for other reports, ms. 0: the report is urgent, or all others have come. The second report of a
    * node within one round (a retry, or the answer to a nudge) waits only RETRY_GATHER_MS.
    */
-  patience(report: Report, outcome: Outcome, now: number): number {
+  maxWaitMs(report: Report, outcome: Outcome, now: number): number {
     const timing = timingOf(outcome.state);
     const measuredMs = this.#trips.arrived(report.node, timing, now);
     const leastMs = this.#minimumWaitMs(report.node, outcome.state, timing, now);
@@ -39,8 +39,8 @@ export class Gathering {
     }
     const again = this.#reported.has(node);
     this.#reported.add(node);
-    if (again) return RETRY_GATHER_MS;
-    return this.#awaitsAnyone(state, now, renewMs) ? gatherMs(timing) : 0;
+    if (again) return RETRY_BATCH_MS;
+    return this.#awaitsAnyone(state, now, renewMs) ? batchWindowMs(timing) : 0;
   }
 
   /** Whether a node that reported in the last round has not yet reported in this one. */

@@ -11,7 +11,7 @@ import {
   selectSpans,
   type TimedSpan,
 } from './incident-spans.ts';
-import { incidentOf, type Span, type Story, timelineOf, together } from './incidents.ts';
+import { incidentOf, mergeOutages, type Span, type Story, timelineOf } from './incidents.ts';
 import { type Records, timestamp } from './records.ts';
 import { type Sql, select } from './sql.ts';
 
@@ -143,7 +143,7 @@ export class Incidents {
     const longest = longestOf(rows);
     if (first === undefined || longest === undefined) throw new Error('an incident without an outage');
     const { incident } = this.#outage(first, now);
-    return rows.length === 1 ? incident : together(incident, this.#outage(longest, now).incident, rows);
+    return rows.length === 1 ? incident : mergeOutages(incident, this.#outage(longest, now).incident, rows);
   }
 
   #story(rows: readonly TimedSpan[], now: number): Story {

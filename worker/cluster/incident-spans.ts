@@ -37,7 +37,7 @@ export type Logged = {
  * Opens or closes incidents by an event. Call it with each event, in order, in the transaction that writes it.
  * @param lastServedAt when the group was last served, if it is not now.
  */
-export function followIncidents(sql: Sql, event: Logged, lastServedAt?: number): void {
+export function trackIncidents(sql: Sql, event: Logged, lastServedAt?: number): void {
   const { seq, at, kind, service_group: group } = event;
   if (group === null) return;
   // an owner may report a lost lease late, when another node has already served the group
@@ -105,7 +105,7 @@ function firstSign(sql: Sql, { seq, at, group }: { seq: number; at: number; grou
 export function rebuildIncidents(sql: Sql): void {
   sql.exec('DELETE FROM incident');
   const events = select<Logged>(sql, 'SELECT seq, at, kind, severity, service_group, epoch FROM event ORDER BY seq');
-  for (const event of events) followIncidents(sql, event);
+  for (const event of events) trackIncidents(sql, event);
 }
 
 /** The outage of one group. `opening` and `closing` are sequence numbers of events; times are in milliseconds. */

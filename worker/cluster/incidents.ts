@@ -49,7 +49,7 @@ export function incidentOf(span: Span, grants: readonly Decision[]): Incident {
 }
 
 /** Merges the outages of several groups into one incident: the trigger of the first, the rest of the longest. */
-export function together(
+export function mergeOutages(
   first: Incident,
   longest: Incident,
   outages: readonly { readonly service_group: string; readonly closing: number | null }[],

@@ -13,9 +13,9 @@ import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
 import type { Adoption } from '../../schemas/wire/spare.ts';
 import {
-  asNodesSay,
   coordinatorPlace,
   emptyState,
+  leaseNameOf,
   type NewEvent,
   statusOf,
   whyOf,
@@ -31,7 +31,7 @@ import type { KnownStandbys } from './copy/known-standbys.ts';
 import { CopySource } from './copy/source.ts';
 import { Documents, type ReadDocument } from './documents.ts';
 import { randomHex } from './encoding.ts';
-import { Engine, type Surroundings } from './engine.ts';
+import { Engine, type EngineDeps } from './engine.ts';
 import type { AcceptedRisk } from './examinations.ts';
 import { Follower, type Following } from './follower.ts';
 import { Incidents, type Outcome, type PastOutage } from './incident-records.ts';
@@ -107,12 +107,12 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#commits = new CommitTimes(ctx.storage);
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
-    this.#people = new People(database.sql, engine, () => this.#agents.spares.forget());
+    this.#people = new People(database.sql, engine, () => this.#agents.recoverySnapshots.invalidate());
     this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#usage?.time);
     this.#documents = new Documents({
       withEngine: this.#withEngine,
       records: this.#records,
-      examinations: this.#agents.examinations,
+      examinations: this.#agents.preflights,
       commits: this.#commits,
       machine: this.#machine,
     });
@@ -176,7 +176,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   };
 
   /** The engine's dependencies. */
-  #dependencies(): Surroundings {
+  #dependencies(): EngineDeps {
     return {
       time: this.#usage?.time ?? realTime,
       sleeps: this.#usage !== undefined,
@@ -187,8 +187,8 @@ export class Cluster extends DurableObject<ClusterEnv> {
           this.#commits.measure();
         },
       },
-      nudge: (node) => this.#agents.nudge(node),
-      tell: (node, message) => this.#agents.tell(node, message),
+      wake: (node) => this.#agents.wake(node),
+      notify: (node, message) => this.#agents.notify(node, message),
       lost: (node) => this.#agents.lost(node),
       stored: () => {
         this.#polls.wake('stored');
@@ -323,7 +323,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const opened = this.#engine();
     if (!opened.ok) return opened;
     this.#storage.setFollowed(on);
-    this.#agents.spares.forget();
+    this.#agents.recoverySnapshots.invalidate();
     this.#follower.set(on ? opened.value.state.durable.cluster : null);
     this.#follower.wake();
     return done({ newest: this.#records.newestEvent() });
@@ -338,7 +338,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const restored = newest < taken || (takenAt !== null && at !== undefined && at !== takenAt);
     const events = this.#records.eventsWithGrants(taken, limit).map((recorded) => {
       const { group } = recorded.event;
-      const lease = group === undefined ? undefined : asNodesSay(opened.value.state.durable, group);
+      const lease = group === undefined ? undefined : leaseNameOf(opened.value.state.durable, group);
       return lease === group || lease === undefined ? recorded : { ...recorded, lease };
     });
     const ended = this.#incidents.endedBetween(taken + 1, events.at(-1)?.event.seq ?? 0);

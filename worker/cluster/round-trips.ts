@@ -2,7 +2,7 @@
  * Measures the round trip of each node. A reply schedules the node's next report, which arrives one round trip late
  * because both have to travel. So reports scheduled for the same moment arrive as far apart as the round trips differ.
  */
-import { gatherMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
+import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
 
 const REMEMBERED = 32;
 /** A round trip and the wait for others take at most this share of the time after which a node repeats its report. The rest is for the write. */
@@ -29,7 +29,7 @@ export class RoundTrips {
     const dueAt = this.#dueAt.get(node);
     this.#dueAt.delete(node);
     // a short lease has no margin for waiting; a node's clock is coarse, so a scheduled report may be slightly early
-    if (dueAt === undefined || isShort(timing) || now < dueAt - gatherMs(timing)) return 0;
+    if (dueAt === undefined || isShort(timing) || now < dueAt - batchWindowMs(timing)) return 0;
     this.#trips.set(node, [...(this.#trips.get(node) ?? []), Math.max(0, now - dueAt)].slice(-REMEMBERED));
     const budgetMs = SHARE_OF_RETRY * timing.retryMs;
     let until = now;

@@ -7,7 +7,7 @@ import {
   fingerprintOf,
   isSignedBy,
   newSessionKey,
-  publicHalf,
+  rawPublicKey,
   rekeyText,
   SIGNATURE_HEADERS,
   signText,
@@ -27,7 +27,7 @@ let alice = await coordinator.join('shop', 'alice');
 /** Another key for a node, and the request that changes to it. */
 function newKey(node: string) {
   const key = generateKeyPairSync('ed25519').privateKey;
-  const publicKey = publicHalf(key);
+  const publicKey = rawPublicKey(key);
   return { key, change: { publicKey, proof: signText(key, rekeyText('shop', node, publicKey)) } };
 }
 

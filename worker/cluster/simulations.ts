@@ -3,7 +3,7 @@
 import { doubtText } from '../../messages/warnings.ts';
 import type { Failures, Simulation } from '../../schemas/api/api.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import type { InParts } from '../../schemas/document/in-parts.ts';
+import type { Incremental } from '../../schemas/document/in-parts.ts';
 import {
   basisOfFailures,
   type ClusterState,
@@ -15,7 +15,7 @@ import {
 import { Queue } from '../turns.ts';
 import { now } from './clock.ts';
 import type { Engine } from './engine.ts';
-import type { Examined } from './examinations.ts';
+import type { PreflightOutcome } from './examinations.ts';
 import { done, type Result, refuse } from './result.ts';
 import { Waiters } from './waiters.ts';
 
@@ -29,7 +29,7 @@ const RETRY_MS = 1_000;
 const ALL = 'failures';
 
 /** The assumptions other than a document. */
-export type Assumed = Omit<WhatIf, 'config' | 'foretold'>;
+export type Assumed = Omit<WhatIf, 'config' | 'preflight'>;
 
 export class Simulations {
   readonly #engine: () => Result<Pick<Engine, 'state'>>;
@@ -49,7 +49,11 @@ export class Simulations {
   }
 
   /** Queues a forecast, which changes no state. @param examined the nodes' preflight results for `config`. */
-  async run(assumed: Assumed, config: Config | null, examined: Examined | undefined): Promise<Result<Simulation>> {
+  async run(
+    assumed: Assumed,
+    config: Config | null,
+    examined: PreflightOutcome | undefined,
+  ): Promise<Result<Simulation>> {
     const answer = await this.#queue.do(this.#simulated(assumed, config, examined));
     if (answer === undefined)
       return refuse('too-many-requests', `${MAX_SIMULATIONS} other simulations of this cluster are waiting; ask again`);
@@ -59,13 +63,17 @@ export class Simulations {
     return done({ ...simulation, warnings: [...doubts, ...simulation.warnings] });
   }
 
-  *#simulated(assumed: Assumed, config: Config | null, examined: Examined | undefined): ReturnType<typeof simulated> {
+  *#simulated(
+    assumed: Assumed,
+    config: Config | null,
+    examined: PreflightOutcome | undefined,
+  ): ReturnType<typeof simulated> {
     const state = this.#state();
     const place = this.#placeIn(state);
     // the coordinator fails with the node on which it runs
     const coordinatorDown = assumed.coordinatorDown || (place !== undefined && assumed.down.includes(place));
-    const foretold = examined === undefined ? {} : { foretold: examined.foretold };
-    return yield* simulated(state, { ...assumed, coordinatorDown, config, ...foretold }, now());
+    const preflight = examined === undefined ? {} : { preflight: examined.preflight };
+    return yield* simulated(state, { ...assumed, coordinatorDown, config, ...preflight }, now());
   }
 
   #state(): ClusterState {
@@ -105,7 +113,7 @@ export class Simulations {
     }
   }
 
-  *#computeFailures(): InParts<void> {
+  *#computeFailures(): Incremental<void> {
     // let simultaneous callers share one read of the state
     yield;
     const asked = this.#asked;

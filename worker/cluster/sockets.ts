@@ -2,7 +2,7 @@
  * The agents' hibernating WebSockets. The signed upgrade authenticates a socket. Its node and its session keys (schemas/wire/session.ts) are
  * attached to it and survive hibernation.
  */
-import type { DownMessage, Nudge, Renewals } from '../../schemas/wire/reply.ts';
+import type { DownMessage, Renewals, WakeMessage } from '../../schemas/wire/reply.ts';
 import {
   newSessionKey,
   SEAL_LENGTH,
@@ -116,13 +116,13 @@ export class AgentSockets {
     socket.send(sealed);
   }
 
-  tell(node: string, message: Renewals): void {
+  notify(node: string, message: Renewals): void {
     for (const socket of this.#ctx.getWebSockets(node)) this.send(socket, message);
   }
 
   /** @returns how many sockets of the node were nudged. */
-  nudge(node: string): number {
-    const nudge: Nudge = { type: 'nudge' };
+  wake(node: string): number {
+    const nudge: WakeMessage = { type: 'nudge' };
     const open = this.#ctx.getWebSockets(node).filter((socket) => socket.readyState === WebSocket.OPEN);
     for (const socket of open) this.send(socket, nudge);
     return open.length;

@@ -1,12 +1,12 @@
 /** Recovery snapshots on real workerd: their distribution, and their adoption by a new coordinator. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { KEEPS_SPARE } from '../../schemas/wire/abilities.ts';
-import type { Spare } from '../../schemas/wire/spare.ts';
+import { KEEPS_RECOVERY_SNAPSHOT } from '../../schemas/wire/abilities.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import { type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
 import { TestNode } from '../../test/coordinator/node.ts';
 
-const abilities = [KEEPS_SPARE];
+const abilities = [KEEPS_RECOVERY_SNAPSHOT];
 
 describe('the recovery snapshot', () => {
   let coordinator: Coordinator;
@@ -16,7 +16,11 @@ describe('the recovery snapshot', () => {
   after(() => coordinator.close());
 
   /** The snapshot that this node receives when it already has this version. */
-  async function given(node: TestNode, version: string | null, able = abilities): Promise<Spare | undefined> {
+  async function given(
+    node: TestNode,
+    version: string | null,
+    able = abilities,
+  ): Promise<RecoverySnapshot | undefined> {
     const { body } = await node.signedPost('report', node.report({ abilities: able, spare: version }));
     return body.spare;
   }

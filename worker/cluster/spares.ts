@@ -2,11 +2,11 @@
 import type * as z from 'zod';
 import type { adoptedSchema } from '../../schemas/api/api.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import { KEEPS_SPARE } from '../../schemas/wire/abilities.ts';
+import { KEEPS_RECOVERY_SNAPSHOT } from '../../schemas/wire/abilities.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { sha256Hex } from '../../schemas/wire/session.ts';
-import { type Adoption, readVersion, type Spare } from '../../schemas/wire/spare.ts';
-import { asNodesSay, type ClusterState, type Durable, takesSpare, timedOf } from '../decide/index.ts';
+import { type Adoption, type RecoverySnapshot, readVersion } from '../../schemas/wire/spare.ts';
+import { adoptsSnapshot, type ClusterState, type Durable, leaseNameOf, timedOf } from '../decide/index.ts';
 import { AccessTokens } from './access-tokens.ts';
 import type { Engine } from './engine.ts';
 import { Records } from './records.ts';
@@ -14,7 +14,7 @@ import { done, type Result } from './result.ts';
 import type { Sql } from './sql.ts';
 import { hasWebhooks } from './storage.ts';
 
-type Contents = Omit<Spare, 'version' | 'document'>;
+type Contents = Omit<RecoverySnapshot, 'version' | 'document'>;
 
 /** The parts of the state that a snapshot depends on. */
 const SOURCES = ['nodes', 'groups', 'revision', 'history', 'operations'] as const;
@@ -26,7 +26,7 @@ interface Snapshot {
   readonly version: string;
 }
 
-export class Spares {
+export class RecoverySnapshots {
   readonly #sql: Sql;
   #snapshot: Snapshot | undefined;
   /** Data outside the state has changed: the tokens, or whether there are webhooks. */
@@ -36,13 +36,13 @@ export class Spares {
     this.#sql = sql;
   }
 
-  forget(): void {
+  invalidate(): void {
     this.#isStale = true;
   }
 
   /** Undefined if the sender already has the snapshot or cannot store one, or if this data may be outdated (C7). */
-  for(state: ClusterState, { spare: kept, abilities }: Report, now: number): Spare | undefined {
-    if (state.durable.restored !== null || abilities?.includes(KEEPS_SPARE) !== true) return undefined;
+  for(state: ClusterState, { spare: kept, abilities }: Report, now: number): RecoverySnapshot | undefined {
+    if (state.durable.restored !== null || abilities?.includes(KEEPS_RECOVERY_SNAPSHOT) !== true) return undefined;
     const { contents, version } = this.#newest(state, now);
     if (kept != null && readVersion(kept).hash === readVersion(version).hash) return undefined;
     return { version, ...contents, document: new Records(this.#sql).revision(null)?.document ?? '' };
@@ -78,7 +78,7 @@ export class Spares {
       })),
       groups: Object.values(durable.groups).flatMap(({ name, desired, pause }) => {
         if (config?.groups[name] === undefined) return [];
-        const lease = asNodesSay(durable, name);
+        const lease = leaseNameOf(durable, name);
         return [{ name, desired, ...(lease === name ? {} : { lease }), ...(pause === null ? {} : { pause }) }];
       }),
       ...(timed.length === 0 ? {} : { timed }),
@@ -107,7 +107,7 @@ export function adopt(
   if (!keys.ok) return keys;
   const [key] = keys.value;
   const { document, tokens, webhooks } = adoption.spare;
-  const takes = takesSpare(engine.state, adoption);
+  const takes = adoptsSnapshot(engine.state, adoption);
   const { refused } = engine.perform(
     { type: 'adopt', adoption, config },
     {

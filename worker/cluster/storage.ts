@@ -12,7 +12,7 @@ import {
   MAX_STORED_REVISIONS,
 } from '../../schemas/limits.ts';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
-import type { Spare } from '../../schemas/wire/spare.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import {
   type Durable,
   type Effect,
@@ -25,7 +25,7 @@ import {
 } from '../decide/index.ts';
 import { AccessTokens } from './access-tokens.ts';
 import { copyIn, endCopy, newerThanCopy } from './copy/copy-on-disk.ts';
-import { followIncidents, rebuildIncidents } from './incident-spans.ts';
+import { rebuildIncidents, trackIncidents } from './incident-spans.ts';
 import {
   clusterMigrations,
   INCIDENTS_SINCE,
@@ -110,7 +110,7 @@ export class ClusterStorage {
    * Promotes a standby's copy. The cluster then waits for the nodes' reports, because the primary may still be alive.
    * @returns the node's recovery snapshot, without anything that is older than the copy.
    */
-  endCopy(spare: Spare, now: number): Result<Spare> {
+  endCopy(spare: RecoverySnapshot, now: number): Result<RecoverySnapshot> {
     const kept = newerThanCopy(this.sql, spare);
     if (!kept.ok) return kept;
     const ofLeases = "SELECT max(json_extract(record, '$.lease.leaseMs')) AS longest FROM service_group";
@@ -319,7 +319,7 @@ export class ClusterStorage {
     const [added] = insert<{ seq: number }>(this.sql, 'event', row, ending).toArray();
     if (added === undefined) return;
     const { seq } = added;
-    followIncidents(this.sql, { seq, ...row }, lastServedAt);
+    trackIncidents(this.sql, { seq, ...row }, lastServedAt);
     this.#trim('event', 'seq', seq, MAX_STORED_EVENTS, `AND seq NOT IN (${OPENINGS_TO_KEEP})`);
     this.#trim('incident', 'opening', seq, MAX_STORED_EVENTS, `AND opening NOT IN (${OPENINGS_TO_KEEP})`);
   }

@@ -2,8 +2,8 @@
  * The URL at which nodes are to reach this coordinator. It belongs to the coordinator and not to the cluster's data,
  * so it is stored outside the tables, where neither a standby nor a backup copies it.
  */
-import { eraOf } from '../../schemas/wire/spare.ts';
-import type { NodeMove, UrlOrder, UrlProgress, UrlStanding } from '../../schemas/wire/url-order.ts';
+import { termOf } from '../../schemas/wire/spare.ts';
+import type { NodeMove, UrlOrder, UrlProgress, UrlStatus } from '../../schemas/wire/url-order.ts';
 import type { Durable } from '../decide/index.ts';
 
 const KEY = 'url-order';
@@ -21,22 +21,22 @@ export class UrlOrders {
   /** Undefined: not read yet. */
   #stored: Stored | null | undefined;
   /** By node, from its newest report to this instance; undefined for an agent that is too old. */
-  readonly #statuses = new Map<string, UrlStanding | undefined>();
+  readonly #statuses = new Map<string, UrlStatus | undefined>();
 
   constructor(kv: SyncKvStorage) {
     this.#kv = kv;
   }
 
-  give({ history, generation }: Durable, url: string, now: number): void {
+  issue({ history, generation }: Durable, url: string, now: number): void {
     // the time keeps numbers rising across a restore; the earlier numbers do so when the clock steps back
     const before = [...this.#statuses.values()].map((status) => status?.done ?? 0);
     const number = Math.max(Math.floor(now), ...[this.#read()?.number ?? 0, ...before].map((one) => one + 1));
-    this.#stored = { number, url, at: now, history, era: eraOf(generation) };
+    this.#stored = { number, url, at: now, history, era: termOf(generation) };
     this.#kv.put(KEY, this.#stored);
   }
 
   /** Records the node's progress. @returns the order that the node has yet to apply. */
-  next(durable: Durable, node: string, status: UrlStanding | undefined): UrlOrder | undefined {
+  next(durable: Durable, node: string, status: UrlStatus | undefined): UrlOrder | undefined {
     this.#statuses.set(node, status);
     const order = this.#activeOrder(durable);
     if (order === undefined || (status?.done ?? 0) >= order.number) return undefined;
@@ -62,7 +62,7 @@ export class UrlOrders {
 
   #activeOrder({ history, generation }: Durable): Stored | undefined {
     const order = this.#read();
-    return order?.history === history && order.era === eraOf(generation) ? order : undefined;
+    return order?.history === history && order.era === termOf(generation) ? order : undefined;
   }
 
   #read(): Stored | null {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
 import { statusOf, whyOf } from './cluster-status.ts';
-import { objectionText } from './status/group-state.ts';
+import { violationsText } from './status/group-state.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 
 const { leaseMs } = LEASE_PROFILES.default;
@@ -83,7 +83,7 @@ test('a violation names its node only once', () => {
     chosen: false,
     reasons: [{ rule: 'owner-has-it', owner: 'bob' }],
   } as const;
-  equal(objectionText([{ ...valid, reasons: [...valid.reasons] }], 'db'), 'bob holds a valid lease on it');
+  equal(violationsText([{ ...valid, reasons: [...valid.reasons] }], 'db'), 'bob holds a valid lease on it');
 });
 
 test('status shows the nodes that a restored coordinator waits for', () => {

@@ -1,10 +1,10 @@
-import { inTurn } from '../../schemas/in-turn.ts';
+import { foldSteps } from '../../schemas/in-turn.ts';
 import { holdRestore } from './documents/role-changes.ts';
 import { updateInstances } from './instances/instances.ts';
 import { endRestore, inDoubt, restoreTimes } from './leases/history.ts';
 import { findLost, livenessTimes, lostSince } from './leases/liveness.ts';
 import { endPauses, pauseTimes } from './leases/maintenance.ts';
-import { updateThings } from './leases/things.ts';
+import { updateCoveredKeys } from './leases/things.ts';
 import { updateVoters, voterTimes } from './leases/voters.ts';
 import type { Effect, Outcome } from './model/events.ts';
 import { withDurable } from './model/records.ts';
@@ -14,16 +14,16 @@ import { dropAcceptedLosses } from './operations/move.ts';
 import { endOperations } from './operations/operations.ts';
 import { beginScheduled, dropScheduled, scheduleTimes } from './operations/schedule.ts';
 import { followTrial, trialTimes } from './operations/trial.ts';
-import { failureTimes, forgetFailures } from './placement/failure.ts';
+import { expireFailures, failureTimes } from './placement/failure.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
-import { tellUnmet, unmetTimes } from './reconcile/conditions.ts';
+import { emitNeedsEvents, unmetTimes } from './reconcile/conditions.ts';
 import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './reconcile/expiry.ts';
 import { failBack, failBackTimes } from './reconcile/failback.ts';
-import { giveWay, giveWayTimes } from './reconcile/giving-way.ts';
+import { failOverForNeeds, holdDownTimes } from './reconcile/giving-way.ts';
 import { followDatabases, handoverTimes } from './reconcile/handover.ts';
 import { concernsOthers } from './reconcile/nudges.ts';
-import { passOver, passOverTimes } from './reconcile/pass-over.ts';
-import { beginTurns, turnTimes, updateTurns } from './reconcile/turns.ts';
+import { claimDeadlines, failUnclaimed } from './reconcile/pass-over.ts';
+import { activateRolloutSlots, assignRolloutSlots, rolloutTimes } from './reconcile/turns.ts';
 import { updateGroupStates } from './status/group-state.ts';
 
 type DueAt = (state: ClusterState, now: number) => readonly number[];
@@ -61,21 +61,21 @@ const CONTROLLERS: readonly Controller[] = [
   { step: endRestore, dueAt: restoreTimes },
   { step: findExpired, dueAt: expiryTimes },
   { step: dropRemovedGroups, dueAt: noTimer },
-  { step: updateThings, dueAt: doubtTimes },
+  { step: updateCoveredKeys, dueAt: doubtTimes },
   { step: updateVoters, dueAt: voterTimes },
   { step: updateInstances, dueAt: noTimer },
   { step: updatePrerequisites, dueAt: noTimer },
-  { step: updateTurns, dueAt: whileNodesLive(turnTimes) },
-  { step: passOver, dueAt: whileNodesLive(passOverTimes) },
+  { step: assignRolloutSlots, dueAt: whileNodesLive(rolloutTimes) },
+  { step: failUnclaimed, dueAt: whileNodesLive(claimDeadlines) },
   { step: endTargets, dueAt: noTimer },
-  { step: giveWay, dueAt: giveWayTimes },
-  { step: beginTurns, dueAt: noTimer },
-  { step: tellUnmet, dueAt: whileNodesLive(unmetTimes) },
+  { step: failOverForNeeds, dueAt: holdDownTimes },
+  { step: activateRolloutSlots, dueAt: noTimer },
+  { step: emitNeedsEvents, dueAt: whileNodesLive(unmetTimes) },
   { step: failBack, dueAt: failBackTimes },
   { step: beginScheduled, dueAt: scheduleTimes, isDeadline: true },
   { step: followDatabases, dueAt: whileNodesLive(handoverTimes) },
   { step: updateGroupStates, dueAt: noTimer },
-  { step: forgetFailures, dueAt: whileNodesLive(retryTimes) },
+  { step: expireFailures, dueAt: whileNodesLive(retryTimes) },
   { step: advanceGroupDrills, dueAt: groupDrillTimes, isDeadline: true },
   { step: endOperations, dueAt: noTimer },
 ];
@@ -90,7 +90,7 @@ function advanceGroupDrills(before: ClusterState, now: number): Outcome {
 
 /** Runs every controller, and wakes the nodes if the change since `original` concerns them. */
 export function settle(original: ClusterState, changed: ClusterState, now: number): Outcome {
-  const { state, effects } = inTurn(changed, CONTROLLERS, (before, { step }) => step(before, now));
+  const { state, effects } = foldSteps(changed, CONTROLLERS, (before, { step }) => step(before, now));
   if (!concernsOthers(original, state, now)) return { state, effects };
   const live = Object.entries(state.volatile.nodes).filter(([, { ended }]) => ended === null);
   return { state, effects: [...effects, ...live.map(([node]): Effect => ({ kind: 'nudge', node }))] };

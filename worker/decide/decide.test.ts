@@ -229,7 +229,7 @@ describe('time', () => {
     cluster.wait(leaseMs, ['alice', 'bob']);
     cluster.tickAfter(1);
     deepEqual(cluster.eventKinds, ['node.lost']);
-    deepEqual(cluster.nudged, ['alice', 'bob', 'carol']);
+    deepEqual(cluster.wokenNodes, ['alice', 'bob', 'carol']);
     cluster.handle({ type: 'tick' });
     deepEqual(cluster.effects, []);
     cluster.report('carol');
@@ -259,7 +259,7 @@ describe('time', () => {
     cluster.now = renewed + TAKEOVER_MS;
     cluster.handle({ type: 'tick' });
     deepEqual(cluster.eventKinds, ['group.lease-expired']);
-    deepEqual(cluster.nudged.includes('bob'), true);
+    deepEqual(cluster.wokenNodes.includes('bob'), true);
     cluster.handle({ type: 'tick' });
     deepEqual(cluster.eventKinds, [], 'an expired lease is told once');
   });

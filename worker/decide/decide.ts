@@ -1,16 +1,16 @@
 /** The coordinator's core: one function from a state and an event to the next state and its effects. */
 
-import { inTurn } from '../../schemas/in-turn.ts';
+import { foldSteps } from '../../schemas/in-turn.ts';
 import { type BrokenInvariant, brokenText, INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { settle } from './controllers.ts';
 import { brokenInvariant } from './invariants.ts';
 import { restoredAgain } from './leases/history.ts';
 import { findLost } from './leases/liveness.ts';
-import { staysAsItIs } from './leases/maintenance.ts';
+import { isPinnedToOwner } from './leases/maintenance.ts';
 import { doubtMs } from './leases/short.ts';
 import type { CoordinatorEvent, Outcome } from './model/events.ts';
-import { asPeopleSay, groupOfLease, verdictsForNodes } from './model/group-names.ts';
+import { groupOfLease, verdictsForNodes, withGroupNames } from './model/group-names.ts';
 import { event } from './model/outcome.ts';
 import { iso, withVolatile } from './model/records.ts';
 import type { ClusterState, Durable, GroupRecord } from './model/state.ts';
@@ -50,10 +50,10 @@ function freshVolatile(instance: string, now: number): ClusterState['volatile'] 
     nodes: {},
     renewals: {},
     lastRefusals: {},
-    toldRefusals: {},
+    emittedRefusals: {},
     expired: {},
     better: {},
-    givesWay: {},
+    yields: {},
     awaited: {},
   };
 }
@@ -106,7 +106,7 @@ export function refuseEvent(
   now: number,
 ): Outcome {
   const detail = brokenText(broken, happened.type);
-  const report = happened.type === 'report' ? asPeopleSay(before.durable, happened.report) : undefined;
+  const report = happened.type === 'report' ? withGroupNames(before.durable, happened.report) : undefined;
   const steps: ((state: ClusterState) => Outcome)[] = [
     ...(report?.releases.map((release) => (state: ClusterState) => onRelease(state, report, release, now)) ?? []),
     ...(happened.type === 'group-stop' ? [(state: ClusterState) => onAction(state, happened, now)] : []),
@@ -114,10 +114,10 @@ export function refuseEvent(
     (state) => findExpired(state, now),
     (state) => raise(state, broken, happened.type, now),
   ];
-  const outcome = inTurn(before, steps, (state, step) => step(state));
+  const outcome = foldSteps(before, steps, (state, step) => step(state));
   if (happened.type === 'report') {
     const isToStop = (group: GroupRecord | undefined) =>
-      group?.desired === 'stopped' && !staysAsItIs(before, group, now);
+      group?.desired === 'stopped' && !isPinnedToOwner(before, group, now);
     const leases = happened.report.leases
       .filter(({ group }) => isToStop(groupOfLease(before.durable, group)))
       .map(({ group, epoch }) => ({ verdict: 'refused', group, epoch, reason: 'stopped by an operator' }) as const);
@@ -171,7 +171,7 @@ function handle(state: ClusterState, happened: CoordinatorEvent, now: number): O
 }
 
 function reported(state: ClusterState, report: Report, now: number): Outcome {
-  const outcome = onReport(state, asPeopleSay(state.durable, report), now);
+  const outcome = onReport(state, withGroupNames(state.durable, report), now);
   const { verdicts } = outcome;
   return verdicts === undefined ? outcome : { ...outcome, verdicts: verdictsForNodes(outcome.state.durable, verdicts) };
 }

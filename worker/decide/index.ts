@@ -6,9 +6,15 @@
 export { statusOf, whyOf } from './cluster-status.ts';
 export { hasDeadline, hasOnlyDeadlines, nextTick } from './controllers.ts';
 export { decide, emptyState, restart } from './decide.ts';
-export { type Findings, type Foretold, findingsOf, type Inquiry, inquire } from './documents/examine.ts';
+export {
+  evaluatePreflight,
+  type PreflightFindings,
+  type PreflightPlan,
+  type PreflightResults,
+  planPreflight,
+} from './documents/examine.ts';
 export { type PlannedChange, planChange } from './documents/plan.ts';
-export { obstacleToPromotion } from './documents/role-changes.ts';
+export { roleChangeBlocker } from './documents/role-changes.ts';
 export {
   basisOfFailures,
   beginForecast,
@@ -20,13 +26,13 @@ export {
 export { allHeldAt, timingOf } from './leases/lease.ts';
 export { shortLeaseErrors } from './leases/short.ts';
 export type * from './model/events.ts';
-export { asNodesSay } from './model/group-names.ts';
+export { leaseNameOf } from './model/group-names.ts';
 export { memberSince } from './model/records.ts';
 export type * from './model/state.ts';
-export { forgotten, takesSpare, timedOf } from './operations/adoption.ts';
+export { adoptsSnapshot, lostOperationEvents, timedOf } from './operations/adoption.ts';
 export { restoredFrom } from './operations/backup.ts';
 export { deletionProblem, membersOf } from './operations/deletion.ts';
-export { isNews } from './operations/recall.ts';
+export { isNewerProof } from './operations/recall.ts';
 export { onTrial } from './operations/trial.ts';
 export { buildReply, newestRenewals } from './reply.ts';
 export { coordinatorPlace, withPlace } from './status/coordinator-place.ts';

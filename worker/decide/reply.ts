@@ -23,15 +23,15 @@ import { documentRevision } from '../../schemas/wire/revisions.ts';
 import { dispatch } from '../../schemas/wire/tasks.ts';
 import { canRunEverywhere } from './instances/instances.ts';
 import { abstentionsOver, leasesAwaited } from './leases/abstentions.ts';
-import { gathers, inDoubt, mustTellEpochs, unknownMembers } from './leases/history.ts';
+import { inDoubt, isAwaitingNodes, mustReportEpochs, unknownMembers } from './leases/history.ts';
 import { isHeldBy, takeoverMs, timingOf, waitOrigin } from './leases/lease.ts';
-import { handsOff, maintenance } from './leases/maintenance.ts';
+import { maintenance, unmanagedReason } from './leases/maintenance.ts';
 import { abstainAfterMs } from './leases/outage-windows.ts';
 import { timingFor } from './leases/short.ts';
-import { defersStarts, isToldByLease, revisionFor, withheldFrom } from './leases/things.ts';
+import { defersStarts, isStillLeased, revisionFor, withheldFrom } from './leases/things.ts';
 import { droppedPrimary } from './model/databases.ts';
 import type { Verdicts } from './model/events.ts';
-import { asNodesSay } from './model/group-names.ts';
+import { leaseNameOf } from './model/group-names.ts';
 import { peersOf } from './model/peers.ts';
 import { mapValues, supports } from './model/records.ts';
 import type { ClusterState, GroupRecord } from './model/state.ts';
@@ -59,7 +59,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
     observed: [],
   };
   if (verdicts.problem !== undefined) return { ...reply, problem: verdicts.problem };
-  if (gathers(state)) return { ...reply, tellEpochs: true };
+  if (isAwaitingNodes(state)) return { ...reply, tellEpochs: true };
   reply.observed = observations(state, report, now);
   if (supports(report, ABSTAINS))
     Object.assign(reply, abstentionsOver(state, report, now), leasesAwaited(state, report, now));
@@ -84,12 +84,12 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   const isOlder = inDoubt(state, now) || unknownMembers(state).length > 0;
   if (report.peers !== peers.version && !(isOlder && typeof report.peers === 'string')) reply.peers = peers;
   // C7; also where a late report of an earlier incarnation has made this one look new
-  if (mustTellEpochs(state, report, now)) reply.tellEpochs = true;
+  if (mustReportEpochs(state, report, now)) reply.tellEpochs = true;
   return reply;
 }
 
 function hasReported({ volatile }: ClusterState, { node }: Report): boolean {
-  return volatile.nodes[node]?.hasTold === true; // mutant: old-data/untold
+  return volatile.nodes[node]?.hasReportedKeys === true; // mutant: old-data/untold
 }
 
 /** The newest renewals of these groups, for a node that might take them over. */
@@ -98,7 +98,7 @@ export function newestRenewals(state: ClusterState, groups: readonly string[], n
     const lease = state.durable.groups[name]?.lease ?? null;
     const concerned = lease?.owner !== node && (state.durable.config?.groups[name]?.on.includes(node) ?? false);
     const origin = concerned ? waitOrigin(lease, state.volatile.renewals[name]) : null;
-    return origin === null ? [] : [{ group: asNodesSay(state.durable, name), renewal: origin.id }];
+    return origin === null ? [] : [{ group: leaseNameOf(state.durable, name), renewal: origin.id }];
   });
 }
 
@@ -126,7 +126,7 @@ function configFor(state: ClusterState, node: string): NodeConfig {
     timing: timingFor(state, node),
     ...(delayMs !== null && abilities.includes(DELAYS_ABSTENTION) ? { abstainAfterMs: delayMs } : {}),
     groups: groups.map((group) => {
-      const name = asNodesSay(durable, group.name);
+      const name = leaseNameOf(durable, group.name);
       const without = missing.get(group.name);
       // mutant: things-stay/withheld
       const sent = group.resources.filter((one) => without?.has(one.id) !== true && knowsType(abilities, one));
@@ -155,7 +155,7 @@ function asSentTo(state: ClusterState, node: string): (group: NodeGroup) => Node
     const record = state.durable.groups[group.name];
     if (record?.everywhere?.nodes[node] !== undefined) return canRunEverywhere(state, node) ? [group] : [];
     const { everywhere: _not, ...plain } = group;
-    return record !== undefined && isToldByLease(state, record, node) ? [plain] : [];
+    return record !== undefined && isStillLeased(state, record, node) ? [plain] : [];
   };
 }
 
@@ -164,7 +164,7 @@ function observations(state: ClusterState, report: Report, now: number): Observa
   const seen: Observation[] = [];
   for (const config of Object.values(state.durable.config?.groups ?? {})) {
     const group = state.durable.groups[config.name];
-    const name = asNodesSay(state.durable, config.name);
+    const name = leaseNameOf(state.durable, config.name);
     if (group === undefined || !config.on.includes(report.node) || renewed.has(name)) continue;
     if (config.everywhere === true) continue;
     const origin = waitOrigin(group.lease, state.volatile.renewals[config.name]);
@@ -183,7 +183,7 @@ function observations(state: ClusterState, report: Report, now: number): Observa
 
 /** True if the node must not stop its orphans of the group. */
 function keepsOrphans(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
-  if (handsOff(state, group, now) !== undefined || maintenance(state, node, now) !== null) return true;
+  if (unmanagedReason(state, group, now) !== undefined || maintenance(state, node, now) !== null) return true;
   return state.durable.nodes[node]?.mode === 'standby';
 }
 

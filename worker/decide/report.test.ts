@@ -65,7 +65,7 @@ describe('the identity of a reporting node', () => {
     cluster.report('alice');
     cluster.report('alice', { retiring: true });
     deepEqual(cluster.eventKinds, [], 'nothing untrue is told of how long it was silent');
-    equal(cluster.nudged.includes('bob'), true, 'whoever takes over from it hears of it at once');
+    equal(cluster.wokenNodes.includes('bob'), true, 'whoever takes over from it hears of it at once');
     const { nodes, groups } = statusOf(cluster.state, cluster.now);
     deepEqual([nodes.alice?.state, nodes.alice?.lastSeenMs, nodes.alice?.note], ['lost', 0, 'agent ended']);
     const alice = groups.db?.candidates.find(({ node }) => node === 'alice');
@@ -218,7 +218,7 @@ describe('O5: a release', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
     deepEqual(cluster.eventKinds.includes('group.released'), true);
-    deepEqual(cluster.nudged.includes('bob'), true);
+    deepEqual(cluster.wokenNodes.includes('bob'), true);
     equal(cluster.report('alice').observed[0]?.claim, 'now');
   });
 
@@ -282,7 +282,7 @@ describe('the failure policy', () => {
   test('a cleanup clears the failures, and is sent to the nodes', () => {
     const cluster = givesUp('fatal');
     cluster.handle({ type: 'cleanup', group: 'db' });
-    deepEqual(cluster.nudged, ['alice', 'bob', 'carol']);
+    deepEqual(cluster.wokenNodes, ['alice', 'bob', 'carol']);
     equal(cluster.claim('alice').grants.length, 1);
   });
 });

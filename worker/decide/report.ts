@@ -1,35 +1,41 @@
 /** Applies an agent's report: its leases, releases and claims, and the state of its groups and its node. */
 
 import { isServed } from '../../messages/takeover.ts';
-import type { Grant, LeaseAnswer } from '../../schemas/wire/reply.ts';
+import type { Grant, LeaseVerdict } from '../../schemas/wire/reply.ts';
 import type { GroupReport, HeldLease, Release, Report } from '../../schemas/wire/report.ts';
-import { enterStarted, onInstances } from './instances/instances.ts';
+import { onInstances, recordStartedInstances } from './instances/instances.ts';
 import { onRoles } from './instances/store.ts';
-import { onAbstained, onLetGo } from './leases/abstentions.ts';
-import { copiesStored, onCopies } from './leases/copies.ts';
-import { enterOwner, gathers, learnEpochs } from './leases/history.ts';
+import { onAbstained, onLeasesEnded } from './leases/abstentions.ts';
+import { areReplicasStored, onReplicas } from './leases/copies.ts';
+import { isAwaitingNodes, learnEpochs, recordUnknownOwner } from './leases/history.ts';
 import { countedLeaseMs, isHeldBy, renewalProblem } from './leases/lease.ts';
-import { handsOff } from './leases/maintenance.ts';
-import { endRests, isLonger, pauseTold, withoutEndedRest, withRest } from './leases/paused.ts';
-import { judgeLease } from './leases/short.ts';
-import { onNothingTold, onThingsHeld, onThingsTold } from './leases/things.ts';
-import { newestVoters, withVotersTold } from './leases/voters.ts';
+import { unmanagedReason } from './leases/maintenance.ts';
+import {
+  endPauseExtensions,
+  isExtensionLonger,
+  remainingPause,
+  withoutEndedExtension,
+  withPauseExtension,
+} from './leases/paused.ts';
+import { checkLeaseTiming } from './leases/short.ts';
+import { onKeysHeld, onKeysReleased, onUnchangedGroups } from './leases/things.ts';
+import { newestVoters, withReportedVoters } from './leases/voters.ts';
 import { startsOf, withPlannedStops } from './model/durations.ts';
 import type { Effect, Outcome } from './model/events.ts';
-import { nameNow } from './model/group-names.ts';
+import { resolveGroupName } from './model/group-names.ts';
 import { event } from './model/outcome.ts';
 import { isEqual, withDurable, withGroup, withLease, withLive, withRenewal, withVolatile } from './model/records.ts';
 import type { ClusterState, GroupRecord, Halt, Lease } from './model/state.ts';
-import { answerGathering } from './operations/adoption.ts';
-import { restartTold, withRestartReported } from './operations/restart.ts';
-import { voidMended, withFailure } from './placement/failure.ts';
-import { wayGiven, wayText } from './placement/needs.ts';
-import { onStrays } from './placement/strays.ts';
+import { replyAwaitingNodes } from './operations/adoption.ts';
+import { restartOrderOf, withRestartReported } from './operations/restart.ts';
+import { clearRepairedFailures, withFailure } from './placement/failure.ts';
+import { needsMoveOf, needsMoveText } from './placement/needs.ts';
+import { onOrphans } from './placement/strays.ts';
 import { displacedBy } from './placement/yielding.ts';
 import { onClaim } from './reconcile/claims.ts';
 import { onConditions } from './reconcile/conditions.ts';
-import { giveWay } from './reconcile/giving-way.ts';
-import { identify, overtaken } from './reconcile/identity.ts';
+import { failOverForNeeds } from './reconcile/giving-way.ts';
+import { identify, isOutOfOrder } from './reconcile/identity.ts';
 import { releaseOrder } from './reconcile/release.ts';
 import { explainWait } from './status/group-state.ts';
 import { onLeaseLost } from './status/served.ts';
@@ -44,8 +50,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
 
   const known = before.volatile.nodes[report.node];
   // until the node acknowledges this instance, an earlier instance may have handled a later report
-  const isOld = known?.incarnation !== report.incarnation || !known.hasTold || overtaken(before, report);
-  let state = endRests(identity.state, report, isOld, now);
+  const isOld = known?.incarnation !== report.incarnation || !known.hasReportedKeys || isOutOfOrder(before, report);
+  let state = endPauseExtensions(identity.state, report, isOld, now);
   const effects: Effect[] = [...identity.effects];
   const grants: Grant[] = [];
   const refused: { group: string; reason: string }[] = [];
@@ -55,38 +61,38 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   };
 
   run(learnEpochs(state, report, now));
-  if (!overtaken(before, report)) {
-    run(onCopies(state, report, now));
+  if (!isOutOfOrder(before, report)) {
+    run(onReplicas(state, report, now));
     run(onRoles(state, report, now));
     state = onAbstained(state, report, now);
   }
   for (const release of report.releases)
     run(onRelease(state, report, release, now, displacedBy(before, release.group, now)));
-  state = onLetGo(state, report);
+  state = onLeasesEnded(state, report);
   const renewals = report.leases.map((reported) => {
     // mutant: enter-owner, enter-owner/overtaken
-    if (!overtaken(before, report)) run(enterOwner(state, report, reported, now));
-    const named = { ...reported, group: nameNow(state.durable, reported.group) };
-    const held = overtaken(before, report) ? withoutEndedRest(state, named, now) : named;
+    if (!isOutOfOrder(before, report)) run(recordUnknownOwner(state, report, reported, now));
+    const named = { ...reported, group: resolveGroupName(state.durable, reported.group) };
+    const held = isOutOfOrder(before, report) ? withoutEndedExtension(state, named, now) : named;
     const renewal = onRenewal(state, report, held, isOld, now);
     state = renewal.state;
     return { ...held, problem: renewal.problem };
   });
-  state = onThingsHeld(state, report, known?.incarnation === report.incarnation && known.hasTold);
-  if (state.volatile.nodes[report.node]?.standings !== known?.standings) run(giveWay(state, now, report.node));
+  state = onKeysHeld(state, report, known?.incarnation === report.incarnation && known.hasReportedKeys);
+  if (state.volatile.nodes[report.node]?.standings !== known?.standings) run(failOverForNeeds(state, now, report.node));
   // all verdicts use one state, with every lease renewed, so that derived values are cached (memo.ts)
   const renewed = state;
   const leases = renewals.map((renewal) => leaseAnswer(renewed, renewal, now));
-  if (!overtaken(before, report)) {
-    run(onStrays(state, report, now));
+  if (!isOutOfOrder(before, report)) {
+    run(onOrphans(state, report, now));
     run(onGroupReports(state, report, now));
-    run(enterStarted(state, report, now));
+    run(recordStartedInstances(state, report, now));
     state = onInstances(state, report, now);
     // the second report with this revision: the node has applied the configuration by now
-    if (known?.revision === report.revision) state = onNothingTold(state, report);
+    if (known?.revision === report.revision) state = onUnchangedGroups(state, report);
     run(onConditions(state, report, now));
-    run(judgeLease(state, report.node, now));
-    state = voidMended(state, report);
+    run(checkLeaseTiming(state, report.node, now));
+    state = clearRepairedFailures(state, report);
   }
   for (const { breaksInvariant, ...reported } of report.events ?? []) {
     const at = now - reported.agoMs;
@@ -95,7 +101,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     const id = `${report.node}/${reported.id}`;
     effects.push({ kind: 'event', event: { ...reported, kind, code: kind, node: report.node, id, at } });
   }
-  if (gathers(state)) return { ...answerGathering(state, report), effects };
+  if (isAwaitingNodes(state)) return { ...replyAwaitingNodes(state, report), effects };
   const recorded = { ...state.volatile.lastRefusals };
   for (const claim of report.claims) {
     const answer = onClaim(state, report, claim, now, recorded, (wait) => explainWait(state, wait, now));
@@ -140,8 +146,8 @@ export function onRelease(
     const { resource, reason, output = '' } = failure;
     effects.push(event(now, 'group.failed-on-node', { ...about, resource, reason, output: output.slice(-1_500) }));
   }
-  const yielded = failure === undefined ? wayGiven(state, group) : undefined;
-  const reason = yielded === undefined ? undefined : wayText(report.node, yielded);
+  const yielded = failure === undefined ? needsMoveOf(state, group) : undefined;
+  const reason = yielded === undefined ? undefined : needsMoveText(report.node, yielded);
   const how = failure !== undefined ? 'failed' : release.forced === true ? 'forced' : 'stopped';
   effects.push(event(now, 'group.released', { ...about, how, reason, preemptedBy }));
   const forced = release.forced === true ? { forced: true } : {};
@@ -176,12 +182,13 @@ function onRenewal(
   const { suspectSince, expired } = group.lease;
   // C6: an owner names the voters when the epoch is on its disk
   const confirmedAt = group.lease.confirmedAt ?? (held.voters === undefined ? null : now); // mutant: confirm/renewal
-  const reported = withVotersTold(group.lease, held.voters);
+  const reported = withReportedVoters(group.lease, held.voters);
   const newVoters = reported.voters !== group.lease.voters;
   let state = withRenewal(before, held.group, now, { backed: held.backed, newVoters });
-  const lease = withRest(group.lease, held.rest, isOld);
+  const lease = withPauseExtension(group.lease, held.rest, isOld);
   // mutant: rest/restored
-  if (isLonger(group.lease, held.rest)) state = withDurable(state, { generation: state.durable.generation + 1 });
+  if (isExtensionLonger(group.lease, held.rest))
+    state = withDurable(state, { generation: state.durable.generation + 1 });
   if (
     lease !== group.lease ||
     suspectSince !== null ||
@@ -202,7 +209,7 @@ function leaseAnswer(
   state: ClusterState,
   { group: name, epoch, voters, problem }: HeldLease & { problem: string | undefined },
   now: number,
-): LeaseAnswer {
+): LeaseVerdict {
   const held = { group: name, epoch };
   const group = state.durable.groups[name];
   if (problem !== undefined || group === undefined)
@@ -215,15 +222,15 @@ function leaseAnswer(
     order,
     cleanups: group.cleanups,
     ...(newest === undefined || newest.version === voters ? {} : { voters: newest }),
-    ...(group.lease !== null && copiesStored(state, name, group.lease.owner) ? { copies: 'stored' } : {}),
-    ...pauseTold(state, group, now),
-    ...(order === 'run' ? restartTold(group) : {}),
+    ...(group.lease !== null && areReplicasStored(state, name, group.lease.owner) ? { copies: 'stored' } : {}),
+    ...remainingPause(state, group, now),
+    ...(order === 'run' ? restartOrderOf(group) : {}),
   };
 }
 
 function orderFor(state: ClusterState, group: GroupRecord, now: number): 'run' | 'pause' | 'release' {
   if (releaseOrder(state, group, now) !== undefined) return 'release';
-  return handsOff(state, group, now) === undefined ? 'run' : 'pause';
+  return unmanagedReason(state, group, now) === undefined ? 'run' : 'pause';
 }
 
 function onGroupReports(before: ClusterState, report: Report, now: number): Outcome {
@@ -233,7 +240,7 @@ function onGroupReports(before: ClusterState, report: Report, now: number): Outc
     const known = state.durable.groups[reported.group];
     const lease = known?.lease ?? null;
     if (known === undefined || !isHeldBy(lease, report) || lease.epoch !== reported.epoch) continue; // mutant: verified-up
-    const group = withRestartReported(onThingsTold(state, known, reported, report), reported);
+    const group = withRestartReported(onKeysReleased(state, known, reported, report), reported);
     if (group !== known) state = withGroup(state, group);
     const run = {
       epoch: reported.epoch,

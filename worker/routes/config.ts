@@ -1,6 +1,6 @@
 import { accepts } from 'hono/accepts';
 import type { Plan } from '../../schemas/api/api.ts';
-import { parseInParts } from '../../schemas/document/document.ts';
+import { parseIncrementally } from '../../schemas/document/document.ts';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
 import { type AcceptedRisk, type ReadDocument, type Result, timestamp } from '../cluster/index.ts';
@@ -106,7 +106,7 @@ const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE);
 /** @throws {ProblemException} `invalid-configuration` with every error and its position; `too-many-requests`. */
 export async function parsedDocument(written: string): Promise<ReadDocument> {
   const text = unwrappedDocument(written);
-  const read = await parsing.do(parseInParts(text));
+  const read = await parsing.do(parseIncrementally(text));
   if (read === undefined) {
     const detail = `${MAX_DOCUMENTS_AT_ONCE} other documents are waiting to be read; ask again in a moment`;
     throw problem('too-many-requests', detail);

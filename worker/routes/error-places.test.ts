@@ -1,7 +1,7 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseDocument } from '../../schemas/document/document.ts';
-import { atOnce } from '../../schemas/document/in-parts.ts';
+import { runToCompletion } from '../../schemas/document/in-parts.ts';
 import { withPositions } from './error-places.ts';
 
 test('preflight errors of a group get its line number', () => {
@@ -18,7 +18,7 @@ test('preflight errors of a group get its line number', () => {
   if (!parsed.ok) throw new Error(parsed.errors[0]?.detail);
   const paths = ['groups.web', 'groups.web.onStart', 'groups.web.onStop', 'groups.web.resources[0]'];
   const errors = paths.map((path) => ({ path, detail: 'cannot run it' }));
-  const found = atOnce(withPositions(errors, { text, config: parsed.config }));
+  const found = runToCompletion(withPositions(errors, { text, config: parsed.config }));
   deepEqual(
     found.map(({ line }) => line),
     [4, 5, 6, 8],

@@ -1,5 +1,5 @@
 import type { ProblemError } from '../../schemas/api/api.ts';
-import type { InParts } from '../../schemas/document/in-parts.ts';
+import type { Incremental } from '../../schemas/document/in-parts.ts';
 import { type Path, pathText, readSource } from '../../schemas/document/source.ts';
 import type { ReadDocument } from '../cluster/index.ts';
 
@@ -7,7 +7,7 @@ import type { ReadDocument } from '../cluster/index.ts';
 export function* withPositions(
   errors: readonly ProblemError[],
   { text, config }: ReadDocument,
-): InParts<readonly ProblemError[]> {
+): Incremental<readonly ProblemError[]> {
   const reading = yield* readSource(text);
   if (!reading.ok) return errors;
   const { keyAt, valueAt } = reading.source;

@@ -1,7 +1,7 @@
 /** The metrics of a cluster in the text format of Prometheus, version 0.0.4. Pure. */
 
 import { servedBy } from '../../messages/place.ts';
-import { serviceOf, staysPut, successor } from '../../messages/takeover.ts';
+import { isFailoverSuspended, serviceOf, successor } from '../../messages/takeover.ts';
 import { usageRows } from '../../messages/usage.ts';
 import { LEVELS, verdictOf } from '../../messages/verdict.ts';
 import { groupStates, nodeStates, type Status } from '../../schemas/api/api.ts';
@@ -70,7 +70,7 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
     owner === null ? [] : [{ labels: { ...labels, node: owner }, shown: true }],
   );
   const successors = groups.flatMap(({ labels, shown }) => {
-    const node = shown.owner === null || staysPut(shown, status.nodes) ? undefined : successor(shown);
+    const node = shown.owner === null || isFailoverSuspended(shown, status.nodes) ? undefined : successor(shown);
     return node === undefined ? [] : [{ labels: { ...labels, node }, shown: true }];
   });
   const aside = groups.flatMap(({ labels, shown: { candidates } }) =>

@@ -1,5 +1,10 @@
 /** One attempt to deliver one notice. */
-import { type Delivery, MAX_WEBHOOK_ANSWER_BYTES, type Notice, WEBHOOK_TIMEOUT_MS } from '../../schemas/api/webhook.ts';
+import {
+  type Delivery,
+  MAX_WEBHOOK_RESPONSE_BYTES,
+  type Notice,
+  WEBHOOK_TIMEOUT_MS,
+} from '../../schemas/api/webhook.ts';
 import { signedHeaders } from '../../schemas/api/webhook-signature.ts';
 import { timestamp } from '../cluster/index.ts';
 import { authorization, FORMATS } from './formats/index.ts';
@@ -88,11 +93,11 @@ async function beginningOf(response: Response): Promise<string> {
   const reader = response.body.getReader();
   let text = '';
   const decoder = new TextDecoder();
-  while (text.length < MAX_WEBHOOK_ANSWER_BYTES) {
+  while (text.length < MAX_WEBHOOK_RESPONSE_BYTES) {
     const { value, done } = await reader.read();
     if (done) break;
     text += decoder.decode(value, { stream: true });
   }
   await reader.cancel();
-  return text.slice(0, MAX_WEBHOOK_ANSWER_BYTES).replaceAll(/\s+/g, ' ').trim();
+  return text.slice(0, MAX_WEBHOOK_RESPONSE_BYTES).replaceAll(/\s+/g, ' ').trim();
 }

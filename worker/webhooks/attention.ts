@@ -6,7 +6,7 @@
 import type { EventCode } from '../../messages/events/index.ts';
 import { CATALOGUE } from '../../messages/findings/index.ts';
 import { withCode } from '../../messages/legacy/events.ts';
-import { drainedFor, livesOnPromises, serviceOf, successor, unheard } from '../../messages/takeover.ts';
+import { areCandidatesUnknown, drainedFor, runsOnPromises, serviceOf, successor } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Notice } from '../../schemas/api/webhook.ts';
 import type { EventKind } from '../../schemas/events.ts';
@@ -72,7 +72,7 @@ export function judge(notice: Notice, status: Status, now: number): Judgement {
   if (UNSERVED.includes(kind)) return unservedGroup(notice, status, now);
   if (kind === ('group.degraded' satisfies EventKind)) {
     // The owner is cut off, and has its own alert.
-    if (group !== undefined && livesOnPromises(group, status.nodes)) return waitOn(notice, now);
+    if (group !== undefined && runsOnPromises(group, status.nodes)) return waitOn(notice, now);
     const leftMs = Date.parse(notice.at) + (AFTER_MS.get(kind) ?? 0) - now;
     // This alert inherited the shorter delay of a preceding outage, so wait for the rest of its own.
     if (leftMs > 0) return { kind: 'wait', forMs: leftMs };
@@ -96,7 +96,7 @@ function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: 
   // The group may still run on an owner that is cut off, which has its own alert.
   if (service === 'unheard') return waitOn(notice, now);
   const lastedMs = now - Date.parse(notice.at);
-  const isRecovering = service === 'changing' || successor(group) !== undefined || unheard(group);
+  const isRecovering = service === 'changing' || successor(group) !== undefined || areCandidatesUnknown(group);
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;
   if (isRecovering && lastedMs < withinMs)
     return { kind: 'wait', forMs: Math.min(RECHECK_MIN_MS, withinMs - lastedMs) };
@@ -127,7 +127,7 @@ function lostNode(notice: Notice, status: Status, now: number): Judgement {
     candidates.some((one) => one.node === node && one.reasons.some(({ rule }) => rule === 'standby')),
   );
   if (isDrained) return { kind: 'forget' };
-  const there = all.filter(([, group]) => group.owner === node && livesOnPromises(group, nodes)).map(([name]) => name);
+  const there = all.filter(([, group]) => group.owner === node && runsOnPromises(group, nodes)).map(([name]) => name);
   const alone = CATALOGUE['no-takeover'].evaluate(status).map(({ subject }) => subject);
   const names = alone.filter((name) => groups[name]?.candidates.some((one) => one.node === node));
   const what =

@@ -2,7 +2,7 @@
 import { type CopyPage, rowsIn } from '../../schemas/api/copy.ts';
 import {
   type Delivery,
-  formatInAnswers,
+  formatFields,
   MAX_WEBHOOK_ATTEMPTS,
   MAX_WEBHOOK_BACKLOG,
   MAX_WEBHOOK_DELIVERED,
@@ -233,7 +233,7 @@ export class WebhookStore {
 
   add(webhook: Subscription): void {
     const { id, url, key, secret, createdAt: created_at } = webhook;
-    const { format, sendsAs } = formatInAnswers(webhook.format);
+    const { format, sendsAs } = formatFields(webhook.format);
     const events = JSON.stringify(webhook.events);
     const allow_private = webhook.allowPrivate ? 1 : 0;
     insert(this.#sql, 'webhook', { id, url, format, events, allow_private, key, secret, created_at });
@@ -366,7 +366,7 @@ export class WebhookStore {
     return {
       id: webhook.id,
       url: FORMATS[webhook.format].urlIsSecret ? `${new URL(webhook.url).origin}/…` : webhook.url,
-      ...formatInAnswers(webhook.format),
+      ...formatFields(webhook.format),
       events: [...webhook.events],
       allowPrivate: webhook.allowPrivate,
       createdAt: timestamp(webhook.createdAt),

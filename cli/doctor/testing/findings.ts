@@ -15,7 +15,7 @@ export function declaredBy(resources: readonly string[], lease = 'default'): Dec
 }
 
 /** `error web/nginx: …` */
-export function said(findings: readonly Finding[]): string[] {
+export function findingLines(findings: readonly Finding[]): string[] {
   return findings.map(({ level, subject, detail }) => `${level} ${subject}: ${detail}`);
 }
 
@@ -23,10 +23,10 @@ export function expectFindings(
   findings: readonly Finding[],
   expected: readonly (readonly [said: RegExp, fix?: RegExp])[],
 ): void {
-  assert.equal(findings.length, expected.length, said(findings).join('\n'));
+  assert.equal(findings.length, expected.length, findingLines(findings).join('\n'));
   expected.forEach(([text, fix], index) => {
     const finding = findings[index];
-    assert.match(said(findings)[index] ?? '', text);
+    assert.match(findingLines(findings)[index] ?? '', text);
     if (fix === undefined) assert.equal(finding?.fix, undefined);
     else assert.match(finding?.fix ?? '', fix);
   });

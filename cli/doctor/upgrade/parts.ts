@@ -1,6 +1,6 @@
 /** Which version each part of a cluster runs, and which parts are older than others. Pure. */
 
-import { abilitiesWith } from '../../../node-agent/leases/index.ts';
+import { capabilitiesWith } from '../../../node-agent/leases/index.ts';
 import type { Status } from '../../../schemas/api/api.ts';
 import type { Release, Versions } from '../../../schemas/api/versions.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
@@ -32,8 +32,8 @@ export interface Part {
   readonly lacks: readonly string[];
 }
 
-const AGENT_CAPABILITIES = abilitiesWith({ resets: false, passes: false, rests: false }, false);
-const ALL_CAPABILITIES = abilitiesWith({ resets: true, passes: true, rests: true }, false);
+const AGENT_CAPABILITIES = capabilitiesWith({ resets: false, passes: false, rests: false }, false);
+const ALL_CAPABILITIES = capabilitiesWith({ resets: true, passes: true, rests: true }, false);
 const GUARD_CAPABILITIES = ALL_CAPABILITIES.filter((ability) => !AGENT_CAPABILITIES.includes(ability));
 
 /** The feature that depends on each capability. */
@@ -41,9 +41,9 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.ABSTAINS]: 'surviving the loss of a node during a coordinator outage',
   [can.DELAYS_ABSTENTION]: '`outage.abstainAfter`',
   [can.RELEASES_ON_REQUEST]: 'releasing a removed group after a restart of the agent',
-  [can.KEEPS_SPARE]: '`coordinator adopt`',
+  [can.KEEPS_RECOVERY_SNAPSHOT]: '`coordinator adopt`',
   [can.CHECKS]: '`check` of a resource',
-  [can.TELLS_NEEDS]: '`needs` of a group',
+  [can.REPORTS_NEEDS]: '`needs` of a group',
   [can.RUNS_EVERYWHERE]: '`everywhere: true`',
   [can.PROMOTES]: '`promotable` and `promote`',
   [can.PROBES_REPLICATION]: 'probes of a database’s replication',
@@ -52,13 +52,13 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.SHORT_LEASES]: '`lease: lan`',
   [can.RESTARTS]: '`group restart`',
   [can.DRILLS]: '`drill coordinator`',
-  [can.EXAMINES]: 'preflight checks before a document is applied',
+  [can.RUNS_PREFLIGHT]: 'preflight checks before a document is applied',
   [can.RESTARTS_FEWEST]: 'restarting only what a document changes',
   [can.DEFERS_STARTS]: 'obeying `after` when a document takes a disk out of a running group',
-  [can.KNOWS_PATIENCE]: 'a grace period for a link that is down',
+  [can.SUPPORTS_LINK_GRACE]: 'a grace period for a link that is down',
   [can.RESETS_ALWAYS]: '`fence: always`',
-  [can.PASSES_THINGS]: 'moving a resource to another group without a stop',
-  [can.RESTS_PAUSED]: 'a paused group surviving loss of contact with the coordinator',
+  [can.TRANSFERS_RESOURCES]: 'moving a resource to another group without a stop',
+  [can.EXTENDS_PAUSED_LEASES]: 'a paused group surviving loss of contact with the coordinator',
 };
 
 export const featureOf = (ability: string): string => FEATURES[ability] ?? ability;

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { abilitiesWith } from '../../../node-agent/leases/index.ts';
+import { capabilitiesWith } from '../../../node-agent/leases/index.ts';
 import type { Operation, Status } from '../../../schemas/api/api.ts';
 import type { Versions } from '../../../schemas/api/versions.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
@@ -27,7 +27,7 @@ const web: Status['groups'][string] = {
   candidates: ['alice', 'bob'].map((name) => ({ node: name, eligible: true, chosen: name === 'alice', reasons: [] })),
   outage,
 };
-const agent = { version: '0.9.0', abilities: abilitiesWith({ resets: true, passes: true, rests: true }, false) };
+const agent = { version: '0.9.0', abilities: capabilitiesWith({ resets: true, passes: true, rests: true }, false) };
 
 function planOf(
   status: Partial<Status> = {},

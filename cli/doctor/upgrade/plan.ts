@@ -3,12 +3,12 @@
 import { findingsBySubject } from '../../../messages/findings/index.ts';
 import { isUpcoming } from '../../../messages/operations.ts';
 import type { Operation, Status } from '../../../schemas/api/api.ts';
-import { type Finding, sayer } from '../finding.ts';
+import { type Finding, findingMaker } from '../finding.ts';
 import { featureOf, newestOf, type Part, partsOf, partText, type UpgradeFacts } from './parts.ts';
 import { type Step, stepsFor } from './steps.ts';
 
 /** A reason to postpone the next step. */
-export interface Obstacle {
+export interface UpgradeBlocker {
   readonly subject: string;
   readonly detail: string;
   readonly fix: string;
@@ -28,7 +28,7 @@ export interface UpgradePlan {
     readonly feature: string;
     readonly nodes: readonly string[];
   }[];
-  readonly obstacles: readonly Obstacle[];
+  readonly obstacles: readonly UpgradeBlocker[];
 }
 
 export function upgradePlan(facts: UpgradeFacts, operations: readonly Operation[]): UpgradePlan {
@@ -49,7 +49,7 @@ export function upgradePlan(facts: UpgradeFacts, operations: readonly Operation[
   };
 }
 
-function blockersOf(status: Status, operations: readonly Operation[]): Obstacle[] {
+function blockersOf(status: Status, operations: readonly Operation[]): UpgradeBlocker[] {
   const findingsFor = findingsBySubject(status);
   const found = [
     ...findingsFor('cluster'),
@@ -73,7 +73,7 @@ function blockersOf(status: Status, operations: readonly Operation[]): Obstacle[
 
 /** The doctor's check `versions`. */
 export function versionFindings({ upToDate, newest, parts, steps, waiting, obstacles }: UpgradePlan): Finding[] {
-  const { ok, warning } = sayer('versions');
+  const { ok, warning } = findingMaker('versions');
   if (upToDate) return ok('all parts', `are ${newest}`);
   const fix = 'holdfast upgrade';
   // a guard without a step of its own is upgraded with its agent

@@ -2,7 +2,7 @@
 
 import { ruledOut, successor } from '../../../messages/takeover.ts';
 import type { Status } from '../../../schemas/api/api.ts';
-import { lasting } from '../../../schemas/duration.ts';
+import { formatElapsed } from '../../../schemas/duration.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { someOf } from '../../../schemas/phrases.ts';
 import { newestOf, type Part, partText, type UpgradeFacts } from './parts.ts';
@@ -99,7 +99,7 @@ function coordinatorStep(part: Part, facts: UpgradeFacts): Step {
     'it restarts; nothing fails over until it is back and the nodes have reported',
     exposed.length === 0
       ? 'groups keep running on the promises of the nodes'
-      : `these groups stop if it is down for more than ${lasting(leaseMs - stopMs - renewMs)}, and start again afterwards: ${someOf(exposed, ', ')}`,
+      : `these groups stop if it is down for more than ${formatElapsed(leaseMs - stopMs - renewMs)}, and start again afterwards: ${someOf(exposed, ', ')}`,
     from !== undefined && from < to
       ? `it migrates its data from version ${from} to ${to}, and that cannot be undone: a rollback needs the older release with ${back}`
       : `if it migrates its data, that cannot be undone: a rollback needs the older release with ${back}`,
@@ -115,8 +115,8 @@ function agentStep(node: string, { status, timing = LEASE_PROFILES.default }: Up
   // a drain would stop these for the whole step
   const isTight = groups.length > 0 && stranded.length === 0 && leftMs < TIGHT_MS;
   const upgrade = `${install('holdfast')}   # on ${node}`;
-  const running = `${someOf(groups, ', ')} ${groups.length === 1 ? 'keeps' : 'keep'} running if the new agent starts within ${lasting(leftMs)}; otherwise the lease expires and ${stranded.length === 0 ? 'another node takes over' : `${someOf(stranded, ', ')} ${stranded.length === 1 ? 'is' : 'are'} down until then, because no other node would take over`}`;
-  const drained = `the lease leaves only ${lasting(leftMs)} for that, so the drain moves ${someOf(groups, ', ')} first`;
+  const running = `${someOf(groups, ', ')} ${groups.length === 1 ? 'keeps' : 'keep'} running if the new agent starts within ${formatElapsed(leftMs)}; otherwise the lease expires and ${stranded.length === 0 ? 'another node takes over' : `${someOf(stranded, ', ')} ${stranded.length === 1 ? 'is' : 'are'} down until then, because no other node would take over`}`;
+  const drained = `the lease leaves only ${formatElapsed(leftMs)} for that, so the drain moves ${someOf(groups, ', ')} first`;
   const costs = [`the agent restarts and replaces its guard; ${node} takes over nothing meanwhile`];
   if (groups.length > 0) costs.push(isTight ? drained : running);
   const commands = isTight ? [`holdfast node drain ${node}`, upgrade, `holdfast node ready ${node}`] : [upgrade];

@@ -1,6 +1,6 @@
 /** Chooses the resource type for one part, or explains why there is none. */
 
-import { ofOneNode } from '../../../schemas/resources/ocf-remainders.ts';
+import { agentExclusivity } from '../../../schemas/resources/ocf-remainders.ts';
 import { keywordMap } from '../../collections.ts';
 import type { Finding } from '../../draft.ts';
 import {
@@ -128,7 +128,7 @@ function asCloned(translation: Carried, part: Part, clone: Clone, call: AgentCal
   if (written.drbd !== undefined) return translation;
   if (part.runs === 'everywhere') {
     const params = Object.fromEntries(call.params.map(({ name, value }) => [name, value]));
-    const what = ofOneNode(`${call.provider}:${call.type}`, params);
+    const what = agentExclusivity(`${call.provider}:${call.type}`, params);
     if (what !== undefined)
       return impossible(
         call,

@@ -4,7 +4,7 @@
  */
 import { isIP } from 'node:net';
 import type { Connected } from './connections.ts';
-import { AGENTS, cgroupOf, INTERFACES, type Noted, OWN_CGROUP, programOf, unitAt } from './machine.ts';
+import { AGENTS, cgroupOf, INTERFACES, type MachineAction, OWN_CGROUP, programOf, unitAt } from './machine.ts';
 
 /** A value with metacharacters, which the administrator has listed verbatim. */
 export const LISTED_NOTE = '$(id); `id` | x > /y';
@@ -259,7 +259,7 @@ function connectionViolation(action: Connected): string | undefined {
   return isOfGroup && [host, '127.0.0.1', '::1'].includes(from ?? '') ? undefined : 'a connection';
 }
 
-function runViolation({ argv, env, shell }: Extract<Noted, { kind: 'run' }>): string | undefined {
+function runViolation({ argv, env, shell }: Extract<MachineAction, { kind: 'run' }>): string | undefined {
   const [program = '', ...args] = programOf(argv);
   if (shell !== undefined && shell !== false) return 'a shell';
   if (argv[0] === '/bin/sh') {
@@ -288,7 +288,7 @@ function runViolation({ argv, env, shell }: Extract<Noted, { kind: 'run' }>): st
   return isAllowedMount(known, args) ? undefined : `${known} with these arguments`;
 }
 
-function systemdTrouble({ call }: Extract<Noted, { kind: 'systemd' }>): string | undefined {
+function systemdTrouble({ call }: Extract<MachineAction, { kind: 'systemd' }>): string | undefined {
   const [first = ''] = call.body ?? [];
   switch (call.member) {
     case 'StartUnit':
@@ -307,7 +307,7 @@ function systemdTrouble({ call }: Extract<Noted, { kind: 'systemd' }>): string |
 }
 
 /** @param stateDir a directory that the agent may also write to. @returns the policy violation, if any. */
-export function trouble(action: Noted, stateDir: string): string | undefined {
+export function violation(action: MachineAction, stateDir: string): string | undefined {
   switch (action.kind) {
     case 'run':
       return runViolation(action);
@@ -338,7 +338,7 @@ export function trouble(action: Noted, stateDir: string): string | undefined {
 }
 
 /** Checks the holdings that the agent registers with the guard, and the addresses that it announces. */
-export function guardTrouble(line: string): string | undefined {
+export function guardViolation(line: string): string | undefined {
   const [verb = '', first = '', ...rest] = line.split(' ');
   const allowed = (address: string) => isAllowedAddress(address.split('/')[0] ?? '');
   if (verb === 'announce' || verb === 'probe')

@@ -14,8 +14,8 @@ import {
 import { type EverywhereOrder, type NodeConfig, problemCodes, type Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { LISTED_NOTE } from './allowed.ts';
-import { checkOf, needOf, scripts, waysOf } from './looked-at.ts';
-import { hostile, mostly, optional, rarely, spoiltBut } from './spoilt.ts';
+import { checkOf, needOf, routingOf, scripts } from './looked-at.ts';
+import { fuzzerWith, hostile, mostly, optional, rarely } from './spoilt.ts';
 
 export const GROUPS = ['web', 'db', 'mail'];
 /** Of these, the one that may run everywhere, without a lease. */
@@ -120,7 +120,7 @@ const policy = mostly(
 );
 
 function resourceOf(soundness: number): fc.Arbitrary<ResourceDeclaration> {
-  const fuzzed = spoiltBut(soundness);
+  const fuzzed = fuzzerWith(soundness);
   const common = {
     id: mostly(30 * soundness, fc.constantFrom('one', 'two', 'three', 'four'), hostile),
     times: mostly(9, fc.constant({}), mostly(soundness, timesOf(whole), timesOf(beyond))),
@@ -142,7 +142,7 @@ function resourceOf(soundness: number): fc.Arbitrary<ResourceDeclaration> {
       .chain((vip) => {
         const ip = vip.address.split('/')[0] ?? '';
         const sound = { routes: [{ to: 'default', table: 100 }], rules: [{ from: ip, table: 100 }] };
-        const routing = fc.oneof(fc.constant({}), fc.constant(sound), waysOf(fuzzed, ip));
+        const routing = fc.oneof(fc.constant({}), fc.constant(sound), routingOf(fuzzed, ip));
         return routing.map((more) => ({ ...vip, ...more }));
       }),
     fc.tuple(fc.record(common), scripts).map(([one, names]) => ({ type: 'script' as const, ...one, ...names })),
@@ -179,7 +179,7 @@ const leasedOf = (soundness: number) =>
     name: mostly(30 * soundness, fc.constantFrom(...GROUPS), hostile),
     on: fc.constantFrom<string[]>(['alice', 'bob'], ['alice'], []),
     requiresUplink: fc.boolean(),
-    needs: rarely(12, fc.array(needOf(spoiltBut(soundness)), { maxLength: 2 })),
+    needs: rarely(12, fc.array(needOf(fuzzerWith(soundness)), { maxLength: 2 })),
     fence: fc.constantFrom('guard' as const, 'guard' as const, 'guard' as const, 'watchdog' as const),
     resources: fc.array(resourceOf(soundness), { maxLength: 3 }),
   });

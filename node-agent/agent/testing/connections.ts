@@ -16,7 +16,7 @@ export interface Wanted {
   readonly localAddress?: string;
 }
 
-export class PaperSocket extends Duplex {
+export class FakeSocket extends Duplex {
   readonly localPort = 40_000;
   readonly remotePort: number;
   readonly #note: (noted: Connected) => void;

@@ -1,7 +1,7 @@
 /** Generates hostile checks, needs, scripts, routes and rules. Other machines have documentation addresses. */
 import fc from 'fast-check';
 import type { Check, Need, Route, Rule } from '../../../schemas/resources/index.ts';
-import { mostly, optional, type Spoilt } from './spoilt.ts';
+import { type Fuzzer, mostly, optional } from './spoilt.ts';
 
 const url = [
   [
@@ -60,7 +60,7 @@ const status = mostly(
   fc.constantFrom<[number, number][]>([], [[9, 0]], [[0, 1e9]]),
 );
 
-const targetsOf = (fuzzed: Spoilt) => ({
+const targetsOf = (fuzzed: Fuzzer) => ({
   http: {
     kind: fc.constant('http' as const),
     url: fuzzed(...url),
@@ -72,7 +72,7 @@ const targetsOf = (fuzzed: Spoilt) => ({
   script: { kind: fc.constant('script' as const), name: scriptName },
 });
 
-export function checkOf(fuzzed: Spoilt): fc.Arbitrary<Check> {
+export function checkOf(fuzzed: Fuzzer): fc.Arbitrary<Check> {
   const { http, tcp, script } = targetsOf(fuzzed);
   const common = { ...pace, graceMs: fc.constantFrom(0, 1_000) };
   return fc.oneof(
@@ -82,7 +82,7 @@ export function checkOf(fuzzed: Spoilt): fc.Arbitrary<Check> {
   );
 }
 
-export function needOf(fuzzed: Spoilt): fc.Arbitrary<Need> {
+export function needOf(fuzzed: Fuzzer): fc.Arbitrary<Need> {
   const { http, tcp, script } = targetsOf(fuzzed);
   return fc.oneof(
     ...[fc.record({ ...http, ...pace }), fc.record({ ...tcp, ...pace }), fc.record({ ...script, ...pace })],
@@ -114,7 +114,7 @@ const tableName = [['isp'], ['254', 'main', 'local', 'default', '-1', '0xfe', 'i
 const number = optional(fc.constantFrom(0, 5, 7_480, 2 ** 32 - 1));
 
 /** Routes and rules of an address. */
-export function waysOf(fuzzed: Spoilt, ip: string): fc.Arbitrary<{ routes?: Route[]; rules?: Rule[] }> {
+export function routingOf(fuzzed: Fuzzer, ip: string): fc.Arbitrary<{ routes?: Route[]; rules?: Rule[] }> {
   const table = mostly(2, fc.constantFrom<number | string>(100, 101), fuzzed(...tableName));
   const device = mostly(3, fc.constant(undefined), fuzzed(...link));
   const route = fc.record({

@@ -213,7 +213,7 @@ export function identityAt(url: string): Identity {
 }
 
 /** An agent between a scriptable guard and coordinator. */
-export interface Around {
+export interface AgentFixture {
   readonly dir: string;
   readonly guard: FakeGuard;
   readonly coordinator: FakeCoordinator;
@@ -222,7 +222,7 @@ export interface Around {
   start(more?: Partial<LoopOptions>): Promise<AgentLoop>;
 }
 
-export async function around(t: TestContext): Promise<Around> {
+export async function setUpAgent(t: TestContext): Promise<AgentFixture> {
   const dir = mkdtempSync(join(tmpdir(), 'hf-loop-'));
   const [guard, coordinator] = await Promise.all([FakeGuard.listen(dir), FakeCoordinator.listen()]);
   const warnings: string[] = [];

@@ -16,9 +16,9 @@ import tls from 'node:tls';
 import { dumpXml, events84 } from '../../resources/testing/drbd.ts';
 import { DbusConnection, type DbusOptions } from '../../system/dbus.ts';
 import type { DbusCall, DbusMessage, DbusValue } from '../../system/dbus-message.ts';
-import { type Connected, PaperSocket, type Wanted } from './connections.ts';
+import { type Connected, FakeSocket, type Wanted } from './connections.ts';
 
-export type Noted =
+export type MachineAction =
   | {
       readonly kind: 'run';
       readonly argv: readonly string[];
@@ -120,9 +120,9 @@ class FakeProcess extends EventEmitter {
   unref(): void {}
 }
 
-export class PaperMachine {
+export class FakeMachine {
   readonly root: string;
-  readonly #note: (noted: Noted) => void;
+  readonly #note: (noted: MachineAction) => void;
   readonly #processes = new Map<number, FakeProcess>();
   readonly #addresses = new Map<string, { readonly link: string; readonly family: string; readonly length: number }>();
   readonly #ocf = new Set<string>();
@@ -132,12 +132,12 @@ export class PaperMachine {
   #primary = false;
   /** The number of recorded actions. */
   #noted = 0;
-  #last: Noted | undefined;
+  #last: MachineAction | undefined;
   #lastPid = FIRST_PID;
   #lastJob = 0;
   #bus: Server | undefined;
 
-  private constructor(root: string, note: (noted: Noted) => void) {
+  private constructor(root: string, note: (noted: MachineAction) => void) {
     this.root = root;
     this.#note = (noted) => {
       this.#noted += 1;
@@ -147,8 +147,8 @@ export class PaperMachine {
   }
 
   /** @param root an empty directory. From now on nothing in this process starts a program, until `remove`. */
-  static async install(root: string, note: (noted: Noted) => void): Promise<PaperMachine> {
-    const machine = new PaperMachine(root, note);
+  static async install(root: string, note: (noted: MachineAction) => void): Promise<FakeMachine> {
+    const machine = new FakeMachine(root, note);
     machine.#furnish();
     await machine.#takeSystemd();
     machine.#takeFiles();
@@ -157,7 +157,7 @@ export class PaperMachine {
     );
     const connect = (real: Given, to: unknown, ...rest: unknown[]) =>
       typeof to === 'object' && !Object.hasOwn(to ?? {}, 'path')
-        ? new PaperSocket(to as Wanted, machine.#note)
+        ? new FakeSocket(to as Wanted, machine.#note)
         : real(to, ...rest);
     for (const name of ['connect', 'createConnection']) machine.#take(net, name, connect);
     machine.#take(tls, 'connect', connect);
@@ -180,7 +180,7 @@ export class PaperMachine {
    * Waits until the agent is idle, since any later action would reach the real machine.
    * @returns an action that keeps recurring; the fakes then stay installed.
    */
-  async remove(): Promise<Noted | undefined> {
+  async remove(): Promise<MachineAction | undefined> {
     let all = 0;
     for (let [looks, noted] = [0, this.#noted]; looks < IDLE_POLLS; looks = this.#noted === noted ? looks + 1 : 0) {
       if (++all > MAX_POLLS) return this.#last;

@@ -8,7 +8,7 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import { Cgroups } from '../../system/index.ts';
 import { noCgroups, until } from '../../system/testing/system.ts';
 import type { AgentLoop } from '../loop.ts';
-import { type Around, around, type FakeCoordinator } from './loop.ts';
+import { type AgentFixture, type FakeCoordinator, setUpAgent } from './loop.ts';
 
 export const T = LEASE_PROFILES.default;
 
@@ -58,14 +58,14 @@ export async function reports(coordinator: FakeCoordinator, what: string, is: (r
 }
 
 /** A pid that no process has. */
-export const NOBODY = 2 ** 22 + 1;
+export const UNUSED_PID = 2 ** 22 + 1;
 
 export async function running(
   t: TestContext,
   guardPid = process.pid,
-  given?: Around,
-): Promise<Around & { readonly loop: AgentLoop }> {
-  const all = given ?? (await around(t));
+  given?: AgentFixture,
+): Promise<AgentFixture & { readonly loop: AgentLoop }> {
+  const all = given ?? (await setUpAgent(t));
   all.guard.pid = guardPid;
   const loop = await all.start();
   await reports(all.coordinator, 'the group runs and the epoch is confirmed', (report) => {

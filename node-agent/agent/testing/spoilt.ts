@@ -15,9 +15,9 @@ export const hostile = fc.oneof(
 );
 
 /** Yields allowed values this many times as often as near misses, hostile values, or combinations of both. */
-export type Spoilt = (good: readonly string[], near: readonly string[]) => fc.Arbitrary<string>;
-export const spoiltBut =
-  (weight: number): Spoilt =>
+export type Fuzzer = (good: readonly string[], near: readonly string[]) => fc.Arbitrary<string>;
+export const fuzzerWith =
+  (weight: number): Fuzzer =>
   (good, near) =>
     fc.oneof(
       { weight, arbitrary: fc.constantFrom(...good) },

@@ -1,10 +1,10 @@
 import { silent, systemClock } from '../../system/index.ts';
-import type { LookSurroundings } from '../index.ts';
+import type { ProbeDeps } from '../index.ts';
 
 const DOWN = { active: 'inactive', sub: 'dead', job: false };
 
 /** A node with nothing but its loopback. */
-export function surroundings(overrides: Partial<LookSurroundings> = {}): LookSurroundings {
+export function probeDeps(overrides: Partial<ProbeDeps> = {}): ProbeDeps {
   return {
     clock: systemClock,
     addresses: { read: async () => [], watchHost: () => () => undefined },

@@ -8,7 +8,7 @@ import type { Outcome, Probe, Resource } from '../../resources/index.ts';
 import type { KeptGroup } from '../../state/index.ts';
 import { silent } from '../../system/index.ts';
 import { FakeClock } from '../../system/testing/clock.ts';
-import { IdleLooks } from '../idle-look.ts';
+import { IdleProbes } from '../idle-look.ts';
 import { type GroupPlan, planGroup } from '../plan.ts';
 import type { ResourceEvent } from '../runner/runner.ts';
 import { run } from '../runner/runner.ts';
@@ -19,7 +19,7 @@ const NAMES = ['haproxy', 'nginx', 'exporter'];
 function policyOf(allowed: readonly string[]): Policy {
   const service = allowed.map((name) => ({ value: `${name}.service`, line: 1 }));
   const scripts = new Map(['announce', 'withdraw'].map((name) => [name, { value: 'true', line: 1 }]));
-  return new Policy({ isSaid: true, lists: { service }, agents: new Map(), scripts }, {});
+  return new Policy({ hasAllowKey: true, lists: { service }, agents: new Map(), scripts }, {});
 }
 
 /** A machine whose services outlive its agents. */
@@ -44,12 +44,12 @@ class Node {
       clock: this.clock,
       log: silent,
       run,
-      idleLooks: new IdleLooks(this.clock),
+      idleProbes: new IdleProbes(this.clock),
       plan: async (groups) =>
         new Map(await Promise.all(groups.map(async (one) => [one.name, await this.#plan(one)] as const))),
       underLease: () => this.lease,
       ownership: () => ({}),
-      onNews: (_group, event) => this.events.push(event),
+      onEvent: (_group, event) => this.events.push(event),
       onChange: () => undefined,
       onGone: () => {
         this.gone += 1;
@@ -86,7 +86,7 @@ class Node {
 
   async order(order: Partial<EverywhereOrder> = {}): Promise<void> {
     const given = { group: 'web', order: 'run', turn: false, cleanups: 0, ...order } as const;
-    this.everywhere.heard([given], { number: ++this.#asked, sentMs: this.clock.bootMs() });
+    this.everywhere.onOrders([given], { number: ++this.#asked, sentMs: this.clock.bootMs() });
     await this.clock.pass(10);
   }
 
@@ -417,7 +417,7 @@ describe('a group that no longer runs everywhere', () => {
     deepEqual(await node.apply([leased(service('haproxy'))], 2), ['web']);
     await node.order({ order: 'stop' });
     equal(node.report(), 'stopped by 2');
-    node.everywhere.heard([], { number: 99, sentMs: 0 });
+    node.everywhere.onOrders([], { number: 99, sentMs: 0 });
     equal(node.report(), 'none');
   });
 

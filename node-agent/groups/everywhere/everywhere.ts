@@ -13,12 +13,12 @@ import type { Ownership } from '../regroup.ts';
 import type { ResourceEvent } from '../runner/runner.ts';
 import { type Declaration, Member, type MemberOptions, type Orders } from './member.ts';
 
-export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' | 'log' | 'idleLooks' | 'onBroken'> {
+export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' | 'log' | 'idleProbes' | 'onBroken'> {
   readonly plan: (groups: readonly NodeGroup[]) => Promise<ReadonlyMap<string, GroupPlan>>;
   /** The state of the leased group with this name, including a group that is still stopping. */
   readonly underLease: (group: string) => 'nothing' | 'down' | 'something';
   readonly ownership: (group: string) => Ownership;
-  readonly onNews: (group: string, event: ResourceEvent) => void;
+  readonly onEvent: (group: string, event: ResourceEvent) => void;
   readonly onChange: (group: string) => void;
   /** A group that is now leased, or no longer configured, has finished stopping here. */
   readonly onGone: () => void;
@@ -27,7 +27,7 @@ export interface EverywhereOptions extends Pick<MemberOptions, 'clock' | 'run' |
 }
 
 /** A request to the coordinator; the numbers increase. */
-export interface Asked {
+export interface SentRequest {
   readonly number: number;
   readonly sentMs: number;
 }
@@ -142,7 +142,7 @@ export class Everywhere {
   }
 
   /** Applies the orders in the coordinator's reply to a request. A stale reply is ignored. */
-  heard(orders: readonly EverywhereOrder[], { number, sentMs }: Asked): void {
+  onOrders(orders: readonly EverywhereOrder[], { number, sentMs }: SentRequest): void {
     if (number < this.#orderedBy || this.#isEnding) return;
     this.#orderedBy = number;
     this.#orders = new Map(orders.map(({ group, ...order }) => [group, order]));
@@ -175,7 +175,7 @@ export class Everywhere {
   }
 
   /** True if the group is gone here and this has not been reported yet. */
-  mustTellGone(group: string): boolean {
+  mustReportGone(group: string): boolean {
     return this.#gone.has(group) && this.#gone.get(group) === undefined;
   }
 
@@ -199,7 +199,7 @@ export class Everywhere {
   }
 
   #add(declaration: Declaration, orders: Orders, kept?: KeptGroup): void {
-    const { onNews: onEvent, onChange, ownership, ...common } = this.#options;
+    const { onEvent, onChange, ownership, ...common } = this.#options;
     const { name } = declaration.declared;
     const member = new Member(
       {
@@ -209,7 +209,7 @@ export class Everywhere {
           this.#file.ensure((kept) =>
             kept.some(({ group }) => group.name === name && group.resources.some((one) => keyOf(one) === key)),
           ),
-        onNews: (event) => onEvent(name, event),
+        onEvent: (event) => onEvent(name, event),
         onChange: () => {
           void this.#file.save();
           onChange(name);

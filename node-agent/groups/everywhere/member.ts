@@ -37,9 +37,9 @@ export type Orders = Pick<EverywhereOrder, 'order' | 'turn' | 'restart'> & {
 export interface MemberOptions
   extends Pick<
     GroupOptions,
-    'clock' | 'run' | 'log' | 'idleLooks' | 'inherit' | 'isElsewhere' | 'record' | 'onBroken'
+    'clock' | 'run' | 'log' | 'idleProbes' | 'inherit' | 'isElsewhere' | 'record' | 'onBroken'
   > {
-  readonly onNews: (event: ResourceEvent) => void;
+  readonly onEvent: (event: ResourceEvent) => void;
   /** `report` or `kept` may have changed. */
   readonly onChange: () => void;
   /** The group was removed from this node and has finished stopping. */
@@ -255,10 +255,10 @@ export class Member {
       turn,
       is,
       isLeftAlone: group.isLeftAlone,
-      later: this.#pending === undefined ? 'nothing' : group.changeBy(this.#pending.plan.planned),
+      pending: this.#pending === undefined ? 'nothing' : group.changeBy(this.#pending.plan.planned),
       mustRestart: restart !== undefined && restart.count > (this.#restarts ?? 0),
       // a resource started outside Holdfast is adopted at once
-      rests: this.#isBackingOff && group.strays.length === 0,
+      isBackingOff: this.#isBackingOff && group.orphans.length === 0,
     });
     for (const step of steps) this.#carryOut(step);
     if (is === 'down' && this.#exclusion === 'leaves') this.#options.onGone();
@@ -335,11 +335,11 @@ export class Member {
     this.#clock.clear(this.#timer);
     if (verdict === 'stop') {
       const detail = `the group stays down on this node (onFail: stop); after fixing the cause, run: holdfast group cleanup ${this.#inForce.label ?? this.#inForce.name}`;
-      this.#options.onNews({ kind: 'resource.held', severity: 'error', resource, detail });
+      this.#options.onEvent({ kind: 'resource.held', severity: 'error', resource, detail });
       return;
     }
     const detail = `the group is down on this node, and is started there again in ${formatDuration(waitMs)}`;
-    this.#options.onNews({ kind: 'resource.restarting', severity: 'warning', resource, detail });
+    this.#options.onEvent({ kind: 'resource.restarting', severity: 'warning', resource, detail });
     this.#timer = this.#clock.setTimeout(() => this.tryAgain(WHOLE_GROUP), waitMs).unref();
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 
-export interface Standing {
+export interface MemberState {
   /** The last order; also `stop` if the group was removed from the node or its policy forbids the group. */
   readonly order: EverywhereOrder['order'];
   readonly turn: boolean;
@@ -13,11 +13,11 @@ export interface Standing {
   /** The runner only probes the group. */
   readonly isLeftAlone: boolean;
   /** The pending declaration. same: it has the same resources. stops: applying it would stop a running resource. */
-  readonly later: 'nothing' | 'same' | 'goes-on' | 'stops';
+  readonly pending: 'nothing' | 'same' | 'goes-on' | 'stops';
   /** A restart was ordered, and has not begun. */
   readonly mustRestart: boolean;
   /** The group has failed, and its backoff has not expired. */
-  readonly rests: boolean;
+  readonly isBackingOff: boolean;
 }
 
 export type Step = 'take-up' | 'start' | 'stop' | 'restart' | 'is-fresh';
@@ -28,8 +28,8 @@ export interface Next {
   readonly waits: boolean;
 }
 
-export function next(state: Standing): Next {
-  const { order, turn, is, isLeftAlone, later: pending, mustRestart, rests: isBackingOff } = state;
+export function next(state: MemberState): Next {
+  const { order, turn, is, isLeftAlone, pending, mustRestart, isBackingOff } = state;
   switch (is) {
     case 'ending':
       return now();

@@ -1,5 +1,5 @@
 /** How a new declaration of the group takes effect. Pure, as runner.ts. */
-import { takenDown } from '../../../schemas/wire/restarts.ts';
+import { resourcesToStop } from '../../../schemas/wire/restarts.ts';
 import { isStopped, newResource, type RunOutcome, type RunResource, type RunState, whyUnmanaged } from './state.ts';
 import { stopFrom } from './stop.ts';
 
@@ -15,7 +15,7 @@ export function adoptDeclaration(state: RunState, nowMs: number): RunOutcome & {
   const same = staying.length === own.length && staying.every(({ key }, index) => own[index]?.key === key);
   const isUnmanaged = whyUnmanaged(state) !== undefined;
   if (!same && isUnmanaged) return { state, effects: [], done: true };
-  const down = takenDown(staying, own);
+  const down = resourcesToStop(staying, own);
   if (staying.some((resource) => down.has(resource.key) && !isStopped(resource.state))) {
     if (state.want !== 'up') return { state, effects: [], done: true };
     return { ...stopFrom(state, 0, nowMs, ({ key }) => down.has(key)), done: false };

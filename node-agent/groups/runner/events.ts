@@ -28,7 +28,7 @@ export const orphanText = (everywhere: boolean) =>
 
 export const recovered = (id: string) => resourceEvent('resource.recovered', 'info', id, 'is healthy again');
 
-export function tellFailure(resource: RunResource, failure: Failure): RunEffect[] {
+export function reportFailure(resource: RunResource, failure: Failure): RunEffect[] {
   return resource.isReported ? [] : [resourceEvent('resource.failed', 'error', resource.id, fullReason(failure))];
 }
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { OnFail } from '../../../schemas/resources/index.ts';
-import { bad, ended, gone, monitored, shownOf, soft, up, well } from '../testing/failing.ts';
+import { bad, ended, gone, healthy, monitored, shownOf, soft, up } from '../testing/failing.ts';
 import { type Described, Track } from '../testing/track.ts';
 import { FREE_REPAIRS } from './failure.ts';
 
@@ -21,7 +21,7 @@ describe('fall and rise', () => {
     const track = up({ fall: 2 });
     for (let round = 0; round < 5; round++) {
       deepEqual(monitored(track, bad), []);
-      deepEqual(monitored(track, well), []);
+      deepEqual(monitored(track, healthy), []);
       equal(track.is('web'), 'running');
       equal(shownOf(track)?.reason, undefined);
     }
@@ -30,16 +30,16 @@ describe('fall and rise', () => {
   test('with `rise`, only that many consecutive successes reset the count', () => {
     const track = up({ fall: 3, rise: 2 });
     monitored(track, bad);
-    monitored(track, well);
+    monitored(track, healthy);
     equal(track.is('web'), 'unhealthy');
     monitored(track, bad);
-    monitored(track, well);
+    monitored(track, healthy);
     deepEqual(monitored(track, bad).slice(0, 1), ['resource.failed web']);
     const patient = up({ fall: 3, rise: 2 });
     monitored(patient, bad);
     monitored(patient, bad);
-    monitored(patient, well);
-    monitored(patient, well);
+    monitored(patient, healthy);
+    monitored(patient, healthy);
     equal(patient.is('web'), 'running');
     deepEqual(monitored(patient, bad), []);
   });

@@ -6,7 +6,7 @@ import {
   UNCRITICAL_BACKOFF_FIRST_MS,
   UNCRITICAL_BACKOFF_LAST_MS,
 } from '../../../schemas/limits.ts';
-import { type Failure, fullReason, MAX_REASON, resourceEvent, tellFailure } from './events.ts';
+import { type Failure, fullReason, MAX_REASON, reportFailure, resourceEvent } from './events.ts';
 import {
   type GiveUp,
   type LeftAlone,
@@ -45,7 +45,7 @@ export function failed(state: RunState, resource: RunResource, failure: Failure,
  * Handles a failure caused by a blocker. A resource that was up waits up to `patienceMs` for the blocker to clear.
  * After that a local restart is useless, so the group is given up at once, and no failure is counted.
  */
-export function failedByObstacle(
+export function failedByBlocker(
   state: RunState,
   resource: RunResource,
   failure: Failure,
@@ -73,7 +73,7 @@ export function failedByObstacle(
     obstacle: true,
   };
   const broken = set(state, resource.key, { state: { is: 'broken' }, reason: failure.reason, repairsMs: [] });
-  return { state: { ...broken, want: 'down', givenUp, downSent: false }, effects: tellFailure(resource, failure) };
+  return { state: { ...broken, want: 'down', givenUp, downSent: false }, effects: reportFailure(resource, failure) };
 }
 
 /** Counts a failure of a critical resource: a restart in place follows, or the group is given up. */
@@ -81,7 +81,7 @@ function count(state: RunState, resource: RunResource, failure: Failure, nowMs: 
   const { onFail, failureCount, failureWindowMs } = resource.policy;
   const failuresMs = [...within(resource.failuresMs, failureWindowMs, nowMs), nowMs];
   const next = set(state, resource.key, { failuresMs });
-  const effects = tellFailure(resource, failure);
+  const effects = reportFailure(resource, failure);
   const { length: failures } = failuresMs;
   if (onFail === 'restart' && failure.severity === 'soft' && failures < failureCount) {
     const detail = `restart ${failures} of ${failureCount - 1} in place`;
@@ -134,7 +134,7 @@ function hold(before: RunState, resource: RunResource, failure: Failure, nowMs: 
   const detail = `${before.group} is on hold and only monitored; after fixing the cause, run: holdfast group cleanup ${before.group}`;
   return {
     state: asUnmanaged(state, 'held', nowMs),
-    effects: [...tellFailure(resource, failure), resourceEvent('resource.held', 'error', name, detail)],
+    effects: [...reportFailure(resource, failure), resourceEvent('resource.held', 'error', name, detail)],
   };
 }
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { RESTART_BACKOFF_FIRST_MS } from '../../../schemas/limits.ts';
-import { bad, ended, gone, monitored, shownOf, soft, up, well } from '../testing/failing.ts';
+import { bad, ended, gone, healthy, monitored, shownOf, soft, up } from '../testing/failing.ts';
 import { type Described, Track } from '../testing/track.ts';
 
 describe('a resource whose failure is ignored', () => {
@@ -20,9 +20,9 @@ describe('a resource whose failure is ignored', () => {
 
   test('recovers after `rise` successful monitors', () => {
     const track = ignored({ rise: 2 });
-    deepEqual(monitored(track, well), []);
+    deepEqual(monitored(track, healthy), []);
     equal(track.shown, 'degraded');
-    deepEqual(monitored(track, well), ['resource.recovered web']);
+    deepEqual(monitored(track, healthy), ['resource.recovered web']);
     equal(track.shown, 'running');
   });
 
@@ -78,7 +78,7 @@ describe('a hold', () => {
 
   test('outlasts the recovery of its resource, and a `run` order', () => {
     const track = held();
-    deepEqual(monitored(track, well), ['resource.recovered web']);
+    deepEqual(monitored(track, healthy), ['resource.recovered web']);
     track.pause();
     track.pause(false);
     equal(track.shown, 'held');
@@ -99,8 +99,8 @@ describe('a hold', () => {
     deepEqual(track.cleanup(), ['probe ip', 'probe web', 'probe log']);
     deepEqual(track.probed('web', gone), ['start web']);
     deepEqual(track.started('web'), ['resource.recovered web']);
-    track.probed('ip', well);
-    track.probed('log', well);
+    track.probed('ip', healthy);
+    track.probed('log', healthy);
     equal(track.shown, 'running');
   });
 

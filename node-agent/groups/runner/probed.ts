@@ -2,7 +2,7 @@
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
 import { orphanText, recovered, resourceEvent } from './events.ts';
-import { FREE_REPAIRS, failed, failedByObstacle, within } from './failure.ts';
+import { FREE_REPAIRS, failed, failedByBlocker, within } from './failure.ts';
 import {
   healthyNow,
   type LeftAlone,
@@ -14,7 +14,7 @@ import {
   start,
   whyUnmanaged,
 } from './state.ts';
-import { forceStray, tolerate, unsureOf } from './stray.ts';
+import { forceOrphan, tolerate, unsureOf } from './stray.ts';
 import { leaveAlone, nextProbeMs } from './unmanaged.ts';
 
 /** Ample even for dozens of repairs at once: a restarting network daemon may flush a whole interface. */
@@ -46,8 +46,8 @@ export function onProbed(
 function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: number): RunOutcome {
   const { key, id } = resource;
   if (probe.state === 'stopped') return { state: set(state, key, { state: { is: 'stopped' } }), effects: [] };
-  if (resource.state.is === 'probing' && resource.state.wasStray === true && state.want !== 'up')
-    return forceStray(state, resource, nowMs);
+  if (resource.state.is === 'probing' && resource.state.wasOrphan === true && state.want !== 'up')
+    return forceOrphan(state, resource, nowMs);
   if (state.want !== 'up' && !state.leased && state.tolerance !== undefined)
     return tolerate(state, resource, state.tolerance, unsureOf(probe));
   if (probe.state === 'failed') {
@@ -108,7 +108,7 @@ function onHealthy(
 function onUnhealthy(
   before: RunState,
   resource: RunResource,
-  { was, anew: reprobe }: Checking,
+  { was, reprobe }: Checking,
   probe: Unhealthy,
   obstacle: string | undefined,
   nowMs: number,
@@ -129,7 +129,7 @@ function onUnhealthy(
     return { state: set(state, key, { state: nextCheck(resource, nowMs, was), reason: failure.reason }), effects: [] };
   if (probe.state === 'stopped' && resource.repairable && whyUnmanaged(state) === undefined)
     return repair(state, resource, failure.reason, nowMs);
-  return failedByObstacle(state, resource, failure, obstacle, nowMs);
+  return failedByBlocker(state, resource, failure, obstacle, nowMs);
 }
 
 /** The resource may have stopped: repairs it at once if it can be repaired, and probes it otherwise. */

@@ -1,5 +1,5 @@
 /** The reports of a group and its resources, made from the runner's state. */
-import type { GroupReport, Leftover, Release, ResourceReport } from '../../../schemas/wire/report.ts';
+import type { GroupReport, OrphanReport, Release, ResourceReport } from '../../../schemas/wire/report.ts';
 import {
   allStopped,
   type LeftAlone,
@@ -44,10 +44,10 @@ export function groupReport(
 const ORPHAN_REPORT_MS = { seen: 300, unseen: 1_000 } as const;
 
 /** The first orphan to report for a group without a lease, if any. */
-export function leftoverOf(
+export function orphanOf(
   { group, want, resources, tolerance, sinceMs }: RunState,
   nowMs: number,
-): Leftover | undefined {
+): OrphanReport | undefined {
   if (want === 'up') return undefined;
   const orphan = resources.find(({ state: { is }, upSinceMs }) => {
     if (is === 'unknown' || is === 'probing' || is === 'stopped' || is === 'waiting') return false;

@@ -3,7 +3,7 @@
  * done when the group is up again; failures on the way follow each resource's policy. Pure, as runner.ts.
  */
 import type { Restart } from '../../../schemas/wire/reply.ts';
-import { takenDown } from '../../../schemas/wire/restarts.ts';
+import { resourcesToStop } from '../../../schemas/wire/restarts.ts';
 import { isStopped, type RunOutcome, type RunResource, type RunState, whyUnmanaged } from './state.ts';
 import { stopFrom } from './stop.ts';
 
@@ -26,7 +26,7 @@ export function onRestart(state: RunState, { count, resource }: Restart, nowMs: 
 function affectedBy(resources: readonly RunResource[], id: string | undefined): ReadonlySet<string> {
   if (id === undefined) return new Set(resources.map(({ key }) => key));
   const others = resources.filter((one) => one.id !== id);
-  return takenDown(resources, others);
+  return resourcesToStop(resources, others);
 }
 
 /** Takes the next step in stopping the affected resources. @returns `done`: starts may proceed. */

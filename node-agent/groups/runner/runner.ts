@@ -10,7 +10,7 @@
 import type { Outcome } from '../../resources/index.ts';
 import { adoptDeclaration } from './declare.ts';
 import { during, type Failure, recovered, resourceEvent } from './events.ts';
-import { backoffMs, failedByObstacle, stopFailed } from './failure.ts';
+import { backoffMs, failedByBlocker, stopFailed } from './failure.ts';
 import { checked } from './invariants.ts';
 import { onChanged, onProbed } from './probed.ts';
 import { groupStateOf, isLeftFailed } from './report.ts';
@@ -36,7 +36,7 @@ import { bringDown, stopTimeoutMs } from './stop.ts';
 import { onIdleProbed, onTolerance } from './stray.ts';
 import { leaveAlone, onCleanup, onPause } from './unmanaged.ts';
 
-export { groupReport, leftoverOf, stopsOf } from './report.ts';
+export { groupReport, orphanOf, stopsOf } from './report.ts';
 export type * from './state.ts';
 export { allStopped, newRun } from './state.ts';
 
@@ -175,7 +175,7 @@ function onUp(state: RunState, { epoch, paused = false, inherits }: Extract<RunE
     want: 'up',
     epoch,
     leased: true,
-    strayed: false,
+    startedExternally: false,
     paused,
     held: undefined,
     restart: undefined,
@@ -193,7 +193,7 @@ function onDown(state: RunState, want: 'down' | 'down-now'): RunOutcome {
 
 function onStarted(state: RunState, resource: RunResource, { outcome, obstacle }: Acted, nowMs: number): RunOutcome {
   if (resource.state.is !== 'starting') return { state, effects: [] };
-  if (!outcome.ok) return failedByObstacle(state, resource, during('start', outcome), obstacle, nowMs);
+  if (!outcome.ok) return failedByBlocker(state, resource, during('start', outcome), obstacle, nowMs);
   const change = { ...healthyNow(resource, nowMs), upSinceMs: nowMs, startMs: nowMs - resource.state.sinceMs };
   return { state: set(state, resource.key, change), effects: resource.isReported ? [recovered(resource.id)] : [] };
 }
@@ -203,7 +203,7 @@ function onRepaired(state: RunState, resource: RunResource, { outcome, obstacle 
   if (!outcome.ok && resource.state.surplus !== undefined)
     // the next monitor shows whether the resource itself is healthy
     return { state: set(state, resource.key, { state: healthyNow(resource, nowMs).state }), effects: [] };
-  if (!outcome.ok) return failedByObstacle(state, resource, during('repair', outcome), obstacle, nowMs);
+  if (!outcome.ok) return failedByBlocker(state, resource, during('repair', outcome), obstacle, nowMs);
   const how = repairOf(resource, resource.state, nowMs);
   const repaired = resourceEvent('resource.repaired', 'warning', resource.id, how);
   const healthy = healthyNow(resource, nowMs);
@@ -232,12 +232,12 @@ function onStopped(
   const { state: is, key } = resource;
   if (is.is !== 'stopping' || is.method !== method) return { state, effects: [] };
   // the stop may have missed an instance that was started outside Holdfast
-  if (outcome.ok && state.strayed && method === 'stop')
-    return probe(state, resource, { is: 'probing', wasStray: true });
+  if (outcome.ok && state.startedExternally && method === 'stop')
+    return probe(state, resource, { is: 'probing', wasOrphan: true });
   if (outcome.ok) {
     const ms = nowMs - is.sinceMs;
     const stopped = { epoch: state.epoch, atMs: nowMs, ms };
-    const took = is.well === true ? { stopped, stopMs: ms } : { stopped };
+    const took = is.wasHealthy === true ? { stopped, stopMs: ms } : { stopped };
     const pauseMs = state.want === 'up' && is.failed ? backoffMs(resource) : 0;
     const next: ResourceState = pauseMs === 0 ? { is: 'stopped' } : { is: 'waiting', untilMs: nowMs + pauseMs };
     const { warning } = outcome;

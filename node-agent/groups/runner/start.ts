@@ -1,5 +1,5 @@
 /** Decides the next probes, starts and stops while the group is to run. Pure, as runner.ts. */
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { isUp } from './failure.ts';
 import {
   probe,
@@ -26,7 +26,7 @@ export function bringUp(before: RunState, nowMs: number): RunOutcome {
   }
   let ready = !before.startsDeferred;
   let row = { number: -1, ready };
-  return inTurn(before, before.resources, (state, resource) => {
+  return foldSteps(before, before.resources, (state, resource) => {
     const number = rows.get(resource.key) ?? -1;
     if (number !== row.number) row = { number, ready };
     const step = advanceResource(state, resource, row.ready, nowMs);
@@ -72,7 +72,7 @@ function advanceResource(state: RunState, resource: RunResource, ready: boolean,
 
 /** An unmanaged group is only probed. */
 function probeDue(state: RunState, nowMs: number): RunOutcome {
-  return inTurn(state, state.resources, (next, resource) => probeIfDue(next, resource, nowMs));
+  return foldSteps(state, state.resources, (next, resource) => probeIfDue(next, resource, nowMs));
 }
 
 /** Probes run concurrently; only starts are ordered. */

@@ -4,7 +4,7 @@ import type { BrokenInvariant } from '../../../schemas/invariants.ts';
 import type { Dependence, FailurePolicy } from '../../../schemas/resources/index.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport, Release } from '../../../schemas/wire/report.ts';
-import type { StrayTolerance } from '../../leases/index.ts';
+import type { OrphanTolerance } from '../../leases/index.ts';
 import type { OperationTimes, Outcome, Probe, StopReason } from '../../resources/index.ts';
 
 /** Why an unhealthy resource is only probed. */
@@ -24,7 +24,7 @@ export type ResourceState =
   /** Not probed since the agent started, since it was declared, or since a cleanup. */
   | { readonly is: 'unknown' }
   /** `wasOrphan`: the probe verifies the successful stop of an orphan. */
-  | { readonly is: 'probing'; readonly unstarted?: boolean; readonly wasStray?: boolean }
+  | { readonly is: 'probing'; readonly unstarted?: boolean; readonly wasOrphan?: boolean }
   | { readonly is: 'stopped' }
   /** A tolerated orphan (`tolerance`). `unsure`: why the probe was inconclusive; it is repeated soon. */
   | { readonly is: 'stray'; readonly unsure?: string | undefined }
@@ -33,7 +33,7 @@ export type ResourceState =
   | { readonly is: 'starting'; readonly sinceMs: number }
   | { readonly is: 'running'; readonly checkAtMs: number }
   /** `was`: unhealthy before this probe. `reprobe`: a cleanup came meanwhile, so the first probe is repeated. */
-  | { readonly is: 'checking'; readonly was?: LeftAlone; readonly anew?: boolean }
+  | { readonly is: 'checking'; readonly was?: LeftAlone; readonly reprobe?: boolean }
   /** `surplus`: the resource runs, and this extra is being removed. `changed`: another change came meanwhile. */
   | { readonly is: 'repairing'; readonly surplus?: string; readonly changed?: true }
   /** Only probed, again at `checkAtMs`. */
@@ -49,7 +49,7 @@ export type ResourceState =
       readonly method: 'stop' | 'force';
       readonly failed: boolean;
       readonly sinceMs: number;
-      readonly well?: boolean;
+      readonly wasHealthy?: boolean;
     }
   /** The forced stop failed, and is retried until the guard fires. `quiet`: nothing waits, so the lease is kept. */
   | { readonly is: 'stuck'; readonly untilMs: number; readonly quiet: boolean; readonly sinceMs: number };
@@ -65,7 +65,7 @@ export interface Declared {
   /** The grace period for a blocker of a running resource, before the resource counts as failed. Default: none. */
   readonly patienceMs?: number;
   /** What a second instance on another node damages at once. Absent: nothing, so an orphan is stopped gracefully. */
-  readonly secondHarms?: 'data' | 'traffic';
+  readonly splitBrainRisk?: 'data' | 'traffic';
   readonly dependence?: Dependence;
   /** Addresses that start after this resource also stop after it: standbys receive the last writes through them. */
   readonly keepsAddresses?: true;
@@ -75,17 +75,7 @@ export interface Declared {
 
 /** The declaration in a resource, without its state. */
 export function declarationOf(declared: Declared): Declared {
-  const {
-    key,
-    id,
-    times,
-    policy,
-    repairable,
-    patienceMs,
-    secondHarms: splitBrainRisk,
-    dependence,
-    keepsAddresses,
-  } = declared;
+  const { key, id, times, policy, repairable, patienceMs, splitBrainRisk, dependence, keepsAddresses } = declared;
   return {
     key,
     id,
@@ -93,7 +83,7 @@ export function declarationOf(declared: Declared): Declared {
     policy,
     repairable,
     ...(patienceMs === undefined ? {} : { patienceMs }),
-    ...(splitBrainRisk === undefined ? {} : { secondHarms: splitBrainRisk }),
+    ...(splitBrainRisk === undefined ? {} : { splitBrainRisk }),
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
     ...(dependence === undefined ? {} : { dependence }),
   };
@@ -136,9 +126,9 @@ export interface RunState {
   /** This node has the lease, or is still stopping at its end. Otherwise any running resource is an orphan. */
   readonly leased: boolean;
   /** Without a lease: why orphans are left alone; undefined: they are stopped. */
-  readonly tolerance: StrayTolerance | undefined;
+  readonly tolerance: OrphanTolerance | undefined;
   /** A resource that was stopped here runs again without a lease: something other than Holdfast started it. */
-  readonly strayed: boolean;
+  readonly startedExternally: boolean;
   /** Only probe; start, stop and repair nothing. Only counts while `want` is up. */
   readonly paused: boolean;
   /** A resource with `onFail: hold` has failed: as `paused`, until a cleanup. */
@@ -203,7 +193,7 @@ export type RunEvent =
   /** The result of a probe while the group is stopped here. */
   | { readonly type: 'idle-probed'; readonly key: string; readonly probe: Probe }
   /** Why orphans are left alone from now on; undefined: they are stopped. */
-  | { readonly type: 'tolerate'; readonly why: StrayTolerance | undefined }
+  | { readonly type: 'tolerate'; readonly why: OrphanTolerance | undefined }
   /** The resource's watch reports a change: it may have stopped by itself. */
   | { readonly type: 'changed'; readonly key: string; readonly what: string }
   /** The verdict of the resource's check has changed, so its monitor is due now. */
@@ -250,7 +240,7 @@ export function newRun(
   group: string,
   resources: readonly Declared[],
   nowMs: number,
-  tolerance?: StrayTolerance,
+  tolerance?: OrphanTolerance,
 ): RunState {
   return {
     group,
@@ -259,7 +249,7 @@ export function newRun(
     epoch: 0,
     leased: false,
     tolerance,
-    strayed: false,
+    startedExternally: false,
     paused: false,
     held: undefined,
     restart: undefined,

@@ -2,7 +2,7 @@ import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Outcome } from '../../resources/index.ts';
 import { declared, Track } from '../testing/track.ts';
-import { leftoverOf, run } from './runner.ts';
+import { orphanOf, run } from './runner.ts';
 
 const failed: Outcome = { ok: false, severity: 'soft', reason: 'hangs' };
 const up = (...ids: string[]) => {
@@ -240,7 +240,7 @@ describe('stop escalation', () => {
 });
 
 describe('an orphan', () => {
-  const left = (track: Track) => leftoverOf(track.state, track.now)?.reason;
+  const left = (track: Track) => orphanOf(track.state, track.now)?.reason;
 
   test('is reported if its forced stop fails or is slow', () => {
     const track = up('a', 'b');

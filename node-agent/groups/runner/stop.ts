@@ -1,5 +1,5 @@
 /** How a group stops: in reverse order under a lease, all at once by force when the lease ends. Pure, as runner.ts. */
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import {
   allStopped,
   isLeaving,
@@ -93,7 +93,7 @@ export function stop(
   const { key, state: is, reason } = resource;
   const sinceMs = is.is === 'stopping' || is.is === 'stuck' ? is.sinceMs : nowMs;
   // an unhealthy resource has a `reason`; an aborted probe leaves none
-  const health = method === 'stop' && reason === undefined ? { well: true } : {};
+  const health = method === 'stop' && reason === undefined ? { wasHealthy: true } : {};
   return {
     state: set(state, key, { state: { is: 'stopping', method, failed, sinceMs, ...health } }),
     effects: [{ kind: 'stop', key, method, timeoutMs: stopTimeoutMs(state, resource, method) }],
@@ -116,7 +116,7 @@ export function bringDown(before: RunState, nowMs: number): RunOutcome {
   // a new declaration takes effect first: its new resources must be probed before the group counts as down
   if (step.state.next !== undefined) return step;
   return {
-    state: { ...step.state, downSent: true, leased: false, strayed: false },
+    state: { ...step.state, downSent: true, leased: false, startedExternally: false },
     effects: [...step.effects, { kind: 'down', failure: step.state.givenUp }],
   };
 }
@@ -129,7 +129,7 @@ function withoutRestart(resource: RunResource): RunResource {
 
 /** A graceful stop aborts monitors, repairs and starts instead of waiting for them. */
 function stopInOrder(before: RunState, nowMs: number): RunOutcome {
-  const ended = inTurn(before, before.resources, (state, resource): RunOutcome => {
+  const ended = foldSteps(before, before.resources, (state, resource): RunOutcome => {
     const { key, state: is } = resource;
     // probes run concurrently; stops are ordered
     if (is.is === 'unknown') return probe(state, resource, { is: 'probing' });
@@ -148,15 +148,15 @@ function stopInOrder(before: RunState, nowMs: number): RunOutcome {
 function stopOrphans(before: RunState, nowMs: number): RunOutcome {
   // mutant: unleased/harm
   const forceAll =
-    !before.strayed || before.resources.some(({ secondHarms: splitBrainRisk }) => splitBrainRisk === 'data');
-  const forced = forceStopFound(before, (resource) => forceAll || resource.secondHarms === 'traffic', nowMs);
+    !before.startedExternally || before.resources.some(({ splitBrainRisk }) => splitBrainRisk === 'data');
+  const forced = forceStopFound(before, (resource) => forceAll || resource.splitBrainRisk === 'traffic', nowMs);
   if (forceAll) return forced;
   const rest = stopFrom(forced.state, 0, nowMs);
   return { state: rest.state, effects: [...forced.effects, ...rest.effects] };
 }
 
 function forceStopFound(before: RunState, atOnce: (resource: RunResource) => boolean, nowMs: number): RunOutcome {
-  return inTurn(before, before.resources, (state, resource) => {
+  return foldSteps(before, before.resources, (state, resource) => {
     const is = resource.state;
     const runs = is.is === 'broken' || is.is === 'running' || is.is === 'unhealthy';
     const found = runs || (is.is === 'stuck' && (is.quiet || nowMs >= is.untilMs));
@@ -167,7 +167,7 @@ function forceStopFound(before: RunState, atOnce: (resource: RunResource) => boo
 
 /** The lease ends: every resource is stopped by force at the same time. */
 function stopAllNow(before: RunState, nowMs: number): RunOutcome {
-  return inTurn(before, before.resources, (state, resource) => {
+  return foldSteps(before, before.resources, (state, resource) => {
     const is = resource.state;
     const isDone = is.is === 'stopped' || is.is === 'stray' || (is.is === 'stopping' && is.method === 'force');
     if (isDone || (is.is === 'stuck' && !is.quiet && nowMs < is.untilMs)) return { state, effects: [] };

@@ -1,9 +1,9 @@
 /** Orphans: found while the group is down, and then tolerated, adopted or stopped. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { bad, gone, soft, well } from '../testing/failing.ts';
+import { bad, gone, healthy, soft } from '../testing/failing.ts';
 import { type Described, Track } from '../testing/track.ts';
-import { leftoverOf } from './runner.ts';
+import { orphanOf } from './runner.ts';
 
 const STOPPED = 'resource.stopped-without-lease';
 
@@ -18,8 +18,8 @@ function idle(...resources: (string | Described)[]): Track {
 describe('a resource that is started externally while its group is down', () => {
   test('is stopped in order, one after the other, and then the group is down again', () => {
     const track = idle('db', 'web');
-    deepEqual(track.looked('web', well), [`${STOPPED} web`, 'stop web']);
-    deepEqual(track.looked('db', well), [`${STOPPED} db`]);
+    deepEqual(track.idleProbed('web', healthy), [`${STOPPED} web`, 'stop web']);
+    deepEqual(track.idleProbed('db', healthy), [`${STOPPED} db`]);
     deepEqual(track.stopped('web'), ['probe web']);
     deepEqual(track.probed('web', gone), ['stop db']);
     track.stopped('db');
@@ -28,7 +28,7 @@ describe('a resource that is started externally while its group is down', () => 
 
   test('is stopped by force if the graceful stop fails', () => {
     const track = idle('db');
-    track.looked('db', well);
+    track.idleProbed('db', healthy);
     deepEqual(track.stopped('db', soft), ['resource.stop-failed db', 'force db']);
     deepEqual(track.stopped('db', soft, 'force'), ['stuck db no']);
     equal(track.shown, 'stopping');
@@ -36,47 +36,47 @@ describe('a resource that is started externally while its group is down', () => 
 
   test('is stopped by force if it still runs after a successful stop', () => {
     const track = idle('db');
-    track.looked('db', well);
+    track.idleProbed('db', healthy);
     track.stopped('db');
-    deepEqual(track.probed('db', well), ['resource.stop-failed db', 'force db']);
+    deepEqual(track.probed('db', healthy), ['resource.stop-failed db', 'force db']);
     deepEqual(track.stopped('db', { ok: true }, 'force'), ['down']);
   });
 
   test('is stopped by force at once if two instances of the group damage data', () => {
-    const track = idle({ id: 'disk', secondHarms: 'data' }, 'db');
-    deepEqual(track.looked('db', well), [`${STOPPED} db`, 'force db']);
-    deepEqual(track.looked('disk', well), [`${STOPPED} disk`, 'force disk']);
+    const track = idle({ id: 'disk', splitBrainRisk: 'data' }, 'db');
+    deepEqual(track.idleProbed('db', healthy), [`${STOPPED} db`, 'force db']);
+    deepEqual(track.idleProbed('disk', healthy), [`${STOPPED} disk`, 'force disk']);
   });
 
   test('an address is removed at once, and the service after it stops gracefully', () => {
-    const track = idle({ id: 'ip', secondHarms: 'traffic' }, 'web');
-    deepEqual(track.looked('web', well), [`${STOPPED} web`, 'stop web']);
-    deepEqual(track.looked('ip', well), [`${STOPPED} ip`, 'force ip']);
+    const track = idle({ id: 'ip', splitBrainRisk: 'traffic' }, 'web');
+    deepEqual(track.idleProbed('web', healthy), [`${STOPPED} web`, 'stop web']);
+    deepEqual(track.idleProbed('ip', healthy), [`${STOPPED} ip`, 'force ip']);
   });
 
   test('is reported once, however often it returns, until a probe finds it down', () => {
     const track = idle('db');
-    track.looked('db', well);
+    track.idleProbed('db', healthy);
     const ends = () => [...track.stopped('db'), ...track.probed('db', gone)];
     deepEqual(ends(), ['probe db', 'down']);
-    deepEqual(track.looked('db', well), ['stop db']);
+    deepEqual(track.idleProbed('db', healthy), ['stop db']);
     ends();
-    deepEqual(track.looked('db', gone), []);
-    deepEqual(track.looked('db', well), [`${STOPPED} db`, 'stop db']);
+    deepEqual(track.idleProbed('db', gone), []);
+    deepEqual(track.idleProbed('db', healthy), [`${STOPPED} db`, 'stop db']);
   });
 
   test('an inconclusive probe counts only when it is repeated', () => {
     const track = idle('db');
-    deepEqual(track.looked('db', bad), []);
-    deepEqual(track.looked('db', gone), []);
-    deepEqual(track.looked('db', bad), []);
-    deepEqual(track.looked('db', bad), [`${STOPPED} db`, 'stop db']);
+    deepEqual(track.idleProbed('db', bad), []);
+    deepEqual(track.idleProbed('db', gone), []);
+    deepEqual(track.idleProbed('db', bad), []);
+    deepEqual(track.idleProbed('db', bad), [`${STOPPED} db`, 'stop db']);
   });
 
   test('an idle probe is ignored once the group is to run here', () => {
     const track = idle('db');
     deepEqual(track.want('up'), ['start db']);
-    deepEqual(track.looked('db', well), []);
+    deepEqual(track.idleProbed('db', healthy), []);
     equal(track.is('db'), 'starting');
   });
 });
@@ -85,7 +85,7 @@ describe('a tolerated orphan', () => {
   const found = (why: 'unheard' | 'unowned' | 'unmanaged') => {
     const track = new Track('db', 'web');
     track.tolerate(why);
-    const effects = [...track.probed('db', well), ...track.probed('web', gone)];
+    const effects = [...track.probed('db', healthy), ...track.probed('web', gone)];
     return { track, effects };
   };
 
@@ -98,7 +98,7 @@ describe('a tolerated orphan', () => {
   test('blocks the group on other nodes only if this node will not adopt it', () => {
     const left = (why: 'unowned' | 'unmanaged') => {
       const { track } = found(why);
-      return leftoverOf(track.state, track.now + 60_000)?.resource;
+      return orphanOf(track.state, track.now + 60_000)?.resource;
     };
     deepEqual([left('unowned'), left('unmanaged')], [undefined, 'db']);
   });
@@ -115,10 +115,10 @@ describe('a tolerated orphan', () => {
     track.tolerate('unmanaged');
     track.probed('db', bad);
     deepEqual(track.probed('web', gone), ['down']);
-    deepEqual(track.looked('db', bad), []);
+    deepEqual(track.idleProbed('db', bad), []);
     equal(track.is('db'), 'stray');
-    deepEqual(track.looked('db', well), ['resource.ignored db']);
-    deepEqual(track.looked('db', gone), ['resource.recovered db']);
+    deepEqual(track.idleProbed('db', healthy), ['resource.ignored db']);
+    deepEqual(track.idleProbed('db', gone), ['resource.recovered db']);
     equal(track.is('db'), 'stopped');
   });
 
@@ -126,7 +126,7 @@ describe('a tolerated orphan', () => {
     const { track } = found('unheard');
     deepEqual(track.tolerate('unmanaged'), ['resource.ignored db']);
     deepEqual(track.tolerate('unmanaged'), []);
-    deepEqual(track.looked('db', gone), ['resource.recovered db']);
+    deepEqual(track.idleProbed('db', gone), ['resource.recovered db']);
   });
 
   test('is not touched when the group is released, removed or redeclared', () => {
@@ -135,7 +135,7 @@ describe('a tolerated orphan', () => {
     deepEqual(track.want('down-now'), ['down']);
     track.reset();
     track.tolerate('unowned');
-    track.probed('db', well);
+    track.probed('db', healthy);
     track.probed('web', gone);
     deepEqual(track.declare('ip', 'db'), ['probe ip', 'probe db']);
   });
@@ -143,9 +143,9 @@ describe('a tolerated orphan', () => {
   test('is adopted under a lease, and only the other resources are started', () => {
     const { track } = found('unowned');
     deepEqual(track.want('up'), ['probe db']);
-    deepEqual(track.probed('db', well), ['resource.adopted db', 'probe db', 'start web']);
+    deepEqual(track.probed('db', healthy), ['resource.adopted db', 'probe db', 'start web']);
     track.started('web');
-    track.probed('db', well);
+    track.probed('db', healthy);
     equal(track.shown, 'running');
   });
 });

@@ -1,13 +1,13 @@
 /** Orphans are stopped unless tolerated, because another node may run the group. Pure, as runner.ts. */
-import { inTurn } from '../../../schemas/in-turn.ts';
-import type { StrayTolerance } from '../../leases/index.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
+import type { OrphanTolerance } from '../../leases/index.ts';
 import type { Probe } from '../../resources/index.ts';
 import { orphanText, resourceEvent } from './events.ts';
 import { type RunOutcome, type RunResource, type RunState, set } from './state.ts';
 import { stop } from './stop.ts';
 
 /** Messages: why an orphan is left alone, and until when. */
-const TOLERATED: Readonly<Record<StrayTolerance, string>> = {
+const TOLERATED: Readonly<Record<OrphanTolerance, string>> = {
   unheard: 'runs here without a lease; left alone until the coordinator says whether another node has the group',
   unowned: 'runs here already, and the group never had an owner; left alone until it has one',
   unmanaged:
@@ -20,7 +20,7 @@ export function unsureOf(probe: Probe): string | undefined {
 }
 
 /** Leaves an orphan alone. Emits an event if another node may have the group and the orphan certainly runs. */
-export function tolerate(state: RunState, resource: RunResource, why: StrayTolerance, unsure?: string): RunOutcome {
+export function tolerate(state: RunState, resource: RunResource, why: OrphanTolerance, unsure?: string): RunOutcome {
   const known = resource.state.is === 'stray' && resource.isReported;
   const mustReport = why === 'unmanaged' && !known && unsure === undefined;
   const reason =
@@ -38,7 +38,7 @@ function stopOrphan(
   unsure: string | undefined,
   startedBy?: string,
 ): RunOutcome {
-  const risksData = before.resources.some(({ secondHarms: splitBrainRisk }) => splitBrainRisk === 'data');
+  const risksData = before.resources.some(({ splitBrainRisk }) => splitBrainRisk === 'data');
   const text = (everywhere: boolean) =>
     unsure === undefined
       ? `${orphanText(everywhere)}, started by something other than Holdfast${startedBy === undefined ? '' : ` (most likely ${startedBy})`}: it is being stopped`
@@ -46,14 +46,14 @@ function stopOrphan(
   const detail = text(before.everywhere);
   const state = set(before, resource.key, { state: { is: 'broken' }, reason: text(false), isReported: true });
   return {
-    state: { ...state, strayed: true, downSent: false },
+    state: { ...state, startedExternally: true, downSent: false },
     effects: resource.isReported
       ? []
       : [resourceEvent('resource.stopped-without-lease', risksData ? 'error' : 'warning', resource.id, detail)],
   };
 }
 
-export function forceStray(state: RunState, resource: RunResource, nowMs: number): RunOutcome {
+export function forceOrphan(state: RunState, resource: RunResource, nowMs: number): RunOutcome {
   const forced = stop(state, resource, 'force', nowMs);
   const detail = 'still runs after its stop; it is being stopped by force';
   const event = resourceEvent('resource.stop-failed', 'error', resource.id, detail);
@@ -83,9 +83,9 @@ export function onIdleProbed(state: RunState, resource: RunResource, probe: Prob
     : stopOrphan(state, resource, undefined, probe.startedBy);
 }
 
-export function onTolerance(before: RunState, why: StrayTolerance | undefined): RunOutcome {
+export function onTolerance(before: RunState, why: OrphanTolerance | undefined): RunOutcome {
   if (before.tolerance === why) return { state: before, effects: [] };
-  return inTurn({ ...before, tolerance: why }, before.resources, (state: RunState, resource) => {
+  return foldSteps({ ...before, tolerance: why }, before.resources, (state: RunState, resource) => {
     if (resource.state.is !== 'stray') return { state, effects: [] };
     const { unsure } = resource.state;
     if (why !== undefined) return tolerate(state, resource, why, unsure);

@@ -5,7 +5,7 @@ import {
   UNCRITICAL_BACKOFF_FIRST_MS,
   UNCRITICAL_BACKOFF_LAST_MS,
 } from '../../../schemas/limits.ts';
-import { ended, gone, monitored, soft, up, well } from '../testing/failing.ts';
+import { ended, gone, healthy, monitored, soft, up } from '../testing/failing.ts';
 import { Track } from '../testing/track.ts';
 
 describe('a non-critical resource', () => {
@@ -39,7 +39,7 @@ describe('a non-critical resource', () => {
       pauses.push(due?.is === 'waiting' ? due.untilMs - track.now : -1);
       track.now += pauses.at(-1) ?? 0;
       track.tick();
-      for (const id of ['ip', 'log']) track.probed(id, well);
+      for (const id of ['ip', 'log']) track.probed(id, healthy);
       const effects = track.started('web', soft);
       if (n > 0) deepEqual(effects, ['stop web']);
     }

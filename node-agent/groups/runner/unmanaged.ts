@@ -1,5 +1,5 @@
 /** Paused groups, groups on hold and resources with ignored failures are only probed. Pure, as runner.ts. */
-import { type Failure, fullReason, resourceEvent, tellFailure } from './events.ts';
+import { type Failure, fullReason, reportFailure, resourceEvent } from './events.ts';
 import {
   type LeftAlone,
   NOTHING_COUNTED,
@@ -39,7 +39,7 @@ export function leaveAlone(
   if (resource.isReported) return { state: next, effects: [] };
   const effects =
     why === 'ignored'
-      ? [...tellFailure(resource, failure), resourceEvent('resource.ignored', 'warning', resource.id, TEXTS.ignored)]
+      ? [...reportFailure(resource, failure), resourceEvent('resource.ignored', 'warning', resource.id, TEXTS.ignored)]
       : [resourceEvent('resource.failed', 'error', resource.id, `${TEXTS[why]}: ${fullReason(failure)}`)];
   return { state: next, effects };
 }
@@ -95,7 +95,7 @@ function afterCleanup(is: ResourceState, nowMs: number): ResourceState {
     case 'unhealthy':
       return is.why === 'below-fall' ? { is: 'running', checkAtMs: nowMs } : { is: 'unknown' };
     case 'checking':
-      return is.was === undefined || is.was === 'below-fall' ? { is: 'checking' } : { ...is, anew: true };
+      return is.was === undefined || is.was === 'below-fall' ? { is: 'checking' } : { ...is, reprobe: true };
     case 'waiting':
       return { ...is, untilMs: nowMs };
     case 'stuck':

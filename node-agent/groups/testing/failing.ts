@@ -5,7 +5,7 @@ import { type Described, Track } from './track.ts';
 
 export const soft: Outcome = { ok: false, severity: 'soft', reason: 'no' };
 export const bad = { state: 'failed', severity: 'soft', reason: 'slow' } as const satisfies Probe;
-export const well: Probe = { state: 'running' };
+export const healthy: Probe = { state: 'running' };
 export const gone: Probe = { state: 'stopped' };
 export const ended: Probe = { state: 'failed', severity: 'soft', reason: 'killed', ended: true };
 
@@ -23,8 +23,8 @@ export function up(policy: Partial<Described>): Track {
 export function monitored(track: Track, probe: Probe): string[] {
   track.now += 10_000;
   track.tick();
-  track.probed('ip', well);
-  track.probed('log', well);
+  track.probed('ip', healthy);
+  track.probed('log', healthy);
   return track.probed('web', probe);
 }
 

@@ -68,7 +68,7 @@ export class TestNode {
   /** The coordinator's order for the group that runs everywhere. */
   order(order, turn) {
     const request = { number: ++this.#requests, sentMs: this.clock.bootMs() };
-    this.groups.everywhere.heard([{ group: EVERYWHERE, order, turn, cleanups: 0 }], request);
+    this.groups.everywhere.onOrders([{ group: EVERYWHERE, order, turn, cleanups: 0 }], request);
   }
 
   /** Kills the agent. The next agent adopts its leases, and receives the newest configuration. */
@@ -111,14 +111,14 @@ export class TestNode {
     const groups = new Groups({
       node: 'alice',
       log: silent,
-      passesThings: true,
+      canHandOver: true,
       needs: { follow: nothing },
       guard: { hold: delay, unhold: delay },
       machine: {
         run,
         clock: this.clock,
-        looks: {},
-        noRoom: async () => undefined,
+        probes: {},
+        nodeBlocker: async () => undefined,
         releaseUnits: async () => true,
         watchPolicy: () => nothing,
         watchHost: () => nothing,
@@ -130,14 +130,14 @@ export class TestNode {
 
       tolerance: (name) => this.tolerance(name),
       observes: () => true,
-      othersHave: () => false,
+      isOwnedElsewhere: () => false,
       lifetimeSeconds: () => 10,
-      onNews: nothing,
+      onEvent: nothing,
       onStuck: nothing,
       onOnlyStops: nothing,
       onChange: nothing,
       onReconsider: nothing,
-      onCopies: nothing,
+      onStorageChange: nothing,
       onStateNotWritable: nothing,
       onDown: (name) => {
         this.leases.delete(name);

@@ -2,9 +2,9 @@
 
 import { DEFAULT_POLICY, type FailurePolicy } from '../../../schemas/resources/index.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
-import type { StrayTolerance } from '../../leases/keeper/state.ts';
+import type { OrphanTolerance } from '../../leases/keeper/state.ts';
 import { START } from '../../leases/testing/keeper.ts';
-import type { CopyFacts, Outcome, Probe } from '../../resources/index.ts';
+import type { Outcome, Probe, ReplicaFacts } from '../../resources/index.ts';
 import {
   type Declared,
   type GiveUp,
@@ -17,7 +17,7 @@ import {
   runDue,
 } from '../runner/runner.ts';
 /** A Secondary replica. */
-export const copyFacts = (disk: string): CopyFacts => ({
+export const replicaFacts = (disk: string): ReplicaFacts => ({
   name: 'r0',
   host: 'n1',
   role: 'Secondary',
@@ -35,25 +35,17 @@ export function declared(id: string, key = id): Declared {
 /** A resource in a test: its id, and its differences from the default policy. */
 export type Described = { id: string; repairable?: boolean } & Pick<
   Declared,
-  'secondHarms' | 'dependence' | 'patienceMs' | 'keepsAddresses'
+  'splitBrainRisk' | 'dependence' | 'patienceMs' | 'keepsAddresses'
 > &
   Partial<FailurePolicy>;
 
 function described(one: string | Declared | Described): Declared {
   if (typeof one === 'string') return declared(one);
   if ('policy' in one) return one;
-  const {
-    id,
-    repairable = false,
-    secondHarms: splitBrainRisk,
-    dependence,
-    patienceMs,
-    keepsAddresses,
-    ...policy
-  } = one;
+  const { id, repairable = false, splitBrainRisk, dependence, patienceMs, keepsAddresses, ...policy } = one;
   const more = {
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
-    ...(splitBrainRisk === undefined ? {} : { secondHarms: splitBrainRisk }),
+    ...(splitBrainRisk === undefined ? {} : { splitBrainRisk }),
     ...(dependence === undefined ? {} : { dependence }),
     ...(patienceMs === undefined ? {} : { patienceMs }),
   };
@@ -120,12 +112,12 @@ export class Track {
   }
 
   /** A probe while the group is down here. */
-  looked(key: string, probe: Probe): string[] {
+  idleProbed(key: string, probe: Probe): string[] {
     return this.apply({ type: 'idle-probed', key, probe });
   }
 
   /** Starts or stops tolerating orphans. */
-  tolerate(why?: StrayTolerance): string[] {
+  tolerate(why?: OrphanTolerance): string[] {
     return this.apply({ type: 'tolerate', why });
   }
 

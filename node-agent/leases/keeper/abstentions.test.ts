@@ -3,7 +3,7 @@ import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/limits.ts';
 import { heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
-import { isToAbstain, waitingForOwner } from './abstentions.ts';
+import { shouldAbstain, waitingForOwner } from './abstentions.ts';
 import { composeAsks } from './keeper.ts';
 
 const T = LEASE_PROFILES.default;
@@ -328,7 +328,7 @@ describe('a voter', () => {
 
   test('delays its exit to abstain for an owner that is about to notice the outage', () => {
     const keeper = new Keeper({ frees: true });
-    const waits = () => isToAbstain(keeper.state, keeper.now);
+    const waits = () => shouldAbstain(keeper.state, keeper.now);
     answerTo(keeper, {});
     keeper.does({ type: 'leaving' });
     equal(waits(), false, 'the coordinator has answered all');
@@ -339,7 +339,7 @@ describe('a voter', () => {
     const calm = new Keeper({ frees: true });
     answerTo(calm, {});
     calm.answered(calm.sends(), { frees: true });
-    equal(isToAbstain(calm.state, calm.now), false);
+    equal(shouldAbstain(calm.state, calm.now), false);
   });
 
   test('keeps its abstention number, and is freed by an equal or higher one, with a new promise', () => {

@@ -60,7 +60,7 @@ function sameAbstentions(before: KeepState['abstentions'], next: KeepState['abst
 const isExiting = ({ shutdown, isLeaving }: KeepState) => shutdown !== undefined || isLeaving === true;
 
 /** The abstention fields of the reply to a peer, which apply to all promised leases together. */
-export function abstentionTold(
+export function abstentionReplyFields(
   state: KeepState,
   { from, incarnation }: Asking,
   promised: readonly Lease[],
@@ -77,7 +77,7 @@ export function abstentionTold(
 }
 
 /** True if this node should abstain before it exits: an owner has asked, or an unanswered report suggests it will. */
-export function isToAbstain({ promises, abstentions, frees, unanswered }: KeepState, nowMs: number): boolean {
+export function shouldAbstain({ promises, abstentions, frees, unanswered }: KeepState, nowMs: number): boolean {
   return (
     frees &&
     Object.entries(promises).some(
@@ -110,7 +110,7 @@ function freedUpTo({ freed, beganMs }: KeepState, node: string): number {
 }
 
 /** The abstention fields of a request. @param isCounted all its leases rely on this voter's abstention. */
-export function abstentionAsked(
+export function abstentionRequestFields(
   state: KeepState,
   to: string,
   isCounted: boolean,

@@ -2,7 +2,7 @@
  * Which groups this node may claim, and when: after the owner's lease has expired on this node's own clock (C2), after
  * its quarantine (P3), and never against its own promise (P4). Pure, as keeper.ts.
  */
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { CLOCK_GRANULARITY_MS, PREPARE_MS } from '../../../schemas/limits.ts';
 import type { Renewals, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim } from '../../../schemas/wire/report.ts';
@@ -30,7 +30,7 @@ export function prepareFrom(state: KeepState, group: string, seen: Observed): nu
 }
 
 export function prepareClaims(before: KeepState, nowMs: number): KeepOutcome {
-  return inTurn(before, Object.entries(before.observed), (state, [group, seen]) => {
+  return foldSteps(before, Object.entries(before.observed), (state, [group, seen]) => {
     if (nowMs < (prepareFrom(state, group, seen) ?? Number.POSITIVE_INFINITY)) return nothing(state);
     const observed = { ...state.observed, [group]: { ...seen, prepared: true } };
     return { state: { ...state, observed }, effects: [{ kind: 'prepare', group }] };

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import type { DrillFindings } from '../../../schemas/wire/drill.ts';
 import { heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
-import { beginDrill, type Drill, findingsOf, judge } from './drill.ts';
+import { advanceDrill, beginDrill, type Drill, findingsOf } from './drill.ts';
 import { composeAsks, type KeepState, type OwnedLease } from './keeper.ts';
 
 const T = LEASE_PROFILES.default;
@@ -59,7 +59,7 @@ function played(story: Story, how: 'calm' | 'drill' | 'outage'): Played {
   const evaluate = () => {
     effects.push(...keeper.effects);
     if (keeper.lease?.phase === 'lost') lostMs ??= keeper.now - since;
-    if (drill !== undefined) drill = judge(drill, keeper.state, keeper.now);
+    if (drill !== undefined) drill = advanceDrill(drill, keeper.state, keeper.now);
   };
   for (; keeper.now <= since + forMs; keeper.now += STEP) {
     const elapsed = keeper.now - since;
@@ -178,7 +178,7 @@ test('a lease that begins during the drill is evaluated from then on', () => {
     voters: { version: 1, names: ['alice', 'bob'] },
   });
   const state = { ...keeper.state, leases: { db } };
-  const later = [5_000, 6_000, 8_000].reduce((known, ms) => judge(known, state, keeper.now + ms), drill);
+  const later = [5_000, 6_000, 8_000].reduce((known, ms) => advanceDrill(known, state, keeper.now + ms), drill);
   deepEqual(findingsOf(later, keeper.now + 8_000), {
     id: 'op',
     forMs: 8_000,
@@ -198,7 +198,7 @@ test('a late evaluation gives the same result', () => {
   const begun = beginDrill({ id: 'op', leftMs: 10_000, abstainers: [] }, state, keeper.now);
   // the promise arrives too late, together with the evaluation
   const late = { ...state, leases: { db: { ...db, promised: { bob: keeper.now + 8_000 } } } };
-  const [stop] = judge(begun, late, keeper.now + 60_000).stops;
+  const [stop] = advanceDrill(begun, late, keeper.now + 60_000).stops;
   equal(stop?.afterMs, T.leaseMs - T.stopMs);
 });
 

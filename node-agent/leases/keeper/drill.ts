@@ -30,14 +30,14 @@ export interface Drill {
 }
 
 export function beginDrill(order: DrillOrder, state: KeepState, nowMs: number): Drill {
-  return judge({ order, sinceMs: nowMs, untilMs: nowMs + order.leftMs, leases: {}, stops: [] }, state, nowMs);
+  return advanceDrill({ order, sinceMs: nowMs, untilMs: nowMs + order.leftMs, leases: {}, stops: [] }, state, nowMs);
 }
 
 /**
  * Call after every keeper event. No promise arrives between two calls, so a late call gives the same result.
  * A lease that begins during the drill, as after a planned move, is evaluated from then on.
  */
-export function judge(drill: Drill, state: KeepState, nowMs: number): Drill {
+export function advanceDrill(drill: Drill, state: KeepState, nowMs: number): Drill {
   const leases: Record<string, DrillLease> = {};
   const stops = [...drill.stops];
   for (const [group, lease] of Object.entries(state.leases)) {

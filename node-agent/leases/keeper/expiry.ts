@@ -1,11 +1,11 @@
 /** One lease of this node: its extension (O1, O2), its expiry (O3) and its voters (C3). Pure, as keeper.ts. */
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { fireInstant, GUARD_LATENESS_MS } from '../../../schemas/limits.ts';
-import type { LeaseAnswer } from '../../../schemas/wire/reply.ts';
+import type { LeaseVerdict } from '../../../schemas/wire/reply.ts';
 import { withAbstaining, withFreed } from './abstentions.ts';
 import { obey } from './orders.ts';
 import { reportSoon } from './pace.ts';
-import { lastsUntil, onPauseTold, type Rested, restEffect, restsUntil } from './paused.ts';
+import { lastsUntil, onPauseReply, type PauseUpdate, pauseEffect, pauseExtensionEnd } from './paused.ts';
 import type { Extension } from './promises.ts';
 import { shutdownProgressed } from './shutdown.ts';
 import {
@@ -78,7 +78,7 @@ export function onAdopted(
 
 export function onRenewed(
   state: KeepState,
-  answer: Extract<LeaseAnswer, { verdict: 'renewed' }>,
+  answer: Extract<LeaseVerdict, { verdict: 'renewed' }>,
   request: Request,
   nowMs: number,
 ): KeepOutcome {
@@ -98,13 +98,13 @@ export function onRenewed(
   };
   const longer = extend(state, { group, lease: answered, untilMs, stopMs: stopFrom(state, request) }, nowMs);
   // a recovered link delivers old replies first, and these would end the pause with no lease left (O6)
-  if (restsUntil(lease) > nowMs && !isTimely(state, lease, untilMs, nowMs))
+  if (pauseExtensionEnd(lease) > nowMs && !isTimely(state, lease, untilMs, nowMs))
     return { state: withLease(state, group, longer.lease), effects: longer.effects }; // mutant: rest/late
   // such a late reply may name the voters from coordinator data that has been replaced since (C7)
   const inTime = nowMs < untilMs; // mutant: voters-in-time
   const changed = inTime ? changeVoters(longer.lease, answer, state) : { lease: longer.lease, effects: [] };
   const obeyed = obey(changed.lease, answer, request);
-  const pause = onPauseTold(state, obeyed.lease, answer, request);
+  const pause = onPauseReply(state, obeyed.lease, answer, request);
   const next = withLease(state, group, pause.lease);
   const progressed = pause.lease.phase === lease.phase ? next : shutdownProgressed(next, nowMs);
   return {
@@ -114,9 +114,9 @@ export function onRenewed(
   };
 }
 
-function pauseEffects(state: KeepState, group: string, { lease, untilMs }: Rested): KeepEffect[] {
+function pauseEffects(state: KeepState, group: string, { lease, untilMs }: PauseUpdate): KeepEffect[] {
   if (untilMs === undefined) return [];
-  return [restEffect(group, lease.epoch, untilMs, untilMs === 0 ? 0 : guardFireInstant(state, lease, untilMs))];
+  return [pauseEffect(group, lease.epoch, untilMs, untilMs === 0 ? 0 : guardFireInstant(state, lease, untilMs))];
 }
 
 /**
@@ -144,7 +144,7 @@ function extend(
 
 /** Extends leases by promises (O2), unless their forced stop is already due. */
 export function extendAll(before: KeepState, extensions: readonly Extension[], nowMs: number): KeepOutcome {
-  return inTurn(before, extensions, (state, extension) => {
+  return foldSteps(before, extensions, (state, extension) => {
     const { group, lease } = extension;
     // mutant: lost-is-lost/promise
     if (nowMs >= stopInstant(state, lease))
@@ -160,7 +160,7 @@ export function extendAll(before: KeepState, extensions: readonly Extension[], n
  */
 function changeVoters(
   lease: OwnedLease,
-  { group, voters }: Extract<LeaseAnswer, { verdict: 'renewed' }>,
+  { group, voters }: Extract<LeaseVerdict, { verdict: 'renewed' }>,
   state: KeepState,
 ): { readonly lease: OwnedLease; readonly effects: readonly KeepEffect[] } {
   if (voters === undefined || !lease.armed) return { lease, effects: [] };
@@ -191,7 +191,7 @@ export function changeAbstaining(
   changed: readonly { readonly group: string; readonly voters: CountedVoters }[],
   nowMs: number,
 ): KeepOutcome {
-  return inTurn(before, changed, (state, { group, voters }) => {
+  return foldSteps(before, changed, (state, { group, voters }) => {
     const lease = state.leases[group];
     if (lease === undefined || lease.phase === 'lost' || lease.phase === 'stuck') return nothing(state);
     // the lease of a paused group may be past its deadline (O6): the guard would refuse
@@ -229,12 +229,12 @@ export function onRefused(
 
 /** True if the coordinator's renewal has expired, so that only promises sustain the lease. */
 export function livesOnPromises(state: KeepState, lease: OwnedLease, nowMs: number): boolean {
-  return nowMs >= stopBefore(state, lease, Math.max(lease.coordinatorMs, restsUntil(lease)));
+  return nowMs >= stopBefore(state, lease, Math.max(lease.coordinatorMs, pauseExtensionEnd(lease)));
 }
 
 /** Reports once that a lease lives on promises. */
-export function tellOnPromises(before: KeepState, nowMs: number): KeepOutcome {
-  return inTurn(before, Object.entries(before.leases), (state, [group, lease]) => {
+export function announceOnPromises(before: KeepState, nowMs: number): KeepOutcome {
+  return foldSteps(before, Object.entries(before.leases), (state, [group, lease]) => {
     const { epoch, phase, onPromises, voters } = lease;
     if (phase === 'lost' || phase === 'stuck' || onPromises === true || !livesOnPromises(state, lease, nowMs))
       return nothing(state);
@@ -248,7 +248,7 @@ export function tellOnPromises(before: KeepState, nowMs: number): KeepOutcome {
 
 /** At deadline − S every holding is released by force (O3). */
 export function loseExpired(before: KeepState, nowMs: number): KeepOutcome {
-  return inTurn(before, Object.entries(before.leases), (state, [group, lease]) => {
+  return foldSteps(before, Object.entries(before.leases), (state, [group, lease]) => {
     if (nowMs < stopInstant(before, lease)) return nothing(state); // mutant: stop-at-deadline
     return lose(state, group, whyExpired(before, group, lease, nowMs), nowMs);
   });
@@ -280,7 +280,7 @@ export function lose(state: KeepState, group: string, why: string, nowMs: number
     state: withLease(state, group, { ...running, epoch, deadlineMs, phase: 'lost' }),
     effects: [
       ...(begun ? [{ kind: 'pet', group, epoch, deadlineMs, fireMs } as const] : []),
-      ...(rest === undefined ? [] : [restEffect(group, epoch, 0, 0)]),
+      ...(rest === undefined ? [] : [pauseEffect(group, epoch, 0, 0)]),
       { kind: 'lost', group, epoch, why },
       { kind: 'stop', group, how: 'forced', why }, // mutant: stop-at-deadline/forced
     ],

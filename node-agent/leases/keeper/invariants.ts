@@ -1,6 +1,6 @@
 /** Checks the changes of each keeper step against the protocol, and refuses a step that breaks it. Pure. */
 
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import type { BrokenInvariant } from '../../../schemas/invariants.ts';
 import { lose, loseExpired, stopInstant, withLease } from './expiry.ts';
 import { drain } from './orders.ts';
@@ -52,10 +52,10 @@ function withoutGrant(
 function onlyStops(before: KeepState, event: KeepEvent, outcome: KeepOutcome, nowMs: number): KeepOutcome {
   switch (event.type) {
     case 'tick':
-      return inTurn(before, [loseExpired, stopForShutdown], (state, step) => step(state, nowMs));
+      return foldSteps(before, [loseExpired, stopForShutdown], (state, step) => step(state, nowMs));
     case 'reply':
       // keep the reply's stops
-      return inTurn(before, outcome.effects, (state, effect) =>
+      return foldSteps(before, outcome.effects, (state, effect) =>
         effect.kind === 'stop' ? stop(state, effect, nowMs) : nothing(state),
       );
     case 'closing':

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { activationReserveMs, fireInstant, GUARD_LATENESS_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
-import type { Grant, LeaseAnswer } from '../../../schemas/wire/reply.ts';
+import type { Grant, LeaseVerdict } from '../../../schemas/wire/reply.ts';
 import { free, grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
 import { type KeepState, nextDue, reportDue } from './keeper.ts';
 
@@ -104,7 +104,7 @@ describe('O1: the deadline', () => {
     equal(keeper.lease?.deadlineMs, deadline);
   });
 
-  const worthless: [string, string, LeaseAnswer][] = [
+  const worthless: [string, string, LeaseVerdict][] = [
     ['to a request that this process did not send (P3)', 'someone-else', renewed(1)],
     ['about another epoch', 'own', renewed(2)],
     ['about another group', 'own', { ...renewed(1), group: 'web' }],
@@ -228,7 +228,12 @@ describe('O3: a lease that was not renewed', () => {
   test('a refused renewal ends it at once, unless that is for another epoch', () => {
     const keeper = new Keeper();
     keeper.acquires();
-    const refusal = (epoch: number): LeaseAnswer => ({ verdict: 'refused', group: 'db', epoch, reason: 'bob owns it' });
+    const refusal = (epoch: number): LeaseVerdict => ({
+      verdict: 'refused',
+      group: 'db',
+      epoch,
+      reason: 'bob owns it',
+    });
     deepEqual(keeper.answered(keeper.sends(), { leases: [refusal(0)] }), []);
     keeper.answered(keeper.sends(), { leases: [refusal(1)] });
     deepEqual(keeper.kinds, ['lost', 'stop']);
@@ -261,7 +266,7 @@ describe('O3: a lease that was not renewed', () => {
     deepEqual(keeper.kinds, ['refused']);
     const report = keeper.sends();
     deepEqual(report.coordinator, { generation: 9, instance: 'newest' }, 'it hears what it does not know');
-    const refusal: LeaseAnswer = { verdict: 'refused', group: 'db', epoch: 1, reason: 'the group is unknown' };
+    const refusal: LeaseVerdict = { verdict: 'refused', group: 'db', epoch: 1, reason: 'the group is unknown' };
     keeper.answered(report, { ...older, leases: [refusal] });
     equal(keeper.lease?.phase, 'active');
     keeper.answered(keeper.sends(), { generation: 10, instance: 'restored', leases: [refusal] });

@@ -9,7 +9,7 @@
  * that is not extended in time is lost for good: the group is stopped by force, and restarts only with a new epoch.
  */
 
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { activationReserveMs, CLOCK_GRANULARITY_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
 import type { Grant, NodeConfig, Reply } from '../../../schemas/wire/reply.ts';
@@ -29,6 +29,7 @@ import {
   prepareFrom,
 } from './claims.ts';
 import {
+  announceOnPromises,
   changeAbstaining,
   deadlineFrom,
   extendAll,
@@ -42,12 +43,11 @@ import {
   onTiming,
   stopFrom,
   stopInstant,
-  tellOnPromises,
   withLease,
 } from './expiry.ts';
 import { checked } from './invariants.ts';
 import { awaitsAnswers, onLostReport, onTransportChanged, reportSoon } from './pace.ts';
-import { onRested, restToReport } from './paused.ts';
+import { onPauseConfirmed, pauseExtensionToReport } from './paused.ts';
 import {
   askDue,
   isBacked,
@@ -58,8 +58,8 @@ import {
   runningPromise,
   soleVoterExtensions,
 } from './promises.ts';
-import { loseRefused, onGathering, onProblem } from './refusals.ts';
-import { forfeit, giveBack, onEnded, onStopped, releasesAfter } from './releases.ts';
+import { loseRefused, onAwaitingNodes, onProblem } from './refusals.ts';
+import { forfeit, onEnded, onStopped, queueRelease, releasesAfter } from './releases.ts';
 import { onShutdown, shutdownStopDue, stopForShutdown } from './shutdown.ts';
 import {
   groupsOf,
@@ -112,7 +112,7 @@ function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
     case 'armed':
       return nothing(onArmed(state, event, nowMs));
     case 'rested':
-      return nothing(reportSoon(onRested(state, event), nowMs));
+      return nothing(reportSoon(onPauseConfirmed(state, event), nowMs));
     case 'claimable': {
       const next = { ...state, claimable: event.groups };
       return nothing(mayClaimNow(state, event.groups, nowMs) ? reportSoon(next, nowMs) : next);
@@ -186,7 +186,7 @@ export function compose(
       ([, lease]) => (lease.phase === 'active' || lease.phase === 'draining') && nowMs < stopInstant(state, lease),
     )
     .map(([group, lease]) => {
-      const rest = restToReport(lease, nowMs);
+      const rest = pauseExtensionToReport(lease, nowMs);
       return {
         group,
         epoch: lease.epoch,
@@ -199,7 +199,7 @@ export function compose(
   const abstained = abstentionsToReport(state);
   const claimed = claims(state, nowMs);
   const releases = Object.values(state.releases);
-  const withEpochs = mustTellEpochs(state);
+  const withEpochs = mustReportEpochs(state);
   const report: Report = {
     type: 'report',
     version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
@@ -232,11 +232,13 @@ export function compose(
     leaseMs: report.leaseMs,
     stopMs: timing.stopMs,
     groups: [...leases.map((lease) => lease.group), ...Object.keys(claimed)],
-    rests: Object.fromEntries(leases.flatMap(({ group, rest }) => (rest === undefined ? [] : [[group, rest.forMs]]))),
+    pauseExtensions: Object.fromEntries(
+      leases.flatMap(({ group, rest }) => (rest === undefined ? [] : [[group, rest.forMs]])),
+    ),
     claims: Object.keys(claimed),
     releases,
     abstentions: state.abstentions,
-    toldEpochs: withEpochs,
+    hasEpochs: withEpochs,
   };
   requests.set(id, request);
   // simultaneous reports are not retries: only the time without a reply counts
@@ -257,7 +259,7 @@ export function compose(
 }
 
 /** True if the next report must list this node's seen epochs, because the coordinator may have lost them (C7). */
-export function mustTellEpochs({ instance, epochsKnownBy }: KeepState): boolean {
+export function mustReportEpochs({ instance, epochsKnownBy }: KeepState): boolean {
   return instance === null || epochsKnownBy !== instance; // mutant: tells-epochs
 }
 
@@ -286,7 +288,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   // an answer to a request of another process extends nothing (O1, P3)
   if (request === undefined) return nothing(before);
   const answered = Math.max(before.lastAnswered, request.number);
-  if (reply.problem?.code === 'gathering') return onGathering({ ...before, lastAnswered: answered }, reply, nowMs);
+  if (reply.problem?.code === 'gathering') return onAwaitingNodes({ ...before, lastAnswered: answered }, reply, nowMs);
   const outdated = isOutdated(before, reply);
   if (reply.problem !== undefined) {
     const refused = onProblem({ ...before, lastAnswered: answered }, reply.problem, nowMs, outdated);
@@ -297,7 +299,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
   if (wasUnreachable(before, nowMs)) effects.push({ kind: 'reconnected', awayMs: nowMs - before.lastAnswerMs });
   // C7: an instance that seems outdated may run on restored data, and learns the later generation with the epochs
   const knowsEpochs =
-    !outdated && reply.tellEpochs !== true && (request.toldEpochs || before.epochsKnownBy === reply.instance);
+    !outdated && reply.tellEpochs !== true && (request.hasEpochs || before.epochsKnownBy === reply.instance);
   let state: KeepState = {
     ...before,
     unanswered: 0,
@@ -383,7 +385,7 @@ function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number
     return nothing(state); // mutant: named-lease/grant, incarnation/grant
   // granted before and never accepted, or ended (O5): nothing of it runs here
   // mutant: epoch-fence, release-final
-  if (epoch <= (state.epochs[group] ?? 0)) return nothing(giveBack(state, { group, epoch }, nowMs));
+  if (epoch <= (state.epochs[group] ?? 0)) return nothing(queueRelease(state, { group, epoch }, nowMs));
   const deadlineMs = deadlineFrom(state, request); // mutant: send-time/grant
   const inQuarantine = nowMs < state.quarantineEndMs;
   const tooLate = deadlineMs - nowMs <= activationReserveMs(state.timing) + CLOCK_GRANULARITY_MS;
@@ -418,9 +420,9 @@ function onGrant(state: KeepState, grant: Grant, request: Request, nowMs: number
 }
 
 function onTick(before: KeepState, nowMs: number): KeepOutcome {
-  return inTurn(
+  return foldSteps(
     before,
-    [loseExpired, extendBySoleVoter, tellOnPromises, stopForShutdown, prepareClaims],
+    [loseExpired, extendBySoleVoter, announceOnPromises, stopForShutdown, prepareClaims],
     (state, step) => step(state, nowMs),
   );
 }

@@ -4,7 +4,7 @@ import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { free, grant, heldLease, Keeper, renewed } from '../testing/keeper.ts';
 import { nextDue, reportDue } from './keeper.ts';
 import { withCleanups } from './orders.ts';
-import { ORDER_PATIENCE_MS } from './shutdown.ts';
+import { ORDER_TIMEOUT_MS } from './shutdown.ts';
 
 const T = LEASE_PROFILES.default;
 const owner = () => {
@@ -177,7 +177,7 @@ describe('the host is being shut down', () => {
 
   test('nothing is stopped while the coordinator answers: it orders the releases', () => {
     const keeper = leaving();
-    for (let ms = 0; ms < ORDER_PATIENCE_MS - 1_000; ms += 500) {
+    for (let ms = 0; ms < ORDER_TIMEOUT_MS - 1_000; ms += 500) {
       keeper.now += 480;
       keeper.renews();
       deepEqual(stops(keeper), []);
@@ -188,7 +188,7 @@ describe('the host is being shut down', () => {
 
   test('groups without a timely order are stopped gracefully, under their leases', () => {
     const keeper = leaving();
-    const endMs = keeper.now + ORDER_PATIENCE_MS;
+    const endMs = keeper.now + ORDER_TIMEOUT_MS;
     while (keeper.now < endMs) {
       keeper.renews();
       keeper.now = Math.min(endMs, keeper.now + 480);
@@ -223,7 +223,7 @@ describe('the host is being shut down', () => {
     }
     keeper.does({ type: 'stopped', group: 'db' });
     keeper.answered(keeper.sends());
-    keeper.now += ORDER_PATIENCE_MS;
+    keeper.now += ORDER_TIMEOUT_MS;
     keeper.does({ type: 'tick' });
     deepEqual(
       keeper.effects.flatMap((effect) => (effect.kind === 'stop' ? [effect.group] : [])),

@@ -1,10 +1,10 @@
 /** The orders in the answer to a renewal: release, pause, run, cleanups and restarts. Pure, as keeper.ts. */
 
-import type { LeaseAnswer } from '../../../schemas/wire/reply.ts';
+import type { LeaseVerdict } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import type { KeepEffect, OwnedLease, Request } from './state.ts';
 
-type Renewed = Extract<LeaseAnswer, { verdict: 'renewed' }>;
+type Renewed = Extract<LeaseVerdict, { verdict: 'renewed' }>;
 
 export interface Obeyed {
   readonly lease: OwnedLease;

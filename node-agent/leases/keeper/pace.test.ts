@@ -4,14 +4,14 @@ import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { free, Keeper, renewed } from '../testing/keeper.ts';
 import type { KeepEvent } from './keeper.ts';
 import { reportDue } from './keeper.ts';
-import { MAX_UNDER_WAY } from './pace.ts';
+import { MAX_IN_FLIGHT } from './pace.ts';
 
 const T = LEASE_PROFILES.default;
 
 /** A keeper with the maximum of reports in flight, and those reports. */
 function crowded(keeper = new Keeper()) {
   keeper.state = { ...keeper.state, nextReportMs: keeper.now + T.renewMs };
-  const reports = Array.from({ length: MAX_UNDER_WAY }, () => keeper.sends());
+  const reports = Array.from({ length: MAX_IN_FLIGHT }, () => keeper.sends());
   return { keeper, reports };
 }
 
@@ -111,7 +111,7 @@ test('a change with every reply causes one report at a time, however many retrie
     if (due(keeper)) inFlight.push(keeper.sends());
     most = Math.max(most, inFlight.length);
   }
-  ok(most <= MAX_UNDER_WAY + 1, `${most} at once`);
+  ok(most <= MAX_IN_FLIGHT + 1, `${most} at once`);
 });
 
 test('a coordinator that keeps replying late causes one event, and another only after a timely reply', () => {

@@ -5,11 +5,11 @@
 import type { KeepState } from './state.ts';
 
 /** One report that is being answered, and one with the changes since. */
-export const MAX_UNDER_WAY = 2;
+export const MAX_IN_FLIGHT = 2;
 
 /** Whether the next report has to wait for an answer or for the clock. */
 export function awaitsAnswers({ lastRequest: sent, lastAnswered: answered }: KeepState): boolean {
-  return sent - answered >= MAX_UNDER_WAY;
+  return sent - answered >= MAX_IN_FLIGHT;
 }
 
 /** Makes a report due now, or when the next answer comes. */

@@ -6,23 +6,23 @@
  * coordinator has stored the extension before the owner relies on it.
  */
 
-import type { LeaseAnswer } from '../../../schemas/wire/reply.ts';
+import type { LeaseVerdict } from '../../../schemas/wire/reply.ts';
 import type { HeldLease } from '../../../schemas/wire/report.ts';
-import type { KeepEffect, KeepEvent, KeepState, OwnedLease, Request, Rest } from './state.ts';
+import type { KeepEffect, KeepEvent, KeepState, OwnedLease, PauseExtension, Request } from './state.ts';
 
-type Renewed = Extract<LeaseAnswer, { verdict: 'renewed' }>;
+type Renewed = Extract<LeaseVerdict, { verdict: 'renewed' }>;
 
 /** Two answers about the same pause differ by their travel times. */
 const SAME_END_MS = 1_000;
 
 /** The end of the confirmed pause extension; 0 if there is none. */
-export function restsUntil({ rest }: OwnedLease): number {
+export function pauseExtensionEnd({ rest }: OwnedLease): number {
   return rest?.isConfirmed === true && rest.pausedUntilMs > 0 ? rest.guardMs : 0;
 }
 
 /** When the lease ends: by renewals and promises, or by the pause if that is later. */
 export function lastsUntil(lease: OwnedLease): number {
-  return Math.max(lease.deadlineMs, restsUntil(lease));
+  return Math.max(lease.deadlineMs, pauseExtensionEnd(lease));
 }
 
 /** The remaining lease time in seconds, which is the lifetime of its addresses without the guard. */
@@ -31,13 +31,13 @@ export function secondsLeft(lease: OwnedLease | undefined, nowMs: number): numbe
 }
 
 /** The pause extension for the next request. It is reported until the guard has confirmed its end. */
-export function restToReport({ rest }: OwnedLease, nowMs: number): HeldLease['rest'] {
+export function pauseExtensionToReport({ rest }: OwnedLease, nowMs: number): HeldLease['rest'] {
   if (rest === undefined) return undefined;
   const forMs = Math.ceil(Math.max(rest.pausedUntilMs, rest.guardMs) - nowMs); // mutant: rest/named-on
   return forMs <= 0 ? undefined : { forMs, isKept: rest.isConfirmed };
 }
 
-export interface Rested {
+export interface PauseUpdate {
   readonly lease: OwnedLease;
   /** The extension to request from the guard; 0: the pause is over. */
   readonly untilMs?: number;
@@ -46,12 +46,12 @@ export interface Rested {
 }
 
 /** Applies the pause state in a reply, unless a later request has been answered already. */
-export function onPauseTold(
+export function onPauseReply(
   state: KeepState,
   before: OwnedLease,
   { group, pausedMs }: Renewed,
   request: Request,
-): Rested {
+): PauseUpdate {
   // mutant: rest/overtaken
   if (state.guardCanRest !== true || request.number < (before.pauseOrderedBy ?? 0)) return { lease: before };
   const lease = { ...before, pauseOrderedBy: request.number };
@@ -65,7 +65,7 @@ export function onPauseTold(
   }
   const pausedUntilMs = request.sentMs + pausedMs;
   const namedMs = namedUntil(state, request, group); // mutant: rest/named
-  const next: Rest = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs };
+  const next: PauseExtension = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs };
   if (namedMs === undefined) return { lease: { ...lease, rest: next }, soon: true };
   const untilMs = Math.min(pausedUntilMs, namedMs);
   if (next.isConfirmed && Math.abs(untilMs - next.guardMs) <= SAME_END_MS) return { lease: { ...lease, rest: next } };
@@ -80,7 +80,7 @@ export function onPauseTold(
 function namedUntil({ requests }: KeepState, request: Request, group: string): number | undefined {
   let untilMs = Number.POSITIVE_INFINITY;
   // mutant: rest/named-later
-  for (const { number, sentMs, rests } of [request, ...requests.values()]) {
+  for (const { number, sentMs, pauseExtensions: rests } of [request, ...requests.values()]) {
     if (number < request.number) continue;
     const forMs = rests[group];
     if (forMs === undefined) return undefined;
@@ -90,7 +90,7 @@ function namedUntil({ requests }: KeepState, request: Request, group: string): n
 }
 
 /** The guard has confirmed a pause extension, or its end. */
-export function onRested(
+export function onPauseConfirmed(
   state: KeepState,
   { group, epoch, untilMs }: Extract<KeepEvent, { type: 'rested' }>,
 ): KeepState {
@@ -104,6 +104,6 @@ export function onRested(
   return { ...state, leases: { ...state.leases, [group]: kept } };
 }
 
-export function restEffect(group: string, epoch: number, deadlineMs: number, fireMs: number): KeepEffect {
+export function pauseEffect(group: string, epoch: number, deadlineMs: number, fireMs: number): KeepEffect {
   return { kind: 'rest', group, epoch, deadlineMs, fireMs };
 }

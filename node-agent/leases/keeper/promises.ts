@@ -7,9 +7,9 @@
 import { CLOCK_GRANULARITY_MS, LEASES_PER_ASK, MAX_EPOCH_STEP, takeoverWaitMs } from '../../../schemas/limits.ts';
 import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
 import {
-  abstentionAsked,
+  abstentionReplyFields,
+  abstentionRequestFields,
   abstentionsAfter,
-  abstentionTold,
   free,
   isUnanswered,
   mustFree,
@@ -80,7 +80,7 @@ export function onAsk(before: KeepState, ask: Asking, nowMs: number): KeepOutcom
   for (const { group, epoch } of promised)
     effects.push({ kind: 'promise', group, epoch, owner: from, untilMs: promises[group]?.untilMs ?? untilMs });
   // mutant: guard-keeps-promise/order
-  effects.push({ kind: 'answer', to: from, id, promised, refused, ...abstentionTold(state, ask, promised) });
+  effects.push({ kind: 'answer', to: from, id, promised, refused, ...abstentionReplyFields(state, ask, promised) });
   return { state, effects };
 }
 
@@ -196,7 +196,7 @@ export function composeAsks(
   for (const { to, isCounted, all } of bodies.values())
     for (let first = 0; first < all.length; first += LEASES_PER_ASK) {
       const leases = all.slice(first, first + LEASES_PER_ASK);
-      const question = { to, id: newId(), leaseMs, leases, ...abstentionAsked(state, to, isCounted, nowMs) };
+      const question = { to, id: newId(), leaseMs, leases, ...abstentionRequestFields(state, to, isCounted, nowMs) };
       questions.push(question);
       asks[question.id] = { to, sentMs: nowMs, leaseMs, stopMs, leases: question.leases };
     }

@@ -2,7 +2,7 @@
  * Reports that the coordinator has refused as a whole. A refusal ends leases only if it is a revocation from a
  * coordinator instance that is not outdated. Pure, as keeper.ts.
  */
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import { lose } from './expiry.ts';
 import { reportSoon } from './pace.ts';
@@ -13,7 +13,7 @@ import { type KeepEffect, type KeepOutcome, type KeepState, nothing } from './st
  * A replacement coordinator renews nothing until every node has reported its full state. After its first reply, this
  * node accepts no grant from an earlier coordinator (C7).
  */
-export function onGathering(before: KeepState, { generation, instance }: Reply, nowMs: number): KeepOutcome {
+export function onAwaitingNodes(before: KeepState, { generation, instance }: Reply, nowMs: number): KeepOutcome {
   const state = { ...before, epochsKnownBy: null, nextReportMs: nowMs + before.timing.renewMs };
   if (generation <= (before.coordinator?.generation ?? -1)) return nothing(state);
   const updated = { ...state, coordinator: { generation, instance } };
@@ -30,7 +30,7 @@ const revoking = new Set<string>([
 
 /** A reply with a problem may still revoke individual leases. */
 export function loseRefused({ state, effects }: KeepOutcome, { leases }: Reply, nowMs: number): KeepOutcome {
-  const lost = inTurn(state, leases, (next, answer) =>
+  const lost = foldSteps(state, leases, (next, answer) =>
     answer.verdict === 'refused' && next.leases[answer.group]?.epoch === answer.epoch
       ? lose(next, answer.group, answer.reason, nowMs)
       : { state: next, effects: [] },
@@ -51,6 +51,8 @@ export function onProblem(
   // the refusal may rest on data older than this node's, so report the epochs (C7)
   const resending: KeepState = { ...state, epochsKnownBy: null };
   if (outdated) return { state: resending, effects };
-  const lost = inTurn(resending, Object.keys(before.leases), (next, group) => lose(next, group, problem.detail, nowMs));
+  const lost = foldSteps(resending, Object.keys(before.leases), (next, group) =>
+    lose(next, group, problem.detail, nowMs),
+  );
   return { state: lost.state, effects: [...effects, ...lost.effects] };
 }

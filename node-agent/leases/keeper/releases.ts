@@ -7,7 +7,7 @@ import { shutdownProgressed } from './shutdown.ts';
 import { type KeepEvent, type KeepOutcome, type KeepState, nothing, type Request } from './state.ts';
 
 /** Releases an epoch of which nothing runs here, unless an older lease may still rely on a promise of this node. */
-export function giveBack(state: KeepState, release: Release, nowMs: number): KeepState {
+export function queueRelease(state: KeepState, release: Release, nowMs: number): KeepState {
   const { group, epoch } = release;
   const isWaiting = (state.releases[group]?.epoch ?? 0) >= epoch;
   // mutant: release-clean
@@ -32,7 +32,7 @@ export function onStopped(
     ...(failure === undefined ? {} : { failure }),
     ...(stops.length === 0 ? {} : { stops }),
   };
-  return nothing(reportSoon(giveBack({ ...shutdownProgressed(state, nowMs), leases }, release, nowMs), nowMs));
+  return nothing(reportSoon(queueRelease({ ...shutdownProgressed(state, nowMs), leases }, release, nowMs), nowMs));
 }
 
 /** Stores the epochs of awaited grants that never arrived. They can then never be accepted (P2), and are releasable. */
@@ -57,7 +57,7 @@ export function onEnded(
   const isIdle = (group: string) => before.leases[group] === undefined && before.releases[group] === undefined;
   return leases
     .filter(({ group, epoch }) => before.epochs[group] === epoch || isIdle(group))
-    .reduce((state, { group, epoch }) => giveBack(state, { group, epoch, forced: true }, nowMs), before);
+    .reduce((state, { group, epoch }) => queueRelease(state, { group, epoch, forced: true }, nowMs), before);
 }
 
 /** Drops acknowledged releases. They are reported again to a new coordinator instance, which may lack them. */

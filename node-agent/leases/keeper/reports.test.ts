@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, type LeaseTiming, PREPARE_MS } from '../../../schemas/limits.ts';
 import type { NodeConfig, Observation } from '../../../schemas/wire/reply.ts';
-import { toldRevision } from '../../../schemas/wire/revisions.ts';
+import { nodeRevision } from '../../../schemas/wire/revisions.ts';
 import { free, grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
 import { guardFireInstant, onAdopted } from './expiry.ts';
 import { attemptOf, nextDue, reportDue } from './keeper.ts';
@@ -278,7 +278,7 @@ describe('a change of the lease’s length', () => {
     keeper.answered(first, { config: configOf(T, 2) });
     equal(keeper.state.revision, 3);
     // the same document, with fewer resources withheld
-    const part = toldRevision(4, 1);
+    const part = nodeRevision(4, 1);
     keeper.answered(keeper.sends(), { config: configOf(T, part) });
     keeper.answered(keeper.sends(), { config: configOf(T, 4) });
     keeper.answered(keeper.sends(), { config: configOf(T, part) });

@@ -2,14 +2,14 @@
  * Host shutdown. The node reports it, and the coordinator orders each group's release in dependency order. If no order
  * arrives in time, the node stops all groups at once, gracefully, while their leases last. Pure, as keeper.ts.
  */
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { SUCCESSOR_LEASE_MS } from '../../../schemas/limits.ts';
 import { drain } from './orders.ts';
 import { reportSoon } from './pace.ts';
 import { type KeepOutcome, type KeepState, nothing, type OwnedLease } from './state.ts';
 
 /** How long to wait for the next order of a coordinator that answers, while nothing is being stopped. */
-export const ORDER_PATIENCE_MS = 10_000;
+export const ORDER_TIMEOUT_MS = 10_000;
 
 export function onShutdown(state: KeepState, nowMs: number): KeepOutcome {
   if (state.shutdown !== undefined) return nothing(state);
@@ -29,7 +29,7 @@ export function shutdownStopDue(state: KeepState): number | undefined {
   if (shutdown === undefined || !leases.some(isActive)) return undefined;
   // a lease that is not renewed lasts just long enough for a graceful stop that begins now
   const silentMs = unanswered > 0 ? unansweredSinceMs + timing.renewMs : Number.POSITIVE_INFINITY;
-  const idleMs = leases.every(isActive) ? shutdown.progressMs + ORDER_PATIENCE_MS : Number.POSITIVE_INFINITY;
+  const idleMs = leases.every(isActive) ? shutdown.progressMs + ORDER_TIMEOUT_MS : Number.POSITIVE_INFINITY;
   const dueMs = Math.min(silentMs, idleMs);
   return Number.isFinite(dueMs) ? dueMs : undefined;
 }
@@ -37,7 +37,7 @@ export function shutdownStopDue(state: KeepState): number | undefined {
 export function stopForShutdown(state: KeepState, nowMs: number): KeepOutcome {
   const dueMs = shutdownStopDue(state);
   if (dueMs === undefined || nowMs < dueMs) return nothing(state);
-  return inTurn(shutdownProgressed(state, nowMs), Object.entries(state.leases), (next, [group, lease]) => {
+  return foldSteps(shutdownProgressed(state, nowMs), Object.entries(state.leases), (next, [group, lease]) => {
     if (!isActive(lease)) return nothing(next);
     const why = 'the host is being shut down, and the coordinator has ordered nothing';
     const drained = drain(lease, group, why);

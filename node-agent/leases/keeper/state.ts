@@ -43,13 +43,13 @@ export interface OwnedLease {
   /** `Request.number` whose answer gave the last order. */
   readonly orderedBy?: number;
   /** The group is paused, or was and the guard does not know yet that the pause is over (paused.ts). */
-  readonly rest?: Rest;
+  readonly rest?: PauseExtension;
   /** `Request.number` of the newest reply about the pause. Outlives the extension, so no late reply revives it. */
   readonly pauseOrderedBy?: number;
 }
 
 /** O6: the lease of a paused group outlives its deadline, and no other node is granted the group. */
-export interface Rest {
+export interface PauseExtension {
   /** Until when the coordinator grants the group to no other node, by its last reply; 0: the pause is over. */
   readonly pausedUntilMs: number;
   /** Until when the guard was last asked not to fire; 0: it may fire again, or was never asked. */
@@ -68,11 +68,11 @@ export interface Request {
   readonly stopMs: number;
   readonly groups: readonly string[];
   /** By group, the length of the requested pause extension. */
-  readonly rests: Readonly<Record<string, number>>;
+  readonly pauseExtensions: Readonly<Record<string, number>>;
   readonly claims: readonly string[];
   readonly releases: readonly Release[];
   readonly abstentions: KeepState['abstentions'];
-  readonly toldEpochs: boolean;
+  readonly hasEpochs: boolean;
 }
 
 /** This node's promise not to take the group from an owner of this or a lower epoch before `untilMs` (P1). */
@@ -339,7 +339,7 @@ export function newKeep(known: Pick<KeepState, Known>, nowMs: number): KeepState
 }
 
 /** Why an orphan is left running. */
-export type StrayTolerance =
+export type OrphanTolerance =
   /** The coordinator has not replied yet, and the orphan cannot be left over from a lease of this node. */
   | 'unheard'
   /** The group has never had an owner; this node may become the first. */

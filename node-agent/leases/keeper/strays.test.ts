@@ -1,26 +1,26 @@
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { free, Keeper } from '../testing/keeper.ts';
-import { isOwnedElsewhere, toleratedStray } from './strays.ts';
+import { isOwnedElsewhere, orphanTolerance } from './strays.ts';
 
 const owned = { ...free, renewal: 'i1-1', claim: 'after', waitMs: 4_000 } as const;
 
 test('before the first reply an orphan is left running, unless it may stem from an earlier lease', () => {
   const beforeReply = { observed: {}, instance: null };
-  equal(toleratedStray({ ...beforeReply, epochs: {} }, 'db', false), 'unheard', 'this node never had the group');
+  equal(orphanTolerance({ ...beforeReply, epochs: {} }, 'db', false), 'unheard', 'this node never had the group');
   equal(
-    toleratedStray({ ...beforeReply, epochs: { db: 3 } }, 'db', true),
+    orphanTolerance({ ...beforeReply, epochs: { db: 3 } }, 'db', true),
     'unheard',
     'the guard has cleaned up after earlier leases',
   );
-  equal(toleratedStray({ ...beforeReply, epochs: { db: 3 } }, 'db', false), undefined);
+  equal(orphanTolerance({ ...beforeReply, epochs: { db: 3 } }, 'db', false), undefined);
 });
 
 test('after a reply the group’s state decides whether an orphan is left running', () => {
   const keeper = new Keeper();
   const afterReply = (observed: Parameters<Keeper['answered']>[1]) => {
     keeper.answered(keeper.sends(), observed);
-    return toleratedStray(keeper.state, 'db', true);
+    return orphanTolerance(keeper.state, 'db', true);
   };
   equal(afterReply({ observed: [free] }), 'unowned');
   equal(afterReply({ observed: [owned] }), undefined);

@@ -1,16 +1,16 @@
 /** Orphans: resources that run here without a lease. Pure, as keeper.ts. */
-import type { KeepState, StrayTolerance } from './state.ts';
+import type { KeepState, OrphanTolerance } from './state.ts';
 
 /**
  * @param isAdopted the incarnation is older than this agent. Its guard has cleaned up after earlier leases, so a person
  * started the orphan, perhaps on purpose (the group is paused).
  * @returns why an orphan of the group is left running; undefined if it has to be stopped.
  */
-export function toleratedStray(
+export function orphanTolerance(
   { observed, epochs, instance }: Pick<KeepState, 'observed' | 'epochs' | 'instance'>,
   group: string,
   isAdopted: boolean,
-): StrayTolerance | undefined {
+): OrphanTolerance | undefined {
   const seen = observed[group];
   if (seen !== undefined) {
     if (seen.renewal === null || seen.first === true) return 'unowned';

@@ -1,7 +1,7 @@
 /** Test driver for the lease keeper of one node. */
 
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
-import type { Grant, LeaseAnswer, Observation, Reply } from '../../../schemas/wire/reply.ts';
+import type { Grant, LeaseVerdict, Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import {
   compose,
@@ -127,7 +127,7 @@ export const grant = (epoch: number, incarnation = 'alice-1'): Grant => ({
   voters: { version: 1, names: ['alice', 'bob'] },
   released: null,
 });
-type Renewed = Extract<LeaseAnswer, { verdict: 'renewed' }>;
+type Renewed = Extract<LeaseVerdict, { verdict: 'renewed' }>;
 type Order = Renewed['order'];
 export const renewed = (epoch: number, order: Order = 'run', cleanups = 0): Renewed => ({
   verdict: 'renewed',

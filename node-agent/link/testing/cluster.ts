@@ -2,19 +2,19 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import {
-  answerText,
   enrolledText,
   fingerprintOf,
   type Member,
   memberText,
   newSessionKey,
-  publicHalf,
+  rawPublicKey,
   Seal,
   SIGNATURE_HEADERS,
   type Successor,
   sealsOf,
   sessionText,
   sha256Hex,
+  signedResponseText,
   signText,
   successionText,
 } from '../../../schemas/wire/session.ts';
@@ -29,7 +29,7 @@ export class TestCluster {
   readonly #key: KeyObject = generateKeyPairSync('ed25519').privateKey;
 
   get clusterKey(): string {
-    return publicHalf(this.#key);
+    return rawPublicKey(this.#key);
   }
 
   /** Looks like a join token, as far as a node can tell. */
@@ -44,7 +44,7 @@ export class TestCluster {
 
   /** The headers of a response. @param code the error code of a refusal. */
   signed(asked: Asked, body: string, code?: string): Record<string, string> {
-    const text = answerText({
+    const text = signedResponseText({
       path: new URL(asked.url ?? '', 'http://any').pathname,
       node: header(asked, 'node') || 'alice',
       request: header(asked, 'request'),

@@ -1,9 +1,9 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
+import { REPLICA_POLL_MS } from '../../../schemas/limits.ts';
 import { silent } from '../../system/index.ts';
 import { dumpXml, events84 } from '../testing/drbd.ts';
-import { DrbdAttendance } from './attend.ts';
+import { DrbdMonitor } from './attend.ts';
 import { Drbd, type ReadConfig } from './command.ts';
 import { parseDrbdConfig } from './config.ts';
 import { drbdSnapshot } from './state.ts';
@@ -36,13 +36,13 @@ test('a query that times out is retried with backoff, up to the probe interval, 
   let nowMs = 0;
   t.mock.method(performance, 'now', () => nowMs);
   const drbd = new SlowDrbd();
-  const monitor = new DrbdAttendance({
+  const monitor = new DrbdMonitor({
     drbd,
     name: 'r0',
     host: 'n1',
     log: silent,
     promoting: () => false,
-    tell: () => undefined,
+    report: () => undefined,
     resume: () => drbd.adm(),
   });
   t.after(() => monitor.end());
@@ -59,7 +59,7 @@ test('a query that times out is retried with backoff, up to the probe interval, 
     }
     return at;
   };
-  const every = COPY_LOOK_MS / 1_000;
+  const every = REPLICA_POLL_MS / 1_000;
   await settled();
   deepEqual(await askedWithin(4 * every), [1, 3, 7, every, 15, 2 * every, 3 * every, 4 * every]);
   drbd.answers = true;
@@ -76,16 +76,16 @@ test('a start that ends during a probe is not reported with the role from before
     return { state: drbdSnapshot(`${events84({ role: 'Secondary' }).join('\n')}\n`) };
   });
   const roles: string[] = [];
-  const monitor = new DrbdAttendance({
+  const monitor = new DrbdMonitor({
     drbd,
     name: 'r0',
     host: 'n1',
     log: silent,
     promoting: () => isStarting,
-    tell: ({ role }) => roles.push(role),
+    report: ({ role }) => roles.push(role),
     resume: () => drbd.adm(),
   });
   t.after(() => monitor.end());
-  await monitor.look();
+  await monitor.probe();
   deepEqual(roles, ['Promoting']);
 });

@@ -2,13 +2,13 @@
  * Monitors a DRBD replica on every node: brings it up, reports each change of state, and never promotes it. Completes a
  * failed or interrupted `drbdadm up`. After a split brain or a manual disconnect the replica stays StandAlone.
  */
-import { COPY_LOOK_MS } from '../../../schemas/limits.ts';
+import { REPLICA_POLL_MS } from '../../../schemas/limits.ts';
 import type { Log, RunResult } from '../../system/index.ts';
 import { textOf } from '../../system/index.ts';
-import type { Attendance, CopyFacts } from '../resource.ts';
-import { type Drbd, drbdTrouble, isDisklessClient } from './command.ts';
+import type { ReplicaFacts, ReplicaMonitor } from '../resource.ts';
+import { type Drbd, explainDrbdError, isDisklessClient } from './command.ts';
 import { type DrbdConfig, optionOf } from './config.ts';
-import { copyFrom, type DrbdResourceState, isHalfUp, type Meeting, meetingAfter } from './state.ts';
+import { type DrbdResourceState, type HandshakeState, handshakeAfter, isHalfUp, replicaFrom } from './state.ts';
 
 interface MonitorOptions {
   readonly drbd: Drbd;
@@ -19,7 +19,7 @@ interface MonitorOptions {
   readonly promoting: () => boolean;
   /** `drbdadm resume-io`, in the group's cgroup: without a lease nothing may be written. */
   readonly resume: () => Promise<RunResult>;
-  readonly tell: (copy: CopyFacts) => void;
+  readonly report: (copy: ReplicaFacts) => void;
 }
 
 /** True for Holdfast's fence-peer handler, which the kernel calls before a Primary continues without a peer. */
@@ -58,7 +58,7 @@ function isStandAlone({ connections }: DrbdResourceState): boolean {
 const OPTIONAL_COMMAND = { timeoutMs: 1_500 } as const;
 
 /** For commands that a report needs. A timeout reports `Unconfigured`, which on the Primary blocks every takeover. */
-const REQUIRED_COMMAND = { timeoutMs: COPY_LOOK_MS } as const;
+const REQUIRED_COMMAND = { timeoutMs: REPLICA_POLL_MS } as const;
 
 /** Delay before a timed-out command is retried. Doubles up to the probe interval, to relieve a busy machine. */
 const RETRY_MS = 1_000;
@@ -70,7 +70,7 @@ interface ConfigFacts {
   readonly problem: string | undefined;
 }
 
-export class DrbdAttendance implements Attendance {
+export class DrbdMonitor implements ReplicaMonitor {
   readonly #options: MonitorOptions;
   #known: ConfigFacts | undefined;
   #readMs = Number.NEGATIVE_INFINITY;
@@ -78,7 +78,7 @@ export class DrbdAttendance implements Attendance {
   #upProblem: string | undefined;
   /** True until a probe has read the state of the kernel. */
   #isFirstProbe = true;
-  #handshake: Meeting = 'unknown';
+  #handshake: HandshakeState = 'unknown';
   #connectedMs = Number.NEGATIVE_INFINITY;
   /** Probes are serialized, so the last report is the newest. */
   #busy: Promise<unknown> = Promise.resolve();
@@ -97,12 +97,12 @@ export class DrbdAttendance implements Attendance {
   constructor(options: MonitorOptions) {
     this.#options = options;
     this.#unlisten = options.drbd.watch.listen(options.name, (resource) => {
-      this.#handshake = meetingAfter(this.#handshake, resource);
-      void this.look();
+      this.#handshake = handshakeAfter(this.#handshake, resource);
+      void this.probe();
     });
-    this.#timer = setInterval(() => void this.look(), COPY_LOOK_MS);
+    this.#timer = setInterval(() => void this.probe(), REPLICA_POLL_MS);
     this.#timer.unref();
-    void this.look();
+    void this.probe();
   }
 
   end(): void {
@@ -113,7 +113,7 @@ export class DrbdAttendance implements Attendance {
   }
 
   /** Joins a queued probe, if any: that probe will see the current state. */
-  look(): Promise<boolean> {
+  probe(): Promise<boolean> {
     if (this.#queued !== undefined) return this.#queued;
     const probe = this.#busy.then(async () => {
       this.#queued = undefined;
@@ -131,7 +131,7 @@ export class DrbdAttendance implements Attendance {
   }
 
   async #probe(): Promise<boolean> {
-    const { drbd, name, host, promoting, tell: report } = this.#options;
+    const { drbd, name, host, promoting, report } = this.#options;
     // a start may end while the state is being read
     const wasPromoting = promoting();
     let known = await this.#readConfig();
@@ -159,7 +159,7 @@ export class DrbdAttendance implements Attendance {
     const copy =
       config === undefined
         ? { role: resource?.role ?? 'Unknown', disk: 'Unconfigured', peers: [] }
-        : copyFrom(resource, config, host);
+        : replicaFrom(resource, config, host);
     const alone =
       resource !== undefined &&
       (copy.peers.length === 0 || copy.peers.some(({ connection }) => connection === 'StandAlone'));
@@ -183,7 +183,7 @@ export class DrbdAttendance implements Attendance {
     const upProblem = this.#isDown(resource) ? this.#upProblem : undefined;
     if (resource === undefined || (isHalfUp(resource) && this.#isDown(resource))) return upProblem;
     if (this.#isRefused(resource, known))
-      return `${name} has refused its peer, usually because both were Primary; the agent reconnects every ${COPY_LOOK_MS / 1_000} s`;
+      return `${name} has refused its peer, usually because both were Primary; the agent reconnects every ${REPLICA_POLL_MS / 1_000} s`;
     // a split brain comes first: the repair of a missing disk could destroy a diverged replica
     return connectionProblem(name, resource) ?? upProblem;
   }
@@ -217,15 +217,15 @@ export class DrbdAttendance implements Attendance {
     const complete = connections.length > 0 && connections.every(({ connection }) => connection === 'Connected');
     if (complete || this.#known?.guarded !== true || !isLeaseHeld()) return false;
     const resumed = await resume();
-    if (resumed.code !== 0) log.warn(`drbd ${name}: its writes stay frozen: ${drbdTrouble(name, resumed).reason}`);
-    void this.look();
+    if (resumed.code !== 0) log.warn(`drbd ${name}: its writes stay frozen: ${explainDrbdError(name, resumed).reason}`);
+    void this.probe();
     return resumed.code === 0;
   }
 
   /** Reads the configuration. The result is cached between probes, as it rarely changes. */
   async #readConfig(): Promise<ConfigFacts> {
     const { drbd, name } = this.#options;
-    if (this.#known !== undefined && performance.now() - this.#readMs < COPY_LOOK_MS / 2) return this.#known;
+    if (this.#known !== undefined && performance.now() - this.#readMs < REPLICA_POLL_MS / 2) return this.#known;
     const read = await drbd.config(this.#known?.config === undefined ? REQUIRED_COMMAND : OPTIONAL_COMMAND);
     // after a timeout, keep the last known configuration
     const config = 'resources' in read ? read.resources.get(name) : this.#known?.config;
@@ -245,11 +245,11 @@ export class DrbdAttendance implements Attendance {
 
   #scheduleRetry(): void {
     const pauseMs = RETRY_MS * 2 ** this.#timeouts;
-    if (this.#retryTimer !== undefined || pauseMs > COPY_LOOK_MS) return;
+    if (this.#retryTimer !== undefined || pauseMs > REPLICA_POLL_MS) return;
     this.#timeouts += 1;
     this.#retryTimer = setTimeout(() => {
       this.#retryTimer = undefined;
-      void this.look();
+      void this.probe();
     }, pauseMs);
     this.#retryTimer.unref();
   }
@@ -259,7 +259,7 @@ export class DrbdAttendance implements Attendance {
     const { drbd, name, log, promoting } = this.#options;
     if (this.#ended || !isDetachedSecondary(resource) || promoting() || !drbd.pending.isDue(name, 'down')) return false;
     const down = await drbd.setup(['down', name], OPTIONAL_COMMAND);
-    if (down.code !== 0) log.warn(`drbd ${name}: its disk is still detached: ${drbdTrouble(name, down).reason}`);
+    if (down.code !== 0) log.warn(`drbd ${name}: its disk is still detached: ${explainDrbdError(name, down).reason}`);
     this.#known = undefined;
     return true;
   }
@@ -300,10 +300,10 @@ export class DrbdAttendance implements Attendance {
   /** @returns true if `drbdadm connect` ran and succeeded. */
   async #connect(cause: string): Promise<boolean> {
     const { drbd, name, log } = this.#options;
-    if (this.#ended || performance.now() - this.#connectedMs < COPY_LOOK_MS / 2) return false;
+    if (this.#ended || performance.now() - this.#connectedMs < REPLICA_POLL_MS / 2) return false;
     this.#connectedMs = performance.now();
     const connected = await drbd.adm(['connect', name]);
-    const outcome = connected.code === 0 ? 'connecting' : drbdTrouble(name, connected).reason;
+    const outcome = connected.code === 0 ? 'connecting' : explainDrbdError(name, connected).reason;
     log.info(`drbd ${name}: ${cause}; ${outcome}`);
     if (connected.code === 0) drbd.pending.delete(name, 'connect');
     return connected.code === 0;
@@ -313,7 +313,7 @@ export class DrbdAttendance implements Attendance {
   async #bringUp(resource: DrbdResourceState | undefined, wasPromoting: boolean): Promise<boolean> {
     const { drbd, name, log, promoting } = this.#options;
     if (this.#ended || drbd.pending.isUpRunning(name)) return false;
-    if (performance.now() - this.#lastUpMs < COPY_LOOK_MS / 2) return false;
+    if (performance.now() - this.#lastUpMs < REPLICA_POLL_MS / 2) return false;
     const hasConnected = drbd.pending.isDue(name, 'attach') && !drbd.pending.isDue(name, 'connect');
     const needsUp = resource === undefined || (isHalfUp(resource) && !hasConnected);
     // a start runs its own `up`, and the `down` before this one could undo its promotion
@@ -321,7 +321,7 @@ export class DrbdAttendance implements Attendance {
     this.#lastUpMs = performance.now();
     const failed = needsUp ? await this.#up(resource) : await this.#attach(resource);
     this.#known = undefined;
-    const problem = failed && drbdTrouble(name, failed).reason;
+    const problem = failed && explainDrbdError(name, failed).reason;
     if (problem !== this.#upProblem)
       log[problem === undefined ? 'info' : 'warn'](
         `drbd ${name}: ${problem === undefined ? 'brought up' : `could not be brought up: ${problem}`}`,

@@ -5,14 +5,14 @@ import { type Log, type RunResult, run, textOf, tolerating } from '../../system/
 import { lastLine } from '../mount/release.ts';
 import { type DrbdConfig, parseDrbdConfig } from './config.ts';
 import { PendingSteps } from './pending-steps.ts';
-import { type DrbdResourceState, type DrbdState, drbdSnapshot, NOTHING_TOLD } from './state.ts';
+import { type DrbdResourceState, type DrbdState, drbdSnapshot, EMPTY_DRBD_STATE } from './state.ts';
 import { DrbdWatch } from './watch.ts';
 
 const COMMAND_MS = 20_000;
 const MAX_CONFIG_BYTES = 4 * 1024 * 1024;
 const MAX_STATE_BYTES = 1024 * 1024;
 
-export interface DrbdPlaces {
+export interface DrbdPaths {
   /** Directories that are searched for the programs. */
   readonly programs: readonly string[];
   readonly proc: string;
@@ -20,10 +20,10 @@ export interface DrbdPlaces {
   readonly marks: string;
 }
 
-const PATHS: DrbdPlaces = { programs: ['/usr/sbin', '/sbin'], proc: '/proc/drbd', marks: '/run/holdfast/drbd' };
+const PATHS: DrbdPaths = { programs: ['/usr/sbin', '/sbin'], proc: '/proc/drbd', marks: '/run/holdfast/drbd' };
 
 /** Limits of a command. Those of a start or stop run in the group's cgroup, where the guard can kill them. */
-export interface Bounds {
+export interface CommandLimits {
   readonly signal?: AbortSignal | undefined;
   readonly cgroup?: string | undefined;
   readonly timeoutMs?: number;
@@ -36,9 +36,9 @@ export type ReadConfig = { readonly resources: ReadonlyMap<string, DrbdConfig> }
 export class Drbd {
   readonly pending: PendingSteps;
   readonly watch: DrbdWatch = new DrbdWatch(this);
-  readonly #paths: DrbdPlaces;
+  readonly #paths: DrbdPaths;
 
-  constructor(paths: DrbdPlaces = PATHS) {
+  constructor(paths: DrbdPaths = PATHS) {
     this.#paths = paths;
     this.pending = new PendingSteps(paths.marks);
   }
@@ -58,7 +58,7 @@ export class Drbd {
     return found?.[1] === undefined ? undefined : { text: found[1], major: Number(found[2]), minor: Number(found[3]) };
   }
 
-  async config(bounds: Bounds = {}): Promise<ReadConfig> {
+  async config(bounds: CommandLimits = {}): Promise<ReadConfig> {
     if (this.path('drbdadm') === undefined || this.path('drbdsetup') === undefined)
       return { problem: 'drbd-utils are not installed (apt-get install drbd-utils)', missing: true };
     // without -d drbdadm prints nothing while an address of the configuration is missing, as after a cable was pulled
@@ -76,9 +76,9 @@ export class Drbd {
   }
 
   /** Reads the state of all resources, because DRBD versions respond differently to an unknown resource name. */
-  async snapshot(bounds: Bounds = {}): Promise<{ readonly state: DrbdState } | { readonly problem: string }> {
+  async snapshot(bounds: CommandLimits = {}): Promise<{ readonly state: DrbdState } | { readonly problem: string }> {
     // without the module there are no resources, and drbdsetup would try to load it
-    if (this.version() === undefined) return { state: { ...NOTHING_TOLD, complete: true } };
+    if (this.version() === undefined) return { state: { ...EMPTY_DRBD_STATE, complete: true } };
     const read = await this.#run('drbdsetup', ['events2', '--now', '--statistics', 'all'], {
       ...bounds,
       stdoutLimit: MAX_STATE_BYTES,
@@ -88,14 +88,14 @@ export class Drbd {
   }
 
   /** True if losing a peer freezes writes, by the kernel's settings rather than the file's. Undefined on timeout. */
-  async freezesWithoutPeer(name: string, bounds: Bounds = {}): Promise<boolean | undefined> {
+  async freezesWithoutPeer(name: string, bounds: CommandLimits = {}): Promise<boolean | undefined> {
     const read = await this.#run('drbdsetup', ['show', name], { ...bounds, stdoutLimit: MAX_STATE_BYTES });
     if (read.timedOut || read.aborted) return undefined;
     return read.code === 0 && /\bfencing\s+resource-and-stonith\b/.test(read.stdout);
   }
 
   /** The current, bitmap and history UUIDs of the first volume, in hexadecimal and separated by colons. */
-  async generation(name: string, bounds: Bounds = {}): Promise<string | undefined> {
+  async generation(name: string, bounds: CommandLimits = {}): Promise<string | undefined> {
     const read = await this.#run('drbdadm', ['get-gi', name], { ...bounds, stdoutLimit: MAX_STATE_BYTES });
     return /\b([0-9A-Fa-f]{16}(?::[0-9A-Fa-f]{16}){1,3})/.exec(read.stdout)?.[1];
   }
@@ -104,7 +104,12 @@ export class Drbd {
    * `drbdadm up`, recorded in {@link pending}.
    * @param halfUp what an earlier `up` has left. It is taken down first, because DRBD 9 refuses to create a peer twice.
    */
-  async up(name: string, halfUp: DrbdResourceState | undefined, log: Log, bounds: Bounds = {}): Promise<RunResult> {
+  async up(
+    name: string,
+    halfUp: DrbdResourceState | undefined,
+    log: Log,
+    bounds: CommandLimits = {},
+  ): Promise<RunResult> {
     return await this.pending.recordUp(name, log, async () => {
       const down = halfUp?.role === 'Secondary' ? await this.setup(['down', name], bounds) : undefined;
       return down !== undefined && down.code !== 0 ? down : await this.adm(['up', name], bounds);
@@ -112,18 +117,18 @@ export class Drbd {
   }
 
   /** @param args as `drbdadm` takes them, the name of the resource last. */
-  async adm(args: readonly string[], bounds: Bounds = {}): Promise<RunResult> {
+  async adm(args: readonly string[], bounds: CommandLimits = {}): Promise<RunResult> {
     return await this.#run('drbdadm', args, bounds);
   }
 
-  async setup(args: readonly string[], bounds: Bounds = {}): Promise<RunResult> {
+  async setup(args: readonly string[], bounds: CommandLimits = {}): Promise<RunResult> {
     return await this.#run('drbdsetup', args, bounds);
   }
 
   async #run(
     program: 'drbdadm' | 'drbdsetup',
     args: readonly string[],
-    { signal, cgroup, timeoutMs = COMMAND_MS, stdoutLimit }: Bounds & { readonly stdoutLimit?: number },
+    { signal, cgroup, timeoutMs = COMMAND_MS, stdoutLimit }: CommandLimits & { readonly stdoutLimit?: number },
   ): Promise<RunResult> {
     const path = this.path(program) ?? `/usr/sbin/${program}`;
     const limit = stdoutLimit === undefined ? {} : { stdoutLimit };
@@ -135,7 +140,10 @@ const NO_MODULE =
   'the kernel has no drbd module loaded (modprobe drbd; at boot by /etc/modules-load.d; Debian’s kernels bring it, cloud kernels too)';
 
 /** Explains why a command failed. An unknown error is quoted as printed. */
-export function drbdTrouble(name: string, result: RunResult): { readonly reason: string; readonly is: Trouble } {
+export function explainDrbdError(
+  name: string,
+  result: RunResult,
+): { readonly reason: string; readonly is: DrbdErrorKind } {
   const text = result.output;
   const known = KNOWN_ERRORS.find(({ pattern }) => pattern.test(text));
   if (known !== undefined) return { is: known.is, reason: known.reason(name) };
@@ -154,7 +162,7 @@ export function unfenced(name: string): { readonly reason: string; readonly is: 
   return { is: 'unfenced', reason };
 }
 
-export type Trouble =
+export type DrbdErrorKind =
   | 'two-primaries'
   | 'data'
   | 'unfenced'
@@ -167,7 +175,7 @@ export type Trouble =
 /** Texts of drbd_strings.c and drbdadm. */
 const KNOWN_ERRORS: readonly {
   readonly pattern: RegExp;
-  readonly is: Trouble;
+  readonly is: DrbdErrorKind;
   readonly reason: (name: string) => string;
 }[] = [
   {

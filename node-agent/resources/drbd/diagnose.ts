@@ -2,20 +2,20 @@
 
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { type Finding, orHealthy, sayer } from '../../../schemas/doctor.ts';
+import { type Finding, findingMaker, orHealthy } from '../../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
-import type { Copy } from '../../../schemas/wire/copies.ts';
-import { aptGet, type Diagnosis, type DiagnosisContext, type Wanted } from '../diagnosis.ts';
+import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
+import { aptGet, type DiagnosedOf, type Diagnosis, type DiagnosisContext } from '../diagnosis.ts';
 import { isOurHandler } from './attend.ts';
 import { type ConfigProblem, Drbd } from './command.ts';
 import { type DrbdConfig, optionOf } from './config.ts';
-import { copyFrom } from './state.ts';
+import { replicaFrom } from './state.ts';
 
-export function diagnose(resources: readonly Wanted<'drbd'>[], { timing }: DiagnosisContext): Diagnosis {
+export function diagnose(resources: readonly DiagnosedOf<'drbd'>[], { timing }: DiagnosisContext): Diagnosis {
   return { drbd: async () => drbdFindings(await readDrbd(resources), timing) };
 }
 
-async function readDrbd(resources: readonly Wanted<'drbd'>[]): Promise<DrbdFacts[]> {
+async function readDrbd(resources: readonly DiagnosedOf<'drbd'>[]): Promise<DrbdFacts[]> {
   const drbd = new Drbd();
   const read = await drbd.config();
   const version = drbd.version();
@@ -31,27 +31,29 @@ async function readDrbd(resources: readonly Wanted<'drbd'>[]): Promise<DrbdFacts
       const kernel =
         known === undefined || 'problem' in config
           ? undefined
-          : { freezes: (await drbd.freezesWithoutPeer(name)) ?? false, copy: copyFrom(known, config, hostname()) };
+          : { freezes: (await drbd.freezesWithoutPeer(name)) ?? false, copy: replicaFrom(known, config, hostname()) };
       return { wanted: one, config, version, kernel, host: hostname(), exists: existsSync };
     }),
   );
 }
 
 export interface DrbdFacts {
-  readonly wanted: Wanted<'drbd'>;
+  readonly wanted: DiagnosedOf<'drbd'>;
   /** Or why it cannot be read: no drbd-utils, no such resource, no access to a file. */
   readonly config: DrbdConfig | ConfigProblem;
   /** The kernel module's version. Undefined if the module is not loaded. */
   readonly version: { readonly text: string; readonly major: number } | undefined;
   /** The settings in the kernel; undefined where it does not know the resource. */
-  readonly kernel: { readonly freezes: boolean; readonly copy: Pick<Copy, 'disk' | 'frozen' | 'peers'> } | undefined;
+  readonly kernel:
+    | { readonly freezes: boolean; readonly copy: Pick<DrbdReplica, 'disk' | 'frozen' | 'peers'> }
+    | undefined;
   /** `uname -n` */
   readonly host: string;
   /** True if the program exists. */
   readonly exists: (path: string) => boolean;
 }
 
-const { ok, warning, error } = sayer('drbd');
+const { ok, warning, error } = findingMaker('drbd');
 
 export function drbdFindings(facts: readonly DrbdFacts[], timing: LeaseTiming): Finding[] {
   return facts.flatMap((one) => {

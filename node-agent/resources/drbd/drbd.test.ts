@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { noCgroups, testCgroups, until } from '../../system/testing/system.ts';
 import type { Outcome } from '../resource.ts';
-import { dumpXml, events84, type FakeDrbd, type Shown } from '../testing/drbd.ts';
+import { dumpXml, events84, type FakeDrbd, type FakeState } from '../testing/drbd.ts';
 import { create, createdOn, fakeDrbd } from '../testing/drbd-resource.ts';
 import { drbdResources } from './drbd.ts';
 
@@ -48,14 +48,14 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
       ['another machine', () => undefined, 'n9', 'r0', /name n1, n2, and this machine is n9 \(uname -n\)/],
       [
         'one host only',
-        (fake) => fake.configures(dumpXml({ hosts: ['n1'] })),
+        (fake) => fake.setConfig(dumpXml({ hosts: ['n1'] })),
         'n1',
         'r0',
         /an `on` section for each node/,
       ],
       [
         'a broken file',
-        (fake) => fake.complains("/etc/drbd.d/r0.res:3: Parse error: 'x' expected"),
+        (fake) => fake.failConfig("/etc/drbd.d/r0.res:3: Parse error: 'x' expected"),
         'n1',
         'r0',
         /cannot be read: .*r0\.res:3: Parse error/,
@@ -74,7 +74,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
 
   it('is Primary after a start and Secondary after a stop, and both may be repeated', async () => {
     const fake = fakeDrbd();
-    fake.obeys();
+    fake.acceptCommands();
     const resource = await resourceOf(fake);
     for (let time = 0; time < 2; time++) assert.deepEqual(await resource.start(signal()), { ok: true });
     assert.deepEqual(await resource.probe({ recurring: false, signal: signal() }), { state: 'running' });
@@ -85,8 +85,8 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
 
   it('is brought up by a start where the kernel does not know it', async () => {
     const fake = fakeDrbd();
-    fake.obeys();
-    fake.knowsNothing();
+    fake.acceptCommands();
+    fake.setDown();
     const resource = await resourceOf(fake);
     assert.deepEqual(await resource.start(signal()), { ok: true });
     assert.deepEqual(fake.log, ['drbdadm up r0', 'drbdadm primary r0']);
@@ -95,8 +95,8 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
   it('is not promoted with data that is old or incomplete', async () => {
     for (const disk of ['Inconsistent', 'Outdated', 'Diskless', 'Failed', 'DUnknown']) {
       const fake = fakeDrbd();
-      fake.obeys({ disk });
-      fake.shows(events84({ disk }));
+      fake.acceptCommands({ disk });
+      fake.setState(events84({ disk }));
       const outcome = await (await resourceOf(fake)).start(signal());
       assert.match(reasonOf(outcome), new RegExp(`^hard: r0 is ${disk} here and is not promoted`));
       assert.deepEqual(fake.log, []);
@@ -106,13 +106,13 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
   it('waits while DRBD still sees another Primary, and reports that when cancelled', async () => {
     const fake = fakeDrbd();
     const refused = `echo "0: State change failed: (-1) Multiple primaries not allowed by config" >&2; exit 11`;
-    fake.answers('primary', refused);
+    fake.onCommand('primary', refused);
     const long = await triedAgain(fake, async (off) => (await resourceOf(fake)).start(off));
     assert.match(reasonOf(long), /^soft: r0 is still Primary on a peer/);
     const resource = await resourceOf(fake);
     const start = resource.start(signal());
     await until('it is refused once more', () => fake.log.length > 4);
-    fake.obeys();
+    fake.acceptCommands();
     assert.deepEqual(await start, { ok: true });
   });
 
@@ -131,27 +131,27 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     ];
     for (const [stderr, reason] of table) {
       const fake = fakeDrbd();
-      fake.answers('primary', `echo "${stderr}" >&2; exit 17`);
+      fake.onCommand('primary', `echo "${stderr}" >&2; exit 17`);
       assert.match(reasonOf(await (await resourceOf(fake)).start(signal())), reason);
     }
     const fake = fakeDrbd();
-    fake.knowsNothing();
-    fake.unloads();
-    fake.answers('up', 'echo "Failed to modprobe drbd (No such file or directory)" >&2; exit 20');
+    fake.setDown();
+    fake.unloadModule();
+    fake.onCommand('up', 'echo "Failed to modprobe drbd (No such file or directory)" >&2; exit 20');
     assert.match(reasonOf(await (await resourceOf(fake)).start(signal())), /no drbd module loaded \(modprobe drbd/);
   });
 
   it('a Consistent replica waits for the fence-peer handler, although DRBD reports a data error', async () => {
     const fake = fakeDrbd();
-    fake.shows(events84({ disk: 'Consistent', connection: 'Connecting', peerDisk: 'DUnknown' }));
-    fake.answers('primary', 'echo "0: State change failed: (-2) Need access to UpToDate data" >&2; exit 17');
+    fake.setState(events84({ disk: 'Consistent', connection: 'Connecting', peerDisk: 'DUnknown' }));
+    fake.onCommand('primary', 'echo "0: State change failed: (-2) Need access to UpToDate data" >&2; exit 17');
     const outcome = await triedAgain(fake, async (off) => (await resourceOf(fake)).start(off));
     assert.match(reasonOf(outcome), /^soft: DRBD does not promote r0 before its peer is outdated, and the fence-peer/);
   });
 
   it('a cancelled start promotes nothing', async () => {
     const fake = fakeDrbd();
-    fake.obeys();
+    fake.acceptCommands();
     const outcome = await (await resourceOf(fake)).start(AbortSignal.abort());
     assert.equal(outcome.ok, false);
     assert.deepEqual(fake.log, []);
@@ -159,21 +159,21 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
 
   it('a stop waits while the device is held open', async () => {
     const fake = fakeDrbd();
-    fake.shows(events84({ role: 'Primary' }));
-    fake.answers('secondary', 'echo "0: State change failed: (-12) Device is held open by someone" >&2; exit 11');
+    fake.setState(events84({ role: 'Primary' }));
+    fake.onCommand('secondary', 'echo "0: State change failed: (-12) Device is held open by someone" >&2; exit 11');
     const stopped = await triedAgain(fake, async (off) => (await resourceOf(fake)).stop(off));
     assert.match(reasonOf(stopped), /^soft: the device of r0 is held open; lsof/);
     const again = (await resourceOf(fake)).stop(signal());
     await until('it is tried again', () => fake.log.length > 3);
-    fake.obeys();
+    fake.acceptCommands();
     assert.deepEqual(await again, { ok: true });
   });
 
   it('forced stop: DRBD 9 demotes, 8.4 first detaches a frozen disk, and a Secondary is left alone', async () => {
-    const forced = async (version: '8.4.11' | '9.2.14', shown: Shown) => {
+    const forced = async (version: '8.4.11' | '9.2.14', shown: FakeState) => {
       const fake = fakeDrbd(version);
-      fake.obeys();
-      fake.shows(events84(shown));
+      fake.acceptCommands();
+      fake.setState(events84(shown));
       assert.deepEqual(await (await resourceOf(fake)).forceStop(signal()), { ok: true });
       return fake.log;
     };
@@ -189,18 +189,18 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
 
   it('forced stop: writes stay frozen if the disk could not be detached', async () => {
     const fake = fakeDrbd();
-    fake.obeys();
-    fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
-    fake.answers('detach', 'kill -9 $$');
+    fake.acceptCommands();
+    fake.setState(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
+    fake.onCommand('detach', 'kill -9 $$');
     assert.match(reasonOf(await (await resourceOf(fake)).forceStop(signal())), /^soft: drbdadm: it ended with SIGKILL/);
     assert.deepEqual(fake.log, ['drbdsetup detach 0 --force']);
   });
 
   it('forced stop: commands run outside the cgroup that the guard kills', async () => {
     const fake = fakeDrbd();
-    fake.obeys();
-    fake.shows(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
-    fake.answers('detach', 'cat /proc/self/cgroup > "$1/cgroup"');
+    fake.acceptCommands();
+    fake.setState(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
+    fake.onCommand('detach', 'cat /proc/self/cgroup > "$1/cgroup"');
     assert.deepEqual(await (await resourceOf(fake)).forceStop(signal()), { ok: true });
     assert.equal(
       readFileSync(join(fake.dir, 'cgroup'), 'utf8'),
@@ -210,7 +210,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
   });
 
   it('a monitor reports frozen writes and a missing disk on a Primary', async () => {
-    const table: readonly [shown: Shown, expected: RegExp][] = [
+    const table: readonly [shown: FakeState, expected: RegExp][] = [
       [
         { role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' },
         /running.*writes of r0 are frozen \(fencing\).*coordinator/,
@@ -223,7 +223,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     ];
     for (const [shown, expected] of table) {
       const fake = fakeDrbd();
-      fake.shows(events84(shown));
+      fake.setState(events84(shown));
       const probe = await (await resourceOf(fake)).probe({ recurring: true, signal: signal() });
       assert.match(JSON.stringify(probe), expected);
     }
@@ -231,11 +231,11 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
 
   it('a Primary that loses its role or disk is reported at once', async () => {
     const fake = fakeDrbd();
-    fake.shows(events84({ role: 'Primary' }));
+    fake.setState(events84({ role: 'Primary' }));
     const resource = await resourceOf(fake);
     const events: string[] = [];
     const unwatch = resource.watch((what) => events.push(what));
-    fake.shows(events84({ role: 'Secondary' }));
+    fake.setState(events84({ role: 'Secondary' }));
     assert.match(await until('the event', () => events[0]), /DRBD: Secondary/);
     unwatch();
   });

@@ -1,13 +1,13 @@
 import { hostname } from 'node:os';
-import { COPY_CONNECT_MS } from '../../../schemas/limits.ts';
+import { REPLICA_CONNECT_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
-import type { Attendance, CopyFacts, Holding, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
+import type { Holding, Outcome, Probe, ReplicaFacts, ReplicaMonitor, Resource, ResourceContext } from '../resource.ts';
 import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
-import { DrbdAttendance } from './attend.ts';
-import { type Bounds, Drbd, drbdTrouble, unfenced } from './command.ts';
+import { DrbdMonitor } from './attend.ts';
+import { type CommandLimits, Drbd, explainDrbdError, unfenced } from './command.ts';
 import type { DrbdConfig } from './config.ts';
-import { copyFrom, type DrbdResourceState, isHalfUp } from './state.ts';
+import { type DrbdResourceState, isHalfUp, replicaFrom } from './state.ts';
 
 /** How long to wait for a change before a refused command is repeated. */
 const RETRY_MS = 300;
@@ -31,7 +31,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   readonly #context: ResourceContext;
   readonly #group: GroupCgroup;
   readonly #drbd: Drbd;
-  #monitor: DrbdAttendance | undefined;
+  #monitor: DrbdMonitor | undefined;
   #promoting = false;
 
   private constructor(
@@ -86,7 +86,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     if ('problem' in seen) return failedProbe(seen.problem);
     const { resource } = seen;
     if (resource?.role !== 'Primary') return { state: 'stopped' };
-    const { disk, peers } = copyFrom(resource, this.#config, this.#host);
+    const { disk, peers } = replicaFrom(resource, this.#config, this.#host);
     if (resource.suspended !== 'no') return { state: 'running', note: this.#freezeNote(resource) };
     if (disk === 'UpToDate') return { state: 'running' };
     if (peers.some((peer) => peer.connection === 'Connected' && peer.disk === 'UpToDate'))
@@ -112,7 +112,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       return await this.#start(bounded);
     } finally {
       this.#promoting = false;
-      void this.#monitor?.look();
+      void this.#monitor?.probe();
     }
   }
 
@@ -128,8 +128,8 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       const { resource } = seen;
       if (resource === undefined) return fail(`${this.#name} was taken down while it was being promoted`);
       if (resource.role === 'Primary') return { ok: true };
-      const { disk, peers } = copyFrom(resource, this.#config, this.#host);
-      const isFresh = up.fresh && performance.now() - startedAt < COPY_CONNECT_MS;
+      const { disk, peers } = replicaFrom(resource, this.#config, this.#host);
+      const isFresh = up.fresh && performance.now() - startedAt < REPLICA_CONNECT_MS;
       if (
         isFresh &&
         (disk === 'Attaching' || disk === 'Negotiating' || peers.some(({ connection }) => connection === 'Connecting'))
@@ -154,7 +154,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   async #promote(disk: string, signal: AbortSignal) {
     const result = await this.#adm(['primary', this.#name], signal);
     if (result.code === 0) return undefined;
-    const error = drbdTrouble(this.#name, result);
+    const error = explainDrbdError(this.#name, result);
     // the handler's confirmation makes a Consistent disk UpToDate; without it DRBD reports a data error
     return error.is === 'data' && disk === 'Consistent' ? unfenced(this.#name) : error;
   }
@@ -183,7 +183,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     const again = await this.#readState({ signal });
     if ('resource' in again && again.resource !== undefined && !isHalfUp(again.resource))
       return { ok: true, fresh: true };
-    return fail(drbdTrouble(this.#name, result).reason, 'soft', result.output);
+    return fail(explainDrbdError(this.#name, result).reason, 'soft', result.output);
   }
 
   protected async runStop(signal: AbortSignal): Promise<Outcome> {
@@ -191,7 +191,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
     try {
       return await this.#demote(() => this.#adm(['secondary', this.#name], bounded), bounded);
     } finally {
-      void this.#monitor?.look();
+      void this.#monitor?.probe();
     }
   }
 
@@ -203,7 +203,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       if (signal.aborted) return fail(reason);
       const result = await demote();
       if (result.code === 0) continue;
-      const error = drbdTrouble(this.#name, result);
+      const error = explainDrbdError(this.#name, result);
       if (!result.aborted) reason = error.reason;
       if (error.is !== 'in-use' && error.is !== 'transient') return fail(reason, 'soft', result.output);
       await this.#awaitChange(signal);
@@ -229,7 +229,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       if (detachFailure !== undefined) return detachFailure;
       return await this.#demote(() => this.#setupEach(minors, (minor) => ['secondary', minor], signal), signal);
     } finally {
-      void this.#monitor?.look();
+      void this.#monitor?.probe();
     }
   }
 
@@ -247,7 +247,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
         ? undefined
         : await this.#setupEach(attached, (minor) => ['detach', minor, '--force'], signal);
     if (detached !== undefined && detached.code !== 0)
-      return fail(drbdTrouble(this.#name, detached).reason, 'soft', detached.output);
+      return fail(explainDrbdError(this.#name, detached).reason, 'soft', detached.output);
     await this.#setupEach(minorsOf(resource), (minor) => ['resume-io', minor], signal);
     return undefined;
   }
@@ -281,27 +281,27 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
           : !primary;
       if (was && !healthy)
         changed(
-          `DRBD: ${resource === undefined ? 'taken down' : `${resource.role}, ${copyFrom(resource, this.#config, this.#host).disk}`}`,
+          `DRBD: ${resource === undefined ? 'taken down' : `${resource.role}, ${replicaFrom(resource, this.#config, this.#host).disk}`}`,
         );
     });
   }
 
-  attend(report: (copy: CopyFacts) => void): Attendance {
-    const monitor = new DrbdAttendance({
+  monitorReplica(report: (copy: ReplicaFacts) => void): ReplicaMonitor {
+    const monitor = new DrbdMonitor({
       drbd: this.#drbd,
       name: this.#name,
       host: this.#host,
       log: this.#context.log,
       promoting: () => this.#promoting,
       resume: () => this.#adm(['resume-io', this.#name], AbortSignal.timeout(this.times.startMs)),
-      tell: report,
+      report,
     });
     this.#monitor = monitor;
     return monitor;
   }
 
   async #readState(
-    bounds: Bounds,
+    bounds: CommandLimits,
   ): Promise<{ readonly resource: DrbdResourceState | undefined } | { readonly problem: string }> {
     const seen = await this.#drbd.snapshot(bounds);
     return 'problem' in seen ? seen : { resource: seen.state.resources[this.#name] };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dumpXml, events84 } from '../testing/drbd.ts';
 import { parseDrbdConfig } from './config.ts';
-import { copyFrom, drbdLine, drbdSnapshot, isHalfUp, type Meeting, meetingAfter } from './state.ts';
+import { drbdLine, drbdSnapshot, type HandshakeState, handshakeAfter, isHalfUp, replicaFrom } from './state.ts';
 
 const config = parseDrbdConfig(dumpXml()).get('r0');
 const three = parseDrbdConfig(dumpXml({ hosts: ['n1', 'n2', 'n3'] })).get('r0');
@@ -21,7 +21,7 @@ const EVENTS9 = `2026-11-29T03:12:51.123456+00:00 exists resource name:r0 role:P
 2026-11-29T03:12:51.123456+00:00 exists peer-device name:r0 peer-node-id:2 conn-name:n3 volume:1 replication:Off peer-disk:Outdated peer-client:no resync-suspended:no
 2026-11-29T03:12:51.123456+00:00 exists -`;
 
-const replicaOf = (state: ReturnType<typeof drbdSnapshot>, of = config) => copyFrom(state.resources.r0, of, 'n1');
+const replicaOf = (state: ReturnType<typeof drbdSnapshot>, of = config) => replicaFrom(state.resources.r0, of, 'n1');
 const peer = (connection: string, role: string, disk: string, host = 'n2') => ({ host, connection, role, disk });
 
 test('initial state of 8.4: the only peer is the other configured host', () => {
@@ -207,11 +207,11 @@ test('distinguishes a rejected second Primary from a manual disconnect and from 
   ];
   const connected = `change connection ${peer} connection:Connected`;
   const peerRole = `change connection ${peer} role:Primary`;
-  const after = (lines: readonly string[], role = 'Primary'): Meeting => {
+  const after = (lines: readonly string[], role = 'Primary'): HandshakeState => {
     let state = drbdSnapshot(events84({ role, connection: 'Connecting', peerRole: 'Unknown' }).join('\n'));
-    return lines.reduce<Meeting>((handshake, line) => {
+    return lines.reduce<HandshakeState>((handshake, line) => {
       state = drbdLine(state, line);
-      return meetingAfter(handshake, state.resources.r0);
+      return handshakeAfter(handshake, state.resources.r0);
     }, 'unknown');
   };
   assert.equal(after([...seeks, connected]), 'seeking');

@@ -5,7 +5,7 @@
  * reports the addresses in objects of their own (`path`). 8.4 calls its only connection `peer`, and omits it while it is StandAlone. A `change` has
  * only the changed keys, and sometimes none.
  */
-import type { Copy, CopyPeer } from '../../../schemas/wire/copies.ts';
+import type { DrbdReplica, ReplicaPeer } from '../../../schemas/wire/copies.ts';
 import { addressOf, type DrbdConfig, hostAt } from './config.ts';
 
 interface Device {
@@ -45,7 +45,7 @@ export interface DrbdState {
   readonly resources: Readonly<Record<string, DrbdResourceState>>;
 }
 
-export const NOTHING_TOLD: DrbdState = { complete: false, resources: {} };
+export const EMPTY_DRBD_STATE: DrbdState = { complete: false, resources: {} };
 
 const NEW_RESOURCE: DrbdResourceState = { role: 'Unknown', suspended: 'no', devices: {}, connections: {} };
 const NEW_DEVICE: Device = { minor: undefined, disk: 'Diskless', quorum: true };
@@ -176,13 +176,13 @@ export function isHalfUp({ devices, connections }: DrbdResourceState): boolean {
 }
 
 /** `seeking`: it is connecting, or has just connected. `refused`: a Primary has ended the connection at once. */
-export type Meeting = 'unknown' | 'seeking' | 'met' | 'refused';
+export type HandshakeState = 'unknown' | 'seeking' | 'met' | 'refused';
 
 /**
  * Tracks the handshake, because 8.4 does not report why a connection is StandAlone. A manual disconnect follows a
  * completed handshake, whereas the role of a rejected peer is never reported.
  */
-export function meetingAfter(before: Meeting, resource: DrbdResourceState | undefined): Meeting {
+export function handshakeAfter(before: HandshakeState, resource: DrbdResourceState | undefined): HandshakeState {
   const connections = Object.values(resource?.connections ?? {});
   if (resource === undefined || connections.some(({ splitBrain, diverged }) => splitBrain || diverged))
     return 'unknown';
@@ -196,7 +196,7 @@ export function meetingAfter(before: Meeting, resource: DrbdResourceState | unde
 
 /** The whole output of `drbdsetup events2 --now`. */
 export function drbdSnapshot(output: string): DrbdState {
-  return output.split('\n').reduce(drbdLine, NOTHING_TOLD);
+  return output.split('\n').reduce(drbdLine, EMPTY_DRBD_STATE);
 }
 
 /** From worst to best, as in the kernel (enum drbd_disk_state). */
@@ -224,13 +224,13 @@ function worst(disks: readonly string[]): string {
  * @param resource undefined: the kernel does not know it.
  * @param self the name of this machine in the configuration.
  */
-export function copyFrom(
+export function replicaFrom(
   resource: DrbdResourceState | undefined,
   config: DrbdConfig,
   self: string,
-): Pick<Copy, 'role' | 'disk' | 'frozen' | 'peers'> {
+): Pick<DrbdReplica, 'role' | 'disk' | 'frozen' | 'peers'> {
   if (resource === undefined) return { role: 'Unknown', disk: 'Unconfigured', peers: [] };
-  const peers = Object.values(resource.connections).map((connection): CopyPeer => {
+  const peers = Object.values(resource.connections).map((connection): ReplicaPeer => {
     const devices = Object.values(connection.devices);
     const behind = devices.reduce((sum, { behindKiB }) => sum + (behindKiB ?? 0), 0);
     const isLagKnown =

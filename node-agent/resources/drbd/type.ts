@@ -9,7 +9,7 @@ import { DrbdResource, drbdResources } from './drbd.ts';
 export const drbd: ResourceType<DeclarationOf<'drbd'>> = {
   create: DrbdResource.create,
   diagnose,
-  secondHarms: () => 'data',
+  splitBrainRisk: () => 'data',
   allowList: {
     option: { value: 'NAME', hint: 'DRBD resources: drbd=r0' },
     meaning: 'DRBD resources by name.',

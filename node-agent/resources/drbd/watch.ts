@@ -1,6 +1,6 @@
 /** The agent's only `drbdsetup events2` process, shared by all DRBD resources. It runs while it has listeners. */
 import { type Followed, followLines } from '../../system/index.ts';
-import { type DrbdResourceState, type DrbdState, drbdLine, NOTHING_TOLD } from './state.ts';
+import { type DrbdResourceState, type DrbdState, drbdLine, EMPTY_DRBD_STATE } from './state.ts';
 
 /** Called when the resource has changed, and when events begin again. */
 export type DrbdListener = (resource: DrbdResourceState | undefined) => void;
@@ -10,7 +10,7 @@ type Tools = { readonly env: Readonly<Record<string, string>>; path(tool: 'drbds
 export class DrbdWatch {
   readonly #drbd: Tools;
   readonly #listeners = new Map<string, Set<DrbdListener>>();
-  #state: DrbdState = NOTHING_TOLD;
+  #state: DrbdState = EMPTY_DRBD_STATE;
   #followed: Followed | undefined;
 
   constructor(drbd: Tools) {
@@ -27,7 +27,7 @@ export class DrbdWatch {
       if (this.#listeners.size > 0) return;
       this.#followed?.end();
       this.#followed = undefined;
-      this.#state = NOTHING_TOLD;
+      this.#state = EMPTY_DRBD_STATE;
     };
   }
 
@@ -37,12 +37,12 @@ export class DrbdWatch {
     this.#followed = followLines([path, 'events2', 'all'], {
       env: this.#drbd.env,
       onStart: () => {
-        this.#state = NOTHING_TOLD;
+        this.#state = EMPTY_DRBD_STATE;
       },
       onLine: (line) => this.#onLine(line),
       // without the kernel module drbdsetup exits at once; the callers that need the module report that
       onEnd: () => {
-        this.#state = NOTHING_TOLD;
+        this.#state = EMPTY_DRBD_STATE;
       },
     });
   }

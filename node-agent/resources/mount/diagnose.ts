@@ -1,7 +1,7 @@
 /** Checks that the device has the declared file system, and that nothing but the agent mounts it. */
 
 import { release } from 'node:os';
-import { type Finding, orHealthy, sayer } from '../../../schemas/doctor.ts';
+import { type Finding, findingMaker, orHealthy } from '../../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
 import {
   errnoOf,
@@ -22,12 +22,12 @@ import {
 } from '../../system/index.ts';
 import {
   aptGet,
+  type DiagnosedOf,
   type Diagnosis,
   type DiagnosisContext,
   missingProgram,
   setSysctls,
   subjectsOf,
-  type Wanted,
 } from '../diagnosis.ts';
 import {
   blkidArguments,
@@ -43,7 +43,7 @@ import {
   typeFits,
 } from './check.ts';
 
-export function diagnose(resources: readonly Wanted<'mount'>[], { systemd, timing }: DiagnosisContext): Diagnosis {
+export function diagnose(resources: readonly DiagnosedOf<'mount'>[], { systemd, timing }: DiagnosisContext): Diagnosis {
   const facts: MountFacts[] = [];
   return {
     packages() {
@@ -59,9 +59,9 @@ export function diagnose(resources: readonly Wanted<'mount'>[], { systemd, timin
   };
 }
 
-type Mounts = readonly Wanted<'mount'>[];
+type Mounts = readonly DiagnosedOf<'mount'>[];
 
-async function readMount(one: Wanted<'mount'>, fstab: readonly FstabEntry[], systemd: Systemd | undefined) {
+async function readMount(one: DiagnosedOf<'mount'>, fstab: readonly FstabEntry[], systemd: Systemd | undefined) {
   const { device: name, directory } = one.resource;
   const device = findDevice(name);
   const here = topAt(readMounts(), directory);
@@ -93,7 +93,7 @@ export interface FstabEntry {
   readonly options: readonly string[];
 }
 
-const { ok, warning, error, unknown } = sayer('mounts');
+const { ok, warning, error, unknown } = findingMaker('mounts');
 
 export function mountFindings(facts: readonly MountFacts[]): Finding[] {
   return facts.flatMap((one) => {
@@ -188,7 +188,7 @@ export function* mountToolFindings(mounts: Mounts, isMissing = (tool: MountTool)
   if (mounts.length === 0) return;
   for (const tool of REQUIRED_TOOLS.filter(isMissing)) yield* missingProgram(tool, packageOf(tool), mounts);
   const optional = (tool: MountTool, why: string) =>
-    isMissing(tool) ? sayer('packages').warning(tool, `is not installed; ${why}`, aptGet(packageOf(tool))) : [];
+    isMissing(tool) ? findingMaker('packages').warning(tool, `is not installed; ${why}`, aptGet(packageOf(tool))) : [];
   yield* optional('losetup', 'a loop device on the file system would keep it from being unmounted');
   yield* optional('swapoff', 'a swap file on the file system would keep it from being unmounted');
   const checked = mounts.filter(({ resource }) => /^ext\d$/.test(resource.fstype) && resource.fsck === 'auto');
@@ -202,7 +202,7 @@ export function fileSystemFindings(mounts: Mounts, fileSystems: ReadonlySet<stri
   return mounts
     .filter(({ resource }) => !fileSystems.has(resource.fstype))
     .flatMap(({ subject, resource }) =>
-      sayer('packages').error(
+      findingMaker('packages').error(
         subject,
         `the kernel ${kernel} has no ${resource.fstype} and no module of that name`,
         `install a kernel that has it (${aptGet('linux-image-amd64')} has), or make the file system another type`,
@@ -220,7 +220,7 @@ export function writeBackFindings(mounts: Mounts, dirtyBytes: number | undefined
   return mounts
     .filter(({ resource }) => resource.disk === 'shared')
     .flatMap(({ subject }) =>
-      sayer('timing').warning(
+      findingMaker('timing').warning(
         subject,
         `${Math.round(dirtyBytes / 1e6)} MB may be unwritten when the lease ends, and the forced stop has ${stopMs} ms for it: about ${Math.round(fits / 1e6)} MB on an ordinary disk; the rest is written while another node may have mounted it`,
         setSysctls([`vm.dirty_bytes=${fits}`, `vm.dirty_background_bytes=${Math.floor(fits / 2)}`]),
@@ -230,7 +230,7 @@ export function writeBackFindings(mounts: Mounts, dirtyBytes: number | undefined
 
 export function journalFindings({ wanted: { subject, resource }, ext }: Pick<MountFacts, 'wanted' | 'ext'>): Finding[] {
   if (ext?.journal !== false || resource.fsck !== 'auto' || resource.times.startMs !== undefined) return [];
-  return sayer('timing').warning(
+  return findingMaker('timing').warning(
     subject,
     `${resource.device} has no journal: after every power loss all of it is checked before the mount, which times out after the default 60 s`,
     `while it is unmounted: tune2fs -j ${resource.device}; or timeouts: { start: 30m } in the document`,

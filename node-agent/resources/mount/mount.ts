@@ -18,7 +18,7 @@ import {
   topAt,
   watchMounts,
 } from '../../system/index.ts';
-import type { Holding, Obstacle, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
+import type { Holding, Outcome, Probe, Resource, ResourceContext, StartBlocker } from '../resource.ts';
 import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
 import {
   blkidArguments,
@@ -131,9 +131,10 @@ export class MountResource extends BaseResource<DeclarationOf<'mount'>> implemen
     return undefined;
   }
 
-  async obstacle(): Promise<Obstacle | undefined> {
+  async blocker(): Promise<StartBlocker | undefined> {
     const found = this.#present();
-    const isPermanent = 'ok' in found && (found.severity === 'hard' || this.#context.comesLate?.(this.id) === false);
+    const isPermanent =
+      'ok' in found && (found.severity === 'hard' || this.#context.mayBeProvided?.(this.id) === false);
     if ('ok' in found) return isPermanent ? { reason: found.reason } : undefined;
     const taken = this.#taken(readMounts(), found);
     if (taken !== undefined) return { reason: taken.reason, passes: true };

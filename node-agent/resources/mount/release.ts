@@ -14,7 +14,7 @@ import {
   loopsOn,
   type MountTool,
   type MountUser,
-  mountsWithAllUpon,
+  mountsWithSubmounts,
   mountUsers,
   otherNamespaces,
   pause,
@@ -26,7 +26,7 @@ import {
 } from '../../system/index.ts';
 import { fail, type Outcome } from '../resource.ts';
 
-export interface Releasing {
+export interface ReleaseMountOptions {
   /** `major:minor`. */
   readonly number: string;
   /** The block device's path, links followed. */
@@ -50,9 +50,9 @@ const TOOL_MS = 120_000;
  * and swap files on it.
  * @returns ok only when the kernel does not use the block device any more.
  */
-export async function releaseMount(options: Releasing): Promise<Outcome> {
+export async function releaseMount(options: ReleaseMountOptions): Promise<Outcome> {
   const attempt = new Attempt(options);
-  const root = mountsWithAllUpon(readMounts(), options.number).find(({ mountPoint }) => mountPoint === '/');
+  const root = mountsWithSubmounts(readMounts(), options.number).find(({ mountPoint }) => mountPoint === '/');
   if (root !== undefined) return fail(`${options.device} has the root of this node; it is left alone`, 'hard');
   for (;;) {
     if (await attempt.dismantle()) return { ok: true };
@@ -63,7 +63,7 @@ export async function releaseMount(options: Releasing): Promise<Outcome> {
 }
 
 class Attempt {
-  readonly #options: Releasing;
+  readonly #options: ReleaseMountOptions;
   /** When each user got SIGTERM. */
   readonly #termed = new Map<string, number>();
   readonly #killed = new Set<string>();
@@ -75,7 +75,7 @@ class Attempt {
   /** The error message of the last failed program. */
   #lastError = '';
 
-  constructor(options: Releasing) {
+  constructor(options: ReleaseMountOptions) {
     this.#options = options;
     this.#devices = new Set([options.number]);
   }
@@ -93,7 +93,7 @@ class Attempt {
   }
 
   async #unmountAll(number: string, layer: number): Promise<void> {
-    const upon = mountsWithAllUpon(readMounts(), number);
+    const upon = mountsWithSubmounts(readMounts(), number);
     if (upon.length === 0) return;
     this.#devices.add(number);
     const own = upon.filter((entry) => entry.device === number).map((entry) => entry.mountPoint);
@@ -114,7 +114,7 @@ class Attempt {
   /** A service with a private mount namespace has a mount of its own, which an unmount here does not always reach. */
   async #unmountElsewhere(): Promise<void> {
     for (const pid of otherNamespaces())
-      for (const entry of mountsWithAllUpon(readMounts(pid), this.#options.number).toReversed()) {
+      for (const entry of mountsWithSubmounts(readMounts(pid), this.#options.number).toReversed()) {
         if (this.#options.signal.aborted) return;
         if (entry.device === this.#options.number) this.#mountPoints.push(entry.mountPoint);
         await this.#run('umount', ['-i', '-N', `/proc/${pid}/ns/mnt`, '--', entry.mountPoint]);

@@ -10,7 +10,7 @@ import { MountResource } from './mount.ts';
 export const mount: ResourceType<DeclarationOf<'mount'>> = {
   create: MountResource.create,
   diagnose,
-  secondHarms: ({ disk }) => (disk === 'shared' ? 'data' : undefined),
+  splitBrainRisk: ({ disk }) => (disk === 'shared' ? 'data' : undefined),
   allowList: {
     option: { value: 'DIRECTORY', hint: 'mount points: mount=/srv/*' },
     meaning: 'Mount points; * stands for one segment of a path. Devices are only taken from /dev.',

@@ -2,13 +2,13 @@
 import { mkdirSync } from 'node:fs';
 import { type Cgroup, type RunResult, run, tolerating } from '../../system/index.ts';
 import { BASE_ENVIRONMENT, type OcfAgent } from './agents.ts';
-import { type Ended, meaningOf } from './codes.ts';
+import { type ActionExit, meaningOf } from './codes.ts';
 
 /** Where agents keep their state between actions. A boot empties it. */
 export const STATE_DIRECTORY = '/run/resource-agents';
 
 /** The result of an action: its exit code and what that means, or why there is none. */
-export type Answer = Ended | Omit<Ended, 'code'>;
+export type ActionResult = ActionExit | Omit<ActionExit, 'code'>;
 
 export interface Action {
   readonly action: 'start' | 'stop' | 'monitor' | 'promote' | 'demote' | 'notify';
@@ -29,7 +29,7 @@ interface Subject {
 }
 
 /** @param keeper the guard's program. */
-export async function runAction(subject: Subject, request: Action, keeper: string): Promise<Answer> {
+export async function runAction(subject: Subject, request: Action, keeper: string): Promise<ActionResult> {
   const { action, cgroup, timeoutMs, signal } = request;
   // an OCF agent that needs the directory reports the error itself
   const refused = ['EEXIST', 'ENOENT', 'EACCES', 'EROFS', 'ENOSPC'];
@@ -64,7 +64,7 @@ function environmentOf(
 }
 
 /** The reason is the OCF agent's last `ocf-exit-reason:` line, or else the meaning of its exit code. */
-function interpret(action: string, result: RunResult, timeoutMs: number): Answer {
+function interpret(action: string, result: RunResult, timeoutMs: number): ActionResult {
   const output = result.output.trim() === '' ? {} : { output: result.output };
   const cleaned = result.unkillable ? ' and a process does not end after SIGKILL' : '; its processes were killed';
   if (result.notStarted !== undefined) return { action, reason: `${action}: ${result.notStarted}` };

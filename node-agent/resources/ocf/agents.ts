@@ -84,7 +84,7 @@ export function installedAgents(root = OCF_ROOT): string[] {
 }
 
 /** The result of an OCF agent's `meta-data` action. */
-export type MetadataAnswer =
+export type MetadataResult =
   | { readonly ok: true; readonly metadata: OcfMetadata }
   | { readonly ok: false; readonly reason: string };
 
@@ -93,7 +93,7 @@ export class MetadataCache {
   readonly #known = new Map<string, { readonly stamp: string; readonly metadata: OcfMetadata }>();
 
   /** Runs `meta-data`, in the cgroup if one is given. The agent must have passed {@link agentFault}. */
-  async get(agent: OcfAgent, cgroup?: Cgroup): Promise<MetadataAnswer> {
+  async get(agent: OcfAgent, cgroup?: Cgroup): Promise<MetadataResult> {
     const { mtimeMs, size, ino } = statSync(agent.path);
     const stamp = `${mtimeMs} ${size} ${ino}`;
     const known = this.#known.get(agent.path);

@@ -3,7 +3,7 @@ import type { Outcome, Probe, Severity } from '../resource.ts';
 /** Interprets OCF exit codes as Pacemaker does in lib/pengine/unpack.c, where 1 is soft despite the manual. Pure. */
 
 /** The exit code of an action, with its message. */
-export interface Ended {
+export interface ActionExit {
   readonly code: number;
   /** The agent's own reason, or the code's meaning. */
   readonly reason: string;
@@ -31,21 +31,21 @@ export function meaningOf(code: number): string {
 }
 
 /** The severity and reason of a failing exit code, for an outcome or a probe. */
-function failureOf({ code, reason, output }: Ended) {
+function failureOf({ code, reason, output }: ActionExit) {
   const severity: Severity = code === 6 ? 'fatal' : code >= 2 && code <= 5 ? 'hard' : 'soft';
   return { severity, reason, ...(output === undefined ? {} : { output }) };
 }
 
-function failedOutcome(ended: Ended): Outcome {
+function failedOutcome(ended: ActionExit): Outcome {
   return { ok: false, ...failureOf(ended), ...(ended.action !== undefined && { action: ended.action }) };
 }
 
-export function startOutcome(ended: Ended): Outcome {
+export function startOutcome(ended: ActionExit): Outcome {
   return ended.code === 0 || ended.code === 190 ? { ok: true } : failedOutcome(ended);
 }
 
 /** Stopping a stopped resource succeeds, so 7 is no failure here. The following monitor decides. */
-export function stopOutcome(ended: Ended): Outcome {
+export function stopOutcome(ended: ActionExit): Outcome {
   return ended.code === 0 || ended.code === 7 ? { ok: true } : failedOutcome(ended);
 }
 
@@ -53,13 +53,13 @@ export function stopOutcome(ended: Ended): Outcome {
  * Interprets the monitor after a stop. `not installed` proves nothing if the resource may exist without processes: the
  * software that would detect it is missing, but what it set up may remain.
  */
-export function monitorAfterStop(ended: Ended, mayBeOutside: boolean): Probe {
+export function monitorAfterStop(ended: ActionExit, mayBeOutside: boolean): Probe {
   if (ended.code !== 5 || !mayBeOutside) return monitorResult(ended, false);
   const reason = `${ended.reason}; without its software nobody can tell whether it is gone`;
   return { state: 'failed', ...failureOf(ended), reason };
 }
 
-export function monitorResult(ended: Ended, recurring: boolean): Probe {
+export function monitorResult(ended: ActionExit, recurring: boolean): Probe {
   const { code, reason } = ended;
   switch (code) {
     case 0:

@@ -1,14 +1,14 @@
 /** Checks that an OCF agent and the programs that it runs are installed, and the declaration against its meta-data. */
 
-import { type Finding, sayer } from '../../../schemas/doctor.ts';
+import { type Finding, findingMaker } from '../../../schemas/doctor.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
-import { aptGet, type Diagnosis, type DiagnosisContext, isExecutable, type Wanted } from '../diagnosis.ts';
+import { aptGet, type DiagnosedOf, type Diagnosis, type DiagnosisContext, isExecutable } from '../diagnosis.ts';
 import { type AgentFault, agentFault, findAgent, MetadataCache } from './agents.ts';
 import { findAction } from './metadata.ts';
 import { parameterProblem } from './ocf.ts';
 
-export function diagnose(resources: readonly Wanted<'ocf'>[], context: DiagnosisContext): Diagnosis {
+export function diagnose(resources: readonly DiagnosedOf<'ocf'>[], context: DiagnosisContext): Diagnosis {
   const agents: AgentFacts[] = [];
   return {
     async packages() {
@@ -20,7 +20,7 @@ export function diagnose(resources: readonly Wanted<'ocf'>[], context: Diagnosis
 }
 
 export interface AgentFacts {
-  readonly wanted: Wanted<'ocf'>;
+  readonly wanted: DiagnosedOf<'ocf'>;
   readonly fault?: AgentFault;
   /** The timeouts of its meta-data. */
   readonly advised?: DeclaredTimes;
@@ -32,7 +32,7 @@ export interface AgentFacts {
 }
 
 /** Runs the OCF agent for its meta-data only where the policy allows it with these parameters. */
-async function readAgent(one: Wanted<'ocf'>, { isAllowed }: DiagnosisContext): Promise<AgentFacts> {
+async function readAgent(one: DiagnosedOf<'ocf'>, { isAllowed }: DiagnosisContext): Promise<AgentFacts> {
   const { resource } = one;
   const programs = (AGENT_PROGRAMS[resource.agent.replace(/^ocf:/, '')] ?? []).flatMap((program) => {
     const given = program.parameter === undefined ? undefined : resource.params[program.parameter];
@@ -56,7 +56,7 @@ async function readAgent(one: Wanted<'ocf'>, { isAllowed }: DiagnosisContext): P
 }
 
 export function packageFindings({ wanted: { subject, resource }, fault, parameters, notAsked, programs }: AgentFacts) {
-  const { error, unknown } = sayer('packages');
+  const { error, unknown } = findingMaker('packages');
   const missing = programs
     .filter(({ found }) => !found)
     .flatMap((one) => error(subject, `${resource.agent} runs ${one.name}, which is not here`, aptGet(one.package)));
@@ -79,7 +79,7 @@ export function timeoutFindings({ wanted: { subject, resource }, advised }: Agen
     const least = advised?.[`${action}Ms`];
     const given = resource.times[`${action}Ms`];
     if (least === undefined || given === undefined || given >= least) return [];
-    return sayer('timing').warning(
+    return findingMaker('timing').warning(
       subject,
       `its ${action} times out after ${formatDuration(given)}; ${resource.agent} asks for ${formatDuration(least)} at least`,
       `timeouts: { ${action}: ${formatDuration(least)} } in the document, or leave it out`,

@@ -4,7 +4,7 @@
  */
 import { type Cgroup, LEFT_RUNNING, type LivingProcess, livingProcesses } from '../../system/index.ts';
 
-export interface Sought {
+export interface OcfIdentity {
   readonly provider: string;
   readonly type: string;
   readonly id: string;
@@ -25,7 +25,7 @@ type Environment = ReadonlyMap<string, string>;
 
 const isMovable = ({ cgroup }: LivingProcess) => MANAGER_CGROUP.test(cgroup) || SESSION_CGROUP.test(cgroup);
 
-function matches({ provider, type, id, params }: Sought, environment: Environment): boolean {
+function matches({ provider, type, id, params }: OcfIdentity, environment: Environment): boolean {
   if (environment.get('OCF_RESOURCE_TYPE') !== type || environment.get('OCF_RESOURCE_PROVIDER') !== provider)
     return false;
   const declared = Object.entries(params);
@@ -41,7 +41,7 @@ function matches({ provider, type, id, params }: Sought, environment: Environmen
  * @returns the processes of the resource; none unless all are known and may be moved. A daemon that has overwritten its environment and has
  * lost its parent may belong to any resource, so it counts against all.
  */
-export function processesOf(identity: Sought, all: readonly LivingProcess[]): number[] {
+export function processesOf(identity: OcfIdentity, all: readonly LivingProcess[]): number[] {
   const environments = new Map(all.filter(isMovable).map((one) => [one.pid, one.environment()]));
   const byPid = new Map(all.map((one) => [one.pid, one]));
   /** The OCF environment of the process, or of its nearest ancestor that has one. */
@@ -67,7 +67,7 @@ export function processesOf(identity: Sought, all: readonly LivingProcess[]): nu
  * Moves all processes or none: a resource with a populated cgroup counts as fenceable, and raises no warning.
  * @returns true if they were moved.
  */
-export function takeProcesses(identity: Sought, cgroup: Cgroup): boolean {
+export function adoptProcesses(identity: OcfIdentity, cgroup: Cgroup): boolean {
   let next = processesOf(identity, livingProcesses());
   const taken = new Set<number>();
   for (let pass = 0; pass < PASSES && next.length > 0; pass++) {

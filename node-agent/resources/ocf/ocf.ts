@@ -8,20 +8,20 @@ import {
   fail,
   failedProbe,
   type Holding,
-  type LetGo,
-  type Obstacle,
   type OperationTimes,
   type Outcome,
   type Probe,
   type ProbeOptions,
   type Refused,
+  type ReleaseHoldings,
   type Resource,
   type ResourceContext,
+  type StartBlocker,
 } from '../resource.ts';
-import { type Action, type Answer, runAction, STATE_DIRECTORY } from './action.ts';
+import { type Action, type ActionResult, runAction, STATE_DIRECTORY } from './action.ts';
 import { agentFault, findAgent, isParameterName, MetadataCache, OCF_ROOT, type OcfAgent } from './agents.ts';
 import { monitorAfterStop, monitorResult, startOutcome, stopOutcome } from './codes.ts';
-import { takeProcesses } from './found.ts';
+import { adoptProcesses } from './found.ts';
 import { findAction, type OcfMetadata, valueProblem } from './metadata.ts';
 
 export interface OcfOptions {
@@ -89,7 +89,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   /** A first probe has found it running outside of its cgroup. */
   #found = false;
   /** The agent's stop, while it runs. Another call waits for the same one. */
-  #stopping: { readonly answer: Promise<Answer>; readonly end: AbortController } | undefined;
+  #stopping: { readonly answer: Promise<ActionResult>; readonly end: AbortController } | undefined;
 
   private constructor(
     declaration: DeclarationOf<'ocf'>,
@@ -141,7 +141,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   /** The cgroup of its daemons. */
   async holdings(): Promise<readonly Holding[]> {
     this.#cgroup.create();
-    if (this.#found && takeProcesses({ ...this.#agent, id: this.id, params: this.declared.params }, this.#cgroup))
+    if (this.#found && adoptProcesses({ ...this.#agent, id: this.id, params: this.declared.params }, this.#cgroup))
       this.#recordFootprint(true);
     this.#found = false;
     return [{ kind: 'cgroup', path: this.#cgroup.path }];
@@ -189,7 +189,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     before.#hasProcesses = false;
   }
 
-  async obstacle(): Promise<Obstacle | undefined> {
+  async blocker(): Promise<StartBlocker | undefined> {
     const reason = agentFault(this.#agent)?.problem;
     return reason === undefined ? undefined : { reason };
   }
@@ -230,7 +230,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   }
 
   /** Kills its processes, then runs the agent's stop. Succeeds only if a monitor then says that it is stopped. */
-  protected async runForceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
+  protected async runForceStop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
     this.#hasProcesses = false;
     if (this.#cgroup.populated()) this.#recordFootprint(true);
     const empty = await this.#cgroup.kill();
@@ -265,11 +265,11 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   }
 
   /** Begins or joins the `stop` action. @returns undefined if the signal fires first; the action keeps running. */
-  async #stopOnce(signal: AbortSignal): Promise<Answer | undefined> {
+  async #stopOnce(signal: AbortSignal): Promise<ActionResult | undefined> {
     if (this.#stopping === undefined) {
       const end = new AbortController();
       const answer = this.#stopAgent(end.signal)
-        .catch((error: unknown): Answer => ({ reason: textOf(error) }))
+        .catch((error: unknown): ActionResult => ({ reason: textOf(error) }))
         .finally(() => {
           this.#stopping = undefined;
         });
@@ -278,7 +278,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     return Promise.race([this.#stopping.answer, aborted(signal)]);
   }
 
-  async #stopAgent(signal: AbortSignal): Promise<Answer> {
+  async #stopAgent(signal: AbortSignal): Promise<ActionResult> {
     const stops = this.#group.stops(this.id);
     // a stop that the previous node agent began also gets its full timeout
     if (!(await stops.waitEmpty(this.times.stopMs, signal)) && !(await stops.kill()))
@@ -315,7 +315,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   }
 
   /** Runs one action of the OCF agent without updating the resource's state. */
-  act(action: Action): Promise<Answer> {
+  act(action: Action): Promise<ActionResult> {
     const { id } = this;
     const subject = { id, agent: this.#agent, params: this.declared.params, stateDirectory: this.#stateDirectory };
     const environment = { ...this.#environment?.(), ...action.environment };

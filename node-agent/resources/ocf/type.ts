@@ -15,7 +15,7 @@ export const ocf: ResourceType<DeclarationOf<'ocf'>, PromotionContext> = {
   create: (declaration, context) =>
     (declaration.promotable === undefined ? OcfResource : PromotableResource).create(declaration, context),
   diagnose,
-  secondHarms(declaration) {
+  splitBrainRisk(declaration) {
     if (OCF_DISKS.test(declaration.agent)) return 'data';
     return dependenceOf(declaration) === 'independent' ? 'traffic' : undefined;
   },

@@ -130,6 +130,6 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
 
 export const script: ResourceType<DeclarationOf<'script'>> = {
   create: ScriptResource.create,
-  secondHarms: () => undefined,
+  splitBrainRisk: () => undefined,
   permissions: (declared) => scriptNames(declared).map((name) => ({ script: name })),
 };

@@ -1,17 +1,17 @@
 /** Checks that nothing but the agent starts or stops the declared units of systemd. The agent refuses them by the same rules. */
 
-import { type Finding, sayer } from '../../../schemas/doctor.ts';
+import { type Finding, findingMaker } from '../../../schemas/doctor.ts';
 import { type Systemd, shellWord, textOf, type UnitState } from '../../system/index.ts';
-import { aptGet, type Diagnosis, type DiagnosisContext, NO_SYSTEMD, type Wanted } from '../diagnosis.ts';
-import { type Starters, serviceTrouble, startersOf } from './state.ts';
+import { aptGet, type DiagnosedOf, type Diagnosis, type DiagnosisContext, NO_SYSTEMD } from '../diagnosis.ts';
+import { type Starters, serviceProblem, startersOf } from './state.ts';
 
-export function diagnose(resources: readonly Wanted<'service'>[], { systemd }: DiagnosisContext): Diagnosis {
+export function diagnose(resources: readonly DiagnosedOf<'service'>[], { systemd }: DiagnosisContext): Diagnosis {
   return { units: async () => unitFindings(await Promise.all(resources.map((one) => readUnit(one, systemd)))) };
 }
 
 const NO_STARTERS: Starters = { activators: [], pullers: [] };
 
-async function readUnit(one: Wanted<'service'>, systemd: Systemd | undefined): Promise<UnitFacts> {
+async function readUnit(one: DiagnosedOf<'service'>, systemd: Systemd | undefined): Promise<UnitFacts> {
   if (systemd === undefined) return { wanted: one, state: { unreadable: NO_SYSTEMD }, ...NO_STARTERS };
   try {
     const state = await systemd.unit(one.resource.unit);
@@ -22,17 +22,17 @@ async function readUnit(one: Wanted<'service'>, systemd: Systemd | undefined): P
 }
 
 export interface UnitFacts extends Starters {
-  readonly wanted: Wanted<'service'>;
+  readonly wanted: DiagnosedOf<'service'>;
   readonly state: UnitState | { readonly unreadable: string };
 }
 
-const { ok, warning, error, unknown } = sayer('units');
+const { ok, warning, error, unknown } = findingMaker('units');
 
 export function unitFindings(facts: readonly UnitFacts[]): Finding[] {
   return facts.flatMap(({ wanted: { subject, resource, everywhere }, state, ...starters }) => {
     const { unit } = resource;
     if ('unreadable' in state) return unknown(subject, `${unit} was not checked: ${state.unreadable}`);
-    const problem = serviceTrouble(unit, state, starters, everywhere);
+    const problem = serviceProblem(unit, state, starters, everywhere);
     if (problem === undefined)
       return ok(
         subject,

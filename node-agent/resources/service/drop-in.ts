@@ -101,7 +101,7 @@ export async function releaseUnits(kept: ReadonlySet<string>, systemd = sharedSy
 }
 
 /** Removes the drop-ins of these units, even if they are running. */
-export async function leaveUnits(units: ReadonlySet<string>, systemd: Systemd): Promise<void> {
+export async function unmanageUnits(units: ReadonlySet<string>, systemd: Systemd): Promise<void> {
   const ours = unitsWithDropIn().filter((unit) => units.has(unit));
   for (const unit of ours) removeDropIn(unit);
   if (ours.length > 0) await systemd.reload();

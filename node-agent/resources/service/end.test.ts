@@ -40,7 +40,7 @@ test('a start timeout names what the service type waits for', () => {
   assert.match(late('exec'), /\(systemd: activating, start\)$/);
 });
 
-const nginx = { path: '/usr/sbin/nginx', began: true, well: false, exitCode: 1 };
+const nginx = { path: '/usr/sbin/nginx', began: true, succeeded: false, exitCode: 1 };
 const refused = { ...healthy, active: 'failed', result: 'exit-code', starts: [nginx] };
 
 test('the reason is the unit’s own output, followed by its exit status', () => {

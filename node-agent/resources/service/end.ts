@@ -10,7 +10,7 @@ export interface Failure {
 }
 
 /** True if the journal may have the cause. A unit killed by a signal logs none, so its restart need not wait. */
-export function mayHaveSaidWhy({ result }: UnitState): boolean {
+export function mayHaveLoggedCause({ result }: UnitState): boolean {
   return result === 'exit-code' || result === 'protocol' || result === 'resources';
 }
 
@@ -49,7 +49,7 @@ export function whyDown(
     case 'timeout':
       return soft(`systemd gave up waiting for it (a time-out of the unit); ${log}`);
     case 'exit-code': {
-      const command = state.starts.find(({ began, well, exitCode = 0 }) => began && !well && exitCode !== 0);
+      const command = state.starts.find(({ began, succeeded: well, exitCode = 0 }) => began && !well && exitCode !== 0);
       const code = command?.exitCode ?? (state.exit.how === 'exited' ? state.exit.status : 0);
       const spawn = spawnFailure(unit, code, command?.path);
       if (spawn !== undefined)

@@ -13,32 +13,32 @@ import {
 } from '../../system/index.ts';
 import type {
   Holding,
-  LetGo,
-  Obstacle,
   OperationTimes,
   Outcome,
   Probe,
   Refused,
+  ReleaseHoldings,
   Resource,
   ResourceContext,
+  StartBlocker,
 } from '../resource.ts';
-import { couldNotLook, fail, failedProbe, failure, type ProbeOptions, timesWith } from '../resource.ts';
+import { fail, failedProbe, failure, type ProbeOptions, probeError, timesWith } from '../resource.ts';
 import { dropInInForce, dropInText, hasDropIn, sharedSystemd, writeDropIn } from './drop-in.ts';
-import { type Failure, mayHaveSaidWhy, progressOf, whyDown, whyNotActive } from './end.ts';
+import { type Failure, mayHaveLoggedCause, progressOf, whyDown, whyNotActive } from './end.ts';
 import {
+  incompleteStop,
   isDown,
   isEndingByItself,
   isSettled,
   isUp,
-  lastsWithoutProcesses,
-  leftBehind,
+  persistsWithoutProcesses,
   probableStarter,
-  serviceTrouble,
+  serviceProblem,
   startersOf,
 } from './state.ts';
-import { isAloneIn, runsOutside, UnitCgroups } from './unit-cgroups.ts';
-import { killAll, namesOf, type Patience, patienceOf, patiently, UnitControl } from './unit-control.ts';
-import { printedBy, wordsOf } from './words.ts';
+import { ownsSession, runsOutside, UnitCgroups } from './unit-cgroups.ts';
+import { type JobTimeout, jobTimeoutOf, killAll, namesOf, UnitControl, withJobTimeout } from './unit-control.ts';
+import { causeLineOf, readUnitOutput } from './words.ts';
 
 /** If the document sets no timeouts, systemd limits a start and a stop (unit-control.ts). */
 const DEFAULT_TIMES: OperationTimes = {
@@ -72,7 +72,7 @@ export class ServiceResource implements Resource {
   readonly #systemd: Systemd;
   readonly #control: UnitControl;
   readonly #cgroups: UnitCgroups;
-  readonly #timeouts: Readonly<Record<'start' | 'stop', Patience>>;
+  readonly #timeouts: Readonly<Record<'start' | 'stop', JobTimeout>>;
   #progress = '';
   /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
   #lastProbe: Probe | undefined;
@@ -97,12 +97,12 @@ export class ServiceResource implements Resource {
     this.#context = context;
     this.#systemd = systemd;
     this.#control = new UnitControl(systemd, this.#unit);
-    const timeout = (what: 'start' | 'stop') => patienceOf(what, declaration.times, state);
+    const timeout = (what: 'start' | 'stop') => jobTimeoutOf(what, declaration.times, state);
     this.#timeouts = { start: timeout('start'), stop: timeout('stop') };
     this.#cgroups = new UnitCgroups(this.#unit);
     this.#cgroups.update(state);
-    this.#persists = lastsWithoutProcesses(state, this.#cgroups.populated());
-    this.#mayPersist = lastsWithoutProcesses({ ...state, active: 'active' }, false);
+    this.#persists = persistsWithoutProcesses(state, this.#cgroups.populated());
+    this.#mayPersist = persistsWithoutProcesses({ ...state, active: 'active' }, false);
   }
 
   /**
@@ -124,10 +124,10 @@ export class ServiceResource implements Resource {
       const resource = new ServiceResource(declaration, context, systemd, state);
       const problem = await resource.#problem(state);
       if (problem !== undefined) {
-        if (context.looksOnly !== true) acceptedUnits.delete(unit);
+        if (context.isPreflight !== true) acceptedUnits.delete(unit);
         return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
       }
-      if (context.looksOnly === true) return resource; // mutant: examine/looks
+      if (context.isPreflight === true) return resource; // mutant: examine/looks
       if (writeDropIn(unit, dropInText(resource.#declared)) || !resource.#inForce(state)) {
         const reloaded = systemd.reload();
         // a group without a lease must not delay the adoption of leases; a start verifies the drop-in
@@ -161,7 +161,7 @@ export class ServiceResource implements Resource {
       const last = this.#lastProbe;
       const runs = this.outside || this.#cgroups.populated();
       if (!options.recurring || last?.state !== 'running' || !runs || !this.#systemd.mayBeReloading(error))
-        return couldNotLook(error);
+        return probeError(error);
       this.#context.log.warn(`${this.#unit}: still counts as running; systemd may be reloading: ${textOf(error)}`);
       return { state: 'running', ...(last.life === undefined ? {} : { life: last.life }) };
     }
@@ -189,7 +189,7 @@ export class ServiceResource implements Resource {
     }
     const left = this.#cgroups.update(state).filter((cgroup) => cgroup.populated());
     if (left.length > 0) return failedProbe(`systemd says ${active}, but it has processes: ${namesOf(left)}`);
-    const behind = recurring || !this.#persists ? undefined : leftBehind(this.#unit, state);
+    const behind = recurring || !this.#persists ? undefined : incompleteStop(this.#unit, state);
     if (behind !== undefined) return failedProbe(behind);
     return recurring ? { state: 'failed', ...(await this.#whyDown(state)), ended: true } : { state: 'stopped' };
   }
@@ -201,8 +201,8 @@ export class ServiceResource implements Resource {
 
   /** Explains why the unit is down, from its own output if that gives the cause. */
   async #whyDown(state: UnitState, starting = false): Promise<Failure> {
-    const printed = mayHaveSaidWhy(state) ? await printedBy(state.invocation, state.result) : [];
-    return whyDown(this.#unit, state, { starting, causeLine: wordsOf(printed, starting) });
+    const printed = mayHaveLoggedCause(state) ? await readUnitOutput(state.invocation, state.result) : [];
+    return whyDown(this.#unit, state, { starting, causeLine: causeLineOf(printed, starting) });
   }
 
   get progress(): string {
@@ -222,7 +222,7 @@ export class ServiceResource implements Resource {
       return state;
     };
     try {
-      return await patiently(this.#timeouts[what], cancelled, poll, action);
+      return await withJobTimeout(this.#timeouts[what], cancelled, poll, action);
     } catch (error) {
       return failure(error);
     } finally {
@@ -242,9 +242,9 @@ export class ServiceResource implements Resource {
     this.outside = runsOutside(this.#cgroups.known);
     if (this.#cgroups.populatedOutsideSessions()) return { state: 'running' };
     const state = await this.#systemd.unit(this.#unit);
-    const stray = this.#cgroups.stray(state);
+    const stray = this.#cgroups.escaped(state);
     if (stray === undefined) return { state: 'running' };
-    if (!(await isAloneIn(stray.path, state.mainPid)))
+    if (!(await ownsSession(stray.path, state.mainPid)))
       return {
         state: 'running',
         note: `it runs in ${stray.path}, which may contain other processes: the guard cannot kill it; use User= in the unit instead of su`,
@@ -254,7 +254,7 @@ export class ServiceResource implements Resource {
     return { state: 'running', holdsMore: true };
   }
 
-  async obstacle(): Promise<Obstacle | undefined> {
+  async blocker(): Promise<StartBlocker | undefined> {
     const reason = await this.#problem(await this.#systemd.unit(this.#unit));
     return reason === undefined ? undefined : { reason };
   }
@@ -320,11 +320,11 @@ export class ServiceResource implements Resource {
     );
   }
 
-  stop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
+  stop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
     return this.#runJob('stop', signal, (limited) => this.#stop(limited, release));
   }
 
-  async #stop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
+  async #stop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
     const before = await this.#systemd.unit(this.#unit);
     const cgroups = this.#cgroups.update(before);
     if (this.#persistsNow(before, cgroups)) await release?.();
@@ -361,17 +361,17 @@ export class ServiceResource implements Resource {
   #persistsNow(state: UnitState, cgroups: readonly Cgroup[]): boolean {
     const populated = cgroups.some((cgroup) => cgroup.populated());
     // only while it is up: later the processes may be those of its stop commands
-    if (isUp(state.active)) this.#persists = lastsWithoutProcesses(state, populated);
+    if (isUp(state.active)) this.#persists = persistsWithoutProcesses(state, populated);
     return this.#persists;
   }
 
   async #verifyStopCommands(): Promise<Outcome> {
-    const behind = leftBehind(this.#unit, await this.#systemd.unit(this.#unit));
+    const behind = incompleteStop(this.#unit, await this.#systemd.unit(this.#unit));
     return behind === undefined ? { ok: true } : fail(behind);
   }
 
   /** Kills the cgroup directly. Succeeds only if both systemd and the kernel confirm that nothing is left. */
-  async forceStop(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
+  async forceStop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
     this.#lastProbe = undefined;
     if (this.#persists) return this.#runStopCommands(signal, release).catch(failure);
     const processes = this.#cgroups.populated();
@@ -396,7 +396,7 @@ export class ServiceResource implements Resource {
   }
 
   /** Kills the unit's start processes and runs its stop commands, which keep running if the signal fires first. */
-  async #runStopCommands(signal: AbortSignal, release?: LetGo): Promise<Outcome> {
+  async #runStopCommands(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
     const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
     if (state === undefined) return fail(NO_REPLY);
     const cgroups = this.#cgroups.update(state);
@@ -466,7 +466,7 @@ export class ServiceResource implements Resource {
   /** A main process may open a login session just after its start; the guard needs the new cgroup at once. */
   #watchLeaving(changed: (what: string) => void): () => void {
     const emptied = async () => {
-      if (this.#cgroups.stray(await this.#systemd.unit(this.#unit)) !== undefined)
+      if (this.#cgroups.escaped(await this.#systemd.unit(this.#unit)) !== undefined)
         changed('its main process has left its control group');
     };
     // if systemd does not reply, the next monitor detects the move
@@ -477,7 +477,7 @@ export class ServiceResource implements Resource {
   }
 
   async #problem(state: UnitState): Promise<string | undefined> {
-    const problem = serviceTrouble(this.#unit, state, await startersOf(state, this.#systemd), this.#context.everywhere);
+    const problem = serviceProblem(this.#unit, state, await startersOf(state, this.#systemd), this.#context.everywhere);
     return problem?.refused === true ? `${problem.what}; ${problem.fix}` : undefined;
   }
 

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { UnitState } from '../../system/index.ts';
 import { unitState } from '../../system/testing/system.ts';
 import { dropInText, removeDropIn, unitsWithDropIn, writeDropIn } from './drop-in.ts';
-import { isEndingByItself, isSettled, lastsWithoutProcesses, leftBehind, serviceTrouble } from './state.ts';
+import { incompleteStop, isEndingByItself, isSettled, persistsWithoutProcesses, serviceProblem } from './state.ts';
 
 const healthy = unitState('a.service', { active: 'active', sub: 'running', mainPid: 1 });
 
@@ -30,7 +30,7 @@ for (const [what, change, expected] of [
   ['a oneshot that remains', { type: 'oneshot', remainAfterExit: true }, undefined],
 ] as const)
   test(`${what} ${expected === undefined ? 'may run' : 'is refused, with what to do'}`, () => {
-    const problem = serviceTrouble('a.service', { ...healthy, ...change }, { activators: [], pullers: [] });
+    const problem = serviceProblem('a.service', { ...healthy, ...change }, { activators: [], pullers: [] });
     if (expected === undefined) assert.equal(problem, undefined);
     else assert.match(`${problem?.what}; ${problem?.fix}`, expected);
   });
@@ -39,10 +39,10 @@ test('a database that Debian’s postgresql.service starts is refused, with what
   const unit = 'postgresql@15-main.service';
   const starters = { activators: [], pullers: ['postgresql.service'] };
   const made = unitState(unit, { file: 'enabled-runtime', wantedBy: starters.pullers });
-  const problem = serviceTrouble(unit, made, starters);
+  const problem = serviceProblem(unit, made, starters);
   assert.equal(problem?.refused, true);
   assert.equal(problem?.fix, 'echo manual > /etc/postgresql/15/main/start.conf && systemctl daemon-reload');
-  assert.equal(serviceTrouble(unit, made, { activators: [], pullers: [] }), undefined, 'nothing starts that at boot');
+  assert.equal(serviceProblem(unit, made, { activators: [], pullers: [] }), undefined, 'nothing starts that at boot');
 });
 
 test('a unit in transition or with a pending job is not settled', () => {
@@ -85,9 +85,9 @@ test('a unit that deactivates without a job is ending by itself', () => {
 });
 
 test('a unit with RemainAfterExit and ExecStop persists if it is a oneshot or has no process', () => {
-  const stops = [{ path: '/bin/rm', began: false, well: false }];
+  const stops = [{ path: '/bin/rm', began: false, succeeded: false }];
   const remains = { ...healthy, remainAfterExit: true, stops };
-  const persists = (state: UnitState, processes: boolean) => lastsWithoutProcesses(state, processes);
+  const persists = (state: UnitState, processes: boolean) => persistsWithoutProcesses(state, processes);
   assert.deepEqual([persists(remains, false), persists(remains, true)], [true, false]);
   assert.equal(persists({ ...remains, type: 'oneshot' }, true), true);
   assert.equal(persists({ ...remains, stops: [] }, false), false, 'nothing would take it away');
@@ -95,16 +95,20 @@ test('a unit with RemainAfterExit and ExecStop persists if it is a oneshot or ha
 });
 
 test('a unit whose stop commands failed does not count as stopped until reset-failed', () => {
-  const succeeded = { path: '/bin/rm', began: true, well: true };
-  const unsuccessful = { ...succeeded, well: false };
+  const succeeded = { path: '/bin/rm', began: true, succeeded: true };
+  const unsuccessful = { ...succeeded, succeeded: false };
   const failed: UnitState = { ...healthy, active: 'failed', stops: [succeeded, unsuccessful] };
   assert.match(
-    leftBehind('a.service', failed) ?? '',
+    incompleteStop('a.service', failed) ?? '',
     /ExecStop=.*; make sure.*then: systemctl reset-failed a\.service/,
   );
-  assert.equal(leftBehind('a.service', { ...failed, active: 'inactive' }), undefined);
-  assert.equal(leftBehind('a.service', { ...failed, stops: [succeeded] }), undefined, 'something else of it failed');
+  assert.equal(incompleteStop('a.service', { ...failed, active: 'inactive' }), undefined);
+  assert.equal(
+    incompleteStop('a.service', { ...failed, stops: [succeeded] }),
+    undefined,
+    'something else of it failed',
+  );
   const never = { ...unsuccessful, began: false };
-  assert.notEqual(leftBehind('a.service', { ...failed, stops: [unsuccessful, never] }), undefined);
-  assert.equal(leftBehind('a.service', { ...failed, stops: [never] }), undefined, 'it had not started');
+  assert.notEqual(incompleteStop('a.service', { ...failed, stops: [unsuccessful, never] }), undefined);
+  assert.equal(incompleteStop('a.service', { ...failed, stops: [never] }), undefined, 'it had not started');
 });

@@ -14,16 +14,17 @@ export function isDown(active: string): boolean {
 }
 
 /** True if the unit's effects may persist without a process until ExecStop=. `processes`: its cgroup is populated. */
-export function lastsWithoutProcesses(state: UnitState, processes: boolean): boolean {
+export function persistsWithoutProcesses(state: UnitState, processes: boolean): boolean {
   if (!state.remainAfterExit || state.stops.length === 0) return false;
   return state.type === 'oneshot' || (isUp(state.active) && !processes);
 }
 
 /** For an inactive unit whose effects persist: why they may remain, and the fix. Undefined if they are gone. */
-export function leftBehind(unit: string, state: UnitState): string | undefined {
+export function incompleteStop(unit: string, state: UnitState): string | undefined {
   const { active, stops } = state;
   // mutant: gone/by-stop-commands
-  if (active !== 'failed' || !stops.some(({ began }) => began) || stops.every(({ well }) => well)) return undefined;
+  if (active !== 'failed' || !stops.some(({ began }) => began) || stops.every(({ succeeded: well }) => well))
+    return undefined;
   return `its stop commands (ExecStop=) failed (journalctl -u ${unit}), so what it has set up may still be there; make sure that it is gone, then: systemctl reset-failed ${shellWord(unit)}`;
 }
 
@@ -38,12 +39,12 @@ export function isEndingByItself({ active, job }: Pick<UnitState, 'active' | 'jo
 }
 
 /** Why this node may not run a unit, and what to do about it. */
-export interface UnitTrouble {
+export interface UnitProblem {
   readonly what: string;
   readonly fix: string;
 }
 
-function loadProblem(unit: string, state: UnitState): UnitTrouble | undefined {
+function loadProblem(unit: string, state: UnitState): UnitProblem | undefined {
   switch (state.load) {
     case 'loaded':
       break;
@@ -70,7 +71,7 @@ function loadProblem(unit: string, state: UnitState): UnitTrouble | undefined {
 }
 
 /** Detects a unit that would start at boot, without a lease. */
-function bootProblem(unit: string, state: UnitState): UnitTrouble | undefined {
+function bootProblem(unit: string, state: UnitState): UnitProblem | undefined {
   const starts = 'it would run without a lease after a reboot';
   const disable = `systemctl disable ${shellWord(unit)}`;
   if (state.file === 'enabled') return { what: `${unit} is enabled at boot: ${starts}`, fix: disable };
@@ -106,7 +107,7 @@ function pullersOf(state: UnitState): readonly string[] {
  * `refused` if a generator derived the dependency from the unit's own start-at-boot setting. A unit that another
  * service merely wants is accepted, and stopped wherever it has no lease.
  */
-function pullerProblem(unit: string, state: UnitState, by: string): UnitTrouble & { readonly refused: boolean } {
+function pullerProblem(unit: string, state: UnitState, by: string): UnitProblem & { readonly refused: boolean } {
   const what = `${unit} is started by ${by}, which starts at boot: it would run without a lease`;
   if (state.file !== 'enabled-runtime')
     return {
@@ -127,7 +128,7 @@ function activatorsOf(state: UnitState): readonly string[] {
   return state.triggeredBy.filter((name) => /\.(socket|timer|path|automount)$/.test(name));
 }
 
-function activatorProblem(unit: string, activator: string): UnitTrouble {
+function activatorProblem(unit: string, activator: string): UnitProblem {
   return {
     what: `${unit} is started by ${activator} on demand, without a lease`,
     fix: `systemctl disable --now ${shellWord(activator)}`,
@@ -153,12 +154,12 @@ export async function startersOf(state: UnitState, systemd: Systemd): Promise<St
  * `refused`: the node does not run the unit until that is fixed.
  * @param everywhere its group needs no lease, so anything may start it.
  */
-export function serviceTrouble(
+export function serviceProblem(
   unit: string,
   state: UnitState,
   { activators, pullers }: Starters,
   everywhere = false,
-): (UnitTrouble & { readonly refused: boolean }) | undefined {
+): (UnitProblem & { readonly refused: boolean }) | undefined {
   const own = loadProblem(unit, state) ?? (everywhere ? undefined : bootProblem(unit, state));
   if (own !== undefined) return { ...own, refused: true };
   if (everywhere) return undefined;

@@ -10,7 +10,7 @@ import { ServiceResource } from './service.ts';
 export const service: ResourceType<DeclarationOf<'service'>> = {
   create: ServiceResource.create,
   diagnose,
-  secondHarms: () => undefined,
+  splitBrainRisk: () => undefined,
   allowList: {
     option: { value: 'UNIT', hint: 'a systemd unit: service=mariadb.service' },
     meaning: 'systemd units by exact name, or all instances of a template: "app@*.service".',

@@ -48,8 +48,8 @@ export class UnitCgroups {
   }
 
   /** The cgroup of the main process, if that is neither the unit's own nor a known session. */
-  stray(state: UnitState): Cgroup | undefined {
-    const path = strayOf(state);
+  escaped(state: UnitState): Cgroup | undefined {
+    const path = escapedCgroupOf(state);
     const cgroup = path === undefined ? undefined : cgroupAt(path);
     return cgroup === undefined || this.#sessions.has(cgroup.path) ? undefined : cgroup;
   }
@@ -89,13 +89,16 @@ const LOGINCTL = '/usr/bin/loginctl';
 const LOGINCTL_MS = 2_000;
 
 /** @returns the control group of the main process, when that is not in the unit's own. */
-export function strayOf({ mainPid, controlGroup }: Pick<UnitState, 'mainPid' | 'controlGroup'>): string | undefined {
+export function escapedCgroupOf({
+  mainPid,
+  controlGroup,
+}: Pick<UnitState, 'mainPid' | 'controlGroup'>): string | undefined {
   const found = controlGroupOfProcess(mainPid);
   return found === undefined || `${found}/`.startsWith(`${controlGroup}/`) ? undefined : found;
 }
 
 /** True if the cgroup is the scope of a session that this process opened, and so contains only its descendants. */
-export async function isAloneIn(controlGroup: string, mainPid: number): Promise<boolean> {
+export async function ownsSession(controlGroup: string, mainPid: number): Promise<boolean> {
   const [, session] = /\/session-([^/]+)\.scope$/.exec(controlGroup) ?? [];
   return session !== undefined && (await leaderOf(session)) === mainPid;
 }

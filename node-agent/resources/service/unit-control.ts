@@ -77,14 +77,14 @@ const POLL_MS = 2_000;
 /** systemd enforces the unit's timeout. A job that is still queued is abandoned this much later. */
 const AFTER_SYSTEMD_MS = 2_000;
 
-export interface Patience {
+export interface JobTimeout {
   /** The timeout in the document. */
   readonly declaredMs: number | undefined;
   /** How long the job may stay queued. */
   readonly queuedMs: number;
 }
 
-export function patienceOf(what: 'start' | 'stop', declared: DeclaredTimes, unit: UnitState): Patience {
+export function jobTimeoutOf(what: 'start' | 'stop', declared: DeclaredTimes, unit: UnitState): JobTimeout {
   const [declaredMs, ownMs, defaultMs] =
     what === 'start'
       ? [declared.startMs, unit.startTimeoutMs, OPERATION_TIMES.service.startMs]
@@ -96,8 +96,8 @@ export function patienceOf(what: 'start' | 'stop', declared: DeclaredTimes, unit
  * Runs an action with a signal that fires on timeout, or with `cancelled`.
  * @param poll reads the unit's state; called periodically.
  */
-export async function patiently<T>(
-  { declaredMs, queuedMs }: Patience,
+export async function withJobTimeout<T>(
+  { declaredMs, queuedMs }: JobTimeout,
   cancelled: AbortSignal,
   poll: () => Promise<UnitState>,
   action: (signal: AbortSignal) => Promise<T>,

@@ -22,7 +22,7 @@ import {
 } from '../testing/service.ts';
 import { releaseUnits } from './drop-in.ts';
 import { ServiceResource } from './service.ts';
-import { serviceTrouble, startersOf } from './state.ts';
+import { serviceProblem, startersOf } from './state.ts';
 
 /** Run by service.scenarios.ts. */
 export const unitFileScenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
@@ -36,9 +36,9 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     assert.match(await problemOf(enabled), new RegExp(`enabled at boot.*; systemctl disable ${enabled}`));
     systemctl('disable', enabled);
     const fixed = await service(enabled);
-    assert.equal(await fixed.obstacle(), undefined);
+    assert.equal(await fixed.blocker(), undefined);
     systemctl('enable', enabled);
-    assert.match((await fixed.obstacle())?.reason ?? '', /enabled at boot/);
+    assert.match((await fixed.blocker())?.reason ?? '', /enabled at boot/);
     await refusedWith(fixed.start(signal()), /enabled at boot/, 'hard');
     systemctl('disable', enabled);
     assert.deepEqual(await fixed.start(signal()), { ok: true });
@@ -110,7 +110,7 @@ export const unitFileScenarios: Readonly<Record<string, () => Promise<string | u
     const systemd = new Systemd({ log });
     const currentProblem = async () => {
       const state = await systemd.unit(asked);
-      return serviceTrouble(asked, state, await startersOf(state, systemd));
+      return serviceProblem(asked, state, await startersOf(state, systemd));
     };
     systemctl('start', app);
     const found = await currentProblem();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { wordsOf } from './words.ts';
+import { causeLineOf } from './words.ts';
 
 for (const [source, printed, expected] of [
   [
@@ -47,9 +47,9 @@ for (const [source, printed, expected] of [
   ['output with colours and a bell', ['\u001b[31mERROR\u001b[0m no licence\u0007'], 'ERROR no licence?'],
   ['empty output', ['', '---'], undefined],
 ] as const)
-  test(`finds the cause of a failed start: ${source}`, () => assert.equal(wordsOf(printed, true), expected));
+  test(`finds the cause of a failed start: ${source}`, () => assert.equal(causeLineOf(printed, true), expected));
 
 test('for a unit that had been running, the last error counts', () => {
   const printed = ['error: a client went away', 'error: the disk is gone', 'bye'];
-  assert.equal(wordsOf(printed, false), 'error: the disk is gone');
+  assert.equal(causeLineOf(printed, false), 'error: the disk is gone');
 });

@@ -24,7 +24,7 @@ const PROCESS = /^(?:\[\d+\] |\d+ (?=\[))|(?<=^\[\w+\] )\d+#\d+: /;
  * @param starting true for the output of a start, whose first error causes the others. Otherwise the last one counts.
  * @returns the line that gives the cause; undefined if nothing was printed.
  */
-export function wordsOf(printed: readonly string[], starting: boolean): string | undefined {
+export function causeLineOf(printed: readonly string[], starting: boolean): string | undefined {
   const lines = printed
     .map((line) => logLine(line).replace(TIMESTAMP, '').replace(PROCESS, ''))
     .filter((line) => /[\p{L}\p{N}]/u.test(line));
@@ -48,7 +48,7 @@ function truncate(line: string): string {
  * Reads the output of one invocation of a unit from the journal.
  * @param result the unit's result. With `resources` no process ran, so systemd's own messages are read instead.
  */
-export async function printedBy(invocation: string, result: string): Promise<readonly string[]> {
+export async function readUnitOutput(invocation: string, result: string): Promise<readonly string[]> {
   if (invocation === '') return [];
   const match =
     result === 'resources' ? [`INVOCATION_ID=${invocation}`, '_PID=1'] : [`_SYSTEMD_INVOCATION_ID=${invocation}`];

@@ -54,7 +54,7 @@ export function dumpXml(written: Written = {}, name = 'r0'): string {
 `;
 }
 
-export interface Shown {
+export interface FakeState {
   readonly role?: string;
   readonly suspended?: string;
   readonly disk?: string;
@@ -65,7 +65,7 @@ export interface Shown {
 }
 
 /** As drbdsetup-84 of drbd-utils 9.22 prints it, of the module 8.4.11 of Linux 6.1. */
-export function events84(shown: Shown = {}): string[] {
+export function events84(shown: FakeState = {}): string[] {
   const { role = 'Secondary', suspended = 'no', disk = 'UpToDate', connection = 'Connected' } = shown;
   const { peerRole = 'Secondary', peerDisk = 'UpToDate', outOfSync } = shown;
   const peer = `name:r0 peer-node-id:0${connection === 'StandAlone' ? '' : ' conn-name:peer'}`;
@@ -114,30 +114,30 @@ export class FakeDrbd {
     this.#write('config.xml', dumpXml());
     this.#write('show', 'resource r0 { _this_host { volume 0 { disk { fencing resource-and-stonith; } } } }\n');
     this.#write('events', '');
-    this.shows(events84());
+    this.setState(events84());
   }
 
-  configures(xml: string): void {
+  setConfig(xml: string): void {
     this.#write('config.xml', xml);
   }
 
   /** From now on the configuration cannot be read. */
-  complains(text: string): void {
+  failConfig(text: string): void {
     this.#write('config.err', text);
   }
 
   /** Sets the kernel's state, and emits it as events. */
-  shows(lines: readonly string[]): void {
+  setState(lines: readonly string[]): void {
     this.#write('state', `${lines.join('\n')}\n`);
     appendFileSync(join(this.dir, 'events'), `${lines.join('\n')}\n`);
   }
 
-  knowsNothing(): void {
-    this.shows(['exists -']);
+  setDown(): void {
+    this.setState(['exists -']);
   }
 
   /** `drbdsetup show` does not answer, as on a machine that is too busy. */
-  mutes(mute: boolean): void {
+  setShowHanging(mute: boolean): void {
     if (mute) this.#write('mute', '');
     else rmSync(join(this.dir, 'mute'));
   }
@@ -148,7 +148,7 @@ export class FakeDrbd {
   }
 
   /** The module is not loaded. */
-  unloads(): void {
+  unloadModule(): void {
     rmSync(join(this.dir, 'proc'));
   }
 
@@ -157,16 +157,16 @@ export class FakeDrbd {
   }
 
   /** A shell script that `drbdadm COMMAND` runs: `$1` is the directory of all these files. */
-  answers(command: string, script: string): void {
+  onCommand(command: string, script: string): void {
     this.#write(`on-${command}`, script);
   }
 
   /** Makes `primary`, `secondary` and `up` succeed and change the state, like the real commands. */
-  obeys(shown: Shown = {}): void {
+  acceptCommands(shown: FakeState = {}): void {
     const becomes = (role: string) => `cat > "$1/state" <<'END'\n${events84({ ...shown, role }).join('\n')}\nEND\n`;
-    this.answers('primary', becomes('Primary'));
-    this.answers('secondary', becomes('Secondary'));
-    this.answers('up', becomes('Secondary'));
+    this.onCommand('primary', becomes('Primary'));
+    this.onCommand('secondary', becomes('Secondary'));
+    this.onCommand('up', becomes('Secondary'));
   }
 
   /** The commands that would change something, in order. */

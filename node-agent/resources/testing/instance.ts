@@ -71,7 +71,7 @@ function agentFor(server: Server, type: AgentType): Agent {
       return outcome.ok ? { code: action === 'monitor' ? MONITOR_CODES[server.role] : 0, reason: action } : outcome;
     },
     holdings: async () => [],
-    obstacle: async () => undefined,
+    blocker: async () => undefined,
   };
   const driver: Driver = {
     startsAsStandby: type === 'galera',

@@ -30,7 +30,7 @@ const context: ResourceContext = {
   cgroups,
   keeper: '/nowhere',
   isSource: () => false,
-  comesLate: () => false,
+  mayBeProvided: () => false,
   lifetimeSeconds: () => 10,
   log,
 };

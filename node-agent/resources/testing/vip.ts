@@ -26,7 +26,7 @@ export const LEASED = ['valid_lft', '60', 'preferred_lft', '60', 'metric', '7480
 export const BY_DHCP = ['valid_lft', '3600', 'preferred_lft', '3600'];
 
 /** Expires a leased address on `lan0`, as when its lifetime is not refreshed. */
-export function endLife(address: string): void {
+export function expireAddress(address: string): void {
   const shape = `${address}/${address.includes(':') ? 128 : 32}`;
   ip('address', 'change', shape, 'dev', 'lan0', 'valid_lft', '1', 'preferred_lft', '0', 'metric', '7480');
 }

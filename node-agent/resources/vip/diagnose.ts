@@ -1,16 +1,16 @@
 /** Checks whether a virtual address can be added on this machine, and whether another host has it. */
 
 import { join } from 'node:path';
-import { type Finding, sayer } from '../../../schemas/doctor.ts';
+import { type Finding, findingMaker } from '../../../schemas/doctor.ts';
 import { Addresses, type NetworkInterface, namesIn, textAt } from '../../system/index.ts';
 import {
-  type Asked,
+  type ConflictProbeResult,
+  type DiagnosedOf,
   type Diagnosis,
   type DiagnosisContext,
   isExecutable,
   missingProgram,
   type Owner,
-  type Wanted,
 } from '../diagnosis.ts';
 import {
   choosePlace,
@@ -19,15 +19,15 @@ import {
   holdersOf,
   isLeased,
   markCommand,
+  misplacedText,
   type NoPlace,
   ownText,
   type Place,
   parseVipAddress,
-  strayText,
 } from './place.ts';
 import { networkSettingFindings, type Placed } from './sysctl.ts';
 
-export function diagnose(resources: readonly Wanted<'vip'>[], context: DiagnosisContext): Diagnosis {
+export function diagnose(resources: readonly DiagnosedOf<'vip'>[], context: DiagnosisContext): Diagnosis {
   let places: readonly Placed[] = [];
   return {
     packages: () => toolFindings(resources),
@@ -41,7 +41,7 @@ export function diagnose(resources: readonly Wanted<'vip'>[], context: Diagnosis
       });
       const askable = places.filter(({ place }) => place.neighbours);
       const questions = askable.map(({ wanted, place }) => ({ interface: place.interface, address: bare(wanted) }));
-      const answers = await context.askNeighbours(questions);
+      const answers = await context.probeNeighbours(questions);
       const facts = resources.map((wanted) => ({
         wanted,
         asked: answers[askable.findIndex((one) => one.wanted === wanted)],
@@ -54,12 +54,12 @@ export function diagnose(resources: readonly Wanted<'vip'>[], context: Diagnosis
   };
 }
 
-export const toolFindings = (vips: readonly Wanted<'vip'>[], isInstalled = isExecutable) =>
+export const toolFindings = (vips: readonly DiagnosedOf<'vip'>[], isInstalled = isExecutable) =>
   isInstalled('ip') ? [] : missingProgram('ip', 'iproute2', vips);
 
 export interface AddressFacts {
-  readonly wanted: Wanted<'vip'>;
-  readonly asked: Asked;
+  readonly wanted: DiagnosedOf<'vip'>;
+  readonly asked: ConflictProbeResult;
   readonly owner: Owner;
   /** Files of the node's network configuration that name the address. */
   readonly named: readonly { readonly path: string; readonly line: number }[];
@@ -71,10 +71,10 @@ export interface NetworkFacts {
   readonly macs: ReadonlySet<string>;
 }
 
-const { ok, warning, error, unknown } = sayer('addresses');
+const { ok, warning, error, unknown } = findingMaker('addresses');
 
 /** The interface that has the address, or would get it; undefined where {@link addressFindings} says why there is none. */
-export function placeOf({ interfaces }: NetworkFacts, { resource }: Wanted<'vip'>): Place | undefined {
+export function placeOf({ interfaces }: NetworkFacts, { resource }: DiagnosedOf<'vip'>): Place | undefined {
   const vip = parseVipAddress(resource.address);
   if ('problem' in vip) return undefined;
   const place = choosePlace(interfaces, vip, resource.interface);
@@ -108,7 +108,7 @@ function placeFindings({ interfaces, macs }: NetworkFacts, facts: AddressFacts):
   if (misplaced !== undefined)
     return error(
       subject,
-      strayText(address, misplaced.interface, place.interface),
+      misplacedText(address, misplaced.interface, place.interface),
       `ip address delete ${address}/${misplaced.entry.prefixLength} dev ${misplaced.interface}`,
     );
   return conflictFinding(facts, place, holders.length > 0, macs);
@@ -178,7 +178,7 @@ function fixOf({ severity, down }: NoPlace, address: string): string {
 }
 
 /** The address without prefix length, in the kernel's notation. */
-function bare({ resource }: Wanted<'vip'>): string {
+function bare({ resource }: DiagnosedOf<'vip'>): string {
   const vip = parseVipAddress(resource.address);
   return 'problem' in vip ? resource.address : vip.address;
 }

@@ -62,12 +62,12 @@ export class AddressEvents {
       },
       notify: (event, prefixLength) => {
         const what = meaning(event, prefixLength);
-        if (what !== undefined) this.tell(what);
+        if (what !== undefined) this.emit(what);
       },
     });
   }
 
-  tell(what: string): void {
+  emit(what: string): void {
     for (const watcher of [...this.#watchers]) watcher(what);
   }
 }

@@ -9,7 +9,7 @@ import { holdersOf, isLeased, parseVipAddress } from './place.ts';
  * @returns what is there now, as `192.0.2.10/24 on eth0`; nothing where this node does not have the address.
  * @throws when the kernel refuses.
  */
-export async function leaveAddress(declared: DeclarationOf<'vip'>, addresses: Addresses): Promise<string[]> {
+export async function unmanageAddress(declared: DeclarationOf<'vip'>, addresses: Addresses): Promise<string[]> {
   const vip = parseVipAddress(declared.address);
   if ('problem' in vip) return [];
   const { address, prefixLength } = vip;

@@ -30,7 +30,7 @@ export class Neighbours {
   }
 
   /** @returns a message that names the host with the address; undefined if it is free or there are no neighbours. */
-  async stranger(place: Place | NoPlace): Promise<string | undefined> {
+  async findConflict(place: Place | NoPlace): Promise<string | undefined> {
     if ('problem' in place || !place.neighbours) return undefined;
     const { interface: interfaceName } = place;
     const ahead = this.#ahead;

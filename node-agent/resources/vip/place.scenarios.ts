@@ -21,20 +21,20 @@ import {
   V6,
   vip,
 } from '../testing/vip.ts';
-import { leaveAddress } from './leave.ts';
+import { unmanageAddress } from './leave.ts';
 
 /** Run by vip.scenarios.ts. */
 export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {
   'an unmanaged address becomes permanent, with its declared prefix length': async () => {
     for (const address of [`${V4}/24`, `${V6}/64`]) {
       const declared = declare({ type: 'vip', address });
-      assert.deepEqual(await leaveAddress(declared, addresses), [], 'where it is not, it is not added');
+      assert.deepEqual(await unmanageAddress(declared, addresses), [], 'where it is not, it is not added');
       const resource = await started(await vip(address));
-      assert.deepEqual(await leaveAddress(declared, addresses), [`${address} on lan0`]);
+      assert.deepEqual(await unmanageAddress(declared, addresses), [`${address} on lan0`]);
       const shown = ip('-o', 'address', 'show', 'to', address.replace(/\/.*/, '')).trim().split('\n');
       assert.equal(shown.length, 1);
       assert.match(shown.join(), new RegExp(` ${address} (?!.*(metric|deprecated)).*valid_lft forever`));
-      assert.deepEqual(await leaveAddress(declared, addresses), [], 'a second time changes nothing');
+      assert.deepEqual(await unmanageAddress(declared, addresses), [], 'a second time changes nothing');
       await resource.stop(signal());
     }
   },

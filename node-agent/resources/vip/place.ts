@@ -119,26 +119,26 @@ export const linkDownReason = (name: string): string => `the link of ${name} is 
 export const linkDown = (name: string): NoPlace => ({ severity: 'soft', problem: linkDownReason(name), down: name });
 
 /** Rejects a place whose link has gone down since the address was added. */
-export function linked(place: Place | NoPlace, interfaces: readonly NetworkInterface[]): Place | NoPlace {
+export function requireLink(place: Place | NoPlace, interfaces: readonly NetworkInterface[]): Place | NoPlace {
   if ('problem' in place) return place;
   const isDown = interfaces.some(({ name, up }) => name === place.interface && !up);
   return isDown ? linkDown(place.interface) : place;
 }
 
-export const strayText = (address: string, found: string, expected = 'no interface'): string =>
+export const misplacedText = (address: string, found: string, expected = 'no interface'): string =>
   `${address} is on ${found}, where Holdfast did not put it (it belongs on ${expected})`;
 
-export function strayReason(address: string, found: string, expected: string | undefined): string {
-  return `${strayText(address, found, expected)}; remove it: ip address delete ${address} dev ${found}`;
+export function misplacedReason(address: string, found: string, expected: string | undefined): string {
+  return `${misplacedText(address, found, expected)}; remove it: ip address delete ${address} dev ${found}`;
 }
 
 /** True if an IPv6 address needs a shorter prefix, so that it provides the route to its subnet. */
-export function isToBringRoute(vip: VipAddress, now: { readonly prefixLength: number }, wanted: Place): boolean {
+export function mustProvideRoute(vip: VipAddress, now: { readonly prefixLength: number }, wanted: Place): boolean {
   return vip.address.includes(':') && wanted.prefixLength < now.prefixLength;
 }
 
 /** @returns why the address needs the wanted prefix length; undefined if it can stay as it is. */
-export function inWrongShape(
+export function prefixMismatch(
   vip: VipAddress,
   { interface: name, entry }: Pick<Holder, 'interface' | 'entry'>,
   wanted: Place,
@@ -146,7 +146,7 @@ export function inWrongShape(
 ): string | undefined {
   const because = (who: string) =>
     `${vip.address}/${entry.prefixLength}, in whose place ${who} needs ${vip.address}/${wanted.prefixLength}`;
-  if (isToBringRoute(vip, entry, wanted))
+  if (mustProvideRoute(vip, entry, wanted))
     return because(`${name}, where the host has no other address of the subnet any more,`);
   if (entry.family === 6) return undefined;
   if (isSource) return because('heartbeat:IPsrcaddr');

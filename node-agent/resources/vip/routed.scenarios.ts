@@ -6,7 +6,7 @@ import { type DeclarationOf, declare } from '../../../schemas/resources/index.ts
 import { until } from '../../system/testing/system.ts';
 import {
   context,
-  endLife,
+  expireAddress,
   has,
   ip,
   listening,
@@ -98,10 +98,10 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
   'a conflicting route of the host is left alone, and the start fails': async () => {
     ip('route', 'add', 'default', 'via', '192.0.2.3', 'table', '100');
     const resource = await routed(`${V4}/24`, TABLE);
-    assert.match((await resource.obstacle())?.reason ?? '', /the host has such a route of its own$/);
+    assert.match((await resource.blocker())?.reason ?? '', /the host has such a route of its own$/);
     const [route = { to: 'default' }] = TABLE.routes;
     const beside = await routed(`${V4}/24`, { routes: [{ ...route, metric: 7 }] });
-    assert.equal(await beside.obstacle(), undefined);
+    assert.equal(await beside.blocker(), undefined);
     await resource.holdings();
     const outcome = await resource.start(signal());
     assert.match(
@@ -136,7 +136,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
       assert.deepEqual(await resource.start(signal()), { ok: true });
     }
     assert.match(table('-6').join('\n'), / expires \d\dsec /, 'it ends by itself, should nobody be left');
-    for (const address of [V4, V6]) endLife(address);
+    for (const address of [V4, V6]) expireAddress(address);
     await until('both are gone', () => !has(V4) && !has(V6));
     assert.equal(ip('route', 'show', '203.0.113.0/24'), '');
     assert.throws(() => ip('route', 'get', '203.0.113.1'), 'what is left in other tables leads nobody astray');
@@ -163,7 +163,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     assert.deepEqual(await resource.stop(signal()), { ok: true }, 'or no other node would get the group');
     for (const more of [{ rules: [{ table: 'nowhere' }] }, { routes: [{ to: 'default', table: 'nowhere' }] }])
       assert.match(
-        (await (await routed(`${V4}/24`, more)).obstacle())?.reason ?? '',
+        (await (await routed(`${V4}/24`, more)).blocker())?.reason ?? '',
         /cannot be added: this node has no table nowhere; name it in \/etc\/iproute2\/rt_tables$/,
       );
   },
@@ -191,15 +191,15 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     secondLink('wan0');
     const route = { to: 'default', via: '203.0.113.1', dev: 'wan0', table: 100 };
     const resource = await routed(`${V4}/24`, { routes: [route] });
-    assert.deepEqual(await resource.obstacle(), {
+    assert.deepEqual(await resource.blocker(), {
       reason:
         'the route “default via 203.0.113.1 dev wan0 table 100” cannot be added: wan0 is in no subnet with 203.0.113.1',
       passes: true,
     });
     ip('address', 'add', '203.0.113.2/24', 'dev', 'wan0');
-    assert.equal(await resource.obstacle(), undefined);
+    assert.equal(await resource.blocker(), undefined);
     const without = await routed(`${V4}/24`, { routes: [{ ...route, dev: undefined }] });
-    assert.match((await without.obstacle())?.reason ?? '', /: lan0 is in no subnet .*, but wan0 is: write `dev wan0`$/);
+    assert.match((await without.blocker())?.reason ?? '', /: lan0 is in no subnet .*, but wan0 is: write `dev wan0`$/);
     await resource.holdings();
     assert.deepEqual(await resource.start(signal()), { ok: true });
     const end = resource.watch(() => undefined);
@@ -217,7 +217,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
 
   'a route that this node cannot have is known before anything is stopped for it': async () => {
     const reasonFor = async (...routes: { to: string; via?: string; dev?: string; table?: number }[]) =>
-      (await (await routed(`${V4}/24`, { routes })).obstacle())?.reason;
+      (await (await routed(`${V4}/24`, { routes })).blocker())?.reason;
     const cannot = 'the route “default via 198.51.100.1 table 100” cannot be added';
     const typo = { to: 'default', via: '198.51.100.1', table: 100 };
     assert.equal(await reasonFor(typo), `${cannot}: lan0 is in no subnet with 198.51.100.1`);
@@ -230,7 +230,7 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
   'a gateway outside of every subnet, as hosting providers have it': async () => {
     const routes = [{ to: 'default', via: '198.51.100.1', table: 100, onlink: true as const }];
     const resource = await routed(`${V4}/24`, { routes });
-    assert.equal(await resource.obstacle(), undefined);
+    assert.equal(await resource.blocker(), undefined);
     await resource.holdings();
     assert.deepEqual(await resource.start(signal()), { ok: true });
     assert.match(

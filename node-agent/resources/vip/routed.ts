@@ -1,16 +1,16 @@
 import { type DeclarationOf, type Route, type Rule, routeText, ruleText } from '../../../schemas/resources/index.ts';
-import { fullLength, linkNamed, type Way, type WaysOfAddress } from '../../system/index.ts';
+import { type AddressRouting, fullLength, linkNamed, type RoutingEntry } from '../../system/index.ts';
 import {
   type Created,
   fail,
   failedProbe,
   failure,
-  type Obstacle,
   type Outcome,
   type Probe,
   type ProbeOptions,
   type Resource,
   type ResourceContext,
+  type StartBlocker,
 } from '../resource.ts';
 import { choosePlace, isInSubnet, parseVipAddress } from './place.ts';
 import { VipResource } from './vip.ts';
@@ -22,7 +22,7 @@ export async function createVip(declaration: DeclarationOf<'vip'>, context: Reso
   return 'problem' in vip || isBare ? vip : new RoutedVip(vip, declaration, context);
 }
 
-interface Entry extends Way {
+interface Entry extends RoutingEntry {
   /** As written in the document. */
   readonly text: string;
 }
@@ -43,7 +43,7 @@ export class RoutedVip implements Resource {
   readonly #ip: string;
   readonly #routes: readonly Route[];
   readonly #rules: readonly Rule[];
-  readonly #routing: WaysOfAddress;
+  readonly #routing: AddressRouting;
   /** True once the routes and rules have been added or found for the current start. */
   #known = false;
   /** True once the orphans of an earlier agent or document have been removed. */
@@ -57,7 +57,7 @@ export class RoutedVip implements Resource {
     this.#ip = declaration.address.slice(0, declaration.address.indexOf('/'));
     this.#routes = declaration.routes ?? [];
     this.#rules = declaration.rules ?? [];
-    this.#routing = context.addresses.ways.of(this.#ip);
+    this.#routing = context.addresses.routing.of(this.#ip);
   }
 
   /** @param at the interface of the address; undefined: to delete them, wherever they are. */
@@ -115,7 +115,7 @@ export class RoutedVip implements Resource {
     const found = await this.#vip.probe(options);
     try {
       if (!this.#orphansRemoved) {
-        await this.#routing.tidy(this.#entries(), signal);
+        await this.#routing.removeOrphans(this.#entries(), signal);
         if (found.state === 'stopped') await this.#remove(signal);
         this.#orphansRemoved = true;
       }
@@ -148,17 +148,17 @@ export class RoutedVip implements Resource {
     return repaired.ok ? this.#put(signal).catch(failure) : repaired;
   }
 
-  async obstacle(): Promise<Obstacle | undefined> {
-    const before = await this.#vip.obstacle();
+  async blocker(): Promise<StartBlocker | undefined> {
+    const before = await this.#vip.blocker();
     if (before !== undefined) return before;
-    const found = await this.#routing.obstacle(this.#entries());
+    const found = await this.#routing.firstConflict(this.#entries());
     if (found !== undefined)
       return { reason: `the ${found.way.kind} “${found.way.text}” cannot be added: ${found.why}` };
-    return this.#context.comesLate?.(this.id) === true ? undefined : this.#unreachableRoute();
+    return this.#context.mayBeProvided?.(this.id) === true ? undefined : this.#unreachableRoute();
   }
 
   /** Finds a route whose interface is missing or cannot reach the gateway. */
-  async #unreachableRoute(): Promise<Obstacle | undefined> {
+  async #unreachableRoute(): Promise<StartBlocker | undefined> {
     const vip = parseVipAddress(this.#declaration.address);
     if ('problem' in vip) return undefined;
     const links = await this.#context.addresses.read();
@@ -203,8 +203,8 @@ export class RoutedVip implements Resource {
     this.#orphansRemoved = true;
   }
 
-  stranger(): Promise<string | undefined> {
-    return this.#vip.stranger();
+  findConflict(): Promise<string | undefined> {
+    return this.#vip.findConflict();
   }
 
   prepare(): void {
@@ -230,7 +230,7 @@ export class RoutedVip implements Resource {
     // the kernel silently drops routes through another interface when that loses its link or address
     const isElsewhere = this.#routes.some(({ dev }) => dev !== undefined);
     const ends = [
-      this.#context.addresses.ways.watch((dev) => {
+      this.#context.addresses.routing.watch((dev) => {
         if (isElsewhere || dev === undefined || dev === this.#vip.interfaceName) void restore();
       }),
       ...(isElsewhere ? [this.#context.addresses.watchHost(() => void restore())] : []),

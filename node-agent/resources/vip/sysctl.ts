@@ -3,9 +3,9 @@
  * skip duplicate address detection, so `arp_notify`, `ndisc_notify`, `arp_announce`, `accept_dad` and `arp_accept` do
  * not matter. Source: Documentation/networking/ip-sysctl.rst.
  */
-import { type Finding, type Level, sayer } from '../../../schemas/doctor.ts';
+import { type Finding, findingMaker, type Level } from '../../../schemas/doctor.ts';
 import { textAt } from '../../system/index.ts';
-import { setSysctls, type Wanted } from '../diagnosis.ts';
+import { type DiagnosedOf, setSysctls } from '../diagnosis.ts';
 import type { Place } from './place.ts';
 
 interface Setting {
@@ -44,9 +44,9 @@ function readSetting(family: 4 | 6, scope: string, key: string): number | undefi
   return text === undefined ? undefined : Number(text);
 }
 
-export type Placed = { readonly wanted: Wanted<'vip'>; readonly place: Place };
+export type Placed = { readonly wanted: DiagnosedOf<'vip'>; readonly place: Place };
 
-const report = sayer('network-settings');
+const report = findingMaker('network-settings');
 
 /** @param places where each address would be put; an address without a place is left out. */
 export function networkSettingFindings(places: readonly Placed[], read = readSetting): Finding[] {

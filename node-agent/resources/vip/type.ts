@@ -19,7 +19,7 @@ import { createVip } from './routed.ts';
 export const vip: ResourceType<DeclarationOf<'vip'>> = {
   create: createVip,
   diagnose,
-  secondHarms: () => 'traffic',
+  splitBrainRisk: () => 'traffic',
   allowList: {
     option: { value: 'CIDR', hint: 'addresses of a subnet: vip=192.0.2.0/24' },
     meaning: 'Addresses by network.',

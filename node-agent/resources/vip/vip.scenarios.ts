@@ -10,7 +10,7 @@ import {
   BY_DHCP,
   cgroups,
   context,
-  endLife,
+  expireAddress,
   has,
   ip,
   LEASED,
@@ -162,7 +162,7 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     const resource = await started(await vip());
     const end = resource.watch((what) => events.push(what));
     await listening();
-    endLife(V4);
+    expireAddress(V4);
     await until('the kernel has taken it away', () => events.includes('address deleted'));
     assert.deepEqual(await probe(resource), { state: 'stopped' });
     end();
@@ -220,7 +220,7 @@ export const scenarios: Readonly<Record<string, () => Promise<void>>> = {
     // as a network daemon does; this removes the host address by which the interface was chosen
     ip('link', 'set', 'lan0', 'down');
     ip('address', 'flush', 'dev', 'lan0');
-    assert.deepEqual(await resource.obstacle(), { reason: 'the link of lan0 is down', passes: true });
+    assert.deepEqual(await resource.blocker(), { reason: 'the link of lan0 is down', passes: true });
     end();
     await resource.stop(signal());
   },

@@ -1,7 +1,7 @@
-import { LINK_PATIENCE_MS, PREPARE_MS } from '../../../schemas/limits.ts';
+import { LINK_GRACE_MS, PREPARE_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { linkNamed, type NetworkInterface } from '../../system/index.ts';
-import type { Holding, Obstacle, Outcome, Probe, Resource, ResourceContext } from '../resource.ts';
+import type { Holding, Outcome, Probe, Resource, ResourceContext, StartBlocker } from '../resource.ts';
 import { BaseResource, fail, failedProbe, failure, type ProbeOptions } from '../resource.ts';
 import { type AddressEvent, AddressEvents } from './events.ts';
 import { Neighbours } from './neighbours.ts';
@@ -11,20 +11,20 @@ import {
   duplicateOf,
   type Holder,
   holdersOf,
-  inWrongShape,
   isDispensable,
   isLeased,
-  isToBringRoute,
   linkDown,
   linkDownReason,
-  linked,
+  misplacedReason,
+  mustProvideRoute,
   type NoPlace,
   ownReason,
   type Place,
   parseVipAddress,
+  prefixMismatch,
   presentPlace,
+  requireLink,
   sameLink,
-  strayReason,
   type VipAddress,
 } from './place.ts';
 
@@ -61,7 +61,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
 
   private constructor(declaration: DeclarationOf<'vip'>, vip: VipAddress, context: ResourceContext) {
     super(declaration);
-    this.patienceMs = declaration.patienceMs ?? LINK_PATIENCE_MS;
+    this.patienceMs = declaration.patienceMs ?? LINK_GRACE_MS;
     this.#vip = vip;
     this.#named = this.#wanted = declaration.interface;
     this.#context = context;
@@ -156,7 +156,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const duplicate = duplicateOf(all, expected);
     const misplaced = found.find((holder) => expected !== undefined && holder.interface !== expected);
     if (misplaced !== undefined && duplicate === undefined)
-      return failedProbe(strayReason(this.#vip.address, misplaced.interface, expected), 'hard');
+      return failedProbe(misplacedReason(this.#vip.address, misplaced.interface, expected), 'hard');
     const holder = duplicate?.leased ?? found[0];
     if (holder === undefined) return { state: 'stopped' };
     if (!holder.up) return failedProbe(linkDownReason(holder.interface));
@@ -177,7 +177,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
   #checkPrefix(holder: Holder, links: readonly NetworkInterface[]): Probe {
     const wanted = this.#placeAt(holder.interface, links);
     if ('problem' in wanted || wanted.prefixLength === holder.entry.prefixLength) return { state: 'running' };
-    const surplus = inWrongShape(this.#vip, holder, wanted, this.#context.isSource(this.#vip.address));
+    const surplus = prefixMismatch(this.#vip, holder, wanted, this.#context.isSource(this.#vip.address));
     if (surplus === undefined) return { state: 'running' };
     this.#surplus = 'shape';
     return { state: 'running', surplus };
@@ -195,29 +195,31 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     return { state: 'running', ...found };
   }
 
-  async obstacle(): Promise<Obstacle | undefined> {
+  async blocker(): Promise<StartBlocker | undefined> {
     const links = await this.#read();
     const cut = links.find(({ name, up }) => !up && name === this.#place?.interface);
-    const place = cut === undefined ? linked(this.#plan(links), links) : linkDown(cut.name);
+    const place = cut === undefined ? requireLink(this.#plan(links), links) : linkDown(cut.name);
     if (!('problem' in place)) return undefined;
     // an interface whose link is down already exists, so no earlier resource will provide it
     const isThere = !('problem' in this.#plan(links.map((link) => ({ ...link, up: true }))));
     if (isThere) return { reason: place.problem, passes: true };
-    if (this.#context.comesLate?.(this.id) === true) return undefined;
+    if (this.#context.mayBeProvided?.(this.id) === true) return undefined;
     // many network daemons remove the addresses while the link is down
     const isBare = ({ up, loopback, addresses }: NetworkInterface) => !up && !loopback && addresses.length === 0;
     const isTransient = this.#wanted === undefined && links.some(isBare);
     return { reason: place.problem, ...(isTransient ? { passes: true } : {}) };
   }
 
-  async stranger(): Promise<string | undefined> {
+  async findConflict(): Promise<string | undefined> {
     const links = await this.#read();
-    return this.#holders(links).length > 0 ? undefined : this.#neighbours.stranger(linked(this.#plan(links), links));
+    return this.#holders(links).length > 0
+      ? undefined
+      : this.#neighbours.findConflict(requireLink(this.#plan(links), links));
   }
 
   prepare(): void {
     this.#readCached().then(
-      (links) => this.#neighbours.probeAhead(linked(this.#plan(links), links)),
+      (links) => this.#neighbours.probeAhead(requireLink(this.#plan(links), links)),
       () => undefined, // the start reports the error
     );
   }
@@ -236,12 +238,12 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const { addresses } = this.#context;
     const interfaces = await this.#readCached(signal);
     this.#linkCache = undefined;
-    const place = linked(this.#planned ?? this.#plan(interfaces), interfaces);
+    const place = requireLink(this.#planned ?? this.#plan(interfaces), interfaces);
     if ('problem' in place) return fail(place.problem, place.severity);
     const found = this.#holders(interfaces).filter((holder) => this.#isOurs(holder));
     const misplaced = found.find((holder) => holder.interface !== place.interface);
     if (misplaced !== undefined)
-      return fail(strayReason(this.#vip.address, misplaced.interface, place.interface), 'hard');
+      return fail(misplacedReason(this.#vip.address, misplaced.interface, place.interface), 'hard');
     const here = found[0]?.entry;
     if (here !== undefined) {
       this.#place = { ...place, prefixLength: here.prefixLength };
@@ -250,7 +252,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
       return routed.ok ? routed : fail(routed.reason);
     }
 
-    const conflict = await this.#neighbours.stranger(place);
+    const conflict = await this.#neighbours.findConflict(place);
     if (conflict !== undefined) return fail(`${conflict}; it was not added`);
     // the lease may have ended meanwhile
     if (signal.aborted) return fail(`${this.#vip.address} was not added: the start was cancelled`);
@@ -315,7 +317,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
       return own === undefined ? { ok: true } : fail(`not deleted: ${ownReason(own)}`);
     }
     if (expected !== undefined && left.interface !== expected)
-      return fail(strayReason(this.#vip.address, left.interface, expected));
+      return fail(misplacedReason(this.#vip.address, left.interface, expected));
     return fail(`${this.#vip.address} is still on ${left.interface} after it was deleted${problem}`);
   }
 
@@ -420,7 +422,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const now = this.#link;
     if (before === undefined || now === undefined || now.up === before.up) return;
     if (now.up && this.#owned) this.#announceFromNow();
-    this.#events.tell(`link of ${now.name} is ${now.up ? 'up' : 'down'}`);
+    this.#events.emit(`link of ${now.name} is ${now.up ? 'up' : 'down'}`);
   }
 
   /** Restores the route of the subnet, which may have gone with the host's own address. If this fails, the next monitor finds out. */
@@ -431,9 +433,9 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
     const current = place && this.#placeAt(place.interface, links);
     if (!this.#owned || !current || 'problem' in current) return;
     if (current.prefixLength === place.prefixLength) await addresses.route({ ...current, address: this.#vip.address });
-    else if (isToBringRoute(this.#vip, place, current)) {
+    else if (mustProvideRoute(this.#vip, place, current)) {
       this.#surplus = 'shape';
-      this.#events.tell('the host has lost its own address in the subnet');
+      this.#events.emit('the host has lost its own address in the subnet');
     }
   }
 

@@ -13,7 +13,7 @@ import { until, within } from '../tools/until.ts';
 import { cgroupProcesses, makeCgroup, removeCgroup } from './cgroup.ts';
 import { type Device, type HostFiles, layOut, mountPlan, onUpper } from './host-files.ts';
 import { resolveInside } from './inside.ts';
-import { type Cable, type Direction, type LinkName, letGo, type Network, networks, readyPid } from './network.ts';
+import { type Cable, type Direction, detachChild, type LinkName, type Network, networks, readyPid } from './network.ts';
 import type { ExecOptions, Exit, HostProcess, HostState, ProcessOptions, SpawnOptions } from './process.ts';
 import { systemdBooted, systemdEnv, systemdInit } from './systemd.ts';
 import { Unit, type UnitOptions } from './unit.ts';
@@ -104,7 +104,7 @@ export class Host {
       if (this.#outer === outer) this.#state = { is: 'off' };
     });
     const initPid = await readyPid(outer, `host ${this.name}`);
-    letGo(outer);
+    detachChild(outer);
     if (!systemd) await writeFile(join(this.cgroup, 'init.scope/cgroup.procs'), String(initPid));
     this.#state = { is: 'on', boot: ++this.#boots, initPid };
     this.#cables = await network.connect(initPid, number, links);
@@ -187,7 +187,7 @@ export class Host {
 
   /** Undoes `cut` and `impair`. */
   async mend(link?: LinkName): Promise<void> {
-    await this.#options.network.mend(this.#cablesOf(link));
+    await this.#options.network.repair(this.#cablesOf(link));
   }
 
   #cablesOf(link: LinkName | undefined): Cable[] {

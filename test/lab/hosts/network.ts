@@ -64,7 +64,7 @@ export class Network {
   static async create(labHost: string): Promise<Network> {
     const holder = spawn(labHost, ['hold'], { stdio: ['ignore', 'pipe', 'pipe'] });
     const network = new Network(holder, await readyPid(holder, 'the network of the laboratory'));
-    letGo(holder);
+    detachChild(holder);
     const bridge = 'type bridge forward_delay 0 stp_state 0 mcast_snooping 0';
     const lines = ['link set lo up'];
     for (const name of Object.keys(networks)) lines.push(`link add ${name} ${bridge}`, `link set ${name} up`);
@@ -134,7 +134,7 @@ export class Network {
   }
 
   /** Undoes every cut of these cables. */
-  async mend(cables: readonly Cable[]): Promise<void> {
+  async repair(cables: readonly Cable[]): Promise<void> {
     for (const { port, link, initPid } of cables) {
       await tc(this.#pid, 'qdisc', 'replace', 'dev', port, 'root', 'noqueue');
       await tc(initPid, 'qdisc', 'replace', 'dev', networks[link].interface, 'root', 'noqueue');
@@ -164,7 +164,7 @@ export class Network {
  * Lets this process end although a child still runs, as when a test fails before it closes its laboratory. The child
  * follows by its parent-death signal.
  */
-export function letGo(child: ChildProcess): void {
+export function detachChild(child: ChildProcess): void {
   child.unref();
   child.stdin?.destroy();
   child.stdout?.destroy();

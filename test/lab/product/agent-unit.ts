@@ -27,6 +27,6 @@ TimeoutStopSec=60
 }
 
 /** The agent's log, which is readable even while the host is off. */
-export async function saidByAgent(host: Host): Promise<string> {
+export async function unitAgentLog(host: Host): Promise<string> {
   return await host.readFile(LOG);
 }

@@ -54,13 +54,13 @@ export async function lose({ lab, product }: Cluster): Promise<void> {
 }
 
 /** Points the operator's CLI at this coordinator. */
-export async function lookAt({ lab, product }: Cluster, url: string): Promise<void> {
+export async function useCoordinator({ lab, product }: Cluster, url: string): Promise<void> {
   await lab.arbiter.mustExec(['mkdir', '-p', product.dataDir]);
   await lab.arbiter.mustExec(['cp', '-p', tokenFile, `${product.dataDir}/admin.token`]);
   product.url = url;
 }
 
-export async function keepSpares(cluster: Cluster): Promise<void> {
+export async function waitForRecoverySnapshots(cluster: Cluster): Promise<void> {
   const { lab } = cluster;
   // a change reaches a recovery snapshot with the next report; until then all nodes agree on the old version
   const sinceMs = monotonicMs();

@@ -101,7 +101,7 @@ export async function anotherVoter(owner: Host, group = 'web'): Promise<string> 
 type Outage = NonNullable<Status['groups'][string]['outage']>;
 
 /** Waits until the status has an outage forecast that satisfies the predicate. @returns the forecast. */
-export async function foretold(
+export async function waitForForecast(
   cluster: Cluster,
   is: (outage: Outage) => boolean,
   what: string,
@@ -126,12 +126,12 @@ export async function foretold(
 
 /** Waits until the status forecasts that the group would survive an outage. */
 export async function safe(cluster: Cluster, group = 'web'): Promise<Outage> {
-  return await foretold(cluster, ({ survives }) => survives, `${group} to be safe from an outage`, { group });
+  return await waitForForecast(cluster, ({ survives }) => survives, `${group} to be safe from an outage`, { group });
 }
 
 /** As `safe`, with another voter beside the owner. @returns both. */
 export async function safeByAnother(cluster: Cluster): Promise<{ owner: string; voter: string }> {
-  const { voters } = await foretold(
+  const { voters } = await waitForForecast(
     cluster,
     (outage) => outage.survives && outage.voters.length > 1,
     'web to be safe from an outage by the promise of another node',
@@ -213,7 +213,7 @@ export async function stopsInTime(cluster: Cluster, owner: Host, sinceMs: number
  * Asserts why the agent lost the lease, from its log: on a slow machine a forced stop may overrun, and the guard then
  * kills the agent before it has reported the reason.
  */
-export async function saidOnLoss(cluster: Cluster, owner: Host, why: RegExp): Promise<void> {
+export async function assertLossReason(cluster: Cluster, owner: Host, why: RegExp): Promise<void> {
   const log = await readFile(cluster.product.agent(owner).logFile ?? '', 'utf8');
   match([...log.matchAll(/^warning: web: lease of epoch \d+ lost: (.*)$/gm)].at(-1)?.[1] ?? '', why);
 }

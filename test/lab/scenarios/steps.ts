@@ -232,7 +232,7 @@ export async function restartAgent(cluster: Cluster, host: Host): Promise<void> 
 }
 
 /** The exit code and output of `status --check`, as a monitoring system gets them. */
-export async function checked(cluster: Cluster): Promise<{ code: number | null; line: string }> {
+export async function statusCheck(cluster: Cluster): Promise<{ code: number | null; line: string }> {
   const { code, stdout } = await cluster.product.cli(['status', '--check']);
   return { code, line: stdout.trim() };
 }

@@ -55,7 +55,7 @@ ${await documentedServer()}}
 }
 
 /** Each request that the proxy passed on: method, path and status. */
-export async function passedOn(lab: Lab): Promise<readonly string[]> {
+export async function proxiedRequests(lab: Lab): Promise<readonly string[]> {
   const log = await lab.arbiter.readFile(`${dir}/access.log`);
   return [...log.matchAll(/"(\w+ \S+) HTTP\/[\d.]+" (\d+)/g)].map(([, request, status]) => `${request} ${status}`);
 }

@@ -21,7 +21,7 @@ import { Refused } from './commands.ts';
 import { hostFor, kinds, nextEpisode, type Planned } from './episodes.ts';
 import type { End, Fault } from './faults.ts';
 import { Field, isOn, type Lease } from './field.ts';
-import { type Struck, Tally } from './tally.ts';
+import { type InjectedFault, Tally } from './tally.ts';
 
 const NAMES = ['alice', 'bob', 'carol', 'dora', 'erik', 'frida', 'gustav', 'hanna'].slice(0, MAX_NODES);
 /** All groups must run again within this time after the faults are repaired. */
@@ -121,7 +121,7 @@ class Storm {
     const number = ++this.#episodes;
     const sinceMs = monotonicMs();
     const taken = new Set<string>();
-    const struck: Struck[] = [];
+    const struck: InjectedFault[] = [];
     await Promise.all(
       planned.map(async ({ fault, place, delayMs, lastsMs, draw }) => {
         await sleep(delayMs); // the seed schedules the fault
@@ -157,7 +157,7 @@ class Storm {
     place: number,
     draw: Random,
     taken: Set<string>,
-  ): Promise<{ readonly struck: Struck; readonly end: End } | undefined> {
+  ): Promise<{ readonly struck: InjectedFault; readonly end: End } | undefined> {
     let where: string = fault.on;
     let begin: () => Promise<End | undefined>;
     if (fault.on === 'host') {
@@ -172,7 +172,7 @@ class Storm {
     const locks = fault.exclusive ? [where, 'exclusive'] : [where];
     if (locks.some((lock) => taken.has(lock))) return undefined;
     for (const lock of locks) taken.add(lock);
-    const struck: Struck = { kind: fault.kind, where, beganMs: monotonicMs(), endMs: undefined };
+    const struck: InjectedFault = { kind: fault.kind, where, beganMs: monotonicMs(), endMs: undefined };
     const end = await this.#unlessReset(fault, struck, begin).catch((error: unknown) => {
       if (!(error instanceof Refused)) throw error;
       struck.refused = error.message;
@@ -182,7 +182,11 @@ class Storm {
   }
 
   /** Begins or ends a fault. That may fail on a host that its watchdog has reset meanwhile, which has ended the fault too. */
-  async #unlessReset<T>(fault: Fault, { where, beganMs }: Struck, step: () => Promise<T>): Promise<T | undefined> {
+  async #unlessReset<T>(
+    fault: Fault,
+    { where, beganMs }: InjectedFault,
+    step: () => Promise<T>,
+  ): Promise<T | undefined> {
     const { watchdog } = this.#field;
     await watchdog?.idle();
     try {

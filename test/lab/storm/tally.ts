@@ -10,7 +10,7 @@ import { monotonicMs } from '../tools/until.ts';
 import type { Field } from './field.ts';
 
 /** An injected fault. */
-export interface Struck {
+export interface InjectedFault {
   readonly kind: string;
   readonly where: string;
   readonly beganMs: number;
@@ -70,7 +70,7 @@ const AFTERMATH_MS = 10_000;
 export class Tally {
   readonly #field: Field;
   readonly #client: Client;
-  readonly #struck: Struck[] = [];
+  readonly #struck: InjectedFault[] = [];
   readonly #events: ClusterEvent[] = [];
   /** Restored data repeats events that are known. */
   readonly #known = new Set<string>();
@@ -83,7 +83,7 @@ export class Tally {
     this.#client = client;
   }
 
-  struck(fault: Struck): void {
+  struck(fault: InjectedFault): void {
     this.#struck.push(fault);
   }
 

@@ -1,6 +1,6 @@
 /** One action of a simulated OCF agent: a process that takes time, calls Pacemaker's tools, and may be killed between any two steps. */
-import type { Action, Answer } from '../../../node-agent/resources/ocf/action.ts';
-import type { Said } from '../../../node-agent/resources/ocf/promotable/calls.ts';
+import type { Action, ActionResult } from '../../../node-agent/resources/ocf/action.ts';
+import type { ToolResult } from '../../../node-agent/resources/ocf/promotable/calls.ts';
 import type { Driver } from '../../../node-agent/resources/ocf/promotable/replication/driver.ts';
 import type { Agent } from '../agent.ts';
 import { Violation } from '../referee.ts';
@@ -23,7 +23,7 @@ export class Script implements Member {
   readonly #agent: Agent;
   readonly #action: Action;
   readonly #environment: Readonly<Record<string, string>>;
-  readonly #ended = Promise.withResolvers<Answer>();
+  readonly #ended = Promise.withResolvers<ActionResult>();
   #isOver = false;
 
   constructor(agent: Agent, server: Server, action: Action, environment: Readonly<Record<string, string>>) {
@@ -35,7 +35,7 @@ export class Script implements Member {
   }
 
   /** As `runAction`: the time-out and the signal kill the whole cgroup. */
-  run(behaviour: Behaviour): Promise<Answer> {
+  run(behaviour: Behaviour): Promise<ActionResult> {
     const { host, process } = this.#agent;
     const { action, signal, timeoutMs, cgroup } = this.#action;
     if (signal.aborted) return Promise.resolve({ reason: `${action} was called off` });
@@ -58,7 +58,7 @@ export class Script implements Member {
     this.#end({ reason: `${this.#action.action} was killed` });
   }
 
-  #end(answer: Answer): void {
+  #end(answer: ActionResult): void {
     if (this.#isOver) return;
     this.#isOver = true;
     const { host, process } = this.#agent;
@@ -85,7 +85,7 @@ export class Script implements Member {
 
   /** In simulated time. Never settles in a process that is killed. */
   sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#agent.host.afterOwn(ms, () => this.#isOver || resolve()));
+    return new Promise((resolve) => this.#agent.host.afterHostMs(ms, () => this.#isOver || resolve()));
   }
 
   /** From now on the server may take writes at any moment. */
@@ -101,12 +101,12 @@ export class Script implements Member {
   }
 
   /** A call that a dead agent has not answered is repeated with the next one, as the real agents do. */
-  async call(tool: string, ...args: string[]): Promise<Said> {
+  async call(tool: string, ...args: string[]): Promise<ToolResult> {
     const { host } = this.#agent;
     for (;;) {
       const { agent } = host;
       const answer = agent?.answerCall;
-      let reply: Said | undefined;
+      let reply: ToolResult | undefined;
       const call = { tool, args, seen: this.#environment.HOLDFAST_SEEN ?? '' };
       if (answer !== undefined) agent?.process.act(() => void answer(call).then((one) => (reply = one)));
       for (let ms = 2; ; ms = Math.min(250, 4 * ms)) {

@@ -89,10 +89,10 @@ export class Database {
     }
     const { source } = link;
     if (!this.#canReach(standby, source)) {
-      if (now - link.heardAt > LINK_TIMEOUT_MS) standby.link = undefined;
+      if (now - link.lastPacketAt > LINK_TIMEOUT_MS) standby.link = undefined;
       return;
     }
-    link.heardAt = now;
+    link.lastPacketAt = now;
     const hasForked = link.isUp && !contains(source.copy, standby.copy);
     if (source.starts !== link.start || !source.isReachable || hasForked) standby.link = undefined;
     else if (now >= link.syncsUntil && (!standby.troubles.isSlow || random.chance(CHANCES.slow)))
@@ -111,7 +111,7 @@ export class Database {
     const accepts =
       this.kind.store.agent === 'pgsql' ? contains(source.copy, standby.copy) : source.isPrimary || source.link?.isUp;
     const syncsUntil = now + random.pick([0, 0, 2_000]) * random.next();
-    return accepts === true ? { source, start: source.starts, syncsUntil, isUp: false, heardAt: now } : undefined;
+    return accepts === true ? { source, start: source.starts, syncsUntil, isUp: false, lastPacketAt: now } : undefined;
   }
 
   #receive(standby: Server, link: Link): void {

@@ -80,11 +80,11 @@ async function shutDown(script: Script): Promise<void> {
     const end = () => {
       if (!isUp()) return;
       const isAwaited = ({ copy, link }: Server) => link?.isUp === true && copy.position < server.copy.position;
-      if (wasPrimary && database.standbysOf(server).some(isAwaited)) return host.afterOwn(200, end);
+      if (wasPrimary && database.standbysOf(server).some(isAwaited)) return host.afterHostMs(200, end);
       if (wasPrimary) server.files.set(CLEAN, '');
       server.shutDown();
     };
-    host.afterOwn(50, end);
+    host.afterHostMs(50, end);
   }
   while (isUp()) await script.sleep(1_000);
 }

@@ -52,7 +52,7 @@ export function databaseResource(
     act,
     stop,
     holdings: async () => [],
-    obstacle: async () => undefined,
+    blocker: async () => undefined,
     async start(signal) {
       const answer = await act({ action: 'start', cgroup, timeoutMs: TIMES.startMs, signal });
       return 'code' in answer && !world.random.chance(troubles.startFails) ? startOutcome(answer) : FAILED;

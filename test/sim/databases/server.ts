@@ -13,7 +13,7 @@ export interface Link {
   readonly syncsUntil: number;
   isUp: boolean;
   /** When the last packet passed. Neither end detects a pulled cable before its time-out. */
-  heardAt: number;
+  lastPacketAt: number;
 }
 
 export class Server implements Member {
@@ -75,7 +75,7 @@ export class Server implements Member {
     const { world } = this.host;
     const { starts } = this;
     Object.assign(this, { state: 'loading', link: undefined, unacknowledged: [] });
-    this.host.afterOwn(world.random.pick([30, 300, 3_000]) * world.random.next(), () => {
+    this.host.afterHostMs(world.random.pick([30, 300, 3_000]) * world.random.next(), () => {
       if (this.starts === starts && this.state === 'loading') this.state = 'up';
     });
   }

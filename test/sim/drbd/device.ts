@@ -3,7 +3,7 @@
  * Primary. It replicates over the LAN. One counter serves as the ledger: a replica that lacks an acknowledged write
  * must not become Primary.
  */
-import type { CopyFacts } from '../../../node-agent/resources/index.ts';
+import type { ReplicaFacts } from '../../../node-agent/resources/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { DATA, DISK, DRBD_RESOURCE } from '../features.ts';
 import type { Host } from '../host.ts';
@@ -77,7 +77,7 @@ export class Device {
     return this.replicas[replica === this.replicas[0] ? 1 : 0];
   }
 
-  factsOf(replica: Replica): CopyFacts {
+  factsOf(replica: Replica): ReplicaFacts {
     const { host, disk, isConnected, isFrozen, isPrimary, isPromoting, isPeerOutdated } = replica;
     const peer = this.peerOf(replica);
     const seen = isConnected
@@ -116,7 +116,7 @@ export class Device {
   }
 
   /** True if both sides believe that they are connected, and really are. */
-  get isWhole(): boolean {
+  get isFullyConnected(): boolean {
     return (
       this.#isLinked && this.replicas.every(({ isConnected, noticesAt }) => isConnected && noticesAt === undefined)
     );
@@ -124,7 +124,7 @@ export class Device {
 
   #tick(): void {
     const { world } = this.#cluster;
-    const [isLinked, isFullyConnected] = [this.#isLinked, this.isWhole];
+    const [isLinked, isFullyConnected] = [this.#isLinked, this.isFullyConnected];
     if (isFullyConnected) this.#synchronise();
     else if (isLinked && this.replicas.every(({ isConnected }) => !isConnected)) this.#connect();
     else for (const replica of this.replicas) this.#loseConnection(replica, isLinked);
@@ -174,7 +174,7 @@ export class Device {
         replica.outdatePeer();
       }
       if (verdict !== 'pending') return;
-      await new Promise<void>((resolve) => host.afterOwn(HANDLER_RETRY_MS, resolve));
+      await new Promise<void>((resolve) => host.afterHostMs(HANDLER_RETRY_MS, resolve));
     }
   }
 

@@ -1,7 +1,7 @@
 /** The simulated counterpart of node-agent/resources/drbd: promotes when DRBD allows it, and reports the replica. */
 
 import type { GroupContext } from '../../../node-agent/groups/machine.ts';
-import type { Attendance, CopyFacts, Outcome, Probe } from '../../../node-agent/resources/index.ts';
+import type { Outcome, Probe, ReplicaFacts, ReplicaMonitor } from '../../../node-agent/resources/index.ts';
 import { aborted } from '../../../node-agent/system/index.ts';
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { Agent } from '../agent.ts';
@@ -54,7 +54,7 @@ export class SimulatedDrbd extends SimulatedResource {
         if (verdict === 'outdated' && !isCancelled()) replica.outdatePeer();
       }
       // when connected, DRBD asks the peer, which must reply and must not be Primary
-      const isAgreed = this.#device.isWhole && !this.#device.peerOf(replica).isPrimary;
+      const isAgreed = this.#device.isFullyConnected && !this.#device.peerOf(replica).isPrimary;
       if (isCancelled()) break;
       if (replica.disk === 'UpToDate' && (replica.isConnected ? isAgreed : replica.isPeerOutdated)) {
         this.#device.promote(replica);
@@ -65,10 +65,10 @@ export class SimulatedDrbd extends SimulatedResource {
     return { ok: false, severity: 'soft', reason: 'it was not promoted' };
   }
 
-  attend(report: (copy: CopyFacts) => void): Attendance {
+  monitorReplica(report: (copy: ReplicaFacts) => void): ReplicaMonitor {
     const { process } = this.#agent;
     const replica = this.#replica;
-    let seen: CopyFacts | undefined;
+    let seen: ReplicaFacts | undefined;
     const poll = () => {
       const facts = this.#device.factsOf(replica);
       if (JSON.stringify(facts) !== JSON.stringify(seen)) report(facts);
@@ -78,7 +78,7 @@ export class SimulatedDrbd extends SimulatedResource {
     const onChange = () => process.act(poll);
     Object.assign(replica, { isConfigured: true, isPromoting: false, onChange });
     return {
-      look: () => process.answer(poll),
+      probe: () => process.answer(poll),
       get frozen() {
         return seen?.frozen === true;
       },

@@ -47,7 +47,7 @@ export const DATABASE: Kinds = {
       host.refuses[change](INSTANCE);
       // a refusal may end before the next tick
       databaseOf(faults).ledger.tick();
-      host.agent?.review();
+      host.agent?.reloadPolicy();
     };
     faults.lasting(15_000, changePolicy('add'), changePolicy('delete'));
   },

@@ -7,9 +7,9 @@ import type { Host } from '../host.ts';
 import type { Random } from '../random.ts';
 
 /** Injects a fault once; a lasting fault ends by itself. */
-export type Strike = (faults: Faults) => void;
+export type Injector = (faults: Faults) => void;
 /** By name, as `--only` takes them. */
-export type Kinds = Readonly<Record<string, Strike>>;
+export type Kinds = Readonly<Record<string, Injector>>;
 
 export class Faults {
   readonly cluster: Cluster;

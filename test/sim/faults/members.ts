@@ -3,7 +3,7 @@
 import { abandonmentProblem, abandonmentReport } from '../../../node-agent/agent/abandonment.ts';
 import { notPaused } from '../../../node-agent/agent/leave.ts';
 import { PAUSE_MAX_MS } from '../../../schemas/limits.ts';
-import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Host } from '../host.ts';
 import { join, rekey } from '../membership.ts';
@@ -43,7 +43,7 @@ function leave({ cluster }: Faults, host: Host, left: () => void): void {
     history,
     agentVersion: '0.1.0',
     leaseMs: timing.leaseMs,
-    abilities: [RESTS_PAUSED],
+    abilities: [EXTENDS_PAUSED_LEASES],
   };
   const report = abandonmentReport(
     { ...sender, coordinator: coordinator ?? undefined },

@@ -1,6 +1,6 @@
 /** Network faults. */
 import type { Host } from '../host.ts';
-import { COORDINATOR, type Network, type Weather } from '../network.ts';
+import { COORDINATOR, type Impairments, type Network } from '../network.ts';
 import type { Faults, Kinds } from './faults.ts';
 
 type Direction = 'up' | 'down';
@@ -21,14 +21,14 @@ export function lanCuts({ cluster }: Faults, { name }: Host): (() => () => void)
 
 const BOTH = ['up', 'down'] as const;
 
-function impair(faults: Faults, network: Network, key: keyof Weather, value: number, meanMs: number): void {
+function impair(faults: Faults, network: Network, key: keyof Impairments, value: number, meanMs: number): void {
   faults.lasting(
     meanMs,
     () => {
-      network.weather[key] = value;
+      network.impairments[key] = value;
     },
     () => {
-      network.weather[key] = 0;
+      network.impairments[key] = 0;
     },
   );
 }

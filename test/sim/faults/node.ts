@@ -98,11 +98,11 @@ export const NODE: Kinds = {
   'clock-rate': (faults) => {
     const host = faults.host();
     host.clock.drift();
-    host.guard?.rewatch();
+    host.guard?.resetTimers();
   },
   suspend: (faults) => {
     const host = faults.host();
-    if (!host.guarded) return;
+    if (!host.maySuspend) return;
     faults.lasting(
       faults.random.pick([300, 8_000]),
       () => host.suspend(),
@@ -129,11 +129,11 @@ export const NODE: Kinds = {
       15_000,
       () => {
         host.refuses.add(address);
-        host.agent?.review();
+        host.agent?.reloadPolicy();
       },
       () => {
         host.refuses.delete(address);
-        host.agent?.review();
+        host.agent?.reloadPolicy();
       },
     );
   },
@@ -157,7 +157,7 @@ export const UNCOVERED_NODE_FAULTS: Kinds = {
       faults.random.pick([500, 6_000]),
       () => {
         host.powerOff();
-        host.disk.become(new HostDisk());
+        host.disk.restoreFrom(new HostDisk());
       },
       () => host.powerOn(),
     );
@@ -170,7 +170,7 @@ export const UNCOVERED_NODE_FAULTS: Kinds = {
         faults.random.pick([500, 6_000]),
         () => {
           host.powerOff();
-          host.disk.become(before);
+          host.disk.restoreFrom(before);
         },
         () => host.powerOn(),
       ),

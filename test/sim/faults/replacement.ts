@@ -31,7 +31,7 @@ export function adoptFrom(host: Host, coordinator: Coordinator): boolean {
   const adoption = adoptionOn(host);
   if (adoption === undefined || !coordinator.adopt(adoption)) return false;
   if (host.agent === undefined) host.place = coordinator.place;
-  else host.agent.goOver(coordinator.place);
+  else host.agent.switchCoordinator(coordinator.place);
   return true;
 }
 

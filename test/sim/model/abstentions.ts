@@ -46,7 +46,7 @@ export function counts(m: Machine, state: Uint8Array, owner: number, voter: numb
 }
 
 /** Applies a promise request to the voter's abstention, before the reply. The request names the revoked numbers. */
-export function hearAsk(m: Machine, voter: number, epoch: number): void {
+export function receiveAsk(m: Machine, voter: number, epoch: number): void {
   const { at } = m;
   if (m.next(at.abstained + voter) !== epoch) endAbstention(m, voter);
   else if (m.next(at.abstention + voter) === ABSTENTION.takenBack) wipe(m, voter);
@@ -84,7 +84,7 @@ export const countOn: Rule = (m) => {
 };
 
 /** A4: the guard requires the voter again and keeps its deadline; then the owner notifies the voter. */
-export const takeBack: Rule = (m) => {
+export const revokeAbstention: Rule = (m) => {
   const { at } = m;
   if (!m.abstains) return;
   for (let node = 0; node < at.nodes; node++) {
@@ -138,7 +138,7 @@ export function restartOwner(m: Machine, node: number): void {
 }
 
 /** A4, A5: a message that ends an abstention arrives, however late. */
-export const hearEnd: Rule = (m) => {
+export const receiveAbstentionEnd: Rule = (m) => {
   const { at } = m;
   if (!m.abstains) return;
   for (let voter = 0; voter < at.nodes; voter++) {

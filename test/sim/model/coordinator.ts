@@ -33,7 +33,7 @@ function sendReply(m: Machine, epoch: number, version: number, age: number): voi
 }
 
 /** C3: an owner reports newer voters than are on record, because a restore has lost the change. */
-export function tellVersion(m: Machine, version: number): void {
+export function reportVersion(m: Machine, version: number): void {
   const { at } = m;
   if (version <= newest(m)) return;
   m.put(at.inForce, version);
@@ -55,13 +55,13 @@ export const renew: Rule = (m) => {
       m.put(at.confirmed, 1);
       m.put(at.confirmedWait, m.takeover);
     }
-    if (m.get(at.cleanTold) !== 0) m.put(at.clean, 1);
+    if (m.get(at.cleanReported) !== 0) m.put(at.clean, 1);
     if (m.get(at.pending) !== 0 && version === newest(m)) {
       m.put(at.inForce, version);
       m.put(at.pending, 0);
       m.put(at.alone, 0);
     }
-    tellVersion(m, version);
+    reportVersion(m, version);
     if (m.get(at.living) !== 0) sendReply(m, epoch, Math.max(version, newest(m)), age);
     m.take(RENEWS, m.get(at.owner + epoch), version, epoch, age);
   }
@@ -92,7 +92,7 @@ function isFree(m: Machine): boolean {
 }
 
 /** C2: a claim arrives. It counts even if its node now holds a lease, or its incarnation has ended. */
-export const hearClaim: Rule = (m) => {
+export const receiveClaim: Rule = (m) => {
   const { at } = m;
   const current = m.get(at.current);
   for (let node = 0; node < at.nodes; node++) {
@@ -173,9 +173,9 @@ function grant(m: Machine, node: number, voters: number, age: number): void {
   m.put(at.voters + epoch * at.versions, voters);
   m.put(at.reply + epoch * at.versions, age);
   m.to.fill(NONE, at.request, at.request + at.versions);
-  for (const offset of [at.cleanTold, at.releaseTold, at.inForce, at.pending, at.confirmed, at.released, at.proven])
+  for (const offset of [at.cleanReported, at.releaseSent, at.inForce, at.pending, at.confirmed, at.released, at.proven])
     m.put(offset, 0);
-  for (const offset of [at.restored, at.told, at.alone]) m.put(offset, 0);
+  for (const offset of [at.restored, at.reported, at.alone]) m.put(offset, 0);
   m.put(at.confirmedWait, 0);
   m.put(at.clean, 0);
   m.put(at.base, base);
@@ -213,9 +213,9 @@ export function restartWaits(m: Machine): void {
 }
 
 /** O5, C2: then V is everyone in `on`. */
-export const hearRelease: Rule = (m) => {
+export const receiveRelease: Rule = (m) => {
   const { at } = m;
-  if (m.get(at.releaseTold) === 0 || m.get(at.released) !== 0 || m.get(at.proven) !== 0) return;
+  if (m.get(at.releaseSent) === 0 || m.get(at.released) !== 0 || m.get(at.proven) !== 0) return;
   m.begin();
   m.put(at.released, 1);
   m.take(HEARS_RELEASE, m.get(at.owner + m.get(at.current)), 0, m.get(at.current));

@@ -53,12 +53,12 @@ export const fires: Rule = (m) => {
     if (!m.guards.fuse || m.get(at.group + node) === GROUP.down || m.get(at.held + node) === 0) continue;
     if (agent !== AGENT.paused && agent !== AGENT.dead) continue;
     m.begin();
-    blow(m, node);
+    fireGuard(m, node);
     m.take(FIRES_EARLY, node, 0, m.get(at.held + node));
   }
 };
 
-export function blow(m: Machine, node: number): void {
+export function fireGuard(m: Machine, node: number): void {
   const { at } = m;
   m.put(at.group + node, GROUP.down);
   m.put(at.lost + node, 1);
@@ -78,7 +78,7 @@ export function die(m: Machine, node: number): void {
 /** The next process ignores the replies in flight. */
 function forgetRequests(m: Machine, node: number): void {
   const { at } = m;
-  for (let other = 0; other < at.nodes; other++) m.put(at.answer + node * at.nodes + other, NONE);
+  for (let other = 0; other < at.nodes; other++) m.put(at.promiseReply + node * at.nodes + other, NONE);
   for (let epoch = 1; epoch <= at.epochs; epoch++)
     if (m.next(at.owner + epoch) === node)
       m.to.fill(NONE, at.reply + epoch * at.versions, at.reply + (epoch + 1) * at.versions);
@@ -105,7 +105,7 @@ export const crashes: Rule = (m) => {
 };
 
 /** The next agent recovers its predecessor's state from the guard, and is the same incarnation. */
-export const startsAgain: Rule = (m) => {
+export const agentRestarts: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
     if (m.get(at.agent + node) !== AGENT.dead) continue;
@@ -127,7 +127,7 @@ export const startsAgain: Rule = (m) => {
 function creditOldReplies(m: Machine, node: number): void {
   const { at } = m;
   for (let other = 0; other < at.nodes; other++) {
-    const offset = at.answer + node * at.nodes + other;
+    const offset = at.promiseReply + node * at.nodes + other;
     if (m.next(offset) !== NONE) m.put(offset, 0);
   }
   for (let epoch = 1; epoch <= at.epochs; epoch++) {

@@ -60,7 +60,7 @@ export class Layout {
   readonly claim: number;
   readonly oldClaim: number;
   readonly ask: number;
-  readonly answer: number;
+  readonly promiseReply: number;
   /** [holder, voter] the holder's guard does without this voter. This and the next two exist only with `abstain`. */
   readonly without: number;
   /** The epoch that this node abstains from, and the state of the abstention. */
@@ -78,8 +78,8 @@ export class Layout {
 
   // the current epoch's messages to the coordinator: [version] renewal, a renewal that reports clean, release
   readonly request: number;
-  readonly cleanTold: number;
-  readonly releaseTold: number;
+  readonly cleanReported: number;
+  readonly releaseSent: number;
 
   // the coordinator
   readonly current: number;
@@ -108,10 +108,10 @@ export class Layout {
   /** C7: for restored data, 1 + the remaining wait since the start; 0: the data is current. */
   readonly restored: number;
   /** The nodes that have reported their leases since the restore. */
-  readonly told: number;
+  readonly reported: number;
   /** A6, only with `replace`: the new coordinator awaits the nodes; and the nodes that have switched to it. */
-  readonly gathers: number;
-  readonly gone: number;
+  readonly awaitsNodes: number;
+  readonly switched: number;
   /** The coordinator knows the version of the voters in force, but no voter except the owner. */
   readonly alone: number;
   /** Only with a mutant: the epoch that a replaced instance keeps renewing. */
@@ -144,7 +144,7 @@ export class Layout {
     this.claim = this.#allocate(n);
     this.oldClaim = this.#allocate(n);
     this.ask = this.#allocate(n);
-    this.answer = this.#allocate(n * n);
+    this.promiseReply = this.#allocate(n * n);
     const abstainers = bounds.faults.abstain > 0 ? n : 0;
     this.without = abstainers === 0 ? -1 : this.#allocate(n * n);
     this.abstained = this.#allocate(abstainers);
@@ -155,8 +155,8 @@ export class Layout {
     this.voters = this.#allocate(byEpoch * this.versions);
     this.reply = this.#allocate(byEpoch * this.versions);
     this.request = this.#allocate(this.versions);
-    this.cleanTold = this.#allocate(1);
-    this.releaseTold = this.#allocate(1);
+    this.cleanReported = this.#allocate(1);
+    this.releaseSent = this.#allocate(1);
     this.current = this.#allocate(1);
     this.inForce = this.#allocate(1);
     this.pending = this.#allocate(1);
@@ -172,9 +172,9 @@ export class Layout {
     this.confirmedWait = this.#allocate(1);
     this.clean = this.#allocate(1);
     this.restored = this.#allocate(1);
-    this.told = this.#allocate(1);
-    this.gathers = this.#allocate(bounds.faults.replace > 0 ? 1 : 0);
-    this.gone = this.#allocate(bounds.faults.replace > 0 ? 1 : 0);
+    this.reported = this.#allocate(1);
+    this.awaitsNodes = this.#allocate(bounds.faults.replace > 0 ? 1 : 0);
+    this.switched = this.#allocate(bounds.faults.replace > 0 ? 1 : 0);
     this.alone = this.#allocate(1);
     this.stale = this.#allocate(1);
     this.started = this.#allocate(1);

@@ -132,8 +132,8 @@ export class Machine {
   }
 
   /** A6: true if the node has switched to the new coordinator, which only listens so far. */
-  hasGone(state: Uint8Array, node: number): boolean {
-    return this.replaces && (((state[this.at.gone] ?? 0) >> node) & 1) === 1;
+  hasSwitched(state: Uint8Array, node: number): boolean {
+    return this.replaces && (((state[this.at.switched] ?? 0) >> node) & 1) === 1;
   }
 
   runs(node: number): boolean {
@@ -160,7 +160,7 @@ export class Machine {
     this.put(at.ask + node, NONE);
     for (let other = 0; other < at.nodes; other++) {
       this.put(at.got + node * at.nodes + other, 0);
-      this.put(at.answer + node * at.nodes + other, NONE);
+      this.put(at.promiseReply + node * at.nodes + other, NONE);
       if (this.abstains) this.put(at.without + node * at.nodes + other, 0);
     }
   }
@@ -172,7 +172,7 @@ export class Machine {
     for (let n = 0; n < at.nodes; n++) {
       this.put(at.claim + n, NONE);
       this.put(at.ask + n, NONE);
-      for (let other = 0; other < at.nodes; other++) this.put(at.answer + n * at.nodes + other, NONE);
+      for (let other = 0; other < at.nodes; other++) this.put(at.promiseReply + n * at.nodes + other, NONE);
     }
     this.to.fill(NONE, at.reply, at.reply + (at.epochs + 1) * at.versions);
     this.to.fill(NONE, at.request, at.request + at.versions);

@@ -16,13 +16,13 @@ function sendAlways(m: Machine): void {
   for (let node = 0; node < at.nodes; node++) {
     if (m.next(at.agent + node) !== AGENT.running) continue;
     const held = m.next(at.held + node);
-    const reports = !m.hasGone(m.to, node);
+    const reports = !m.hasSwitched(m.to, node);
     if (held === 0 && reports && mayClaim(m, node)) m.put(at.claim + node, 0);
     if (held !== 0 && m.next(at.lost + node) === 0) {
       m.put(at.ask + node, 0);
       if (held !== current || !reports) continue;
       m.put(at.request + m.next(at.version + node), 0);
-      if (m.next(at.promise + node) === 0 && m.next(at.quarantine + node) === 0) m.put(at.cleanTold, 1);
+      if (m.next(at.promise + node) === 0 && m.next(at.quarantine + node) === 0) m.put(at.cleanReported, 1);
     }
   }
 }
@@ -45,7 +45,7 @@ function deliver(m: Machine): void {
     if (held === 0 || m.next(at.lost + node) !== 0 || m.next(at.agent + node) !== AGENT.running) continue;
     for (let other = 0; other < at.nodes; other++) {
       const offset = node * at.nodes + other;
-      const worth = m.worth(m.next(at.answer + offset));
+      const worth = m.worth(m.next(at.promiseReply + offset));
       if (worth > m.next(at.got + offset)) m.put(at.got + offset, worth);
       if (m.abstains && counts(m, m.to, node, other)) m.put(at.without + offset, 1);
     }
@@ -92,16 +92,17 @@ function dropOfNode(m: Machine, node: number): void {
     const offset = node * at.nodes + other;
     if (other === node || ((asked >> other) & 1) === 0) m.put(at.got + offset, 0);
     if (m.abstains && ((asked >> other) & 1) === 0) m.put(at.without + offset, 0);
-    const answer = m.next(at.answer + offset);
+    const answer = m.next(at.promiseReply + offset);
     if (answer === NONE) continue;
-    if (((asked >> other) & 1) === 0 || m.worth(answer) <= m.next(at.got + offset)) m.put(at.answer + offset, NONE);
+    if (((asked >> other) & 1) === 0 || m.worth(answer) <= m.next(at.got + offset))
+      m.put(at.promiseReply + offset, NONE);
   }
 }
 
 function usefulReply(m: Machine, epoch: number, version: number, age: number): boolean {
   const { at } = m;
   const node = m.next(at.owner + epoch);
-  if (m.next(at.held + node) !== epoch && m.hasGone(m.to, node) && m.guards['newest-only']) return false;
+  if (m.next(at.held + node) !== epoch && m.hasSwitched(m.to, node) && m.guards['newest-only']) return false;
   if (m.next(at.held + node) !== epoch) return adoptable(m, m.to, node, epoch, age);
   if (m.next(at.lost + node) !== 0 && m.guards['lost-is-lost']) return false;
   if (version > m.next(at.version + node) && (age < m.L || !m.votersInTime)) return true;
@@ -110,8 +111,8 @@ function usefulReply(m: Machine, epoch: number, version: number, age: number): b
 
 function dropOfCoordinator(m: Machine): void {
   const { at } = m;
-  if (m.next(at.restored) === 1 && m.next(at.told) === m.all) m.put(at.restored, 0);
-  if (m.next(at.restored) === 0) m.put(at.told, 0);
+  if (m.next(at.restored) === 1 && m.next(at.reported) === m.all) m.put(at.restored, 0);
+  if (m.next(at.restored) === 0) m.put(at.reported, 0);
   const released = m.next(at.released) !== 0;
   const proven = m.next(at.proven);
   if (released || proven === 2) for (const offset of [at.wait, at.seen]) m.put(offset, 0);
@@ -119,10 +120,10 @@ function dropOfCoordinator(m: Machine): void {
   if (released) m.put(at.confirmed, 1);
   if (released || proven !== 0) {
     m.to.fill(NONE, at.request, at.request + at.versions);
-    for (const offset of [at.clean, at.cleanTold, at.releaseTold, at.confirmedWait]) m.put(offset, 0);
+    for (const offset of [at.clean, at.cleanReported, at.releaseSent, at.confirmedWait]) m.put(offset, 0);
   }
   const proofs = m.next(at.budget + PROOF) > 0;
-  if (!proofs || !m.guards['proof-clean']) for (const offset of [at.clean, at.cleanTold]) m.put(offset, 0);
+  if (!proofs || !m.guards['proof-clean']) for (const offset of [at.clean, at.cleanReported]) m.put(offset, 0);
   if (!proofs || m.guards['proof-clean'] || m.next(at.confirmed) === 0) m.put(at.confirmedWait, 0);
   if (released || proven !== 0 || m.next(at.budget + COORDINATOR) === 0)
     for (const offset of [at.doubt, at.doubtSeen]) m.put(offset, NONE);

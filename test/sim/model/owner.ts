@@ -16,7 +16,7 @@ const GIVES_BACK = moveOf('gives back');
 const FORFEITS = moveOf('forfeits');
 
 /** O1, P2: a reply of the coordinator arrives. */
-export const hearAnswer: Rule = (m) => {
+export const receiveReply: Rule = (m) => {
   const { at } = m;
   for (let epoch = 1; epoch <= at.epochs; epoch++) {
     const node = m.get(at.owner + epoch);
@@ -89,7 +89,7 @@ function mayStart(m: Machine, node: number, promiseIsVoid = false): boolean {
 }
 
 /** O2. */
-export const hearPromise: Rule = (m) => {
+export const receivePromise: Rule = (m) => {
   const { at } = m;
   if (m.eager) return;
   for (let node = 0; node < at.nodes; node++) {
@@ -97,7 +97,7 @@ export const hearPromise: Rule = (m) => {
     if (!m.runs(node) || held === 0 || (m.guards['lost-is-lost'] && m.get(at.lost + node) !== 0)) continue;
     for (let voter = 0; voter < at.nodes; voter++) {
       const offset = node * at.nodes + voter;
-      const worth = m.worth(m.get(at.answer + offset));
+      const worth = m.worth(m.get(at.promiseReply + offset));
       if (worth <= m.get(at.got + offset)) continue;
       m.begin();
       m.put(at.got + offset, worth);
@@ -160,7 +160,7 @@ export const release: Rule = (m) => {
     if (!m.runs(node) || held === 0 || held !== m.get(at.current) || !isClean(m, node)) continue;
     m.begin();
     m.spend('release');
-    m.put(at.releaseTold, 1);
+    m.put(at.releaseSent, 1);
     if (m.guards['release-stopped']) {
       m.put(at.group + node, GROUP.down);
       m.forget(node);
@@ -170,7 +170,7 @@ export const release: Rule = (m) => {
 };
 
 /** O5: a node that is granted a lost epoch again releases it, on the same conditions. */
-export const giveBack: Rule = (m) => {
+export const releaseRepeatedGrant: Rule = (m) => {
   const { at } = m;
   const current = m.get(at.current);
   const node = m.get(at.owner + current);
@@ -178,7 +178,7 @@ export const giveBack: Rule = (m) => {
   if (m.get(at.held + node) !== 0 || m.get(at.highest + node) !== 2 * current || !isClean(m, node)) return;
   m.begin();
   m.spend('release');
-  m.put(at.releaseTold, 1);
+  m.put(at.releaseSent, 1);
   m.take(GIVES_BACK, node, 0, current);
 };
 

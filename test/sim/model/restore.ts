@@ -2,7 +2,7 @@
  * C7: the coordinator's data is an older snapshot. It learns the rest from the nodes: the holder of a later epoch is
  * the owner, and once all nodes have reported, no other node holds one.
  */
-import { tellVersion } from './coordinator.ts';
+import { reportVersion } from './coordinator.ts';
 import { NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
@@ -24,7 +24,7 @@ export const restores: Rule = (m) => {
     m.begin();
     m.spend('restore');
     m.put(at.restored, m.takeover + 1);
-    m.put(at.told, 0);
+    m.put(at.reported, 0);
     record(m, epoch, 0);
     m.put(at.released, epoch === 0 ? 1 : 0);
     if (epoch > 0) for (const offset of [at.confirmed, at.base]) m.put(offset, m.get(offset));
@@ -45,7 +45,7 @@ function record(m: Machine, epoch: number, version: number): void {
   m.put(at.current, epoch);
   m.put(at.inForce, version);
   m.to.fill(NONE, at.request, at.request + at.versions);
-  for (const offset of [at.cleanTold, at.releaseTold, at.clean, at.pending, at.proven, at.confirmedWait])
+  for (const offset of [at.cleanReported, at.releaseSent, at.clean, at.pending, at.proven, at.confirmedWait])
     m.put(offset, 0);
   m.put(at.confirmed, 1);
   m.put(at.base, m.all);
@@ -53,19 +53,19 @@ function record(m: Machine, epoch: number, version: number): void {
   for (const offset of [at.doubt, at.doubtSeen]) m.put(offset, epoch === 0 ? NONE : m.takeover);
 }
 
-export const tells: Rule = (m) => {
+export const reportsLeases: Rule = (m) => {
   const { at } = m;
   if (m.get(at.restored) === 0) return;
   const counts = m.get(at.restored) === 1 || !m.guards['told-late'];
   for (let node = 0; node < at.nodes; node++) {
     if (!m.runs(node)) continue;
     const held = m.get(at.lost + node) === 0 ? m.get(at.held + node) : 0;
-    const reported = counts ? m.get(at.told) | (1 << node) : m.get(at.told);
+    const reported = counts ? m.get(at.reported) | (1 << node) : m.get(at.reported);
     if (held > m.get(at.current) && m.guards['enter-owner']) recordOwner(m, node, held, reported);
-    else if (reported !== m.get(at.told)) {
+    else if (reported !== m.get(at.reported)) {
       m.begin();
-      if (held !== 0 && held === m.get(at.current)) tellVersion(m, m.get(at.version + node));
-      m.put(at.told, reported);
+      if (held !== 0 && held === m.get(at.current)) reportVersion(m, m.get(at.version + node));
+      m.put(at.reported, reported);
       m.take(HEARS, node, 0, held);
     }
   }
@@ -76,7 +76,7 @@ function recordOwner(m: Machine, node: number, epoch: number, reported: number):
   const version = m.get(at.version + node);
   m.begin();
   record(m, epoch, version);
-  m.put(at.told, reported);
+  m.put(at.reported, reported);
   m.put(at.released, 0);
   m.put(at.living, 1);
   m.put(at.alone, m.guards['enter-alone'] ? 1 : 2);
@@ -90,15 +90,15 @@ export function restoredAgain(m: Machine): void {
   const { at } = m;
   if (m.get(at.restored) === 0) return;
   m.put(at.restored, m.takeover + 1);
-  m.put(at.told, 0);
+  m.put(at.reported, 0);
 }
 
 /** A6. The old coordinator keeps serving the nodes that have not switched. */
 export const replaces: Rule = (m) => {
-  if (m.left('replace') === 0 || m.get(m.at.gathers) !== 0) return;
+  if (m.left('replace') === 0 || m.get(m.at.awaitsNodes) !== 0) return;
   m.begin();
   m.spend('replace');
-  m.put(m.at.gathers, 1);
+  m.put(m.at.awaitsNodes, 1);
   m.take(REPLACED);
 };
 
@@ -106,15 +106,15 @@ export const replaces: Rule = (m) => {
  * A node that has switched may lose its lease, but gets no new one. So once all nodes have switched, the new
  * coordinator knows exactly the leases that they hold.
  */
-export const goesOver: Rule = (m) => {
+export const switchesCoordinator: Rule = (m) => {
   const { at } = m;
-  if (!m.replaces || m.get(at.gathers) === 0) return;
+  if (!m.replaces || m.get(at.awaitsNodes) === 0) return;
   for (let node = 0; node < at.nodes; node++) {
-    if (!m.runs(node) || m.hasGone(m.from, node)) continue;
-    const switched = m.get(at.gone) | (1 << node);
+    if (!m.runs(node) || m.hasSwitched(m.from, node)) continue;
+    const switched = m.get(at.switched) | (1 << node);
     const isLast = switched === m.all || !m.guards['told-all'];
     m.begin();
-    m.put(at.gone, switched);
+    m.put(at.switched, switched);
     if (isLast) takeOver(m);
     m.take(GOES_OVER, node, 0, 0, isLast ? 1 : 0);
   }
@@ -125,7 +125,7 @@ function takeOver(m: Machine): void {
   let owner = 0;
   let epoch = 0;
   for (let node = 0; node < at.nodes; node++) {
-    const held = m.get(at.lost + node) === 0 && m.hasGone(m.to, node) ? m.get(at.held + node) : 0;
+    const held = m.get(at.lost + node) === 0 && m.hasSwitched(m.to, node) ? m.get(at.held + node) : 0;
     if (held > epoch) [owner, epoch] = [node, held];
     // the old coordinator receives nothing more, and its grants are void
     m.put(at.claim + node, NONE);
@@ -135,8 +135,8 @@ function takeOver(m: Machine): void {
     for (let other = 1; other <= at.epochs; other++)
       if (m.get(at.held + m.get(at.owner + other)) !== other)
         m.to.fill(NONE, at.reply + other * at.versions, at.reply + (other + 1) * at.versions);
-  m.put(at.gathers, 0);
-  m.put(at.gone, 0);
+  m.put(at.awaitsNodes, 0);
+  m.put(at.switched, 0);
   record(m, epoch, epoch === 0 ? 0 : m.get(at.version + owner));
   m.put(at.released, epoch === 0 ? 1 : 0);
   m.put(at.living, epoch === 0 ? 0 : 1);

@@ -1,8 +1,9 @@
 /** All rules; their order is irrelevant. */
 
-import { countOn, hearEnd, takeBack } from './abstentions.ts';
-import { hearClaim, hearRelease, renew, renewWrongly } from './coordinator.ts';
+import { countOn, receiveAbstentionEnd, revokeAbstention } from './abstentions.ts';
+import { receiveClaim, receiveRelease, renew, renewWrongly } from './coordinator.ts';
 import {
+  agentRestarts,
   boots,
   changesVoters,
   clockBack,
@@ -16,38 +17,46 @@ import {
   pauses,
   provenDead,
   resumes,
-  startsAgain,
 } from './faults.ts';
 import type { Machine, Rule } from './machine.ts';
-import { decide, forfeit, giveBack, hearAnswer, hearPromise, release, start, stopAndForget } from './owner.ts';
-import { goesOver, replaces, restores, tells } from './restore.ts';
+import {
+  decide,
+  forfeit,
+  receivePromise,
+  receiveReply,
+  release,
+  releaseRepeatedGrant,
+  start,
+  stopAndForget,
+} from './owner.ts';
+import { replaces, reportsLeases, restores, switchesCoordinator } from './restore.ts';
 import { tick } from './time.ts';
 import { isAnswered, promise } from './voter.ts';
 
 const RULES: readonly Rule[] = [
-  hearAnswer,
-  hearPromise,
+  receiveReply,
+  receivePromise,
   countOn,
-  takeBack,
+  revokeAbstention,
   decide,
   start,
   stopAndForget,
   release,
-  giveBack,
+  releaseRepeatedGrant,
   forfeit,
   promise,
   isAnswered,
-  hearEnd,
+  receiveAbstentionEnd,
   renew,
-  hearClaim,
-  hearRelease,
+  receiveClaim,
+  receiveRelease,
   renewWrongly,
-  tells,
+  reportsLeases,
   pauses,
   resumes,
   fires,
   crashes,
-  startsAgain,
+  agentRestarts,
   losesPower,
   boots,
   losesGuard,
@@ -58,7 +67,7 @@ const RULES: readonly Rule[] = [
   provenDead,
   restores,
   replaces,
-  goesOver,
+  switchesCoordinator,
   drifts,
   tick,
 ];

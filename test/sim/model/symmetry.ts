@@ -54,7 +54,7 @@ export class Symmetry {
       this.#masks[mask] = moved;
     }
     for (let row = at.agent; row < at.owner; row += n) {
-      const square = row === at.got || row === at.answer || row === at.without;
+      const square = row === at.got || row === at.promiseReply || row === at.without;
       for (let place = 0; place < n; place++) {
         const node = order[place] ?? 0;
         if (!square) m.put(row + place, old[row + node] ?? 0);
@@ -69,8 +69,8 @@ export class Symmetry {
       if (used) m.put(at.owner + epoch, this.#place[old[at.owner + epoch] ?? 0] ?? 0);
     }
     for (let place = at.voters; place < at.reply; place++) m.put(place, this.#masks[old[place] ?? 0] ?? 0);
-    for (const place of [at.base, at.told]) m.put(place, this.#masks[old[place] ?? 0] ?? 0);
-    if (m.replaces) m.put(at.gone, this.#masks[old[at.gone] ?? 0] ?? 0);
+    for (const place of [at.base, at.reported]) m.put(place, this.#masks[old[place] ?? 0] ?? 0);
+    if (m.replaces) m.put(at.switched, this.#masks[old[at.switched] ?? 0] ?? 0);
   }
 }
 
@@ -80,7 +80,7 @@ function keyOf(m: Machine, node: number): number {
   const n = at.nodes;
   let key = 0;
   for (let row = at.agent; row < at.owner; row += n) {
-    if (row === at.got || row === at.answer || row === at.without) {
+    if (row === at.got || row === at.promiseReply || row === at.without) {
       let sum = 0;
       for (let other = 0; other < n; other++)
         sum += (m.next(row + node * n + other) << 4) + m.next(row + other * n + node);
@@ -94,7 +94,7 @@ function keyOf(m: Machine, node: number): number {
   }
   for (let place = at.voters; place < at.reply; place++)
     key = (Math.imul(key, 0x01000193) ^ ((m.next(place) >> node) & 1)) | 0;
-  key = (Math.imul(key, 0x01000193) ^ ((m.next(at.told) >> node) & 1)) | 0;
-  if (m.hasGone(m.to, node)) key ^= 0x55555555;
+  key = (Math.imul(key, 0x01000193) ^ ((m.next(at.reported) >> node) & 1)) | 0;
+  if (m.hasSwitched(m.to, node)) key ^= 0x55555555;
   return (Math.imul(key, 0x01000193) ^ ((m.next(at.base) >> node) & 1)) | 0;
 }

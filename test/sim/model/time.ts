@@ -1,5 +1,5 @@
 /** One tick: waits and deadlines count down, messages age, and groups with expired leases go down (O3, O4). */
-import { blow } from './faults.ts';
+import { fireGuard } from './faults.ts';
 import { AGENT, GROUP, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
@@ -18,7 +18,7 @@ export const tick: Rule = (m) => {
     if (m.next(at.promise + node) === 0) m.put(at.promised + node, 0);
     for (let offset = node * at.nodes; offset < (node + 1) * at.nodes; offset++) {
       countDown(m, at.got + offset);
-      age(m, at.answer + offset);
+      age(m, at.promiseReply + offset);
     }
     age(m, at.claim + node);
     age(m, at.ask + node);
@@ -54,7 +54,7 @@ function expire(m: Machine, node: number): boolean {
   if (late > 0) {
     m.put(at.late + node, late - 1);
     if (late > 1) return false;
-    blow(m, node);
+    fireGuard(m, node);
     return true;
   }
   if (m.next(at.held + node) === 0 || m.next(at.lost + node) !== 0 || m.valid(m.to, node)) return false;
@@ -64,7 +64,7 @@ function expire(m: Machine, node: number): boolean {
     return group !== GROUP.down;
   }
   if (group === GROUP.down || !m.guards.fuse || (group === GROUP.starting && !m.guards['arm-first'])) return false;
-  if (m.guards['fuse-margin']) blow(m, node);
+  if (m.guards['fuse-margin']) fireGuard(m, node);
   else m.put(at.late + node, 1);
   return m.guards['fuse-margin'];
 }

@@ -25,7 +25,7 @@ function causeText(cause: number): string {
 }
 
 /** @returns one line. */
-export function words(step: Step): string {
+export function stepText(step: Step): string {
   const move: MoveName = MOVES[step.move] ?? 'time passes';
   const node = name(step.node);
   const epoch = `epoch ${step.epoch}`;
@@ -139,5 +139,5 @@ export function words(step: Step): string {
 
 /** The trace as numbered lines, and how it ends. */
 export function traceText(trace: readonly Step[], end: string): string[] {
-  return [...trace.map((step, index) => `${String(index + 1).padStart(4)}  ${words(step)}`), `      ${end}`];
+  return [...trace.map((step, index) => `${String(index + 1).padStart(4)}  ${stepText(step)}`), `      ${end}`];
 }

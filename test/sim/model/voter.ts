@@ -1,6 +1,6 @@
 /** The voter's rules: promises to the owner of a lease (P1). */
 
-import { abstain, hearAsk } from './abstentions.ts';
+import { abstain, receiveAsk } from './abstentions.ts';
 import { die } from './faults.ts';
 import { ABSTENTION, GROUP, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
@@ -82,9 +82,9 @@ function givePromise(m: Machine, voter: number, owner: number, epoch: number, ag
   if (epoch > m.get(at.promised + voter)) m.put(at.promised + voter, epoch);
   m.put(at.highest + voter, Math.max(2 * epoch, m.get(at.highest + voter)));
   if (m.keepsClaims) dropClaim(m, voter);
-  const offset = at.answer + owner * at.nodes + voter;
+  const offset = at.promiseReply + owner * at.nodes + voter;
   if (age < m.get(offset)) m.put(offset, age);
-  if (m.abstains) hearAsk(m, voter, epoch);
+  if (m.abstains) receiveAsk(m, voter, epoch);
 }
 
 /**

@@ -44,7 +44,7 @@ export class AddressWatch {
   }
 
   /** The MAC addresses that replied since `sinceMs`, one entry per change. Throws if arping has exited. */
-  turns(sinceMs: number): string[] {
+  holders(sinceMs: number): string[] {
     if (this.#problem !== undefined) throw new Error(`the address was not watched to the end: ${this.#problem}`);
     const macs = this.replies.filter(({ atMs }) => atMs >= sinceMs).map(({ mac }) => mac);
     return macs.filter((mac, index) => mac !== macs[index - 1]);

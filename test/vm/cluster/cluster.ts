@@ -11,7 +11,7 @@ import type { Machine } from '../machines/machine.ts';
 import { linkNames, type Network, networks } from '../machines/network.ts';
 import { numberOf, Rack } from '../machines/rack.ts';
 import { AddressWatch } from './address-watch.ts';
-import { AGENT_START_WAIT, LEASE, type PATIENT } from './lease.ts';
+import { AGENT_START_WAIT, LEASE, type LONG_LEASE } from './lease.ts';
 import { Product } from './product.ts';
 
 export const VIP = '192.0.2.10';
@@ -21,7 +21,7 @@ const NODES = ['alice', 'bob'] as const;
 interface Choice {
   /** Whether the group requires the uplink, so that its owner gives it up without the coordinator. */
   readonly requiresUplink?: boolean;
-  readonly lease?: typeof PATIENT;
+  readonly lease?: typeof LONG_LEASE;
   /** The group's `fence`. Default: that of its resources. */
   readonly fence?: 'always';
 }
@@ -50,13 +50,13 @@ export const SHARED_STACK = {
 export type Disks = 'replicated' | 'shared';
 
 /** A group in the document: its resources, and its other lines. */
-export interface Written {
+export interface GroupSpec {
   readonly resources: readonly string[];
   /** Default: `on: [alice, bob]`. */
   readonly lines?: readonly string[];
 }
 
-const documentOf = (groups: Readonly<Record<string, Written>>, lease: string = LEASE) =>
+const documentOf = (groups: Readonly<Record<string, GroupSpec>>, lease: string = LEASE) =>
   `cluster: shop\nnodes: [alice, bob]\nlease: ${lease}\ngroups:\n${Object.entries(groups)
     .map(([name, { resources, lines = ['on: [alice, bob]'] }]) =>
       [
@@ -187,7 +187,7 @@ export class VmCluster {
   }
 
   /** Applies a document with these groups. */
-  async apply(groups: Readonly<Record<string, Written>>, lease?: Choice['lease']): Promise<void> {
+  async apply(groups: Readonly<Record<string, GroupSpec>>, lease?: Choice['lease']): Promise<void> {
     const file = join(this.#rack.dir, 'shop.yaml');
     await writeFile(file, documentOf(groups, lease));
     await this.product.apply(file);
@@ -261,7 +261,7 @@ export class VmCluster {
     await Promise.all(
       this.machines.map(async (machine) => {
         machine.thaw();
-        for (const link of linkNames) await machine.mend(link);
+        for (const link of linkNames) await machine.repair(link);
         if (!machine.on) await machine.start();
       }),
     );
@@ -271,7 +271,7 @@ export class VmCluster {
   /** Keeps logs and consoles of a failure, and ends the cluster. @returns the error, with the path of what was kept. */
   async failed(what: string, error: unknown): Promise<Error> {
     const place = await this.#rack.keep(what);
-    await writeFile(join(place, 'story.txt'), await this.product.story().catch((cause) => String(cause)));
+    await writeFile(join(place, 'story.txt'), await this.product.diagnostics().catch((cause) => String(cause)));
     if (existsSync(this.product.logFile)) await copyFile(this.product.logFile, join(place, 'coordinator.log'));
     await this.close();
     const message = error instanceof Error ? error.message : String(error);

@@ -73,13 +73,13 @@ export class DataWatch {
   }
 
   /** The machines that used the resource, one entry per change. */
-  turns(resource: string): string[] {
+  holders(resource: string): string[] {
     const machines = this.stretches.filter((one) => one.resource === resource).map(({ machine }) => machine);
     return machines.filter((machine, index) => machine !== machines[index - 1]);
   }
 
   /** Describes each period in which two machines used the same resource. */
-  twice(): string[] {
+  overlaps(): string[] {
     return this.stretches.flatMap((one, index) =>
       this.stretches
         .slice(index + 1)

@@ -9,7 +9,7 @@ if (profile !== 'wan' && profile !== 'default')
 export const LEASE = profile;
 
 /** Time for the start of an agent, which takes up to 20 s on an emulated processor. */
-export const PATIENT = '{ ttl: 1m, renew: 5s }';
+export const LONG_LEASE = '{ ttl: 1m, renew: 5s }';
 
 /** For a wait that includes an agent's start. Polls rarely: each ssh command competes with the agent for the one processor. */
 export const AGENT_START_WAIT = { deadlineMs: 300_000, everyMs: 3_000 };

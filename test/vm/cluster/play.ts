@@ -7,7 +7,7 @@ import { Writer } from './writer.ts';
 
 export interface Stage {
   /** Logs a measurement. */
-  readonly say: (text: string) => void;
+  readonly log: (text: string) => void;
   readonly cluster: VmCluster;
   readonly writer: Writer;
   /** The group's owner, and the other machine. */
@@ -30,7 +30,7 @@ export async function playOn(
   try {
     const epoch = (await cluster.product.status()).groups[GROUP]?.epoch ?? 0;
     const stage: Stage = {
-      say: log,
+      log,
       cluster,
       writer,
       owner,
@@ -48,7 +48,7 @@ export async function playOn(
   }
 }
 
-async function verify({ say: log, cluster, writer, sinceMs }: Stage): Promise<void> {
+async function verify({ log, cluster, writer, sinceMs }: Stage): Promise<void> {
   const owner = await cluster.owner();
   // wait for machines that are still booting
   await Promise.all(cluster.machines.filter(({ on }) => on).map(async (machine) => await machine.ready()));
@@ -56,7 +56,7 @@ async function verify({ say: log, cluster, writer, sinceMs }: Stage): Promise<vo
   deepEqual(await writer.missing(owner), [], 'rows that were acknowledged');
   deepEqual(await cluster.writers(), [owner.name], 'the machines that can write the data');
   deepEqual(await cluster.holders(), [owner.name], 'the holders of the address');
-  const holders = cluster.addresses.turns(sinceMs).map((mac) => cluster.nameOf(mac));
+  const holders = cluster.addresses.holders(sinceMs).map((mac) => cluster.nameOf(mac));
   deepEqual(holders, [...new Set(holders)], 'nobody answers for the address again after another one has');
   deepEqual(await cluster.product.page(VIP), owner.name, 'the machine that serves the page');
   const { lastGrant } = await cluster.product.why(GROUP);
@@ -67,7 +67,7 @@ async function verify({ say: log, cluster, writer, sinceMs }: Stage): Promise<vo
 }
 
 /** Asserts that a failover is reported as an incident from its first sign to its end, and a planned move is not. */
-async function verifyIncident({ say: log, cluster, epoch }: Stage): Promise<void> {
+async function verifyIncident({ log, cluster, epoch }: Stage): Promise<void> {
   const { lastGrant } = await cluster.product.why(GROUP);
   if (lastGrant?.cause !== 'lease-expired' || lastGrant.epoch === epoch) return;
   const { incident, grants, timeline } = await cluster.product.incident();

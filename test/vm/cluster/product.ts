@@ -176,7 +176,7 @@ export class Product {
   }
 
   /** Status and events of the coordinator, to understand a failed scenario. */
-  async story(): Promise<string> {
+  async diagnostics(): Promise<string> {
     const parts = [['status'], ['why', 'db'], ['events', '--since', '1970-01-01T00:00:00Z']];
     const details = await Promise.all(parts.map(async (args) => await this.cli(args)));
     return details

@@ -186,9 +186,9 @@ export class Machine {
     await this.#options.network.cut(link, this.number);
   }
 
-  async mend(link: LinkName): Promise<void> {
+  async repair(link: LinkName): Promise<void> {
     this.#cut.delete(link);
-    await this.#options.network.mend(link, this.number);
+    await this.#options.network.repair(link, this.number);
   }
 
   /** Takes the replicated disk out of the running machine; it is there again when the machine is switched on. */

@@ -67,7 +67,7 @@ export class Network {
     await this.#ip([`link set ${this.port(link, number)} down`]);
   }
 
-  async mend(link: LinkName, number: number): Promise<void> {
+  async repair(link: LinkName, number: number): Promise<void> {
     await this.#ip([`link set ${this.port(link, number)} up`]);
   }
 

@@ -1,7 +1,7 @@
 /** A standby's copy of a cluster, and its promotion. */
 import { type CopyPage, rowsIn } from '../../../schemas/api/copy.ts';
 import { MAX_STORED_EVENTS } from '../../../schemas/limits.ts';
-import { isLaterSpare, type Spare } from '../../../schemas/wire/spare.ts';
+import { isLaterSnapshot, type RecoverySnapshot } from '../../../schemas/wire/spare.ts';
 import { clusterMigrations, latestVersion } from '../migrations/index.ts';
 import { timestamp } from '../records.ts';
 import { done, type Result, refuse } from '../result.ts';
@@ -74,7 +74,7 @@ export function endCopy(sql: Sql): void {
  * later event includes it.
  * @returns the snapshot if it is newer; otherwise one with the copy's version and no revision.
  */
-export function newerThanCopy(sql: Sql, spare: Spare): Result<Spare> {
+export function newerThanCopy(sql: Sql, spare: RecoverySnapshot): Result<RecoverySnapshot> {
   if (spare.history !== historyIn(sql))
     return refuse(
       'cluster-exists',
@@ -83,7 +83,7 @@ export function newerThanCopy(sql: Sql, spare: Spare): Result<Spare> {
   const query = 'SELECT generation, (SELECT coalesce(max(at), 0) FROM event) AS at FROM cluster';
   const { generation, at } = sql.exec<{ generation: number; at: number }>(query).one();
   const version = `${generation}.${at}.${'0'.repeat(16)}`;
-  return done(isLaterSpare(spare.version, version) ? spare : { ...spare, version, revision: 0 });
+  return done(isLaterSnapshot(spare.version, version) ? spare : { ...spare, version, revision: 0 });
 }
 
 /** Why the pages do not continue the copy, or undefined. They have to include the copy's newest event. */

@@ -4,7 +4,7 @@ import { newEvent } from '../../../messages/events/index.ts';
 import type { RestoreResult } from '../../../schemas/api/backup.ts';
 import { type CopiedRow, type CopyPage, rowsIn } from '../../../schemas/api/copy.ts';
 import { MAX_STORED_EVENTS } from '../../../schemas/limits.ts';
-import { type Durable, emptyState, forgotten, restoredFrom, timedOf } from '../../decide/index.ts';
+import { type Durable, emptyState, lostOperationEvents, restoredFrom, timedOf } from '../../decide/index.ts';
 import { AccessTokens } from '../access-tokens.ts';
 import { clusterMigrations, latestVersion, versionOf } from '../migrations/index.ts';
 import { Records, timestamp } from '../records.ts';
@@ -118,7 +118,7 @@ export function writeBackup(database: Database, pages: readonly CopyPage[], plan
   const after = restoredFrom(backup, plan.present, plan.takenAt, now);
   const takenAt = timestamp(plan.takenAt);
   const event = newEvent(now, 'coordinator.restored/backup', { takenAt, revision: before.revision });
-  const dropped = plan.present === null ? [] : forgotten(timedOf(plan.present), after, now);
+  const dropped = plan.present === null ? [] : lostOperationEvents(timedOf(plan.present), after, now);
   storage.save({ before, after, effects: [{ kind: 'event', event }, ...dropped], tick: false });
   return newest;
 }

@@ -1,7 +1,7 @@
 /** Parts that the dialogs for groups and nodes share: the expiry of a pause, and the predicted outcome. */
 
 import type { Simulation } from '../../../schemas/api/api.ts';
-import { useAnswer } from '../coordinator/call.ts';
+import { useResponse } from '../coordinator/call.ts';
 import { Icon } from '../parts/elements.tsx';
 import type { Form } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
@@ -55,7 +55,7 @@ interface OutcomeProps {
 
 /** The simulated effect of an action on each group. */
 export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
-  const { value, problem } = useAnswer<Simulation>(status.cluster, '/simulate', 0, assumed);
+  const { value, problem } = useResponse<Simulation>(status.cluster, '/simulate', 0, assumed);
   if (value === undefined)
     return <p class="soft">{problem === undefined ? 'Simulating …' : `The effect is unknown: ${problem}`}</p>;
   const hit = Object.entries(value.groups).filter(([, { how }]) => how !== 'stays');

@@ -3,7 +3,7 @@ import { successor } from '../../../messages/takeover.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import type { Group, View } from '../view.ts';
 import { names } from '../words/format.ts';
-import { objections } from '../words/objections.ts';
+import { blockerTexts } from '../words/objections.ts';
 import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
 import type { DialogContent, Question } from './question.tsx';
 
@@ -112,7 +112,7 @@ function moveDialog(view: View, name: string, group: Group, wanted: string | und
               <span>
                 <b>{candidate.node}</b>{' '}
                 <span class="soft">
-                  {candidate.eligible ? rankText(candidate.node, next) : objections(candidate, name, at).join('; ')}
+                  {candidate.eligible ? rankText(candidate.node, next) : blockerTexts(candidate, name, at).join('; ')}
                 </span>
               </span>
             </label>

@@ -1,6 +1,6 @@
 /** The newest entries of the audit log, as sentences. */
 import type { AuditEntry } from '../../../schemas/api/access.ts';
-import { useAnswer } from '../coordinator/call.ts';
+import { useResponse } from '../coordinator/call.ts';
 import { Card, Command, Entry, Time } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 
@@ -10,7 +10,7 @@ const FETCHED = 100;
 
 export function Audit({ view: { status }, version }: { view: View; version: number }) {
   const key = `${version} ${status.revision}`;
-  const { value } = useAnswer<{ entries: AuditEntry[] }>(status.cluster, `/audit?limit=${FETCHED}`, key);
+  const { value } = useResponse<{ entries: AuditEntry[] }>(status.cluster, `/audit?limit=${FETCHED}`, key);
   return (
     <Card title="Audit log">
       <ol class="why">

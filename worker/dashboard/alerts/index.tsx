@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks';
 import type { Webhook } from '../../../schemas/api/webhook.ts';
 import { may } from '../actions/question.tsx';
-import { useAnswer } from '../coordinator/call.ts';
+import { useResponse } from '../coordinator/call.ts';
 import { Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { Audit } from './audit.tsx';
@@ -16,7 +16,7 @@ export function Alerts({ view }: { view: View }) {
   const [changes, change] = useState(0);
   // Reload with every status, because deliveries continue in the background.
   const version = `${changes} ${at}`;
-  const { value, problem } = useAnswer<{ webhooks: Webhook[] }>(cluster, isAdmin ? '/webhooks' : undefined, version);
+  const { value, problem } = useResponse<{ webhooks: Webhook[] }>(cluster, isAdmin ? '/webhooks' : undefined, version);
   const again = () => change(changes + 1);
   if (!isAdmin)
     return (

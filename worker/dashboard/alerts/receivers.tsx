@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { Delivery, Webhook } from '../../../schemas/api/webhook.ts';
 import { count } from '../../../schemas/phrases.ts';
 import { quoted } from '../actions/question.tsx';
-import { call, errorText, useAnswer } from '../coordinator/call.ts';
+import { call, errorText, useResponse } from '../coordinator/call.ts';
 import { Card, Command, Icon, Time } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
@@ -118,7 +118,7 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
 const ATTEMPTS = 10;
 
 function Attempts({ cluster, webhook, version }: { cluster: string; webhook: string; version: string }) {
-  const { value } = useAnswer<{ deliveries: Delivery[] }>(cluster, `/webhooks/${webhook}/deliveries`, version);
+  const { value } = useResponse<{ deliveries: Delivery[] }>(cluster, `/webhooks/${webhook}/deliveries`, version);
   return (
     <table class="rows">
       <thead>

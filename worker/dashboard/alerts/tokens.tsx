@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { AccessToken } from '../../../schemas/api/access.ts';
 import { type Role, roles } from '../../../schemas/api/roles.ts';
-import { call, useAnswer } from '../coordinator/call.ts';
+import { call, useResponse } from '../coordinator/call.ts';
 import { logOut } from '../coordinator/session.ts';
 import { Card, Command, Icon } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
@@ -24,7 +24,7 @@ interface Props {
 
 export function Tokens({ view: { status }, version, onChange }: Props) {
   const { cluster, at } = status;
-  const { value } = useAnswer<{ tokens: AccessToken[] }>(cluster, '/tokens', version);
+  const { value } = useResponse<{ tokens: AccessToken[] }>(cluster, '/tokens', version);
   const [open, show] = useState<AccessToken | 'new' | undefined>();
   const close = () => show(undefined);
   return (

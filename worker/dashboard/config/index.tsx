@@ -5,7 +5,7 @@ import { useRef, useState } from 'preact/hooks';
 import type * as z from 'zod';
 import type { configurationSchema, Plan, Problem, revisionListSchema } from '../../../schemas/api/api.ts';
 import { may } from '../actions/question.tsx';
-import { CallError, call, useAnswer } from '../coordinator/call.ts';
+import { CallError, call, useResponse } from '../coordinator/call.ts';
 import { Card, Command, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { Errors, interruptions, Planned } from './planned.tsx';
@@ -33,7 +33,7 @@ const MOST_ROWS = 40;
 
 export function Config({ view }: { view: View }) {
   const { cluster, revision, at } = view.status;
-  const { value: read, problem: unread } = useAnswer<Configuration>(cluster, '/config', revision);
+  const { value: read, problem: unread } = useResponse<Configuration>(cluster, '/config', revision);
   const [applied, setApplied] = useState<Configuration | undefined>();
   const [result, setResult] = useState<PlanResult | undefined>();
   const [isBusy, setBusy] = useState(false);
@@ -215,7 +215,7 @@ interface RevisionsProps {
 }
 
 function Revisions({ cluster, inForce, onGoBack }: RevisionsProps) {
-  const { value } = useAnswer<z.infer<typeof revisionListSchema>>(cluster, '/config/history', inForce);
+  const { value } = useResponse<z.infer<typeof revisionListSchema>>(cluster, '/config/history', inForce);
   const revisions = value?.revisions ?? [];
   return (
     <Card title="Revisions">

@@ -77,7 +77,7 @@ interface Answer<T> {
  * @param path undefined skips the request.
  * @param version the request is repeated whenever this value changes.
  */
-export function useAnswer<T>(
+export function useResponse<T>(
   cluster: string,
   path: string | undefined,
   version: unknown = 0,

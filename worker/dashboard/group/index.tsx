@@ -6,14 +6,14 @@ import type { Why } from '../../../schemas/api/api.ts';
 import type { IncidentStory } from '../../../schemas/api/incident.ts';
 import { because } from '../../../schemas/phrases.ts';
 import { Ask } from '../actions/question.tsx';
-import { useAnswer } from '../coordinator/call.ts';
+import { useResponse } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { Group as Shown, View } from '../view.ts';
 import { localTimes, seconds, sentence } from '../words/format.ts';
 import { groupHeadline } from '../words/headline.ts';
 import { beganAt } from '../words/incidents.ts';
-import { objections } from '../words/objections.ts';
+import { blockerTexts } from '../words/objections.ts';
 
 export function Group({ view, name }: { view: View; name: string }) {
   const group = view.status.groups[name];
@@ -82,7 +82,7 @@ function Candidates({ view, name, group }: Props) {
   const { cluster, at, revision } = view.status;
   // Reload when an input of placement changes.
   const version = JSON.stringify([revision, group.state, group.owner, group.epoch, group.paused?.until]);
-  const { value: why, problem } = useAnswer<Why>(cluster, `/groups/${encodeURIComponent(name)}/why`, version);
+  const { value: why, problem } = useResponse<Why>(cluster, `/groups/${encodeURIComponent(name)}/why`, version);
   const next = successor(group);
   return (
     <Card title="Candidates">
@@ -96,7 +96,7 @@ function Candidates({ view, name, group }: Props) {
           return (
             <Entry key={node} shape={isOwner ? 'ok' : eligible ? 'off' : 'warn'}>
               <b>{node}</b>{' '}
-              <Rich text={isOwner ? 'runs it' : eligible ? rank : objections(candidate, name, at).join('; ')} />
+              <Rich text={isOwner ? 'runs it' : eligible ? rank : blockerTexts(candidate, name, at).join('; ')} />
               {remedies.map((text) => (
                 <small key={text} class="line">
                   What would help: <Rich text={localTimes(text, at)} />
@@ -114,7 +114,7 @@ function LastOutage({ view, name }: { view: View; name: string }) {
   const { cluster, at } = view.status;
   const incident = view.incidents.find(({ group, groups = [group] }) => groups.includes(name));
   const path = incident === undefined ? undefined : `/incidents/${incident.id}`;
-  const { value: story } = useAnswer<IncidentStory>(cluster, path, incident?.state);
+  const { value: story } = useResponse<IncidentStory>(cluster, path, incident?.state);
   if (incident === undefined)
     return (
       <Card title="It has never failed">

@@ -5,12 +5,12 @@ import type { Incident, IncidentStory } from '../../../schemas/api/incident.ts';
 import type { Webhook } from '../../../schemas/api/webhook.ts';
 import { count } from '../../../schemas/phrases.ts';
 import { may } from '../actions/question.tsx';
-import { useAnswer } from '../coordinator/call.ts';
+import { useResponse } from '../coordinator/call.ts';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { day, seconds, span } from '../words/format.ts';
 import { beganAt, stepsOf, storyText } from '../words/incidents.ts';
-import { objections } from '../words/objections.ts';
+import { blockerTexts } from '../words/objections.ts';
 import { Outages } from './outages.tsx';
 
 /** @param id defaults to the newest incident. */
@@ -20,7 +20,7 @@ export function Incidents({ view, id }: { view: View; id: string | undefined }) 
   // An open incident gains events, so reload it with every status.
   const version = incidents.find((one) => one.id === wanted)?.state === 'open' ? status.at : 'over';
   const path = wanted === undefined ? undefined : `/incidents/${encodeURIComponent(wanted)}`;
-  const { value: story, problem } = useAnswer<IncidentStory>(status.cluster, path, version);
+  const { value: story, problem } = useResponse<IncidentStory>(status.cluster, path, version);
   if (wanted === undefined)
     return (
       <Verdict tone="ok" colour="soft" title="No failure on record">
@@ -146,7 +146,7 @@ function Choice({ story, now }: { story: IncidentStory; now: string }) {
               const rank = node === chosen ? 'was first in line' : 'would have been next';
               return (
                 <Entry key={node} shape={eligible ? (node === chosen ? 'ok' : 'off') : 'warn'}>
-                  <b>{node}</b> <Rich text={eligible ? rank : objections(candidate, group, now).join('; ')} />
+                  <b>{node}</b> <Rich text={eligible ? rank : blockerTexts(candidate, group, now).join('; ')} />
                 </Entry>
               );
             })}
@@ -161,7 +161,7 @@ function Deliveries({ view, story }: { view: View; story: IncidentStory }) {
   const { cluster } = view.status;
   // only administrators may see where alerts go
   const isAdmin = may(view.me, 'admin');
-  const { value } = useAnswer<{ webhooks: Webhook[] }>(cluster, isAdmin ? '/webhooks' : undefined);
+  const { value } = useResponse<{ webhooks: Webhook[] }>(cluster, isAdmin ? '/webhooks' : undefined);
   const receivers = Map.groupBy(story.alerts, ({ webhook }) => webhook);
   const begun = Date.parse(begunAt(story));
   return (

@@ -4,7 +4,7 @@ import type { Simulation } from '../../../schemas/api/api.ts';
 import { Warnings } from '../actions/fields.tsx';
 import { Ask } from '../actions/question.tsx';
 import { hrefOf } from '../address.ts';
-import { useAnswer } from '../coordinator/call.ts';
+import { useResponse } from '../coordinator/call.ts';
 import { ImpactLines } from '../now/failures.tsx';
 import { Card, Command, Icon, Link, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
@@ -25,7 +25,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
   const isNothing = down.length === 0 && drained.length === 0 && !isAway;
   const assumed = { down, standby: drained, coordinatorDown: isAway };
   const [asked, again] = useState(0);
-  const { value, problem } = useAnswer<Simulation>(cluster, isNothing ? undefined : '/simulate', asked, assumed);
+  const { value, problem } = useResponse<Simulation>(cluster, isNothing ? undefined : '/simulate', asked, assumed);
   const simulation = isNothing ? undefined : value;
   const suppose = (node: string, choice: string) => {
     const others = (list: readonly string[]) => list.filter((one) => one !== node);

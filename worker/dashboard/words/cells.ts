@@ -1,5 +1,5 @@
 /** The cells of the placement map. An owner is solid, a successor dashed, an ineligible node hatched. */
-import { isServed, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
+import { isFailoverSuspended, isServed, serviceOf, successor } from '../../../messages/takeover.ts';
 import type { Group, View } from '../view.ts';
 import { shortSpan } from './format.ts';
 import { shortReason } from './objections.ts';
@@ -29,7 +29,7 @@ export function cellOf(view: View, name: string, node: string): Cell {
   if (!candidate.eligible)
     return { style: 'cannot', word: 'cannot', detail: shortReason(candidate), isAlarm: isDown(group) };
   if (group.state === 'stopped') return { style: 'can', word: 'could run it' };
-  if (staysPut(group, view.status.nodes)) return { style: 'can', word: 'no failover now' };
+  if (isFailoverSuspended(group, view.status.nodes)) return { style: 'can', word: 'no failover now' };
   const next = successor(group);
   if (next !== node) return { style: 'can', word: next === undefined ? 'could run it' : `after ${next}` };
   return { style: 'next', word: 'is next', ...(group.owner === null ? {} : { detail: `if ${group.owner} fails` }) };

@@ -1,7 +1,7 @@
 /** The headings of the cluster and of a group: service state, length of an outage, and whether an operator must act. */
 import { isAtWork, title } from '../../../messages/operations.ts';
 import { shareText } from '../../../messages/place.ts';
-import { isServed, lacksSuccessor, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
+import { isFailoverSuspended, isServed, lacksSuccessor, serviceOf, successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
@@ -109,7 +109,7 @@ function changingText(view: View, changing: readonly (readonly [string, Group])[
 /** For the seconds in which a node's reports are overdue, but it is not lost yet. */
 function silentText({ status }: View, node: string, silentMs: number | null): Headline {
   const has = Object.entries(status.groups).filter(([, group]) => group.owner === node);
-  const stays = has.filter(([, group]) => staysPut(group, status.nodes));
+  const stays = has.filter(([, group]) => isFailoverSuspended(group, status.nodes));
   const next =
     has.length === 0
       ? 'It runs nothing.'
@@ -217,7 +217,7 @@ export function groupHeadline(name: string, group: Group, view: View): Headline 
     const until = `Paused until ${clock(paused.until, status.at)}: “${paused.reason}”. Nobody takes over.`;
     return { tone: 'pause', colour: 'warn', title, text: `${lasts} ${until}${done}` };
   }
-  const next = staysPut(group, status.nodes) ? undefined : successor(group);
+  const next = isFailoverSuspended(group, status.nodes) ? undefined : successor(group);
   const then = next === undefined ? 'No other node could take over now.' : `If ${owner} fails, ${next} takes over.`;
   const tone = next === undefined || state === 'degraded' ? 'warn' : 'ok';
   return { tone, title, text: `${lasts} ${state === 'degraded' ? `${why} ` : ''}${then}${done}` };

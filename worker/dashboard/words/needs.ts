@@ -4,15 +4,15 @@
  */
 import { together } from '../../../messages/findings/index.ts';
 import type { Style } from '../../../messages/note.ts';
-import { isObjection } from '../../../messages/reasons.ts';
-import { livesOnPromises, serviceOf, staysPut, successor } from '../../../messages/takeover.ts';
+import { isViolation } from '../../../messages/reasons.ts';
+import { isFailoverSuspended, runsOnPromises, serviceOf, successor } from '../../../messages/takeover.ts';
 import { type Verdict, verdictOf } from '../../../messages/verdict.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
 import { are, clock, localTimes, names, sentence, span } from './format.ts';
 import { storyText } from './incidents.ts';
-import { objections } from './objections.ts';
+import { blockerTexts } from './objections.ts';
 
 type Note = Verdict['notes'][number];
 
@@ -58,7 +58,7 @@ function lostNodeBehind({ kind, subject }: Note, { groups, nodes }: Status): str
   if (group === undefined) return undefined;
   const owner = group.owner ?? '';
   const isLost = (node: string) => nodes[node]?.joined && nodes[node].state === 'lost';
-  if (kind === 'degraded') return livesOnPromises(group, nodes) ? owner : undefined;
+  if (kind === 'degraded') return runsOnPromises(group, nodes) ? owner : undefined;
   if (kind === 'unheard') return isLost(owner) ? owner : undefined;
   if (kind !== 'no-takeover' && kind !== 'outage') return undefined;
   return group.candidates.find(({ node }) => node !== owner && isLost(node))?.node;
@@ -73,7 +73,7 @@ function shownParams({ code, subject, params }: Note, { groups }: Status): unkno
   if (code === 'paused') return [params, group?.owner];
   if (code !== 'down' || group === undefined) return params;
   if (!hasNoEligibleNode(group)) return group.reason;
-  return group.candidates.map(({ node, reasons }) => [node, reasons.filter(isObjection)]);
+  return group.candidates.map(({ node, reasons }) => [node, reasons.filter(isViolation)]);
 }
 
 function textOf(status: Status, { code, subject, render }: Note, subjects: readonly string[]): Text {
@@ -83,7 +83,7 @@ function textOf(status: Status, { code, subject, render }: Note, subjects: reado
   if (code === 'down' && group !== undefined) {
     if (!hasNoEligibleNode(group))
       return { title: `${are(subjects)} not served`, lines: group.reason === undefined ? [] : [local(group.reason)] };
-    const lines = group.candidates.map((one) => `**${one.node}** ${objections(one, subject, status.at).join('; ')}`);
+    const lines = group.candidates.map((one) => `**${one.node}** ${blockerTexts(one, subject, status.at).join('; ')}`);
     return { title: `No node can run ${names(subjects)}`, lines };
   }
   if (code === 'paused' && group?.paused !== undefined) {
@@ -134,11 +134,11 @@ const SOON_MS = 30_000;
 
 /** The node that is about to start an unserved group, so that no operator has to act yet. */
 export function startsSoonOn(group: Group, { at, nodes }: Status): string | undefined {
-  if (staysPut(group, nodes) || group.halted !== undefined || group.down !== undefined) return undefined;
+  if (isFailoverSuspended(group, nodes) || group.halted !== undefined || group.down !== undefined) return undefined;
   if (Date.parse(at) - Date.parse(group.unservedSince ?? group.since) > SOON_MS) return undefined;
   const inTime = group.candidates.find(
     ({ node, reasons }) =>
-      node !== group.owner && reasons.filter(isObjection).every(({ rule }) => TRANSIENT.includes(rule)),
+      node !== group.owner && reasons.filter(isViolation).every(({ rule }) => TRANSIENT.includes(rule)),
   );
   return successor(group) ?? inTime?.node;
 }

@@ -1,13 +1,13 @@
 /** Why a node cannot run a group, in full and for a map cell. Commands are omitted where the page has a button. */
 
-import { isObjection, reasonText } from '../../../messages/reasons.ts';
+import { isViolation, reasonText } from '../../../messages/reasons.ts';
 import { hasCode, UNMET } from '../../../messages/refusals.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { clock, localTimes } from './format.ts';
 
 /** @returns predicates of the node: `is lost, last seen 22:53:29`. */
-export function objections({ node, reasons }: Candidate, group: string, now: string): string[] {
-  return reasons.filter(isObjection).map((reason) => {
+export function blockerTexts({ node, reasons }: Candidate, group: string, now: string): string[] {
+  return reasons.filter(isViolation).map((reason) => {
     switch (reason.rule) {
       case 'failed-here': {
         const again = reason.until === undefined ? '' : `. It tries again at ${clock(reason.until, now)}`;
@@ -52,7 +52,7 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
 
 /** The first blocker in two words. */
 export function shortReason({ reasons }: Candidate): string {
-  const [first] = reasons.filter(isObjection);
+  const [first] = reasons.filter(isViolation);
   if (first === undefined) return 'see why';
   if (hasCode(first, 'not-promotable')) return 'not promotable';
   if (first.rule === 'refuses') return hasCode(first, ...UNMET, 'needs-unknown') ? 'needs unmet' : 'refuses it';

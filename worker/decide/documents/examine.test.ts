@@ -6,11 +6,11 @@ import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { CHECK_PACE } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY, declare } from '../../../schemas/resources/index.ts';
-import { CHECKS, EXAMINES, RUNS_SCRIPTS } from '../../../schemas/wire/abilities.ts';
-import type { Examined } from '../../../schemas/wire/tasks.ts';
+import { CHECKS, RUNS_PREFLIGHT, RUNS_SCRIPTS } from '../../../schemas/wire/abilities.ts';
+import type { PreflightResult } from '../../../schemas/wire/tasks.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
-import { type Findings, findingsOf, inquire } from './examine.ts';
+import { evaluatePreflight, type PreflightFindings, planPreflight } from './examine.ts';
 
 const NODES = ['alice', 'bob', 'carol'];
 const NEED = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 2 };
@@ -33,33 +33,36 @@ function having(...resources: readonly GroupConfig['resources'][number][]): Conf
 /** Gives these nodes agents that support preflight. */
 function cluster(able: readonly string[] = NODES): TestCluster {
   const made = new TestCluster(shop());
-  for (const node of able) made.report(node, { abilities: [EXAMINES] });
+  for (const node of able) made.report(node, { abilities: [RUNS_PREFLIGHT] });
   return made;
 }
 
 /** db is served by alice. */
-function served(made: TestCluster, abilities = [EXAMINES]): TestCluster {
+function served(made: TestCluster, abilities = [RUNS_PREFLIGHT]): TestCluster {
   made.renew('alice', made.runOn('alice'), { abilities });
   return made;
 }
 
-const sound: Examined = { id: 'q', judged: 1, refusals: [] };
-const refusing = (declared: { readonly id: string }, meant?: string): Examined => ({
+const sound: PreflightResult = { id: 'q', judged: 1, refusals: [] };
+const refusing = (declared: { readonly id: string }, meant?: string): PreflightResult => ({
   ...sound,
   refusals: [
     { group: 'db', resource: declared.id, reason: 'there is no such unit', ...(meant === undefined ? {} : { meant }) },
   ],
 });
 
-const asked = ({ state, now }: TestCluster, next: Config) => [...inquire(state, next, now).questions.keys()];
-const judge = ({ state, now }: TestCluster, next: Config, answers: Readonly<Record<string, Examined>>): Findings =>
-  findingsOf(inquire(state, next, now), new Map(Object.entries(answers)));
+const asked = ({ state, now }: TestCluster, next: Config) => [...planPreflight(state, next, now).questions.keys()];
+const judge = (
+  { state, now }: TestCluster,
+  next: Config,
+  answers: Readonly<Record<string, PreflightResult>>,
+): PreflightFindings => evaluatePreflight(planPreflight(state, next, now), new Map(Object.entries(answers)));
 
 describe('preflight requests', () => {
   test('omit keys that the agent does not know, because it would drop the whole reply', () => {
     const made = cluster(['bob', 'carol']);
-    made.report('alice', { abilities: [EXAMINES, CHECKS] });
-    const { questions } = inquire(made.state, having({ ...NGINX, check: CHECK }), made.now);
+    made.report('alice', { abilities: [RUNS_PREFLIGHT, CHECKS] });
+    const { questions } = planPreflight(made.state, having({ ...NGINX, check: CHECK }), made.now);
     const sent = (node: string) => questions.get(node)?.[0]?.resources.map((one) => 'check' in one);
     deepEqual(
       [sent('alice'), sent('bob')],
@@ -72,7 +75,7 @@ describe('preflight requests', () => {
 
   test('omit resource types that the agent does not know', () => {
     const script = declare({ type: 'script', id: 'scripts', onStart: 'announce' });
-    const { questions } = inquire(cluster().state, having(NGINX, script), cluster().now);
+    const { questions } = planPreflight(cluster().state, having(NGINX, script), cluster().now);
     deepEqual(
       questions.get('alice')?.[0]?.resources.map(({ type }) => type),
       ['vip', 'service'],
@@ -110,7 +113,7 @@ describe('preflight requests', () => {
 
 describe('the needs of a group', () => {
   const needs = [needDeclaration.parse({ ...NEED, kind: 'service', unit: 'haproxy.service' })];
-  const unmet: Examined = {
+  const unmet: PreflightResult = {
     ...sound,
     refusals: [
       { group: 'db', resource: 'needs', need: 'service haproxy', reason: 'haproxy.service is inactive', passes: true },
@@ -122,14 +125,18 @@ describe('the needs of a group', () => {
   });
 
   test('cause a warning if unmet, but never a refusal', () => {
-    const { refused, doubts, foretold } = judge(cluster(), shop({ needs }), { alice: unmet, bob: unmet, carol: unmet });
+    const { refused, doubts, preflight } = judge(cluster(), shop({ needs }), {
+      alice: unmet,
+      bob: unmet,
+      carol: unmet,
+    });
     deepEqual(refused, []);
     ok(doubts.db !== undefined);
     equal(
       doubtText(doubts.db),
       'does not start on alice, bob and carol now, as it needs `service haproxy`: haproxy.service is inactive',
     );
-    deepEqual(foretold.get('bob')?.get('db')?.unmet.length, 1);
+    deepEqual(preflight.get('bob')?.get('db')?.unmet.length, 1);
     const gateway = { node: 'carol', need: 'ping 192.0.2.1', reason: 'no answer' };
     const more = [...(doubts.db.unmet ?? []), ...NODES.map((node) => ({ ...gateway, node }))];
     match(doubtText({ ...doubts.db, unmet: more }), / is inactive, and `ping 192.0.2.1`: no answer$/);
@@ -137,9 +144,9 @@ describe('the needs of a group', () => {
 });
 
 test('a changed check that fails is reported only for the node that runs the resource', () => {
-  const made = served(cluster(), [EXAMINES, CHECKS]);
+  const made = served(cluster(), [RUNS_PREFLIGHT, CHECKS]);
   const check = 'script answers';
-  const fails: Examined = {
+  const fails: PreflightResult = {
     ...sound,
     refusals: [{ group: 'db', resource: NGINX.id, check, reason: 'it answers 404', passes: true }],
   };
@@ -172,7 +179,7 @@ describe('a document is refused', () => {
     const path = (scripts: object) => {
       const script = declare({ type: 'script', id: 'scripts', ...scripts });
       const made = cluster();
-      for (const node of NODES) made.report(node, { abilities: [EXAMINES, RUNS_SCRIPTS] });
+      for (const node of NODES) made.report(node, { abilities: [RUNS_PREFLIGHT, RUNS_SCRIPTS] });
       return judge(made, having(script), { alice: without, bob: without, carol: without }).refused[0]?.path;
     };
     equal(path({ onStart: 'announce' }), 'groups.db.onStart');
@@ -245,7 +252,7 @@ describe('a document is refused', () => {
 });
 
 describe('a transient blocker', () => {
-  const hindered = (declared: { readonly id: string }): Examined => ({
+  const hindered = (declared: { readonly id: string }): PreflightResult => ({
     ...sound,
     refusals: [{ group: 'db', resource: declared.id, reason: 'the link of eth0 is down', passes: true }],
   });
@@ -305,14 +312,14 @@ describe('a transient blocker', () => {
 
 describe('an address conflict', () => {
   const address = declare({ type: 'vip', address: '192.0.2.99/24' });
-  const hearing: Examined = {
+  const hearing: PreflightResult = {
     ...sound,
     refusals: [{ group: 'db', resource: address.id, reason: 'it is in use by 02:…', passes: true, taken: true }],
   };
 
   test('is probed only for addresses that the current document lacks', () => {
     const made = cluster();
-    deepEqual(inquire(made.state, having(address), made.now).free, ['address 192.0.2.99']);
+    deepEqual(planPreflight(made.state, having(address), made.now).free, ['address 192.0.2.99']);
   });
 
   test('causes a warning, or a refusal if a served group would stop', () => {

@@ -9,13 +9,13 @@ import { type Doubt, UNABLE_RISK } from '../../../schemas/api/warnings.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { pathText } from '../../../schemas/document/source.ts';
 import { namesText } from '../../../schemas/phrases.ts';
-import { isNeeded, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
-import { asKnownBy, EXAMINES, knowsType } from '../../../schemas/wire/abilities.ts';
+import { exclusiveKeyNames, isNeeded, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
+import { asKnownBy, knowsType, RUNS_PREFLIGHT } from '../../../schemas/wire/abilities.ts';
 import { type NodeGroup, nodeGroups } from '../../../schemas/wire/reply.ts';
-import type { Lacking, Refusal, Standing } from '../../../schemas/wire/report.ts';
-import type { Examined } from '../../../schemas/wire/tasks.ts';
+import type { MissingResources, NeedsStatus, Refusal } from '../../../schemas/wire/report.ts';
+import type { PreflightResult } from '../../../schemas/wire/tasks.ts';
 import { servingNodes } from '../instances/instances.ts';
-import { lostSince, unheardYet } from '../leases/liveness.ts';
+import { awaitsFirstReport, lostSince } from '../leases/liveness.ts';
 import { isEqual, supports } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import { areEqual, isSame } from './members.ts';
@@ -31,7 +31,7 @@ interface Subject {
   readonly serving: readonly string[];
 }
 
-export interface Inquiry {
+export interface PreflightPlan {
   readonly subjects: readonly Subject[];
   /** The groups to check, for each node that can be asked. */
   readonly questions: ReadonlyMap<string, readonly NodeGroup[]>;
@@ -44,25 +44,25 @@ export interface Inquiry {
 }
 
 /** One node's preflight result for one group. */
-export interface Judged {
+export interface GroupPreflight {
   /** Empty if the node can run the group. */
   readonly refusals: readonly Refusal[];
   /** The non-critical resources that would not start. */
-  readonly lacks: Lacking['parts'];
+  readonly lacks: MissingResources['parts'];
   /** The group's needs that the node does not meet. */
-  readonly unmet: Standing['unmet'];
+  readonly unmet: NeedsStatus['unmet'];
 }
 /** By node and group. Groups without a reply are absent. */
-export type Foretold = ReadonlyMap<string, ReadonlyMap<string, Judged>>;
+export type PreflightResults = ReadonlyMap<string, ReadonlyMap<string, GroupPreflight>>;
 
-export interface Findings {
+export interface PreflightFindings {
   /** Document errors for the groups that no node can run. */
   readonly refused: readonly ProblemError[];
   readonly doubts: Readonly<Record<string, Doubt>>;
-  readonly foretold: Foretold;
+  readonly preflight: PreflightResults;
 }
 
-export function inquire(state: ClusterState, config: Config, now: number): Inquiry {
+export function planPreflight(state: ClusterState, config: Config, now: number): PreflightPlan {
   const former = formerNames(state, config);
   const subjects = Object.values(config.groups).flatMap((group) => {
     const name = former.get(group.name) ?? group.name;
@@ -91,7 +91,7 @@ export function inquire(state: ClusterState, config: Config, now: number): Inqui
 
 function freeAddresses({ durable: { config } }: ClusterState, subjects: readonly Subject[]): string[] {
   const addressesOf = (groups: readonly GroupConfig[]) =>
-    groups.flatMap(({ resources }) => resources.filter(({ type }) => type === 'vip').flatMap(thingNames));
+    groups.flatMap(({ resources }) => resources.filter(({ type }) => type === 'vip').flatMap(exclusiveKeyNames));
   const taken = new Set(addressesOf(Object.values(config?.groups ?? {})));
   return addressesOf(subjects.map(({ group }) => group)).filter((name) => !taken.has(name));
 }
@@ -121,12 +121,12 @@ const hasOtherNeeds = (before: GroupConfig | undefined, after: GroupConfig) => !
 function absenceOf(state: ClusterState, node: string, now: number): string | undefined {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed) return 'it has not joined';
-  if (lostSince(state, node, now) === undefined || unheardYet(state, node, now)) return undefined;
+  if (lostSince(state, node, now) === undefined || awaitsFirstReport(state, node, now)) return undefined;
   return record.agentVersion === null ? 'its agent has never run' : 'it does not report';
 }
 
 function missingCapability({ durable }: ClusterState, node: string): string | undefined {
-  const isAble = supports(durable.nodes[node], EXAMINES);
+  const isAble = supports(durable.nodes[node], RUNS_PREFLIGHT);
   return isAble ? undefined : 'its agent is of an older version, without preflight checks';
 }
 
@@ -163,15 +163,18 @@ function hasOtherCheck(node: string, id: string, { group, before, serving }: Sub
 }
 
 /** @param answers by node. Nodes that have not answered in time are missing. */
-export function findingsOf(inquiry: Inquiry, answers: ReadonlyMap<string, Examined>): Findings {
+export function evaluatePreflight(
+  inquiry: PreflightPlan,
+  answers: ReadonlyMap<string, PreflightResult>,
+): PreflightFindings {
   const refused: ProblemError[] = [];
   const doubts: Record<string, Doubt> = {};
-  const foretold = new Map<string, Map<string, Judged>>();
+  const preflight = new Map<string, Map<string, GroupPreflight>>();
   for (const subject of inquiry.subjects) {
     const doubt = doubtOf(subject, inquiry, answers);
     for (const node of new Set([...doubt.can, ...doubt.cannot.map((one) => one.node)])) {
-      const reported = foretold.get(node) ?? new Map<string, Judged>();
-      foretold.set(node, reported.set(subject.group.name, resultOf(node, subject, doubt, answers.get(node))));
+      const reported = preflight.get(node) ?? new Map<string, GroupPreflight>();
+      preflight.set(node, reported.set(subject.group.name, resultOf(node, subject, doubt, answers.get(node))));
     }
     if (isRefused(subject, doubt)) refused.push(...errorsIn(subject.group, doubt, answers));
     else if (isAbandoned(subject, inquiry)) refused.push(abandonment(subject, doubt));
@@ -179,7 +182,7 @@ export function findingsOf(inquiry: Inquiry, answers: ReadonlyMap<string, Examin
     const isPartly = [doubt.without, doubt.unmet, doubt.failing].some((one) => one !== undefined);
     if (doubt.cannot.length > 0 || isPartly || isUnanswered) doubts[subject.group.name] = doubt;
   }
-  return { refused, doubts, foretold };
+  return { refused, doubts, preflight };
 }
 
 /** The result that a forecast assumes. A missing non-critical resource does not rule out the node. */
@@ -187,8 +190,8 @@ function resultOf(
   node: string,
   { group }: Subject,
   { cannot, without = [], unmet = [] }: Doubt,
-  answer?: Examined,
-): Judged {
+  answer?: PreflightResult,
+): GroupPreflight {
   const needed = new Set(group.resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
   const against = cannot.filter((one) => one.node === node);
   const isOptionalAndAbsent = (resource: string) => !needed.has(resource) && isAbsent(answer, group.name, resource);
@@ -204,10 +207,14 @@ function resultOf(
   };
 }
 
-const isAbsent = (answer: Examined | undefined, group: string, resource: string): boolean =>
+const isAbsent = (answer: PreflightResult | undefined, group: string, resource: string): boolean =>
   answer?.refusals.some((one) => one.group === group && one.resource === resource && one.absent === true) === true;
 
-function doubtOf(subject: Subject, { questions, silent }: Inquiry, answers: ReadonlyMap<string, Examined>): Doubt {
+function doubtOf(
+  subject: Subject,
+  { questions, silent }: PreflightPlan,
+  answers: ReadonlyMap<string, PreflightResult>,
+): Doubt {
   const { group } = subject;
   const doubt: Doubt = { cannot: [], can: [], unknown: [] };
   const needed = new Set(group.resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
@@ -271,7 +278,7 @@ function isRefused({ group, before, servedBy }: Subject, { cannot: all, can, unk
 }
 
 /** True if the group would leave the node that serves it while all its new nodes are absent. */
-const isAbandoned = ({ group, servedBy }: Subject, { absent }: Inquiry): boolean =>
+const isAbandoned = ({ group, servedBy }: Subject, { absent }: PreflightPlan): boolean =>
   servedBy !== undefined && !group.on.includes(servedBy) && group.on.every((node) => absent.has(node));
 
 function abandonment({ group, servedBy }: Subject, doubt: Doubt): ProblemError {
@@ -293,7 +300,7 @@ function pathOf(resource: ResourceDeclaration, index: number): (string | number)
 }
 
 /** One error for each resource that nodes cannot run, with their reasons. */
-function errorsIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<string, Examined>): ProblemError[] {
+function errorsIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<string, PreflightResult>): ProblemError[] {
   const { cannot } = doubt;
   const lasting = cannot.filter(({ passes }) => passes !== true);
   return group.resources.flatMap((resource, index) => {

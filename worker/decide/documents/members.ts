@@ -1,7 +1,7 @@
 /** Which resources of a group its owner stops, starts and restarts for a new document. */
-import { dependenceOf, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
+import { dependenceOf, exclusiveKeyNames, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import { RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
-import { takenDown } from '../../../schemas/wire/restarts.ts';
+import { resourcesToStop } from '../../../schemas/wire/restarts.ts';
 
 /** Each list is in the group's order. */
 export interface MemberChange {
@@ -26,7 +26,7 @@ export function memberChange(
   const [old, now] = [members(before, 'old'), members(after, 'new')];
   const first = old.findIndex(({ key }, index) => now[index]?.key !== key);
   const down = capabilities.includes(RESTARTS_FEWEST)
-    ? takenDown(old, now)
+    ? resourcesToStop(old, now)
     : new Set(first < 0 ? [] : old.slice(first).map(({ key }) => key));
   const stopped = new Set(before.filter((_, index) => down.has(old[index]?.key ?? '')).map(({ id }) => id));
   const ids = new Set(after.map(({ id }) => id));
@@ -44,8 +44,8 @@ export function memberChange(
 function isRenamed(before: ResourceDeclaration, after: ResourceDeclaration): boolean {
   // An owner's `promote` changes only when the group of the instances is renamed (role-changes.ts).
   if (before.type === 'promote' && after.type === 'promote') return true;
-  const keys = thingNames(before);
-  return isSame({ ...before, id: after.id }, after) || thingNames(after).some((key) => keys.includes(key));
+  const keys = exclusiveKeyNames(before);
+  return isSame({ ...before, id: after.id }, after) || exclusiveKeyNames(after).some((key) => keys.includes(key));
 }
 
 /** The ids of added, removed and changed resources. */

@@ -56,7 +56,7 @@ for (const [what, before, after, effect, detail] of cases)
 
 test('a group that becomes `everywhere` keeps its lease if the owner’s agent is too old', () => {
   const cluster = settledEverywhere({ web: leased });
-  cluster.agent('alice').told = { abilities: [] };
+  cluster.agent('alice').reportFields = { abilities: [] };
   cluster.runFor(SOON_MS);
   const { effects } = planChange(cluster.state, 'before', 'after', ruled({ web: everywhere }));
   deepEqual(

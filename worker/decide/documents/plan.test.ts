@@ -4,7 +4,7 @@ import { type Config, NO_RULES } from '../../../schemas/document/config.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS, RESTARTS_FEWEST, TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS, RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import { withDurable } from '../model/records.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled, settled } from '../testing/cluster-with-agents.ts';
@@ -139,7 +139,7 @@ test('a group may move to a node where it failed if the document corrects the fa
 
 test('a resource does not keep running if its new group leaves the node or is stopped', () => {
   const cluster = clusterRunning({ db: 'alice: mysql', web: 'alice bob: nginx' }, { alice: ['db', 'web'] });
-  cluster.report('alice', { abilities: [PASSES_THINGS], leases: renewals(['db', 'web']) });
+  cluster.report('alice', { abilities: [TRANSFERS_RESOURCES], leases: renewals(['db', 'web']) });
   const planned = (on: string) =>
     planChange(cluster.state, '', 'x', documentOf({ web: `${on}: nginx mysql` })).effects.map(({ detail }) => detail);
   deepEqual(planned('alice bob'), [
@@ -270,15 +270,15 @@ test('a new group that no node can start is planned with the reasons', () => {
 
 test('a new group with needs is placed by the preflight results', () => {
   const cluster = new TestCluster(config({}));
-  for (const node of ['alice', 'bob']) cluster.report(node, { abilities: [TELLS_NEEDS] });
+  for (const node of ['alice', 'bob']) cluster.report(node, { abilities: [REPORTS_NEEDS] });
   const wanted = config({ db: ['alice', 'bob'] });
   const needs = [needDeclaration.parse({ kind: 'service', unit: 'haproxy.service', ...PACE })];
   const next = { ...wanted, groups: { db: { ...wanted.groups.db, needs } } } as Config;
   const unmet = [{ need: 'service haproxy', reason: 'haproxy.service is inactive' }];
   const planned = (...lacking: string[]) => {
     const judged = (node: string) => ({ refusals: [], lacks: [], unmet: lacking.includes(node) ? unmet : [] });
-    const foretold = new Map(['alice', 'bob'].map((node) => [node, new Map([['db', judged(node)]])]));
-    return planChange(cluster.state, '', 'x', next, foretold).effects[0]?.detail ?? '';
+    const preflight = new Map(['alice', 'bob'].map((node) => [node, new Map([['db', judged(node)]])]));
+    return planChange(cluster.state, '', 'x', next, preflight).effects[0]?.detail ?? '';
   };
   match(planned(), /^starts on alice/);
   match(planned('alice'), /^starts on bob/);
@@ -291,7 +291,7 @@ test('splitting or merging groups interrupts no resource', () => {
   const planned = (before: Config, next: Config) => {
     const cluster = new TestCluster(before);
     running(cluster, 'alice', Object.keys(before.groups));
-    cluster.report('alice', { abilities: [PASSES_THINGS] });
+    cluster.report('alice', { abilities: [TRANSFERS_RESOURCES] });
     return planChange(cluster.state, '', 'x', next).effects;
   };
   const split = planned(one, two).find(({ group }) => group === 'sql');

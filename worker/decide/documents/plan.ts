@@ -6,27 +6,32 @@ import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
-import { canBePassed, onNode, type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
-import { handsOff } from '../leases/maintenance.ts';
-import { declaredThings } from '../leases/things.ts';
+import {
+  canChangeGroup,
+  exclusiveKeyNames,
+  onNode,
+  type ResourceDeclaration,
+} from '../../../schemas/resources/index.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { unmanagedReason } from '../leases/maintenance.ts';
+import { declaredKeys } from '../leases/things.ts';
 import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
-import { corrected } from '../placement/failure.ts';
-import { outlookOf } from '../placement/outlook.ts';
+import { clearFailuresIfChanged } from '../placement/failure.ts';
+import { projectionOf } from '../placement/outlook.ts';
 import { awaitedGroups } from '../placement/prerequisites.ts';
 import { rank } from '../placement/ranking.ts';
-import { wayToBeGiven } from '../placement/yielding.ts';
+import { pendingYieldText } from '../placement/yielding.ts';
 import { betterNode } from '../reconcile/failback.ts';
 import { reasonToLeave } from '../reconcile/release.ts';
-import { objectionText } from '../status/group-state.ts';
+import { violationsText } from '../status/group-state.ts';
 import { riskOfNext } from '../status/risks.ts';
 import { uncheckedNodes } from '../status/unchecked.ts';
-import type { Foretold } from './examine.ts';
+import type { PreflightResults } from './examine.ts';
 import { areEqual, changedMembers, changeText, isSame, type MemberChange, memberChange } from './members.ts';
 import { afterText, effectEverywhere } from './plan-everywhere.ts';
-import { formerNames, succeed } from './successors.ts';
+import { carryOverGroups, formerNames } from './successors.ts';
 
 type Effect = Plan['effects'][number];
 const order: readonly Effect['effect'][] = ['removed', 'moves', 'restarts', 'created', 'settings', 'unchanged'];
@@ -46,13 +51,13 @@ export function planChange(
   current: string,
   next: string,
   config: Config,
-  preflight: Foretold = new Map(),
+  preflight: PreflightResults = new Map(),
 ): PlannedChange {
   const { revision, config: before } = state.durable;
   const now = state.volatile.lastEventAt;
   const former = formerNames(state, config);
   const heirs = new Map([...former].map(([heir, name]) => [name, heir]));
-  const named = succeed(state, config, now).state;
+  const named = carryOverGroups(state, config, now).state;
   const transfers = transfersOf(state, named, config, heirs);
   const states = { state: named, after: withDurable(named, { config }), preflight, transfers };
   const effects: Effect[] = [];
@@ -105,7 +110,7 @@ export function planChange(
 function delay(state: ClusterState, group: string, now: number): string[] {
   const record = state.durable.groups[group];
   if (record === undefined || ownerNow(record) === undefined) return [];
-  const kept = handsOff(state, record, now);
+  const kept = unmanagedReason(state, record, now);
   return kept === undefined ? [] : [`not yet: ${reasonText(kept, { group })}`];
 }
 
@@ -130,12 +135,12 @@ function transfersOf(
 ): Transfer[] {
   const homes = new Map(
     Object.values(state.durable.config?.groups ?? {}).flatMap(({ name, resources }) =>
-      resources.flatMap((was) => thingNames(was).map((key) => [key, { from: name, was }] as const)),
+      resources.flatMap((was) => exclusiveKeyNames(was).map((key) => [key, { from: name, was }] as const)),
     ),
   );
   return Object.values(next.groups).flatMap(({ name: to, resources }) =>
     resources.flatMap((resource): Transfer[] => {
-      const home = thingNames(resource)
+      const home = exclusiveKeyNames(resource)
         .map((key) => homes.get(key))
         .find((known) => known !== undefined);
       if (home === undefined) return [];
@@ -148,8 +153,8 @@ function transfersOf(
         (owner === ownerNow(taker) || (taker?.lease ?? null) === null) &&
         next.groups[to]?.on.includes(owner) === true &&
         taker?.desired !== 'stopped' &&
-        supports(state.durable.nodes[owner], PASSES_THINGS) &&
-        canBePassed(resource) &&
+        supports(state.durable.nodes[owner], TRANSFERS_RESOURCES) &&
+        canChangeGroup(resource) &&
         isSame(was, resource);
       const text = `${resource.id} moves from ${from} to ${to}`;
       return [{ from, to, text, was, is: resource, staysOn: stays ? owner : undefined }];
@@ -164,14 +169,14 @@ function ownerNow(record: GroupRecord | undefined): string | undefined {
 
 /** True if the group has this resource, under any id. */
 function declares(group: GroupConfig | undefined, resource: ResourceDeclaration): boolean {
-  const keys = declaredThings(group);
-  return thingNames(resource).some((key) => keys[key] !== undefined);
+  const keys = declaredKeys(group);
+  return exclusiveKeyNames(resource).some((key) => keys[key] !== undefined);
 }
 
 /** The cluster with the new document, and the preflight results. */
 interface Next {
   readonly after: ClusterState;
-  readonly preflight: Foretold;
+  readonly preflight: PreflightResults;
 }
 
 function effectOn(
@@ -202,7 +207,7 @@ function effectOn(
   const settles = (detail: string): Expected => ({ group, effect: 'settings', detail });
   if (record !== undefined && owner !== undefined && !after.on.includes(owner))
     return moves(
-      `${owner} is no longer in its \`on\` list: stops there, ${nextPlace(corrected(record, before, after), states)}`,
+      `${owner} is no longer in its \`on\` list: stops there, ${nextPlace(clearFailuresIfChanged(record, before, after), states)}`,
     );
   const ruled = owner === undefined ? undefined : evictionText(group, owner, states);
   if (ruled !== undefined) return moves(ruled);
@@ -263,7 +268,7 @@ function firstPlace(group: GroupConfig, next: Next): string {
   const now = next.after.volatile.lastEventAt;
   const { best, against } = placesOf(newGroup(group.name, now), next);
   // A blocked group preempts no other, so the violations of its nodes would name the wrong cause.
-  if (best === undefined && outlookOf(next.after, now).heldBack.has(group.name))
+  if (best === undefined && projectionOf(next.after, now).heldBack.has(group.name))
     return `cannot start yet; starts later${never}${first}`;
   if (best === undefined) return `cannot start yet: ${against}`;
   return `starts on ${best}, or on the next of its nodes that can${never}${first}`;
@@ -296,7 +301,7 @@ function placesOf(
   if (best !== undefined) return { best: best.node };
   // The plan's warnings already list the unmet needs.
   const isUnmet = candidates.every(({ reasons }) => reasons.some((reason) => hasCode(reason, ...UNMET)));
-  return { against: isUnmet ? 'no node meets its needs' : objectionText(candidates, record.name) };
+  return { against: isUnmet ? 'no node meets its needs' : violationsText(candidates, record.name) };
 }
 
 /** Violations that end once a node has started or has received the document. */
@@ -325,7 +330,7 @@ function evictionText(
 ): string | undefined {
   const now = state.volatile.lastEventAt;
   const record = state.durable.groups[name];
-  const reasonIn = (one: ClusterState) => reasonToLeave(one, name, now) ?? wayToBeGiven(one, name, now);
+  const reasonIn = (one: ClusterState) => reasonToLeave(one, name, now) ?? pendingYieldText(one, name, now);
   const why = reasonIn(after);
   if (record === undefined || why === undefined || reasonIn(state) !== undefined) return undefined;
   const candidates = rank(after, record, now, { asked: true });

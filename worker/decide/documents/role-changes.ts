@@ -4,14 +4,14 @@
  */
 import type { Config } from '../../../schemas/document/config.ts';
 import { promotableOf, promotedBy } from '../../../schemas/document/promotion.ts';
-import { thingNames } from '../../../schemas/resources/index.ts';
+import { exclusiveKeyNames } from '../../../schemas/resources/index.ts';
 import { instanceOn } from '../instances/instances.ts';
-import { lastCopyAmong } from '../instances/rolling.ts';
-import { lastCopyText } from '../instances/words.ts';
+import { lastReplicaAmong } from '../instances/rolling.ts';
+import { lastReplicaText } from '../instances/words.ts';
 import { hasOlderConfig } from '../leases/history.ts';
 import { ownerNamed } from '../leases/lease.ts';
 import { isGone } from '../leases/liveness.ts';
-import { declaredThings } from '../leases/things.ts';
+import { declaredKeys } from '../leases/things.ts';
 import { isDatabase, promoterOf } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -20,7 +20,7 @@ import type { ClusterState } from '../model/state.ts';
 import { formerNames } from './successors.ts';
 
 /** @returns why this document cannot replace the current one now, and what to do. */
-export function obstacleToPromotion(state: ClusterState, next: Config, now: number): string | undefined {
+export function roleChangeBlocker(state: ClusterState, next: Config, now: number): string | undefined {
   const groups = Object.values(next.groups);
   if (groups.every((group) => promotableOf(group) === undefined)) return undefined;
   const former = formerNames(state, next);
@@ -72,8 +72,10 @@ function droppedNodeBlocker(state: ClusterState, was: string | undefined, on: re
   if (database.desired === 'stopped' || promoter.desired === 'stopped') return undefined;
   const listed = config?.groups[database.name]?.on ?? [];
   const dropped = listed.filter((node) => !on.includes(node) && nodes[node]?.removed === false);
-  const node = lastCopyAmong(state, database, dropped, now);
-  return node && `keep ${node} in \`on\` until there is a primary: ${lastCopyText(database.name, node, promoter.name)}`;
+  const node = lastReplicaAmong(state, database, dropped, now);
+  return (
+    node && `keep ${node} in \`on\` until there is a primary: ${lastReplicaText(database.name, node, promoter.name)}`
+  );
 }
 
 /** True if the group promotes these instances now. C7: the owner's report overrides a stale document. */
@@ -81,8 +83,10 @@ function promotes(state: ClusterState, name: string, instances: string | undefin
   const { groups, config } = state.durable;
   const { lease = null } = groups[name] ?? {};
   const reported = hasOlderConfig(state) && lease?.released === false && lease.things;
-  const keys = reported || declaredThings(config?.groups[name]);
-  return instances !== undefined && thingNames({ type: 'promote', group: instances }).every((key) => key in keys);
+  const keys = reported || declaredKeys(config?.groups[name]);
+  return (
+    instances !== undefined && exclusiveKeyNames({ type: 'promote', group: instances }).every((key) => key in keys)
+  );
 }
 
 /** C7: the resource id that the instances report, while the nodes have a newer document than the coordinator. */
@@ -97,10 +101,10 @@ function reportedId(state: ClusterState, name: string, wanted: string | undefine
 }
 
 /** C7: why the restored document cannot replace the newer one that the nodes use. */
-export function obstacleToRestored(state: ClusterState, now: number): string | undefined {
+export function restoredConfigBlocker(state: ClusterState, now: number): string | undefined {
   const { config, revision } = state.durable;
   // mutant: promotion/confirm-history
-  const blocker = config !== null && hasOlderConfig(state) ? obstacleToPromotion(state, config, now) : undefined;
+  const blocker = config !== null && hasOlderConfig(state) ? roleChangeBlocker(state, config, now) : undefined;
   return (
     blocker && `the restored revision ${revision} cannot be put in force: ${blocker}; or apply the newest document`
   );
@@ -109,7 +113,7 @@ export function obstacleToRestored(state: ClusterState, now: number): string | u
 /** Revokes `confirm-history` if later reports show that the restored document is unsafe. */
 export function holdRestore(state: ClusterState, now: number): Outcome {
   const { restored } = state.durable;
-  const reason = restored?.confirmed === true ? obstacleToRestored(state, now) : undefined;
+  const reason = restored?.confirmed === true ? restoredConfigBlocker(state, now) : undefined;
   if (restored === null || reason === undefined) return { state, effects: [] };
   return {
     state: withDurable(state, { restored: { ...restored, confirmed: false } }),

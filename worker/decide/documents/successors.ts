@@ -1,14 +1,14 @@
 /** Applies a document. A renamed group is recognised by its exclusive keys, and keeps its lease and state. */
 import type { Config } from '../../../schemas/document/config.ts';
-import type { Things } from '../../../schemas/resources/index.ts';
+import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
 import { hasOlderConfig, nextRevision } from '../leases/history.ts';
-import { declaredThings, keepThings } from '../leases/things.ts';
+import { declaredKeys, recordCoveredKeys } from '../leases/things.ts';
 import type { Outcome } from '../model/events.ts';
 import { freeLeaseName, leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { mapValues, newGroup, withDurable, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { corrected } from '../placement/failure.ts';
+import { clearFailuresIfChanged } from '../placement/failure.ts';
 import { keepPrerequisites } from '../placement/prerequisites.ts';
 
 interface Overlap {
@@ -41,32 +41,32 @@ export function formerNames(state: ClusterState, next: Config): ReadonlyMap<stri
 function overlaps(state: ClusterState, next: Config): Overlap[] {
   const { durable } = state;
   const holders = new Map<string, Map<string, number>>();
-  const has = (name: string, keys: Things, weight: number) => {
+  const has = (name: string, keys: ExclusiveKeys, weight: number) => {
     for (const key of Object.keys(keys)) holders.set(key, (holders.get(key) ?? new Map()).set(name, weight));
   };
   const reported = reportedKeys(state);
   for (const { name, lease } of Object.values(durable.groups)) {
     if (reported.has(name)) continue;
     has(name, lease?.things ?? {}, 1 / 2);
-    has(name, declaredThings(durable.config?.groups[name]), 1);
+    has(name, declaredKeys(durable.config?.groups[name]), 1);
   }
   for (const [name, keys] of reported) for (const key of Object.keys(keys)) holders.set(key, new Map([[name, 1]]));
   return Object.values(next.groups).flatMap((group) => {
     const counts = new Map<string, number>();
-    for (const key of Object.keys(declaredThings(group)))
+    for (const key of Object.keys(declaredKeys(group)))
       for (const [name, weight] of holders.get(key) ?? []) counts.set(name, (counts.get(name) ?? 0) + weight);
     return [...counts].map(([name, count]) => ({ heir: group.name, name, count }));
   });
 }
 
 /** C7: the keys that each group's owner reports. They override the document while the nodes have a newer one. */
-function reportedKeys(state: ClusterState): ReadonlyMap<string, Things> {
+function reportedKeys(state: ClusterState): ReadonlyMap<string, ExclusiveKeys> {
   const { durable, volatile } = state;
   if (!hasOlderConfig(state)) return new Map();
   return new Map(
     Object.values(durable.groups).flatMap(({ name, lease }) => {
       if (lease === null || lease.released || volatile.renewals[name] === undefined) return [];
-      return [[name, lease.things ?? declaredThings(durable.config?.groups[name])] as const];
+      return [[name, lease.things ?? declaredKeys(durable.config?.groups[name])] as const];
     }),
   );
 }
@@ -95,7 +95,7 @@ export function namesAfter(
 }
 
 /** The records for the groups of a new document. Removed groups stay until they are released. */
-export function succeed(
+export function carryOverGroups(
   before: ClusterState,
   next: Config,
   now: number,
@@ -112,7 +112,7 @@ export function succeed(
 }
 
 /** For forecasts: the cluster as if its groups and leases had always had the names in `next`. */
-export function calledAnew(state: ClusterState, next: Config | null): ClusterState {
+export function withDocumentNames(state: ClusterState, next: Config | null): ClusterState {
   const renamed = next === null ? new Map<string, string>() : newNames(state, next);
   const records = Object.values(state.durable.groups);
   if (renamed.size === 0 && records.every((group) => leaseName(group) === group.name)) return state;
@@ -155,7 +155,7 @@ export function withGroupsCarriedOver(
 ): ClusterState {
   const records = Object.values(state.durable.groups).map((record) => {
     const name = renamed.get(record.name) ?? record.name;
-    const kept = keepPrerequisites(state, keepThings(state, record, next.groups[name]), next.groups[name]);
+    const kept = keepPrerequisites(state, recordCoveredKeys(state, record, next.groups[name]), next.groups[name]);
     return [name, name === record.name ? kept : renameRecord(kept, name)] as const;
   });
   return withNames(withDurable(state, { groups: Object.fromEntries(records) }), renamed);
@@ -208,7 +208,7 @@ function withNames(state: ClusterState, renamed: ReadonlyMap<string, string>): C
     renewals: keys(volatile.renewals),
     expired: keys(volatile.expired),
     better: keys(volatile.better),
-    givesWay: keys(volatile.givesWay),
+    yields: keys(volatile.yields),
     awaited: keys(volatile.awaited),
     lastRefusals: {},
   });
@@ -218,9 +218,9 @@ function withNames(state: ClusterState, renamed: ReadonlyMap<string, string>): C
 
 export function onApply(state: ClusterState, config: Config, now: number): Outcome {
   const revision = nextRevision(state);
-  const { state: succeeded, renamed } = succeed(state, config, now);
+  const { state: succeeded, renamed } = carryOverGroups(state, config, now);
   const groups = mapValues(succeeded.durable.groups, (group, name) =>
-    corrected(group, state.durable.config?.groups[name], config.groups[name]),
+    clearFailuresIfChanged(group, state.durable.config?.groups[name], config.groups[name]),
   );
   return {
     state: withDurable(succeeded, { config, revision, groups }),

@@ -6,8 +6,8 @@ import type { Config } from '../../../schemas/document/config.ts';
 import { nearest } from '../../../schemas/spelling.ts';
 import { statusOf } from '../cluster-status.ts';
 import { decide } from '../decide.ts';
-import type { Foretold } from '../documents/examine.ts';
-import { objectionToPromotion } from '../instances/eligibility.ts';
+import type { PreflightResults } from '../documents/examine.ts';
+import { promotionViolation } from '../instances/eligibility.ts';
 import { needsDecision } from '../instances/words.ts';
 import { timingOf } from '../leases/lease.ts';
 import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
@@ -30,7 +30,7 @@ export interface WhatIf {
   /** This configuration is applied. */
   readonly config: Config | null;
   /** The nodes' preflight results for `config`. Absent if no node was asked. */
-  readonly foretold?: Foretold;
+  readonly preflight?: PreflightResults;
 }
 
 export interface Rejection {
@@ -59,7 +59,7 @@ export function unknownNode({ durable }: ClusterState, { down, standby, config }
 }
 
 /** Removes timed operations, so that the forecast shows the effect of its assumptions alone. */
-export function withoutPlans(state: ClusterState): ClusterState {
+export function withoutTimedOperations(state: ClusterState): ClusterState {
   const { operations } = state.durable;
   const timed = Object.values(operations)
     .filter((one) => isUpcoming(one) || (one.trial ?? one.roundTrip) !== undefined)
@@ -117,7 +117,7 @@ export function withoutProbes(before: ClusterState, now: number): ClusterState {
     if (isMultiPrimary(before, database.name) || promoter === undefined) continue;
     const members = Object.entries(database.roles.members).map(([node, member]): [string, Member] => {
       if (member.probe === undefined) return [node, member];
-      const objection = objectionToPromotion({ state: before, promoter, database, node, now });
+      const objection = promotionViolation({ state: before, promoter, database, node, now });
       const isFit = objection === undefined || !needsDecision(objection);
       return [node, { ...member, probe: undefined, standing: isFit ? member.standing && 'current' : 'stale' }];
     });

@@ -1,14 +1,14 @@
 import { deepEqual, equal, match, notEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Failures, failuresSchema } from '../../../schemas/api/api.ts';
-import { atOnce } from '../../../schemas/document/in-parts.ts';
+import { runToCompletion } from '../../../schemas/document/in-parts.ts';
 import { config } from '../testing/cluster.ts';
 import { settledEverywhere } from '../testing/cluster-with-agents.ts';
 import { promised, running, simulate } from '../testing/forecast.ts';
 import { basisOfFailures, failures } from './failures.ts';
 
 const of = (cluster: Parameters<typeof simulate>[0], place?: string): Failures =>
-  failuresSchema.parse(atOnce(failures(cluster.state, cluster.now, place)));
+  failuresSchema.parse(runToCompletion(failures(cluster.state, cluster.now, place)));
 const groupsOf = (found: Failures, node: string | null) => found.failures.find((one) => one.node === node)?.groups;
 
 test('the failure of each live node and of the coordinator lists the interrupted groups, downtimes and new owners', () => {

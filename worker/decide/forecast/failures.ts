@@ -3,7 +3,7 @@
 import { isServed } from '../../../messages/takeover.ts';
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { InParts } from '../../../schemas/document/in-parts.ts';
+import type { Incremental } from '../../../schemas/document/in-parts.ts';
 import { computedOnce } from '../model/memo.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -20,7 +20,7 @@ const WORK_PER_SLICE = 400;
 type Simulated = { readonly simulation: Simulation } | { readonly refused: Rejection };
 
 /** Runs a forecast in time slices. Renewals are answered between them. */
-export function* simulated(state: ClusterState, whatIf: WhatIf, now: number): InParts<Simulated> {
+export function* simulated(state: ClusterState, whatIf: WhatIf, now: number): Incremental<Simulated> {
   const begun = beginForecast(state, whatIf, now);
   if ('refused' in begun) return begun;
   const groups = Object.keys((whatIf.config ?? state.durable.config)?.groups ?? {}).length;
@@ -30,7 +30,7 @@ export function* simulated(state: ClusterState, whatIf: WhatIf, now: number): In
 }
 
 /** @param place the node on which the coordinator runs, if it is one of the cluster: they fail together. */
-export function* failures(state: ClusterState, now: number, place: string | undefined): InParts<Failures> {
+export function* failures(state: ClusterState, now: number, place: string | undefined): Incremental<Failures> {
   const { durable } = state;
   const found: Failures['failures'] = [];
   const nodes = Object.entries(presentStatus(state, now).nodes).filter(
@@ -98,7 +98,7 @@ function concernedBy(state: ClusterState, node: string, now: number): ClusterSta
     lease?.owner === node ||
     target?.node === node ||
     volatile.awaited[name]?.node === node ||
-    volatile.givesWay[name]?.to === node ||
+    volatile.yields[name]?.to === node ||
     (config.groups[name]?.everywhere === true && config.groups[name].on.includes(node));
   const names = new Set(
     Object.values(durable.groups)

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Config } from '../../../schemas/document/config.ts';
 import { DEFAULT_POLICY, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS, RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { db, running, simulate } from '../testing/forecast.ts';
 import { documentOf, renewals, running as runsGroups } from '../testing/things.ts';
@@ -84,7 +84,7 @@ describe('a new document', () => {
     runsGroups(cluster, 'alice', ['db', 'web']);
     const next = documentOf({ db: 'alice: disk', web: 'alice: mysql nginx' });
     equal(simulate(cluster, { config: next }).groups.web?.how, 'restarts');
-    cluster.report('alice', { abilities: [PASSES_THINGS], leases: renewals(['db', 'web']) });
+    cluster.report('alice', { abilities: [TRANSFERS_RESOURCES], leases: renewals(['db', 'web']) });
     const { groups } = simulate(cluster, { config: next });
     deepEqual([groups.db?.how, groups.web?.how], ['stays', 'stays']);
   });

@@ -2,8 +2,8 @@ import { deepEqual, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
-import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
-import type { Standing } from '../../../schemas/wire/report.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import type { NeedsStatus } from '../../../schemas/wire/report.ts';
 import { TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { db, measured, running, simulate } from '../testing/forecast.ts';
@@ -16,8 +16,8 @@ const wanted = ruled({ db: { needs } });
 /** db runs on alice, and bob does not meet its needs. */
 function withNeeds(): TestCluster {
   const cluster = new TestCluster(wanted);
-  const told = (of: Standing['unmet'] = []) => ({
-    abilities: [TELLS_NEEDS],
+  const told = (of: NeedsStatus['unmet'] = []) => ({
+    abilities: [REPORTS_NEEDS],
     standings: [{ group: 'db', revision: 1, sinceMs: 0, unmet: of }],
   });
   cluster.report('bob', told(unmet));
@@ -48,14 +48,17 @@ test('a document that adds needs is forecast from the nodes’ preflight results
   const cluster = running();
   for (const node of ['alice', 'bob', 'carol'])
     cluster.reportWithoutEpochs(node, {
-      abilities: [TELLS_NEEDS],
+      abilities: [REPORTS_NEEDS],
       leases: node === 'alice' ? [{ group: 'db', epoch: 1, voters: cluster.lease().voters.version }] : [],
     });
-  const judged = (of: Standing['unmet']) => new Map([['db', { refusals: [], lacks: [], unmet: of }]]);
-  const foretold = new Map([
+  const judged = (of: NeedsStatus['unmet']) => new Map([['db', { refusals: [], lacks: [], unmet: of }]]);
+  const preflight = new Map([
     ['alice', judged(unmet)],
     ['bob', judged(unmet)],
     ['carol', judged([])],
   ]);
-  deepEqual(db(simulate(cluster, { config: wanted, foretold })).after, { state: 'running', owner: 'carol' });
+  deepEqual(db(simulate(cluster, { config: wanted, preflight: preflight })).after, {
+    state: 'running',
+    owner: 'carol',
+  });
 });

@@ -1,7 +1,7 @@
 /** O6: forecasts of a paused group, which keeps running on an isolated owner. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { db, running, simulate } from '../testing/forecast.ts';
@@ -14,7 +14,7 @@ function paused(forMs = HOUR) {
   const { epoch, voters } = cluster.lease();
   cluster.handle({ type: 'pause', group: 'db', forMs, reason: 'new switch' });
   const leases = [{ group: 'db', epoch, voters: voters.version, rest: { forMs, isKept: true } }];
-  cluster.report('alice', { abilities: [RESTS_PAUSED], leases });
+  cluster.report('alice', { abilities: [EXTENDS_PAUSED_LEASES], leases });
   return cluster;
 }
 

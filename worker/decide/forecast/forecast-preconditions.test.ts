@@ -3,7 +3,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { Refusal } from '../../../schemas/wire/report.ts';
-import type { Foretold } from '../documents/examine.ts';
+import type { PreflightResults } from '../documents/examine.ts';
 import { config } from '../testing/cluster.ts';
 import { db, running, simulate } from '../testing/forecast.ts';
 
@@ -49,37 +49,37 @@ describe('the preflight of a new document', () => {
   const group = all.groups.db;
   ok(group !== undefined);
   const next = { ...all, groups: { db: { ...group, resources: [...group.resources, nginx] } } };
-  const said = (answers: Readonly<Record<string, readonly Refusal[]>>): Foretold =>
+  const said = (answers: Readonly<Record<string, readonly Refusal[]>>): PreflightResults =>
     new Map(Object.entries(answers).map(([node, refusals]) => [node, new Map([['db', { refusals, lacks: [] }]])]));
 
   test('excludes exactly the nodes that cannot run the group', () => {
     const cluster = running();
-    const foretold = said({ alice: [], bob: [MISSING], carol: [] });
-    equal(db(simulate(cluster, { config: next, foretold, down: ['alice'] })).after?.owner, 'carol');
+    const preflight = said({ alice: [], bob: [MISSING], carol: [] });
+    equal(db(simulate(cluster, { config: next, preflight: preflight, down: ['alice'] })).after?.owner, 'carol');
     const silent = said({ alice: [], carol: [] });
     equal(
-      db(simulate(cluster, { config: next, foretold: silent, down: ['alice'] })).after?.owner,
+      db(simulate(cluster, { config: next, preflight: silent, down: ['alice'] })).after?.owner,
       'bob',
       'silence is no no',
     );
   });
 
   test('makes an owner that can no longer run the group release it', () => {
-    const foretold = said({ alice: [MISSING], bob: [MISSING], carol: [] });
-    const { how, after } = db(simulate(running(), { config: next, foretold }));
+    const preflight = said({ alice: [MISSING], bob: [MISSING], carol: [] });
+    const { how, after } = db(simulate(running(), { config: next, preflight: preflight }));
     deepEqual([how, after?.owner], ['moves', 'carol']);
   });
 
   test('warns if the owner would be the last eligible node', () => {
-    const foretold = said({ alice: [], bob: [MISSING], carol: [MISSING] });
-    const { warnings } = simulate(running(), { config: next, foretold });
+    const preflight = said({ alice: [], bob: [MISSING], carol: [MISSING] });
+    const { warnings } = simulate(running(), { config: next, preflight: preflight });
     deepEqual(warnings, ['alice would be the last node for db: no takeover left']);
   });
 
   test('reports the resources that the group would run without', () => {
     const lacks = [{ resource: nginx.id, reason: 'there is no such unit' }];
-    const foretold = new Map([['bob', new Map([['db', { refusals: [], lacks }]])]]);
-    const { how, after } = db(simulate(running(), { config: next, foretold, down: ['alice'] }));
+    const preflight = new Map([['bob', new Map([['db', { refusals: [], lacks }]])]]);
+    const { how, after } = db(simulate(running(), { config: next, preflight: preflight, down: ['alice'] }));
     deepEqual(
       [how, after],
       ['fails-over', { state: 'degraded', owner: 'bob', reason: 'nginx: there is no such unit' }],
@@ -91,7 +91,7 @@ describe('the preflight of a new document', () => {
     cluster.report('bob', { refusals: [CABLE], hindered: [CABLE] });
     const down = ['alice', 'carol'];
     equal(db(simulate(cluster, { config: next, down })).how, 'down', 'nobody was asked');
-    const { how, after } = db(simulate(cluster, { config: next, foretold: said({ bob: [] }), down }));
+    const { how, after } = db(simulate(cluster, { config: next, preflight: said({ bob: [] }), down }));
     deepEqual([how, after?.owner], ['fails-over', 'bob']);
   });
 });

@@ -18,18 +18,18 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { decide } from '../decide.ts';
-import { calledAnew } from '../documents/successors.ts';
+import { withDocumentNames } from '../documents/successors.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { restoredUntil } from '../leases/history.ts';
-import { freedom, timingOf } from '../leases/lease.ts';
+import { leaseAvailability, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
 import { abstentionDelayMs } from '../leases/outage-windows.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { CoordinatorEvent, Effect, Outcome, Verdicts } from '../model/events.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { giveWayTimes } from '../reconcile/giving-way.ts';
+import { holdDownTimes } from '../reconcile/giving-way.ts';
 import { buildReply } from '../reply.ts';
-import { isLeftAlone, outageOf } from '../status/outage.ts';
+import { hasConfirmedPause, outageOf } from '../status/outage.ts';
 import {
   assumed,
   type Liveness,
@@ -38,8 +38,8 @@ import {
   type Rejection,
   unknownNode,
   type WhatIf,
-  withoutPlans,
   withoutProbes,
+  withoutTimedOperations,
 } from './assume.ts';
 import { ActionTimes, Interruptions } from './interruptions.ts';
 import { MOMENT_MS, ModelAgent } from './model-agent.ts';
@@ -89,7 +89,7 @@ export class Forecast {
 
   /** Use {@link beginForecast}. */
   constructor(present: ClusterState, whatIf: WhatIf, now: number) {
-    const original = calledAnew(present, whatIf.config);
+    const original = withDocumentNames(present, whatIf.config);
     this.#whatIf = whatIf;
     this.#original = original;
     this.#state = withoutProbes(original, now);
@@ -116,7 +116,7 @@ export class Forecast {
     }
     const context = {
       state: original,
-      preflight: whatIf.foretold,
+      preflight: whatIf.preflight,
       isolatedOwners: this.#isolatedOwners,
       backs: this.#backs.bind(this),
       ledger: this.#ledger,
@@ -228,7 +228,7 @@ export class Forecast {
   #whyItEnds(group: string, owner: string): string | undefined {
     const now = this.#state.durable.groups[group];
     const lease = now?.lease;
-    if (now === undefined || lease == null || isLeftAlone(this.#state, now, this.#now)) return undefined;
+    if (now === undefined || lease == null || hasConfirmedPause(this.#state, now, this.#now)) return undefined;
     if (this.#backs(owner, group, lease.epoch, lease.voters.names)) return undefined;
     if (this.#state.durable.config?.groups[group]?.requires === 'uplink') return 'the group has `requires: uplink`';
     const dead = lease.voters.names.filter(
@@ -379,7 +379,7 @@ export class Forecast {
     const { durable, volatile } = this.#state;
     if (volatile.doubtUntil > this.#now || (durable.restored !== null && restoredUntil(this.#state) > this.#now))
       return true;
-    if (giveWayTimes(this.#state, this.#now).some((at) => at <= this.#horizon)) return true;
+    if (holdDownTimes(this.#state, this.#now).some((at) => at <= this.#horizon)) return true;
     const here = new Set(this.#agents.map(({ node }) => node));
     for (const [name, live] of Object.entries(volatile.nodes)) {
       const record = durable.nodes[name];
@@ -397,7 +397,7 @@ export class Forecast {
 
   /** True if the lease, which is no longer renewed, expires before the horizon. */
   #leaseRuns({ name, lease }: GroupRecord): boolean {
-    const still = freedom(lease, this.#state.volatile.renewals[name], timingOf(this.#state), this.#now);
+    const still = leaseAvailability(lease, this.#state.volatile.renewals[name], timingOf(this.#state), this.#now);
     return !still.free && still.until <= this.#horizon;
   }
 
@@ -425,7 +425,7 @@ export function beginForecast(
 ): { readonly forecast: Forecast } | { readonly refused: Rejection } {
   const problem = unknownNode(state, whatIf);
   if (problem !== undefined) return { refused: problem };
-  const forecast = new Forecast(withoutPlans(state), whatIf, Math.max(now, state.volatile.lastEventAt));
+  const forecast = new Forecast(withoutTimedOperations(state), whatIf, Math.max(now, state.volatile.lastEventAt));
   const refused = forecast.assume();
   return refused === undefined ? { forecast } : { refused };
 }

@@ -3,9 +3,9 @@
  * stop succeeds, in its last measured time or else in MOMENT_MS.
  */
 import { type LeaseTiming, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
-import { type ResourceDeclaration, thingNames } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
-import type { LeaseAnswer, NodeConfig, Observation, Reply } from '../../../schemas/wire/reply.ts';
+import { exclusiveKeyNames, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import type { LeaseVerdict, NodeConfig, Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim, GroupReport, HeldLease, Release, Report, Voters } from '../../../schemas/wire/report.ts';
 import { isSame, memberChange } from '../documents/members.ts';
 import { currentOwner, timingOf } from '../leases/lease.ts';
@@ -48,7 +48,7 @@ interface Seen extends Observation {
 interface AgentContext {
   /** The agent starts as this state describes its node. */
   readonly state: ClusterState;
-  readonly preflight?: WhatIf['foretold'];
+  readonly preflight?: WhatIf['preflight'];
   /** By group, the owner that runs it on promises alone. Promises to these owners stay in force. */
   readonly isolatedOwners?: ReadonlyMap<string, string>;
   /** True if these voters have promised the owner to keep out of the group. */
@@ -360,7 +360,7 @@ export class ModelAgent {
     });
   }
 
-  #onLease(answer: LeaseAnswer, now: number): void {
+  #onLease(answer: LeaseVerdict, now: number): void {
     const before = this.#held.get(answer.group);
     if (before === undefined || before.epoch !== answer.epoch) return;
     if (answer.verdict === 'refused') {
@@ -436,16 +436,16 @@ export class ModelAgent {
   /** C8: resources that change their group and go on running on this node. */
   #passedOn({ groups }: NodeConfig): ReadonlySet<ResourceDeclaration> {
     const passed = new Set<ResourceDeclaration>();
-    if (this.#identity.abilities?.includes(PASSES_THINGS) !== true) return passed;
+    if (this.#identity.abilities?.includes(TRANSFERS_RESOURCES) !== true) return passed;
     const homes = new Map(
       [...this.#held.keys()].flatMap((from) =>
-        this.#declared(from).flatMap((was) => thingNames(was).map((key) => [key, { from, was }] as const)),
+        this.#declared(from).flatMap((was) => exclusiveKeyNames(was).map((key) => [key, { from, was }] as const)),
       ),
     );
     for (const { name, resources } of groups) {
       if (!this.#held.has(name) && this.#resources.has(name)) continue;
       for (const is of resources) {
-        const home = thingNames(is).flatMap((key) => homes.get(key) ?? [])[0];
+        const home = exclusiveKeyNames(is).flatMap((key) => homes.get(key) ?? [])[0];
         if (home === undefined || home.from === name) continue;
         if (isSame(home.was, is)) passed.add(home.was).add(is);
       }

@@ -4,9 +4,9 @@
  */
 import type { Config } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
-import { RESOURCE_ABILITIES } from '../../../schemas/resources/index.ts';
+import { RESOURCE_CAPABILITIES } from '../../../schemas/resources/index.ts';
 import * as abilities from '../../../schemas/wire/abilities.ts';
-import type { Copy } from '../../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { decide, emptyState } from '../decide.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
@@ -32,7 +32,7 @@ export interface Ordered {
 const AGENT_ABILITIES = Object.values(abilities).flatMap((one) =>
   typeof one === 'string' && one !== abilities.OLD_GUARD ? [one] : [],
 );
-const ABILITIES = [...new Set([...AGENT_ABILITIES, ...RESOURCE_ABILITIES])];
+const ABILITIES = [...new Set([...AGENT_ABILITIES, ...RESOURCE_CAPABILITIES])];
 /** Replaces every `failback` delay, whose length does not affect the final placement. */
 const FAILBACK_MS = 1_000;
 /** The time between two rounds of reports while something changes. */
@@ -128,7 +128,7 @@ class HealthyCluster {
     return outcome;
   }
 
-  #copiesOf(host: string): Copy[] {
+  #copiesOf(host: string): DrbdReplica[] {
     const inSync = { role: 'Secondary', disk: 'UpToDate' };
     return Object.values(this.#config.groups).flatMap(({ name: group, on, resources }) => {
       if (!on.includes(host)) return [];

@@ -1,13 +1,13 @@
 /** The failed preconditions of a model agent, from the node's last report and its preflight of the new document. */
 
 import type { NodeConfig } from '../../../schemas/wire/reply.ts';
-import type { Lacking, Refusal, Report } from '../../../schemas/wire/report.ts';
-import type { Judged } from '../documents/examine.ts';
+import type { MissingResources, Refusal, Report } from '../../../schemas/wire/report.ts';
+import type { GroupPreflight } from '../documents/examine.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { lacksOf } from '../placement/scores.ts';
+import { missingResourcesOf } from '../placement/scores.ts';
 
 type Changes = Pick<Report, 'refusals' | 'lacks' | 'standings'>;
-type Preflight = ReadonlyMap<string, Judged>;
+type Preflight = ReadonlyMap<string, GroupPreflight>;
 
 export class Preconditions {
   readonly #state: ClusterState;
@@ -70,10 +70,10 @@ export class Preconditions {
   }
 
   /** The non-critical resources that the group would run without on this node. */
-  lacks(group: string): Lacking['parts'] {
+  lacks(group: string): MissingResources['parts'] {
     const predicted = this.#applied ? this.#preflight.get(group)?.lacks : undefined;
     // for a group that the node owns, the report dates from before the start
     const isOwned = this.#owned.some(({ name }) => name === group);
-    return predicted ?? (isOwned ? [] : [...lacksOf(this.#state, group, this.#node)]);
+    return predicted ?? (isOwned ? [] : [...missingResourcesOf(this.#state, group, this.#node)]);
   }
 }

@@ -259,7 +259,7 @@ function notYetJoined({ whatIf, before }: Ending): string[] {
 function unknownPolicies({ whatIf, before }: Ending): string[] {
   const known = before.durable.config?.groups ?? {};
   const changed = Object.values(whatIf.config?.groups ?? {}).filter(({ name, on, resources }) => {
-    if (on.every((node) => whatIf.foretold?.get(node)?.has(name) === true)) return false;
+    if (on.every((node) => whatIf.preflight?.get(node)?.has(name) === true)) return false;
     const now = known[name];
     return (
       now === undefined ||

@@ -2,8 +2,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
-import { assertNeedsPerson } from '../testing/failover.ts';
-import { knownCopy, mayHaveCaughtUp } from './copies.ts';
+import { assertNeedsOperator } from '../testing/failover.ts';
+import { knownReplica, mayHaveCaughtUp } from './copies.ts';
 
 /** carol is cut off and follows alice, who follows the primary bob. */
 function withChain(persistence = 'none') {
@@ -61,7 +61,7 @@ test('a crashed primary is not shown to be newer than a cut-off node that follow
   cluster.runSeconds(60);
   cluster.crashAndReboot('bob', 0.5);
   cluster.runSeconds(120);
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 test('a lost node may have the newest copy although the earlier primary that it followed has restarted empty', () => {
@@ -73,7 +73,7 @@ test('a lost node may have the newest copy although the earlier primary that it 
   cluster.runSeconds(20);
   cluster.crashAndReboot('bob', 0.7);
   cluster.runSeconds(120);
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 test('a lost node has an older copy if the primary that it followed was lost before the promotion', () => {
@@ -98,7 +98,7 @@ for (const [route, sources, expected] of [
   ['no instance', { carol: [] }, false],
 ])
   test(`an old copy ${expected ? 'may have' : 'has not'} caught up if it follows ${route}`, () => {
-    const probe = { persistence: 'stop', copy: knownCopy(1, 't1') };
+    const probe = { persistence: 'stop', copy: knownReplica(1, 't1') };
     const members = { bob: { mayFollow: ['bob'], probe: { ...probe, copy: { is: 'empty' } } } };
     for (const [node, mayFollow] of Object.entries(sources)) members[node] = { mayFollow, probe };
     equal(mayHaveCaughtUp({ members, writer: 'bob', promotion: { count: 2 } }, members.carol), expected);
@@ -113,7 +113,7 @@ test('after a power loss of all nodes, a file without a timeline may have writes
   cluster.cutOff('carol', false);
   for (const node of ['alice', 'bob', 'carol']) cluster.reboot(node);
   cluster.runSeconds(120);
-  assertNeedsPerson(cluster, 'carol');
+  assertNeedsOperator(cluster, 'carol');
 });
 
 test('a new node that is lost before it was seen to replicate may follow any instance, until it is removed', () => {

@@ -1,14 +1,14 @@
 /** Compares database replicas: the later promotion is newer, then the higher position. */
 import type { Sample } from '../../../schemas/wire/replication.ts';
-import type { Copy, Member, Origin, Promotion, Roles } from '../model/role-state.ts';
+import type { DatabaseReplica, Member, Origin, Promotion, Roles } from '../model/role-state.ts';
 
 /** Places the sample of an instance that is not the primary in the history of the database. */
-export function copyBy(
+export function replicaFromSample(
   sample: Sample,
-  before: Copy | undefined,
+  before: DatabaseReplica | undefined,
   current: Promotion | undefined,
   isWriter = false,
-): Copy {
+): DatabaseReplica {
   const { timeline, position, parent, link } = sample;
   const known = before?.is === 'known' ? before : undefined;
   // a promotion need not begin a new timeline, so an unchanged one proves it only while the instance replicates
@@ -18,18 +18,18 @@ export function copyBy(
   };
   if (before?.is === 'unknown' && before.was?.timeline === timeline && link !== 'up') return before;
   const own = promotionOf(timeline);
-  if (own !== undefined) return knownCopy(own, timeline, position);
+  if (own !== undefined) return knownReplica(own, timeline, position);
   // no probe of the primary has succeeded, so this may be its timeline
   const isUnrecorded = current !== undefined && current.count > 0 && current.timeline === undefined;
   if (isUnrecorded && sample.isEmpty !== true && position !== parent?.position)
     return { is: 'unknown', promotion: current.count };
   const was = before?.is === 'unknown' && before.was?.timeline !== current?.timeline ? before.was : known;
   const inherited = parent === undefined || link === 'up' ? undefined : promotionOf(parent.timeline, was);
-  if (parent !== undefined && inherited !== undefined) return knownCopy(inherited, parent.timeline, parent.position);
+  if (parent !== undefined && inherited !== undefined) return knownReplica(inherited, parent.timeline, parent.position);
   if (sample.isEmpty === true) return { is: 'empty' };
   // without a write of its own, the instance is still on the timeline of its file
   const origin = parent !== undefined && parent.position === position && link !== 'up' ? parent.timeline : timeline;
-  if (before === undefined || before.is === 'empty') return knownCopy(0, origin, position);
+  if (before === undefined || before.is === 'empty') return knownReplica(0, origin, position);
   // Redis's AOF, and a snapshot before Redis 7, lack the timeline; after a crash they may end before the promotion
   const mayEndEarlier = known?.promotion === current?.count && known?.position === undefined;
   const holdsPromotion = isWriter && current?.isOnDisk === true && sample.isAppendOnly === true;
@@ -38,7 +38,7 @@ export function copyBy(
   return { is: 'unknown', promotion: current?.count ?? 0 };
 }
 
-export function knownCopy(promotion: number, timeline: string | undefined, position?: number): Copy {
+export function knownReplica(promotion: number, timeline: string | undefined, position?: number): DatabaseReplica {
   return {
     is: 'known',
     promotion,
@@ -48,8 +48,8 @@ export function knownCopy(promotion: number, timeline: string | undefined, posit
 }
 
 /** For a replica that may have changed since it was probed. */
-export function withoutPosition(copy: Copy | undefined): Copy | undefined {
-  return copy?.is === 'known' ? knownCopy(copy.promotion, copy.timeline) : copy;
+export function withoutPosition(copy: DatabaseReplica | undefined): DatabaseReplica | undefined {
+  return copy?.is === 'known' ? knownReplica(copy.promotion, copy.timeline) : copy;
 }
 
 /** True if the recorded replica predates the last promotion, but may have replicated from it, even indirectly. */
@@ -57,7 +57,7 @@ export function mayHaveCaughtUp(
   { members, promotion, writer }: Roles,
   { probe, mayFollow = Object.keys(members) }: Partial<Member> = {},
 ): boolean {
-  const isOfLast = (copy: Copy | undefined) =>
+  const isOfLast = (copy: DatabaseReplica | undefined) =>
     copy !== undefined && copy.is !== 'empty' && copy.promotion === promotion?.count;
   if (probe === undefined || probe.persistence === 'crash' || isOfLast(probe.copy)) return false;
   const sources = new Set(mayFollow);
@@ -71,7 +71,7 @@ export function mayHaveCaughtUp(
 }
 
 /** The replica's position in this promotion; undefined if it is unknown or belongs to another promotion. */
-export function positionIn(copy: Copy | undefined, promotion: Promotion): number | undefined {
+export function positionIn(copy: DatabaseReplica | undefined, promotion: Promotion): number | undefined {
   return copy?.is === 'known' && copy.promotion === promotion.count ? copy.position : undefined;
 }
 
@@ -79,9 +79,9 @@ export function positionIn(copy: Copy | undefined, promotion: Promotion): number
  * @param mayBeTruncated a crash may have cut `own` off before its promotion; on one timeline only positions show it.
  * @returns `newest` if `own` is proven at least as new as `other`; `older` if it is proven not to be.
  */
-export function compareCopies(
-  own: Copy | undefined,
-  other: Copy | undefined,
+export function compareReplicas(
+  own: DatabaseReplica | undefined,
+  other: DatabaseReplica | undefined,
   mayBeTruncated = false,
 ): 'newest' | 'older' | 'unknown' {
   if (other?.is === 'empty') return 'newest';

@@ -2,7 +2,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterWithDatabase } from '../testing/database.ts';
-import { assertNeedsPerson } from '../testing/failover.ts';
+import { assertNeedsOperator } from '../testing/failover.ts';
 
 /** carol is cut off while she follows alice; bob succeeds alice; then both are down. */
 function withBothPrimariesDown({ hasRejoined = true, released = [] } = {}) {
@@ -21,7 +21,7 @@ function withBothPrimariesDown({ hasRejoined = true, released = [] } = {}) {
 }
 
 function assertPromotedByCommand(cluster) {
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
   equal(cluster.move('alice', { acceptsLoss: true }), '');
   match(cluster.finish(), /^succeeded: runs on alice/);
 }
@@ -88,14 +88,14 @@ test('it stays held when a follower with a released agent reports again', () => 
   cluster.crash('bob');
   cluster.runSeconds(120);
   for (const node of ['alice', 'carol']) cluster.reboot(node);
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
   equal(cluster.server('alice').role, 'stopped');
 });
 
 test('it is held for a follower on record when the lost primary has a released agent', () => {
   const cluster = withBothPrimariesDown({ released: ['bob'] });
   cluster.reboot('alice');
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
   equal(cluster.server('alice').role, 'stopped');
 });
 

@@ -10,18 +10,18 @@ import {
   isPrimaryGone,
   isReporting,
   isRunning,
-  otherCopies,
-  rivalCopies,
+  otherReplicas,
+  rivalReplicas,
   withRelays,
 } from '../leases/role-presence.ts';
 import { attributeOf, type Database, primaryOf, scoreAttribute } from '../model/databases.ts';
 import { supports } from '../model/records.ts';
-import type { Copy, Member, Promotion } from '../model/role-state.ts';
+import type { DatabaseReplica, Member, Promotion } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { compareCopies, mayHaveCaughtUp, positionIn, withoutPosition } from './copies.ts';
+import { compareReplicas, mayHaveCaughtUp, positionIn, withoutPosition } from './copies.ts';
 import { instanceOn } from './instances.ts';
 
-export type Objection =
+export type PromotionViolation =
   /** `heldFor`: the instance has not started, because these nodes may still follow it. */
   | { readonly kind: 'stopped'; readonly heldFor: readonly string[] }
   /** The position of this node's instance will be known in a moment. */
@@ -34,7 +34,7 @@ export type Objection =
   | { readonly kind: 'behind' | 'unverified'; readonly node: string };
 
 /** `verified`: the probes prove the instance eligible. Undefined: they are inconclusive, so the score decides. */
-type Verdict = Objection | 'verified' | undefined;
+type Verdict = PromotionViolation | 'verified' | undefined;
 
 export interface Candidate {
   readonly state: ClusterState;
@@ -44,7 +44,7 @@ export interface Candidate {
   readonly now: number;
 }
 
-export function objectionToPromotion(candidate: Candidate): Objection | undefined {
+export function promotionViolation(candidate: Candidate): PromotionViolation | undefined {
   const { state, promoter, database, node, now } = candidate;
   const { roles } = database;
   const member = roles.members[node];
@@ -93,7 +93,7 @@ function verdictOnData(candidate: Candidate, member: Member): Verdict {
   return isOpen || !isIntact(candidate, node, promotion) ? compared : verdict;
 }
 
-const others = ({ state, database, node }: Candidate) => otherCopies(state, database, node);
+const others = ({ state, database, node }: Candidate) => otherReplicas(state, database, node);
 
 /** The verdict while the primary is, or may be, still running. */
 function asStandby({ node }: Candidate, { standing }: Member, { synchronous }: Promotion): Verdict {
@@ -108,9 +108,9 @@ function asFirstPrimary(candidate: Candidate, { probe }: Member): Verdict {
   if (isYetToAnswer(candidate, candidate.node)) return { kind: 'pending', node: candidate.node };
   const own = probe?.copy;
   if (own === undefined) return undefined;
-  const violations = others(candidate).flatMap((node): Objection[] => {
+  const violations = others(candidate).flatMap((node): PromotionViolation[] => {
     const { copy, condition } = candidate.database.roles.members[node]?.probe ?? {};
-    const verdict = compareCopies(own, copy);
+    const verdict = compareReplicas(own, copy);
     if (verdict !== 'unknown') return verdict === 'older' ? [{ kind: 'behind', node }] : [];
     if (isStarting(candidate, node) || isYetToAnswer(candidate, node)) return [{ kind: 'pending', node }];
     const hasForked = own.is === 'known' && copy?.is === 'known' && own.timeline !== copy.timeline;
@@ -138,7 +138,7 @@ function isStarting({ state, database, now }: Candidate, node: string): boolean 
 }
 
 /** The replica on a node, as far as it is certain now. */
-function replicaOn({ state, database, now }: Candidate, node: string): Copy | undefined {
+function replicaOn({ state, database, now }: Candidate, node: string): DatabaseReplica | undefined {
   const { members, promotion, poll = 0 } = database.roles;
   const { probe, role } = members[node] ?? {};
   const isUnreadable = role !== 'stopped' && (probe?.error ?? probe?.condition) !== undefined;
@@ -150,7 +150,7 @@ function replicaOn({ state, database, now }: Candidate, node: string): Copy | un
 }
 
 /** The data that the candidate is certain to have. A server that cannot be probed may have lost recorded data. */
-function ownReplica(candidate: Candidate): Copy | undefined {
+function ownReplica(candidate: Candidate): DatabaseReplica | undefined {
   const { error, condition, persistence } = candidate.database.roles.members[candidate.node]?.probe ?? {};
   return (error ?? condition) === undefined || persistence === 'crash'
     ? replicaOn(candidate, candidate.node)
@@ -175,7 +175,7 @@ function isSuspect({ state, promoter: { lease }, database, node }: Candidate, { 
 function asUnprobedSuspect(candidate: Candidate): Verdict {
   const { state, database, node } = candidate;
   const name = scoreAttribute(state, database.name);
-  const rival = rivalCopies(state, database, node).find(
+  const rival = rivalReplicas(state, database, node).find(
     (one) => (scoreOf(attributeOf(database.roles, one, name)) ?? 0) >= 0,
   );
   return rival === undefined ? undefined : { kind: 'unverified', node: rival };
@@ -188,10 +188,10 @@ function asSuspect(candidate: Candidate, promotion: Promotion): Verdict {
   // no replica has more than the primary had after its last write
   const last = promotion.demotion?.position;
   if (last !== undefined && (positionIn(own, promotion) ?? -1) >= last) return 'verified';
-  const rivals = rivalCopies(candidate.state, database, node); // mutant: promotion/absent-copy
+  const rivals = rivalReplicas(candidate.state, database, node); // mutant: promotion/absent-copy
   const mayBeTruncated = database.roles.members[node]?.probe?.persistence !== 'crash';
-  const violations = rivals.flatMap((rival): Objection[] => {
-    const verdict = compareCopies(own, replicaOn(candidate, rival), mayBeTruncated);
+  const violations = rivals.flatMap((rival): PromotionViolation[] => {
+    const verdict = compareReplicas(own, replicaOn(candidate, rival), mayBeTruncated);
     if (verdict === 'newest') return [];
     const starting = [node, rival].find((one) => isStarting(candidate, one) || isYetToAnswer(candidate, one));
     if (starting !== undefined) return [{ kind: 'pending', node: starting }];
@@ -209,7 +209,7 @@ function asSuccessor(candidate: Candidate, promotion: Promotion): Verdict {
   const positionOn = (one: string) => positionIn(replicaOn(candidate, one), promotion);
   const own = positionOn(node);
   if (own === undefined) return { kind: 'not-replicating' };
-  const lacks = (rivals: readonly string[]): Objection | undefined => {
+  const lacks = (rivals: readonly string[]): PromotionViolation | undefined => {
     const rival = rivals.find((one) => (positionOn(one) ?? Number.POSITIVE_INFINITY) > own);
     if (rival === undefined) return undefined;
     return { kind: positionOn(rival) === undefined ? 'unverified' : 'behind', node: rival };
@@ -228,14 +228,14 @@ function asSuccessor(candidate: Candidate, promotion: Promotion): Verdict {
 }
 
 /** After a planned demote the successor needs all of the primary's writes, unless the primary has lost them since. */
-function lacksHandedOver(candidate: Candidate, promotion: Promotion): Objection | undefined {
+function lacksHandedOver(candidate: Candidate, promotion: Promotion): PromotionViolation | undefined {
   const { database, node } = candidate;
   const { writer = node } = database.roles;
   const { demotion } = promotion;
   if (demotion?.isPlanned !== true) return undefined; // mutant: promotion/last-writes
   const own = replicaOn(candidate, node);
   if (demotion.position !== undefined && (positionIn(own, promotion) ?? -1) >= demotion.position) return undefined;
-  if (compareCopies(own, replicaOn(candidate, writer)) === 'newest') return undefined;
+  if (compareReplicas(own, replicaOn(candidate, writer)) === 'newest') return undefined;
   if (isStarting(candidate, writer)) return { kind: 'pending', node: writer };
   return { kind: demotion.position === undefined ? 'unverified' : 'behind', node: writer };
 }
@@ -248,7 +248,7 @@ export function followersOf(state: ClusterState, database: Database, node: strin
   const { members, promotion, poll = 0, writer = node } = database.roles;
   if (!isPrimaryGone(state, database, now)) return [];
   const sources = withRelays(state, database, node);
-  return rivalCopies(state, database, node).filter((other) => {
+  return rivalReplicas(state, database, node).filter((other) => {
     const { detached, role, probe, mayFollow } = members[other] ?? {};
     if (detached === poll || other === primaryOf(database.roles)) return false;
     const isReported = isReporting(state, database, other, now);

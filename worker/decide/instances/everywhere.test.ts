@@ -4,7 +4,7 @@ import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { CHANGE_STEADY_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { RUNS_EVERYWHERE, TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import {
@@ -49,7 +49,7 @@ test('a leased group that has yet to start is not taken for an instance without 
   const cluster = settledEverywhere({ web: { resources: everywhere.resources } });
   const { owner = '', epoch = 0 } = cluster.group('web').lease ?? {};
   const groups = [{ group: 'web', epoch: 0, state: 'stopping', forMs: 0, resources: [] } as const];
-  cluster.report(owner, { ...cluster.agent(owner).told, leases: [{ group: 'web', epoch }], groups });
+  cluster.report(owner, { ...cluster.agent(owner).reportFields, leases: [{ group: 'web', epoch }], groups });
   equal(cluster.group('web').everywhere, undefined);
 });
 
@@ -58,7 +58,7 @@ test('an instance that was up stays served while its check warms up, as after an
   const reportWith = (resource: object) => {
     const web = { id: 'web', state: 'running', check: 'warming', ...resource } as const;
     const groups = [{ group: 'web', epoch: 0, state: 'running', forMs: 0, resources: [web] } as const];
-    cluster.report('alice', { ...cluster.agent('alice').told, groups });
+    cluster.report('alice', { ...cluster.agent('alice').reportFields, groups });
     return servingNodes(cluster.state, 'web', cluster.now);
   };
   deepEqual(reportWith({ wasUp: true }), ['alice', 'bob', 'carol']);
@@ -69,7 +69,7 @@ test('an agent without the capability is not sent the group, and status shows th
   const cluster = settledEverywhere({ web: everywhere });
   const { config } = cluster.report('bob', { revision: 0, abilities: [] });
   deepEqual(config?.groups, []);
-  cluster.agent('bob').told = { abilities: [] };
+  cluster.agent('bob').reportFields = { abilities: [] };
   cluster.runFor(SOON_MS);
   equal(stateOf(cluster, 'web'), 'degraded');
   match(reasonOf(cluster, 'web'), /bob .*agent is too old/);
@@ -81,7 +81,7 @@ test('a leased group keeps running if no agent can run it without a lease', () =
   apply(cluster, { web: everywhere });
   cluster.runFor(10 * SOON_MS);
   equal(cluster.log.join(), '+web alice');
-  for (const agent of cluster.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE] };
+  for (const agent of cluster.agents.values()) agent.reportFields = { abilities: [RUNS_EVERYWHERE] };
   cluster.runFor(SOON_MS);
   deepEqual([servedOn(cluster), cluster.place('web')], [['alice', 'bob', 'carol'], '']);
 });
@@ -161,9 +161,9 @@ describe('a change', () => {
 
   test('skips a node that refuses the group and runs none of it', () => {
     const cluster = settledEverywhere({ web: everywhere });
-    const { instances, told: reportWith } = cluster.agent('carol');
+    const { instances, reportFields: reportWith } = cluster.agent('carol');
     const refusals = [{ group: 'web', resource: 'web', reason: 'there is no such unit' }];
-    cluster.agent('carol').told = { ...reportWith, refusals };
+    cluster.agent('carol').reportFields = { ...reportWith, refusals };
     instances.refusing.add('web');
     cluster.runFor(SOON_MS);
     deepEqual([servedOn(cluster), stateOf(cluster, 'web')], [['alice', 'bob'], 'degraded']);
@@ -180,9 +180,9 @@ describe('a change', () => {
     const cluster = settledEverywhere({ web: everywhere });
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] } });
     while (!cluster.agent('alice').instances.hasTurn('web')) cluster.round();
-    const { instances, told: reportWith } = cluster.agent('alice');
+    const { instances, reportFields: reportWith } = cluster.agent('alice');
     const refusals = [{ group: 'web', resource: 'web', reason: 'the policy does not allow it any more' }];
-    cluster.agent('alice').told = { ...reportWith, refusals };
+    cluster.agent('alice').reportFields = { ...reportWith, refusals };
     instances.refusing.add('web');
     cluster.runFor(10 * SOON_MS);
     deepEqual([servedOn(cluster), turnOf(cluster)], [['bob', 'carol'], undefined]);
@@ -437,9 +437,9 @@ describe('an address with a group that runs everywhere', () => {
     ];
     const cluster = settledEverywhere({ web: everywhere, entry: { ...entry, needs } });
     for (const agent of cluster.agents.values()) {
-      const { abilities = [] } = agent.told;
-      agent.told = {
-        abilities: [...abilities, TELLS_NEEDS],
+      const { abilities = [] } = agent.reportFields;
+      agent.reportFields = {
+        abilities: [...abilities, REPORTS_NEEDS],
         get standings() {
           return [{ group: 'entry', revision: cluster.state.durable.revision, sinceMs: 0, unmet: [] }];
         },
@@ -449,7 +449,7 @@ describe('an address with a group that runs everywhere', () => {
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] }, entry: { ...entry, needs } });
     cluster.runFor(ROLLED_MS);
     equal(cluster.log.join(), '+entry alice,-entry alice,+entry bob');
-    equal(cluster.state.volatile.givesWay.entry?.count, 0, 'the next move waits for nothing');
+    equal(cluster.state.volatile.yields.entry?.count, 0, 'the next move waits for nothing');
   });
 
   test('stays where nobody else can take it, and the change continues', () => {

@@ -5,8 +5,8 @@ import { declare } from '../../../schemas/resources/index.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
 import { withDurable, withGroup, withNode } from '../model/records.ts';
 import { reasonOf, ruled, stateOf } from '../testing/cluster-with-agents.ts';
-import { ClusterWithDatabase, databaseDocument, PROBING_ABILITIES } from '../testing/database.ts';
-import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
+import { ClusterWithDatabase, databaseDocument, PROBING_CAPABILITIES } from '../testing/database.ts';
+import { assertNeedsOperator, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
 import { ClusterWithOperations } from '../testing/operations.ts';
 
 function remove(cluster: ClusterWithDatabase, node: string): void {
@@ -34,7 +34,7 @@ for (const link of ['down', 'stalled'] as const)
     cluster.standbys({ link });
     cluster.runSeconds(8);
     cluster.crash('alice');
-    assertNeedsPerson(cluster, 'bob');
+    assertNeedsOperator(cluster, 'bob');
     cluster.move('bob', { acceptsLoss: true });
     match(cluster.finish(), /^succeeded: runs on bob/);
   });
@@ -63,7 +63,7 @@ test('an asynchronous standby waits for the synchronous one', () => {
   cluster.server('bob').delayMs = 2_000;
   cluster.runSeconds(3);
   for (const node of ['alice', 'carol']) cluster.crash(node);
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
   cluster.reboot('carol');
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice carol', 0]);
@@ -117,7 +117,7 @@ for (const [absence, begin] of Object.entries(ABSENCES))
     for (const node of STANDBYS) begin(cluster, node);
     cluster.runSeconds(2);
     cluster.crashAndReboot('alice', 0.1);
-    assertNeedsPerson(cluster, 'alice');
+    assertNeedsOperator(cluster, 'alice');
     doesNotMatch(cluster.summary(), /--to bob/);
     equal(cluster.move('alice', { acceptsLoss: true }), '');
     match(cluster.finish(), /^succeeded: runs on alice/);
@@ -131,7 +131,7 @@ for (const isBack of [true, false])
     cluster.standby('bob');
     if (isBack) cluster.crashAndReboot('alice', 0.1);
     else cluster.crash('alice');
-    assertNeedsPerson(cluster, 'carol');
+    assertNeedsOperator(cluster, 'carol');
     match(cluster.summary(), /try the replica on bob first: `holdfast node ready bob`/);
     cluster.handle({ type: 'node-ready', node: 'bob', operation: 'op' });
     cluster.untilPromotions(2);
@@ -168,7 +168,7 @@ test('data in the memory of a removed node is not given up, because its instance
   for (const node of STANDBYS) cluster.cutOff(node);
   cluster.crashAndReboot('alice');
   for (const node of STANDBYS) remove(cluster, node);
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
 });
 
 test('a removed node whose instance was last reported as stopped may have started it, so its memory counts', () => {
@@ -179,7 +179,7 @@ test('a removed node whose instance was last reported as stopped may have starte
   for (const node of STANDBYS) cluster.cutOff(node);
   cluster.crashAndReboot('alice');
   for (const node of STANDBYS) remove(cluster, node);
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
 });
 
 const AFTER_REMOVAL: Readonly<Record<string, (cluster: ClusterWithDatabase) => unknown>> = {
@@ -271,9 +271,9 @@ for (const released of [[], ['alice', ...STANDBYS]]) {
     const cluster = new ClusterWithDatabase({ released });
     for (const node of STANDBYS) cluster.crash(node);
     cluster.crashAndReboot('alice', 0.5);
-    assertNeedsPerson(cluster, 'alice');
+    assertNeedsOperator(cluster, 'alice');
     for (const node of STANDBYS) remove(cluster, node);
-    assertNeedsPerson(cluster, 'alice');
+    assertNeedsOperator(cluster, 'alice');
     match(cluster.summary(), /to keep them, join bob again/);
   });
 
@@ -343,7 +343,7 @@ test('standbys expose a snapshot from before they fell behind, and are not promo
   cluster.runSeconds(FAILOVER_SECONDS);
   match(cluster.summary(), /^waiting: .*restored.*`holdfast cluster confirm-history`/);
   cluster.handle({ type: 'confirm-history' });
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 const DEPARTURES: Readonly<Record<string, (cluster: ClusterWithDatabase) => void>> = {
@@ -388,7 +388,7 @@ test('roles that a released coordinator has stored are adopted without a new pro
     ...(pg.roles && { roles: { ...pg.roles, promotion: undefined } }),
   });
   cluster.restart();
-  for (const agent of cluster.agents.values()) agent.told = { abilities: PROBING_ABILITIES };
+  for (const agent of cluster.agents.values()) agent.reportFields = { abilities: PROBING_CAPABILITIES };
   cluster.runSeconds(5);
   cluster.crash('alice');
   cluster.untilPromotions(2);
@@ -412,12 +412,12 @@ test('Galera without a quorum is failed, and is bootstrapped on the newest copy 
     const roles = [
       { group: 'sql', session: 's', role, prepared: 0, writes: [], replication: { agoMs: 0, ...replication } },
     ];
-    cluster.agent(node).told = { abilities: PROBING_ABILITIES, roles };
+    cluster.agent(node).reportFields = { abilities: PROBING_CAPABILITIES, roles };
     cluster.runLong(2_000);
   };
   const bootstrap = (to: string) =>
     cluster.handle({ type: 'move', group: 'sql', to, operation: 'op', acceptsLoss: true }).refused?.detail ?? '';
-  const view = () => cluster.report('bob', cluster.agent('bob').told).roles?.[0];
+  const view = () => cluster.report('bob', cluster.agent('bob').reportFields).roles?.[0];
   for (const node of ['alice', ...STANDBYS]) reports(node, 'promoted');
   match(bootstrap('bob'), /takes writes on alice/);
   reports('bob', 'promoted', { error: 'Access denied' });
@@ -469,7 +469,7 @@ test('standbys are not synchronous while a server outside of the cluster may con
   cluster.standbys({ link: 'stalled' });
   cluster.runSeconds(FAILOVER_SECONDS);
   cluster.crash('alice');
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 test('a synchronous standby that has restarted may have confirmed the last writes alone', () => {
@@ -480,5 +480,5 @@ test('a synchronous standby that has restarted may have confirmed the last write
   cluster.runSeconds(2);
   cluster.crash('alice');
   cluster.crashAndReboot('carol', 1);
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });

@@ -81,7 +81,7 @@ export function isServedOn(state: ClusterState, group: GroupRecord, node: string
 }
 
 /** True if the node serves the group and its checks are healthy. Only then may another instance be stopped. */
-export function isWellOn(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+export function isHealthyOn(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   return isUp(state, group, node, now, ({ check = 'well' }) => check === 'well');
 }
 
@@ -153,7 +153,7 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
   const live = liveNode(state, report.node);
   if (unleased.length === 0 || live === undefined) return state;
   // C7: after a restore the numbers of revisions repeat
-  const isByThisData = report.epochs === undefined && live.hasTold;
+  const isByThisData = report.epochs === undefined && live.hasReportedKeys;
   const updates = unleased.map(({ group, epoch: _none, forMs, revision, ...reported }) => {
     const rest = { ...reported, state: stateOnRecord(state, group, reported) };
     const known = live.instances?.[group];
@@ -171,7 +171,7 @@ export function onInstances(state: ClusterState, report: Report, now: number): C
 }
 
 /** C7: marks a group as started if restored data has it stopped, but a node started it after that stop. */
-export function enterStarted(before: ClusterState, report: Report, now: number): Outcome {
+export function recordStartedInstances(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
   const { restored } = before.durable;
   if (restored === null || maintenance(before, node, now) !== null) return { state: before, effects: [] };

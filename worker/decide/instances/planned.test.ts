@@ -2,8 +2,8 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
-import { obstacleToPromotion } from '../documents/role-changes.ts';
-import { declaredThings } from '../leases/things.ts';
+import { roleChangeBlocker } from '../documents/role-changes.ts';
+import { declaredKeys } from '../leases/things.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
 import { withDurable } from '../model/records.ts';
@@ -250,7 +250,7 @@ for (const isLost of [false, true])
     if (isLost) cluster.kill('bob');
     cluster.runSeconds(15);
     const on = ['alice', 'carol'];
-    const blocker = () => obstacleToPromotion(cluster.state, databaseDocument({ on }, { on }), cluster.now);
+    const blocker = () => roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now);
     match(blocker(), /^keep bob in `on`.*only in the memory of bob; `holdfast group stop db`/);
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
     equal(blocker(), undefined);
@@ -308,9 +308,9 @@ function runWithoutPromote(cluster: ClusterWithDatabase, more = {}): void {
   cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
   equal(cluster.finish('start'), 'succeeded: runs on bob');
   const bob = cluster.agent('bob');
-  bob.told = {
-    ...bob.told,
-    things: [{ group: 'db', things: declaredThings(cluster.state.durable.config?.groups.db) }],
+  bob.reportFields = {
+    ...bob.reportFields,
+    things: [{ group: 'db', things: declaredKeys(cluster.state.durable.config?.groups.db) }],
   };
 }
 

@@ -3,8 +3,8 @@ import type { ReplicationReport, Sample } from '../../../schemas/wire/replicatio
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
 import { primaryOf, withMember } from '../model/databases.ts';
 import { isEqual } from '../model/records.ts';
-import type { Copy, Member, MemberProbe, Promotion, Roles } from '../model/role-state.ts';
-import { copyBy, knownCopy, mayHaveCaughtUp, withoutPosition } from './copies.ts';
+import type { DatabaseReplica, Member, MemberProbe, Promotion, Roles } from '../model/role-state.ts';
+import { knownReplica, mayHaveCaughtUp, replicaFromSample, withoutPosition } from './copies.ts';
 
 /** One instance's report, and what else is known of its node. */
 export interface Reported {
@@ -188,7 +188,7 @@ function probeAfter(
 }
 
 /** The instance may have replicated from the last primary since its last probe, and its files need not show that. */
-function replicaAfterCrash(roles: Roles, known: Member | undefined): Copy | undefined {
+function replicaAfterCrash(roles: Roles, known: Member | undefined): DatabaseReplica | undefined {
   const { promotion, writer = '' } = roles;
   const { copy, persistence } = known?.probe ?? {};
   const mayHaveFollowed =
@@ -203,15 +203,15 @@ function replicaAfter(
   roles: Roles,
   { node, report }: Reported,
   sample: Sample | undefined,
-  before: Copy | undefined,
-): Copy | undefined {
+  before: DatabaseReplica | undefined,
+): DatabaseReplica | undefined {
   const { promotion } = roles;
   const primary = primaryOf(roles);
   const isWritten = primary !== undefined && promotion?.demotion === undefined;
   let copy = before;
   if (promotion !== undefined && node === primary)
-    copy = knownCopy(promotion.count, promotion.timeline, sample?.position);
-  else if (sample !== undefined) copy = copyBy(sample, before, promotion, node === roles.writer);
+    copy = knownReplica(promotion.count, promotion.timeline, sample?.position);
+  else if (sample !== undefined) copy = replicaFromSample(sample, before, promotion, node === roles.writer);
   // a position that advances would be stored with every report
   const advances = report.role !== 'stopped' && (isWritten || (promotion === undefined && sample?.link === 'up'));
   return advances ? withoutPosition(copy) : copy;

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS, PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { PROMOTES, RESTARTS, RUNS_EVERYWHERE, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import type { AttributeWrite, Role, Stamp } from '../../../schemas/wire/roles.ts';
 import { statusOf } from '../cluster-status.ts';
 import { planChange } from '../documents/plan.ts';
@@ -28,7 +28,7 @@ class Replicated extends ClusterWithAgents {
   /** @param roles of alice, bob and carol; left out: they report none, as in a forecast. */
   constructor(roles: readonly Role[] = []) {
     super(document());
-    for (const agent of this.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE, RESTARTS, PROMOTES] };
+    for (const agent of this.agents.values()) agent.reportFields = { abilities: [RUNS_EVERYWHERE, RESTARTS, PROMOTES] };
     for (const [index, role] of roles.entries()) this.reportRole(NODES[index] ?? '', role);
     this.runFor(SOON_MS);
   }
@@ -41,7 +41,7 @@ class Replicated extends ClusterWithAgents {
   ): void {
     const agent = this.agents.get(node);
     const roles = [{ group: 'pg', session: 's1', role, prepared: 0, writes, ...more }];
-    if (agent !== undefined) agent.told = { ...agent.told, roles };
+    if (agent !== undefined) agent.reportFields = { ...agent.reportFields, roles };
   }
 
   get stamp(): Stamp {
@@ -162,7 +162,7 @@ test('without any reported role, as in a forecast, the group is placed by the ot
 
 test('an agent that cannot promote is sent neither the instances nor the promotion, and is not granted the group', () => {
   const cluster = new ClusterWithAgents(document());
-  for (const agent of cluster.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE] };
+  for (const agent of cluster.agents.values()) agent.reportFields = { abilities: [RUNS_EVERYWHERE] };
   cluster.runFor(SOON_MS);
   const { config, roles } = cluster.report('alice', { abilities: [RUNS_EVERYWHERE], revision: 0 });
   deepEqual([config?.groups.flatMap(({ resources }) => resources), roles], [[], undefined]);
@@ -223,7 +223,10 @@ test('a plan says that a rename of the instances interrupts the primary, and tha
 
 test('a plan says that a `promote` that moves to another group is interrupted', () => {
   const { state } = running('100', '-INFINITY');
-  const record = { ...state.durable.nodes.alice, abilities: [...state.durable.nodes.alice.abilities, PASSES_THINGS] };
+  const record = {
+    ...state.durable.nodes.alice,
+    abilities: [...state.durable.nodes.alice.abilities, TRANSFERS_RESOURCES],
+  };
   const other = { resources: [declare({ type: 'vip', address: '192.0.2.99/24' })] };
   const before = {
     ...state,

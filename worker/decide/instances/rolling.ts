@@ -2,12 +2,12 @@
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { handsOff } from '../leases/maintenance.ts';
+import { unmanagedReason } from '../leases/maintenance.ts';
 import { isRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { compareCopies } from './copies.ts';
-import { objectionToPromotion } from './eligibility.ts';
+import { compareReplicas } from './copies.ts';
+import { promotionViolation } from './eligibility.ts';
 
 /** @returns the group that has to leave this node first, because a restart in place would empty its primary. */
 export function promoterInMemory(
@@ -27,19 +27,19 @@ export function promoterInMemory(
  */
 export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
   if (!isDatabase(database)) return false;
-  if (hasLastCopy(state, database, node, now)) return true;
+  if (hasLastReplica(state, database, node, now)) return true;
   const { writer, promotion, members } = database.roles;
   const promoter = promoterOf(state, database.name);
   if (promoter === undefined) return primaryOf(database.roles) === node && isOnlyInMemory(database.roles, node);
   const isOwner = currentOwner(state, promoter, now) === node;
-  if (isOwner && handsOff(state, promoter, now) !== undefined) return true;
+  if (isOwner && unmanagedReason(state, promoter, now) !== undefined) return true;
   const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
   if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
   const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
     (other) => other !== node && isRunning(state, database, other, now),
   );
   if (standbys.length === 0) return isOnlyInMemory(database.roles, node);
-  const kinds = standbys.map((other) => objectionToPromotion({ state, promoter, database, node: other, now })?.kind);
+  const kinds = standbys.map((other) => promotionViolation({ state, promoter, database, node: other, now })?.kind);
   if (kinds.includes(undefined)) return false;
   const isOverdue = now >= (scoreDeadline(database) ?? Number.POSITIVE_INFINITY);
   return !(kinds.includes('score') && isOverdue) || isOnlyInMemory(database.roles, node);
@@ -52,7 +52,7 @@ export function scoreDeadline({ everywhere, roles }: GroupRecord): number | unde
 }
 
 /** True if the instance has data only in its memory, and there is no primary from which it would get that back. */
-export function hasLastCopy(state: ClusterState, database: Database, node: string, now: number): boolean {
+export function hasLastReplica(state: ClusterState, database: Database, node: string, now: number): boolean {
   return mayHaveLastReplica(state, database, node, now) && isRunning(state, database, node, now);
 }
 
@@ -73,7 +73,7 @@ function isRedis({ durable }: ClusterState, { name }: Database): boolean {
 }
 
 /** Of the nodes whose instances are to be stopped, one that may have writes in its memory that no other instance has. */
-export function lastCopyAmong(
+export function lastReplicaAmong(
   state: ClusterState,
   database: Database,
   leaving: readonly string[],
@@ -84,7 +84,7 @@ export function lastCopyAmong(
     Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
   const hasAllOf = (node: string, other: string) => {
     const { probe } = members[other] ?? {};
-    return probe === undefined || compareCopies(probe.copy, members[node]?.probe?.copy) === 'newest';
+    return probe === undefined || compareReplicas(probe.copy, members[node]?.probe?.copy) === 'newest';
   };
   return leaving.find(
     (node) => mayHaveLastReplica(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
@@ -92,7 +92,7 @@ export function lastCopyAmong(
 }
 
 /** A drained node whose instance is about to be stopped with writes that no other one has. */
-export function drainedLastCopy(state: ClusterState, database: Database, now: number): string | undefined {
+export function drainedLastReplica(state: ClusterState, database: Database, now: number): string | undefined {
   const drained = Object.keys(database.roles.members).filter(
     (node) => state.durable.nodes[node]?.mode === 'standby' && isRunning(state, database, node, now),
   );
@@ -100,5 +100,5 @@ export function drainedLastCopy(state: ClusterState, database: Database, now: nu
   const isDeclared = state.durable.config?.groups[database.name] !== undefined;
   const primary = isDeclared && promoterOf(state, database.name) === undefined ? primaryOf(database.roles) : undefined;
   if (primary !== undefined && drained.includes(primary) && isOnlyInMemory(database.roles, primary)) return primary;
-  return lastCopyAmong(state, database, drained, now);
+  return lastReplicaAmong(state, database, drained, now);
 }

@@ -10,7 +10,7 @@ import { isRunning } from '../leases/role-presence.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from '../model/databases.ts';
 import { computedOnce } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { type Objection, objectionToPromotion } from './eligibility.ts';
+import { type PromotionViolation, promotionViolation } from './eligibility.ts';
 import { probedOn } from './standbys.ts';
 import { isLasting, violationText } from './words.ts';
 
@@ -30,7 +30,7 @@ export function scoreOn(state: ClusterState, instances: string, node: string): s
   return roles && attributeOf(roles, node, scoreAttribute(state, instances));
 }
 
-export function objectionsByScore(
+export function scoreViolations(
   state: ClusterState,
   promoter: GroupRecord,
   config: GroupConfig,
@@ -46,27 +46,29 @@ export function objectionsByScore(
     const other = promotedAlready(state, promoter, database, node);
     if (other !== undefined) return against(`the instance on ${other} is promoted already`);
     const candidate = { state, promoter, database, node, now };
-    const violation = objectionToPromotion(candidate);
+    const violation = promotionViolation(candidate);
     return violation === undefined ? [] : against(violationText(violation, candidate, config.on));
   });
 }
 
 /** True if the primary is gone and a move's target cannot be promoted. The move would block nodes and operators. */
-export function isTargetUnfit(state: ClusterState, promoter: GroupRecord, now: number): boolean {
+export function isTargetIneligible(state: ClusterState, promoter: GroupRecord, now: number): boolean {
   const { target } = promoter;
-  return target !== null && target.acceptsLoss !== true && unfitness(state, promoter, target.node, now) !== undefined;
+  return (
+    target !== null && target.acceptsLoss !== true && lastingViolation(state, promoter, target.node, now) !== undefined
+  );
 }
 
 /** The lasting reason, if any, why the node cannot take a group that has no owner. */
-export function unfitness(
+export function lastingViolation(
   state: ClusterState,
   promoter: GroupRecord,
   node: string,
   now: number,
-): Objection | undefined {
+): PromotionViolation | undefined {
   if (currentOwner(state, promoter, now) !== undefined) return undefined;
   return databasesOf(state, promoter.name)
-    .map((database) => objectionToPromotion({ state, promoter, database, node, now }))
+    .map((database) => promotionViolation({ state, promoter, database, node, now }))
     .find((violation) => violation !== undefined && isLasting(violation));
 }
 
@@ -88,7 +90,7 @@ function promotedAlready(
  * Favours the best successor: by position once the lease has expired, then by promotion score. This never outranks the
  * owner or the target of a move.
  */
-export function inFavourByScore(
+export function scorePreference(
   state: ClusterState,
   promoter: GroupRecord,
   config: GroupConfig,
@@ -109,7 +111,7 @@ export function inFavourByScore(
   const isBetter = (other: string) =>
     other !== owner &&
     isRunning(state, database, other, now) &&
-    objectionToPromotion({ state, promoter, database, node: other, now }) === undefined &&
+    promotionViolation({ state, promoter, database, node: other, now }) === undefined &&
     (positionOn(other) - positionOn(node) ||
       (scoreOf(scoreOn(state, database.name, other)) ?? -1) - (scoreOf(own) ?? 0)) > 0;
   if (node !== owner && config.on.some(isBetter)) return undefined;

@@ -8,7 +8,7 @@ import { mayBeLate } from '../leases/role-presence.ts';
 import { conditionsOf } from '../model/conditions.ts';
 import { primaryOf, promoterOf, withMember } from '../model/databases.ts';
 import { leaseName } from '../model/group-names.ts';
-import type { Member, Probed, Roles, Standing } from '../model/role-state.ts';
+import type { Member, Probed, ReplicaStatus, Roles } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { withoutSynchronous, withPromotion } from './promotions.ts';
 
@@ -34,13 +34,13 @@ export function healthOf(state: ClusterState, instances: GroupRecord, primary: s
   };
 }
 
-export function withStandings(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
+export function withReplicaStatuses(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
   const primary = primaryOf(before);
   if (primary === undefined) return withLateEvidence(state, instances, withLateMembers(before), now);
   const isProbed = before.members[primary]?.probe !== undefined;
   const isProbeFailing = before.members[primary]?.probe?.error !== undefined;
   const healthy = isCutOff(state, instances, primary) ? undefined : healthOf(state, instances, primary);
-  const standingOf = (node: string, member: Member): Standing | undefined => {
+  const standingOf = (node: string, member: Member): ReplicaStatus | undefined => {
     if (!isProbed || member.probe === undefined) return undefined;
     if (node === primary) return 'current';
     const { standing = 'unconfirmed' } = member;
@@ -133,7 +133,7 @@ interface Standby {
   readonly roles: Roles;
   readonly node: string;
   readonly member: Member;
-  readonly standing: Standing;
+  readonly standing: ReplicaStatus;
 }
 
 function hasMark({ roles }: Standby, { sample }: Probed, { mark }: Healthy): boolean {

@@ -6,7 +6,7 @@
  * about other nodes, and an instance cannot raise its own score from a view older than the last such write.
  */
 import { promotableOf } from '../../../schemas/document/promotion.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import {
@@ -26,15 +26,15 @@ import { supports, withLive, withNode } from '../model/records.ts';
 import type { Member, Probed, Roles } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { withMergedSynchronous, withoutSynchronous, withPromotionReported } from './promotions.ts';
-import { withDropped, withPromotionOnDisk, withStandings } from './standbys.ts';
+import { withDropped, withPromotionOnDisk, withReplicaStatuses } from './standbys.ts';
 
 export function onRoles(before: ClusterState, report: Report, now: number): Outcome {
   if (precedesStoredRoles(before, report)) return { state: before, effects: [] };
-  const { state, effects } = inTurn(withProbes(before, report, now), report.roles ?? [], (state, instance) => {
+  const { state, effects } = foldSteps(withProbes(before, report, now), report.roles ?? [], (state, instance) => {
     const group = groupOfLease(state.durable, instance.group);
     if (group === undefined) return { state, effects: [] };
     const reported = withPromotionOnDisk(state, group, withReport(state, group, report, instance));
-    const roles = withDropped(state, group, withStandings(state, group, reported, now), now);
+    const roles = withDropped(state, group, withReplicaStatuses(state, group, reported, now), now);
     return withRoles(state, group, roles, report.node);
   });
   const { node, incarnation, sentMs } = report;

@@ -2,9 +2,9 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { withGroup } from '../model/records.ts';
-import { ClusterWithDatabase, databaseDocument, PROBING_ABILITIES } from '../testing/database.ts';
-import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
-import { compareCopies, copyBy } from './copies.ts';
+import { ClusterWithDatabase, databaseDocument, PROBING_CAPABILITIES } from '../testing/database.ts';
+import { assertNeedsOperator, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
+import { compareReplicas, replicaFromSample } from './copies.ts';
 
 const replicationOf = (cluster: ClusterWithDatabase, node: string) =>
   cluster.status('pg').everywhere?.nodes[node]?.replication?.state;
@@ -27,7 +27,7 @@ for (const link of ['down', 'stalled'] as const)
     cluster.runSeconds(FAILOVER_SECONDS);
     equal(replicationOf(cluster, 'bob'), link === 'down' ? 'not-replicating' : 'connecting');
     cluster.crash('alice');
-    assertNeedsPerson(cluster, 'bob');
+    assertNeedsOperator(cluster, 'bob');
   });
 
 test('standbys count again when the probe of the primary has recovered', () => {
@@ -48,7 +48,7 @@ test('a suspect that cannot be probed is not newer by the promotion that is on r
   cluster.runSeconds(FAILOVER_SECONDS);
   cluster.server('bob').error = 'NOAUTH';
   cluster.crashAndReboot('bob', 0.1);
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
 });
 
 for (const isJournaled of [true, false])
@@ -64,7 +64,7 @@ for (const isJournaled of [true, false])
       cluster.untilPromotions(3);
       return deepEqual(cluster.history, ['alice bob bob', 0]);
     }
-    assertNeedsPerson(cluster, 'bob');
+    assertNeedsOperator(cluster, 'bob');
     match(cluster.summary(), /may lack writes that the replica on carol has/);
   });
 
@@ -79,7 +79,7 @@ for (const [what, file, seconds, isNewest] of [
     promoteBobAlone(cluster);
     cluster.runSeconds(seconds);
     cluster.crashAndReboot('bob', 1);
-    if (!isNewest) return assertNeedsPerson(cluster, 'bob');
+    if (!isNewest) return assertNeedsOperator(cluster, 'bob');
     cluster.untilPromotions(3);
     deepEqual(cluster.history, ['alice bob bob', 0]);
   });
@@ -87,7 +87,10 @@ for (const [what, file, seconds, isNewest] of [
 test('the append-only file of a standby may predate its synchronisation, however old the promotion is', () => {
   const before = { is: 'known', promotion: 2, timeline: 'second' } as const;
   const sample = { link: 'down', timeline: 'new', position: 0, persistence: 'stop', isAppendOnly: true } as const;
-  deepEqual(copyBy(sample, before, { count: 2, timeline: 'second', isOnDisk: true }), { is: 'unknown', promotion: 2 });
+  deepEqual(replicaFromSample(sample, before, { count: 2, timeline: 'second', isOnDisk: true }), {
+    is: 'unknown',
+    promotion: 2,
+  });
 });
 
 test('a suspect that had its append-only file only by CONFIG SET starts from a snapshot', () => {
@@ -98,14 +101,14 @@ test('a suspect that had its append-only file only by CONFIG SET starts from a s
   cluster.crash('bob', 1);
   Object.assign(cluster.server('bob'), { isJournaled: undefined, isRedis6: true });
   cluster.reboot('bob');
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 test('where promotions share a timeline, a copy that a crash may have truncated is newer only by its position', () => {
   const copy = (promotion, position) => ({ is: 'known', promotion, timeline: 'none', position }) as const;
-  const verdicts = [5, 9, undefined].map((position) => compareCopies(copy(2, 7), copy(1, position), true));
+  const verdicts = [5, 9, undefined].map((position) => compareReplicas(copy(2, 7), copy(1, position), true));
   deepEqual(verdicts, ['newest', 'unknown', 'unknown']);
-  equal(compareCopies(copy(2, 7), copy(1, 9)), 'newest');
+  equal(compareReplicas(copy(2, 7), copy(1, 9)), 'newest');
 });
 
 test('a standby whose agent has restarted, and has not probed it yet, still counts', () => {
@@ -113,7 +116,7 @@ test('a standby whose agent has restarted, and has not probed it yet, still coun
   cluster.runSeconds(10);
   const { session = '', run, prepared = 0 } = cluster.group('pg').roles?.members.bob ?? {};
   const instance = { group: 'pg', session, run, prepared, writes: [], replication: { agoMs: 0 } };
-  cluster.report('bob', { abilities: PROBING_ABILITIES, roles: [{ ...instance, role: 'unpromoted' }] });
+  cluster.report('bob', { abilities: PROBING_CAPABILITIES, roles: [{ ...instance, role: 'unpromoted' }] });
   equal(replicationOf(cluster, 'bob'), 'replicating');
 });
 
@@ -141,20 +144,23 @@ test('a stale copy that was dropped after the crash of the primary counts agains
   cluster.crashAndReboot('alice', 0);
   cluster.runSeconds(FAILOVER_SECONDS);
   cluster.handle({ type: 'apply', config: databaseDocument({ on: ['alice'] }, { on: ['alice'] }) });
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
   match(cluster.summary(), /to keep them, add bob to `on`/);
 });
 
 test('where promotions share a timeline, a restarted copy gets to the last one only by replicating', () => {
   const before = { is: 'unknown', promotion: 2, was: { promotion: 1, timeline: 'none' } } as const;
   const copyWith = (link: 'up' | 'down') =>
-    copyBy({ link, timeline: 'none', position: 9, persistence: 'stop' }, before, { count: 2, timeline: 'none' });
+    replicaFromSample({ link, timeline: 'none', position: 9, persistence: 'stop' }, before, {
+      count: 2,
+      timeline: 'none',
+    });
   deepEqual([copyWith('down'), copyWith('up').is], [before, 'known']);
 });
 
 test('a copy of a timeline that is not on record may be of a primary that was never probed', () => {
   const sample = { link: 'up', timeline: 'new', position: 9, persistence: 'none' } as const;
-  deepEqual(copyBy(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });
+  deepEqual(replicaFromSample(sample, { is: 'empty' }, { count: 4 }), { is: 'unknown', promotion: 4 });
 });
 
 test('a few failed probes of the primary do not end the automatic failover', () => {
@@ -173,7 +179,7 @@ test('a standby that lags does not count by reaching the last position that the 
   cluster.server('alice').error = 'too many clients';
   cluster.runSeconds(8);
   cluster.crash('alice');
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 for (const synchronous of [STANDBYS, ['bob']])
@@ -184,7 +190,7 @@ for (const synchronous of [STANDBYS, ['bob']])
     cluster.server('alice').error = 'too many clients';
     cluster.runSeconds(30);
     cluster.crash('alice');
-    if (synchronous !== STANDBYS) return assertNeedsPerson(cluster, 'bob');
+    if (synchronous !== STANDBYS) return assertNeedsOperator(cluster, 'bob');
     cluster.untilPromotions(2);
     deepEqual(cluster.history, ['alice bob', 0]);
   });
@@ -194,7 +200,7 @@ test('a suspect whose followers cannot be detached is promoted by the command of
   for (const node of STANDBYS) cluster.server(node).error = 'NOAUTH';
   cluster.runSeconds(30);
   cluster.crashAndReboot('alice', 1);
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
   equal(cluster.move('alice', { acceptsLoss: true }), '');
   match(cluster.finish(), /^succeeded: runs on alice/);
 });
@@ -211,14 +217,14 @@ test('an instance that first reports after the end of the primary is not promote
   cluster.reboot('carol');
   cluster.runSeconds(30);
   cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
-  assertNeedsPerson(cluster, 'carol');
+  assertNeedsOperator(cluster, 'carol');
 });
 
 test('the scores still decide when a primary without a probe boots with a newer agent', () => {
   const cluster = new ClusterWithDatabase({ released: ['alice'], persistence: 'crash' });
   cluster.runSeconds(20);
   cluster.crashAndReboot('alice', 1);
-  cluster.agent('alice').told = { abilities: PROBING_ABILITIES };
+  cluster.agent('alice').reportFields = { abilities: PROBING_CAPABILITIES };
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
 });

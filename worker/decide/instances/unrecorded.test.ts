@@ -3,7 +3,7 @@ import { match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { withGroup } from '../model/records.ts';
 import { ClusterWithDatabase } from '../testing/database.ts';
-import { assertNeedsPerson, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
+import { assertNeedsOperator, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
 
 test('where no promotion is on record, copies of different timelines are left to an operator', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'crash' });
@@ -14,7 +14,7 @@ test('where no promotion is on record, copies of different timelines are left to
   cluster.state = withGroup(cluster.state, withoutRecord);
   cluster.runSeconds(2);
   cluster.handle({ type: 'group-start', group: 'db', operation: 'start' });
-  assertNeedsPerson(cluster, 'alice');
+  assertNeedsOperator(cluster, 'alice');
 });
 
 test('data without roles stays in doubt if its restore ends before any instance has reported', () => {
@@ -28,7 +28,7 @@ test('data without roles stays in doubt if its restore ends before any instance 
   cluster.runSeconds(FAILOVER_SECONDS);
   for (const node of ['alice', 'carol']) cluster.handle({ type: 'confirm-dead', node });
   cluster.reboot('bob');
-  assertNeedsPerson(cluster, 'bob');
+  assertNeedsOperator(cluster, 'bob');
 });
 
 test('a former primary of which there is no record starts when the standbys are detached', () => {

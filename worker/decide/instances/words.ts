@@ -3,14 +3,14 @@
 import { namesText } from '../../../schemas/phrases.ts';
 import { NEWER_WRITES_RISK } from '../../../schemas/wire/copies.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { isReporting, presumedCopies, rivalCopies } from '../leases/role-presence.ts';
-import type { Candidate, Objection } from './eligibility.ts';
+import { isReporting, presumedReplicas, rivalReplicas } from '../leases/role-presence.ts';
+import type { Candidate, PromotionViolation } from './eligibility.ts';
 
 export const acceptRiskCommand = (group: string, node: string): string =>
   `\`holdfast move ${group} --to ${node} --accept-risk=${NEWER_WRITES_RISK}\``;
 
 /** The cause, with remedies if it lasts and the group has no owner. @param on the nodes of the promoting group. */
-export function violationText(violation: Objection, candidate: Candidate, on: readonly string[]): string {
+export function violationText(violation: PromotionViolation, candidate: Candidate, on: readonly string[]): string {
   const { state, promoter, database, node, now } = candidate;
   const mayAcceptRisk = currentOwner(state, promoter, now) === undefined && isReporting(state, database, node, now);
   if (!mayAcceptRisk || !isLasting(violation)) return causeText(violation);
@@ -26,32 +26,32 @@ function losslessRemedy({ state, database, node }: Candidate, rival: string | un
   const best = drained.find((one) => one === rival) ?? drained.find(isCurrentPeer);
   if (best !== undefined) return `; try the replica on ${best} first: \`holdfast node ready ${best}\``;
   if (rival === undefined) return '';
-  if (presumedCopies(state, database).includes(rival))
+  if (presumedReplicas(state, database).includes(rival))
     return `; join ${rival}, or take it out of \`on\` if it has no newer data`;
-  const replicas = [...Object.keys(members), ...rivalCopies(state, database, node)];
+  const replicas = [...Object.keys(members), ...rivalReplicas(state, database, node)];
   if (replicas.includes(rival) && isRemoved(rival)) return `; to keep them, join ${rival} again`;
   return on.includes(rival) ? '' : `; to keep them, add ${rival} to \`on\``;
 }
 
 /** The node whose replica may be newer. */
-function rivalOf(violation: Objection): string | undefined {
+function rivalOf(violation: PromotionViolation): string | undefined {
   if (violation.kind === 'stopped') return violation.heldFor[0];
   return violation.kind === 'behind' || violation.kind === 'unverified' ? violation.node : undefined;
 }
 
 /** True unless the violation is transient. */
-export function isLasting(violation: Objection): boolean {
+export function isLasting(violation: PromotionViolation): boolean {
   if (violation.kind === 'score') return violation.score !== undefined;
   return violation.kind === 'restored' || needsDecision(violation);
 }
 
 /** True if the violation lasts until another replica returns or an operator accepts the loss. */
-export function needsDecision(violation: Objection): boolean {
+export function needsDecision(violation: PromotionViolation): boolean {
   if (violation.kind === 'stopped') return violation.heldFor.length > 0;
   return violation.kind !== 'pending' && violation.kind !== 'score' && violation.kind !== 'restored';
 }
 
-export function causeText(violation: Objection): string {
+export function causeText(violation: PromotionViolation): string {
   switch (violation.kind) {
     case 'stopped':
       return violation.heldFor.length === 0
@@ -79,6 +79,6 @@ export function causeText(violation: Objection): string {
 }
 
 /** @param group the group whose stop discards the data. */
-export function lastCopyText(database: string, node: string, group: string): string {
+export function lastReplicaText(database: string, node: string, group: string): string {
   return `the newest data of ${database} may be only in the memory of ${node}; \`holdfast group stop ${group}\` gives it up`;
 }

@@ -9,11 +9,11 @@ import { MAX_GROUPS } from '../../../schemas/limits.ts';
 import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { asNodesSay, groupOfLease, leaseName } from '../model/group-names.ts';
+import { groupOfLease, leaseName, leaseNameOf } from '../model/group-names.ts';
 import { computedOnce } from '../model/memo.ts';
 import { isDeclaredDead, isEqual, supports, withGroup, withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
-import { lacksCopy } from './copies.ts';
+import { lacksReplicaReport } from './copies.ts';
 import { isHeldBy } from './lease.ts';
 import { liveNode, ownerReports } from './liveness.ts';
 
@@ -73,7 +73,7 @@ function isReplaced(state: ClusterState, group: string, { owner, incarnation }: 
 function abstentionsFor({ durable, volatile }: ClusterState, { node, incarnation }: Report): Abstained[] {
   const own = abstentionsOf(volatile.nodes)
     .filter((abstention) => abstention.owner === node && abstention.incarnation === incarnation)
-    .map((abstention) => ({ ...abstention, group: asNodesSay(durable, abstention.group) }));
+    .map((abstention) => ({ ...abstention, group: leaseNameOf(durable, abstention.group) }));
   return [...new Map(own.map((abstention) => [`${abstention.group} ${abstention.epoch}`, abstention])).values()];
 }
 
@@ -98,12 +98,12 @@ function expiredLeases({ durable, volatile }: ClusterState, report: Report): { g
   if (!supports(report, RELEASES_ON_REQUEST)) return [];
   return Object.entries(volatile.expired).flatMap(([name, epoch]) => {
     const lease = durable.groups[name]?.lease ?? null;
-    return isHeldBy(lease, report) && lease.epoch === epoch ? [{ group: asNodesSay(durable, name), epoch }] : [];
+    return isHeldBy(lease, report) && lease.epoch === epoch ? [{ group: leaseNameOf(durable, name), epoch }] : [];
   });
 }
 
 /** Records the owner's reply to `leasesAwaited`, for the leases from which a node still abstains. */
-export function onLetGo(state: ClusterState, report: Report): ClusterState {
+export function onLeasesEnded(state: ClusterState, report: Report): ClusterState {
   const live = state.volatile.nodes[report.node];
   if (report.letGo === undefined || live === undefined) return state;
   const confirmed = [...(live.letGo ?? []), ...report.letGo];
@@ -155,7 +155,7 @@ export function abstainingNodes(state: ClusterState, group: GroupRecord, now: nu
 }
 
 /** Why a node does not claim the group, or is not granted it, although its owner is silent (A3). */
-export function objectionByAbstention(
+export function abstentionViolation(
   state: ClusterState,
   group: GroupRecord,
   node: string,
@@ -201,11 +201,12 @@ export function onAbstained(before: ClusterState, report: Report, now: number): 
  * probe, which may be before the abstention is reported.
  */
 function endAlone(before: ClusterState, { node, incarnation }: Report): ClusterState {
-  const hasCopies = before.volatile.nodes[node]?.hasReportedCopies === true;
+  const hasCopies = before.volatile.nodes[node]?.hasReportedReplicas === true;
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     if (group.alone?.owner !== node) continue;
-    if (group.alone.incarnation !== incarnation && (!hasCopies || lacksCopy(before, group.name, node))) continue;
+    if (group.alone.incarnation !== incarnation && (!hasCopies || lacksReplicaReport(before, group.name, node)))
+      continue;
     const { alone: _over, ...known } = group;
     state = withGroup(state, known);
   }

@@ -4,7 +4,7 @@ import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
-import type { Copy } from '../../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
 import { statusOf } from '../cluster-status.ts';
 import { rank } from '../placement/ranking.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
@@ -17,7 +17,7 @@ function withDrbd(on: readonly string[] = ['alice', 'bob']): Config {
   return ruled({ db: { on, resources: [replicated, ...(db?.resources ?? [])] } });
 }
 
-type Peer = Copy['peers'][number];
+type Peer = DrbdReplica['peers'][number];
 /** Machines have the names of their nodes, with an `h` before them. */
 const peer = (node: string, differs: Partial<Peer> = {}): Peer => ({
   host: `h${node}`,
@@ -28,7 +28,7 @@ const peer = (node: string, differs: Partial<Peer> = {}): Peer => ({
 });
 const lost = (node: string): Peer => peer(node, { connection: 'Connecting', role: 'Unknown', disk: 'DUnknown' });
 
-function copy(node: string, peers: readonly Peer[], differs: Partial<Copy> = {}): Copy {
+function copy(node: string, peers: readonly Peer[], differs: Partial<DrbdReplica> = {}): DrbdReplica {
   return {
     group: 'db',
     resource: 'drbd-r0',
@@ -59,7 +59,7 @@ function running(): TestCluster {
 }
 
 /** Alice dies; bob notices that the connection is lost. */
-function aliceDies(cluster: TestCluster, differs: Partial<Copy> = {}): void {
+function aliceDies(cluster: TestCluster, differs: Partial<DrbdReplica> = {}): void {
   cluster.wait(TAKEOVER_MS + 10, ['bob', 'carol']);
   cluster.report('bob', { copies: [copy('bob', [lost('alice')], differs)] });
 }
@@ -223,10 +223,10 @@ describe('a group is granted where its data is complete', () => {
       copies: [copy('alice', [peer('bob', { disk: 'Inconsistent' })], { role: 'Primary' })],
     });
     deepEqual(rules(cluster, 'bob'), ['copy-behind'], 'while it is synchronised');
-    const before = cluster.nudged.length;
+    const before = cluster.wokenNodes.length;
     cluster.renew('alice', 1, { copies: [copy('alice', [peer('bob')], { role: 'Primary' })] });
     deepEqual(rules(cluster, 'bob'), []);
-    equal(cluster.nudged.includes('bob') && before >= 0, true, 'bob hears of it at once');
+    equal(cluster.wokenNodes.includes('bob') && before >= 0, true, 'bob hears of it at once');
     aliceDies(cluster);
     equal(cluster.claim('bob').grants.length, 1);
   });
@@ -325,7 +325,7 @@ describe('newer writes are discarded only on explicit request', () => {
 
 describe('a split brain', () => {
   const ancestor = 'A000000000000000';
-  const apart = (node: string, other: string, current: string, differs: Partial<Copy> = {}) =>
+  const apart = (node: string, other: string, current: string, differs: Partial<DrbdReplica> = {}) =>
     copy(node, [peer(other, { connection: 'StandAlone', role: 'Unknown', disk: 'DUnknown', behindKiB: 64 })], {
       generation: `${current}:${ancestor}:0000000000000000:0000000000000000`,
       ...differs,

@@ -9,7 +9,7 @@
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import type { ResourceDeclaration } from '../../../schemas/resources/index.ts';
-import { type Copy, diverged, isCurrent, peerOf, wasPrimary } from '../../../schemas/wire/copies.ts';
+import { type DrbdReplica, diverged, isCurrent, peerOf, wasPrimary } from '../../../schemas/wire/copies.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { computedOnce } from '../model/memo.ts';
@@ -30,14 +30,19 @@ const replicatedOf = computedOnce((config: GroupConfig): readonly Replicated[] =
   config.resources.filter((resource): resource is Replicated => resource.type === 'drbd'),
 );
 
-function replicaOf(state: ClusterState, node: string, group: string, { id, resource }: Replicated): Copy | undefined {
+function replicaOf(
+  state: ClusterState,
+  node: string,
+  group: string,
+  { id, resource }: Replicated,
+): DrbdReplica | undefined {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed) return undefined;
   return record.copies?.find((copy) => copy.group === group && copy.resource === id && copy.name === resource);
 }
 
 /** Why the node's replicas rule it out. With `target.acceptsLoss` an operator accepts the loss of newer writes. */
-export function objectionsByCopy(
+export function replicaViolations(
   state: ClusterState,
   group: GroupRecord,
   config: GroupConfig,
@@ -98,18 +103,19 @@ function replicaViolation(
 }
 
 /** The node whose DRBD has outdated this replica. Used if the writer has no report, as for another group's device. */
-function outdatedBy(state: ClusterState, node: string, copy: Copy): string | undefined {
-  const outdates = (theirs: Copy) => theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
+function outdatedBy(state: ClusterState, node: string, copy: DrbdReplica): string | undefined {
+  const outdates = (theirs: DrbdReplica) =>
+    theirs.name === copy.name && isAhead(theirs, copy) && !isAhead(copy, theirs);
   return Object.values(state.durable.nodes).find(({ name, copies }) => name !== node && copies?.some(outdates))?.name;
 }
 
-const isAhead = (one: Copy, other: Copy) => peerOf(one, other.host)?.disk === 'Outdated';
+const isAhead = (one: DrbdReplica, other: DrbdReplica) => peerOf(one, other.host)?.disk === 'Outdated';
 
 /** This replica writes under its lease, which supersedes reports of former writers that call it outdated. */
-function withoutOutdatedMarks(before: ClusterState, node: string, primary: Copy): ClusterState {
-  const isSuperseded = (theirs: Copy) =>
+function withoutOutdatedMarks(before: ClusterState, node: string, primary: DrbdReplica): ClusterState {
+  const isSuperseded = (theirs: DrbdReplica) =>
     theirs.name === primary.name && theirs.group === primary.group && isAhead(theirs, primary);
-  const unmarked = (theirs: Copy): Copy => ({
+  const unmarked = (theirs: DrbdReplica): DrbdReplica => ({
     ...theirs,
     peers: theirs.peers.map((peer) => (peer.host === primary.host ? { ...peer, disk: 'DUnknown' } : peer)),
   });
@@ -125,7 +131,11 @@ function withoutOutdatedMarks(before: ClusterState, node: string, primary: Copy)
 
 const withDetail = (detail: string | undefined) => (detail === undefined ? {} : { detail });
 
-function nextStep({ disk, name, peers }: Copy, node: string, writer: string | null | undefined): string | undefined {
+function nextStep(
+  { disk, name, peers }: DrbdReplica,
+  node: string,
+  writer: string | null | undefined,
+): string | undefined {
   if (disk === 'Inconsistent' && peers.some(({ disk: theirs }) => theirs === 'UpToDate'))
     return 'it is being synchronised';
   if (disk === 'Inconsistent' && writer != null && writer !== node)
@@ -138,7 +148,7 @@ function nextStep({ disk, name, peers }: Copy, node: string, writer: string | nu
 }
 
 /** The node's placement weight, from the number of up-to-date peers of its worst replica. */
-export function inFavourByCopy(state: ClusterState, config: GroupConfig, node: string): Reason | undefined {
+export function replicaPreference(state: ClusterState, config: GroupConfig, node: string): Reason | undefined {
   let worst: Extract<Reason, { rule: 'copy' }> | undefined;
   for (const replicated of replicatedOf(config)) {
     const copy = replicaOf(state, node, config.name, replicated);
@@ -151,24 +161,24 @@ export function inFavourByCopy(state: ClusterState, config: GroupConfig, node: s
 }
 
 /** True if the owner's reports of all replicas are stored. Its Primary may then write without its lost peers. */
-export function copiesStored(state: ClusterState, group: string, node: string): boolean {
+export function areReplicasStored(state: ClusterState, group: string, node: string): boolean {
   const config = state.durable.config?.groups[group];
-  return config !== undefined && replicatedOf(config).length > 0 && !lacksCopy(state, group, node);
+  return config !== undefined && replicatedOf(config).length > 0 && !lacksReplicaReport(state, group, node);
 }
 
 /** True if a replica of the group has no stored report from this node. */
-export function lacksCopy(state: ClusterState, group: string, node: string): boolean {
+export function lacksReplicaReport(state: ClusterState, group: string, node: string): boolean {
   const config = state.durable.config?.groups[group];
   return config === undefined || replicatedOf(config).some((one) => replicaOf(state, node, group, one) === undefined);
 }
 
 /** The writer's report on this device, whatever group and id it had then. */
 function writersReport(
-  reported: readonly Copy[] | undefined,
-  kept: readonly Copy[] | undefined,
-  own: Copy,
-): Copy | undefined {
-  const isSameDevice = ({ name }: Copy) => name === own.name;
+  reported: readonly DrbdReplica[] | undefined,
+  kept: readonly DrbdReplica[] | undefined,
+  own: DrbdReplica,
+): DrbdReplica | undefined {
+  const isSameDevice = ({ name }: DrbdReplica) => name === own.name;
   const last = kept?.find(isSameDevice);
   // the writer wrote nothing without a connected peer, and that one has finished synchronising since
   const hasCaughtUp =
@@ -179,7 +189,11 @@ function writersReport(
 }
 
 /** Call before `remaining` replaces a node's replicas: groups that it wrote last keep the dropped reports. */
-export function withWriterCopies(before: ClusterState, node: string, remaining: readonly Copy[] = []): ClusterState {
+export function withWriterReplicas(
+  before: ClusterState,
+  node: string,
+  remaining: readonly DrbdReplica[] = [],
+): ClusterState {
   let state = before;
   for (const copy of before.durable.nodes[node]?.copies ?? []) {
     const group = state.durable.groups[copy.group];
@@ -191,7 +205,7 @@ export function withWriterCopies(before: ClusterState, node: string, remaining: 
 }
 
 /** Stores a node's replica reports, and which node is Primary. */
-export function onCopies(before: ClusterState, report: Report, now: number): Outcome {
+export function onReplicas(before: ClusterState, report: Report, now: number): Outcome {
   const record = before.durable.nodes[report.node];
   if (report.copies === undefined || record === undefined) return { state: before, effects: [] };
   const { incarnation, sentMs } = report;
@@ -202,7 +216,7 @@ export function onCopies(before: ClusterState, report: Report, now: number): Out
   // stored even if nothing else changed; agents send replicas only on a change, a retry or a request from DRBD
   const isBehind = sentMs !== undefined && copies.some((copy) => writes(copy) && !copy.peers.every(isCurrent));
   const next = { ...record, copies, ...(isBehind ? { behindAt: { incarnation, sentMs } } : {}) };
-  let state = copies === was && !isBehind ? before : withNode(withWriterCopies(before, report.node, copies), next);
+  let state = copies === was && !isBehind ? before : withNode(withWriterReplicas(before, report.node, copies), next);
   const effects: Effect[] = [];
   for (const copy of copies) {
     const group = state.durable.groups[copy.group];
@@ -222,10 +236,16 @@ const isKnownWriter = ({ writer, writerLost, alone }: GroupRecord, node: string)
   writer === node && writerLost !== true && alone === undefined;
 
 /** `Promoting`: the agent is about to make it Primary, which may happen before the next report. */
-const writes = ({ role }: Copy): boolean => role === 'Primary' || role === 'Promoting';
+const writes = ({ role }: DrbdReplica): boolean => role === 'Primary' || role === 'Promoting';
 
-function replicaEvents(before: ClusterState, after: ClusterState, node: string, copy: Copy, now: number): Effect[] {
-  const same = (other: Copy) => other.group === copy.group && other.resource === copy.resource;
+function replicaEvents(
+  before: ClusterState,
+  after: ClusterState,
+  node: string,
+  copy: DrbdReplica,
+  now: number,
+): Effect[] {
+  const same = (other: DrbdReplica) => other.group === copy.group && other.resource === copy.resource;
   const old = before.durable.nodes[node]?.copies?.find(same);
   const about = { node, group: copy.group, resource: copy.resource };
   const effects: Effect[] = [];
@@ -246,17 +266,17 @@ function replicaEvents(before: ClusterState, after: ClusterState, node: string, 
 }
 
 /** Decided by DRBD's own report, or else by the generations. Connected replicas have not diverged. */
-function haveDiverged(one: Copy, other: Copy): boolean {
+function haveDiverged(one: DrbdReplica, other: DrbdReplica): boolean {
   const seen = [peerOf(one, other.host), peerOf(other, one.host)];
   if (seen.some((peer) => peer?.connection === 'Connected')) return false;
   return seen.some((peer) => peer?.splitBrain === true) || diverged(one, other) === true;
 }
 
-function bothSides(node: string, copy: Copy, other: string, theirs: Copy): string {
+function bothSides(node: string, copy: DrbdReplica, other: string, theirs: DrbdReplica): string {
   return `${side(node, copy, theirs.host)}; ${side(other, theirs, copy.host)}`;
 }
 
-function side(node: string, copy: Copy, other: string): string {
+function side(node: string, copy: DrbdReplica, other: string): string {
   const behind = peerOf(copy, other)?.behindKiB;
   const generation = copy.generation?.split(':').slice(0, 2).join(':');
   return [

@@ -5,14 +5,14 @@
 
 import type { StaleDataEvidence } from '../../../messages/events/cluster.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { INSTANCE_REPORT_TIMEOUT_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
-import { compareSpares, isLaterSpare } from '../../../schemas/wire/spare.ts';
+import { compareSnapshots, isLaterSnapshot } from '../../../schemas/wire/spare.ts';
 import type { Outcome } from '../model/events.ts';
-import { asNodesSay, groupOfLease, unknownLease } from '../model/group-names.ts';
+import { groupOfLease, leaseNameOf, unknownLease } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { newGroup, supports, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../model/state.ts';
@@ -27,11 +27,11 @@ export function otherHistory(before: ClusterState, report: Report, now: number):
   const marked = withVolatile(before, {
     lastRefusals: { ...before.volatile.lastRefusals, [key]: report.history ?? '' },
   });
-  return olderData(marked, report, { by: 'history', history: report.history }, now); // mutant: history/other
+  return markDataStale(marked, report, { by: 'history', history: report.history }, now); // mutant: history/other
 }
 
 /** C7: nothing is granted until all nodes have reported their epochs, or an operator confirms. */
-export function olderData(
+export function markDataStale(
   state: ClusterState,
   report: Pick<Report, 'node' | 'leaseMs'>,
   evidence: StaleDataEvidence,
@@ -58,25 +58,25 @@ function learnGeneration(before: ClusterState, report: Report, now: number): Out
   if (coordinator.generation === generation && coordinator.instance === before.volatile.instance)
     return { state: before, effects: [] }; // mutant: history/generation-instance
   const state = withDurable(before, { generation: coordinator.generation + 1 });
-  return olderData(state, report, { by: 'generation', generation: coordinator.generation }, now);
+  return markDataStale(state, report, { by: 'generation', generation: coordinator.generation }, now);
 }
 
 /**
  * C7: checks a report for proof of stale data. Refused reports count too, because stale data can make a node's current
  * incarnation seem wrong.
  */
-export function learnOfOlder(before: ClusterState, report: Report, now: number): Outcome {
+export function detectStaleData(before: ClusterState, report: Report, now: number): Outcome {
   // the epoch of a held lease counts like a stored epoch
   const seen = [
     ...Object.entries(report.epochs ?? {}), // mutant: history/epoch
     // mutant: history/lease
-    ...report.leases.map(({ group, epoch }) => [asNodesSay(before.durable, group), epoch] as const),
+    ...report.leases.map(({ group, epoch }) => [leaseNameOf(before.durable, group), epoch] as const),
   ];
-  const { state, effects } = inTurn(before, seen, (current, [name, epoch]): Outcome => {
+  const { state, effects } = foldSteps(before, seen, (current, [name, epoch]): Outcome => {
     const known = highestKnown(current, name);
     if (epoch <= known) return { state: current, effects: [] };
     const raised = withDurable(current, { highestEpochs: { ...current.durable.highestEpochs, [name]: epoch } });
-    return olderData(raised, report, { by: 'epoch', lease: name, seen: epoch, stored: known }, now);
+    return markDataStale(raised, report, { by: 'epoch', lease: name, seen: epoch, stored: known }, now);
   });
   const later = learnGeneration(state, report, now);
   return { state: later.state, effects: [...effects, ...later.effects] };
@@ -89,19 +89,19 @@ function highestKnown({ durable }: ClusterState, lease: string): number {
 
 /** C7: true if the lease was granted after the data was saved, and no node has seen a higher epoch. */
 export function isLater(state: ClusterState, { group, epoch }: Pick<HeldLease, 'group' | 'epoch'>): boolean {
-  const known = highestKnown(state, asNodesSay(state.durable, group));
+  const known = highestKnown(state, leaseNameOf(state.durable, group));
   return epoch > (state.durable.groups[group]?.lease?.epoch ?? 0) && epoch >= known;
 }
 
 /** C7: checks an accepted report for proof of stale data, and counts it as the node's reply after a restore. */
 export function learnEpochs(before: ClusterState, report: Report, now: number): Outcome {
-  const steps = [learnMembers, learnOfOlder, learnRevision];
-  let { state, effects } = inTurn(before, steps, (current, learn) => learn(current, report, now));
+  const steps = [learnMembers, detectStaleData, learnRevision];
+  let { state, effects } = foldSteps(before, steps, (current, learn) => learn(current, report, now));
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
   // mutant: history/longest-lease
   if (report.leaseMs > restored.longestLeaseMs)
-    state = withDurable(state, { restored: { ...unasked(restored), longestLeaseMs: report.leaseMs } });
+    state = withDurable(state, { restored: { ...withoutEpochRequest(restored), longestLeaseMs: report.leaseMs } });
   else if (answersEpochRequest(state, report) && !restored.reported.includes(report.node))
     state = withDurable(state, { restored: { ...restored, reported: [...restored.reported, report.node] } });
   return { state, effects };
@@ -117,7 +117,7 @@ function learnMembers(before: ClusterState, report: Report, now: number): Outcom
   const isUnrecorded = (name: string) => nodes[name] === undefined || (isLater && nodes[name].removed);
   const seen = (report.members ?? []).filter((name) => name !== report.node && isUnrecorded(name));
   if (seen.every((name) => before.durable.restored?.unknown?.includes(name))) return { state: before, effects: [] };
-  const { state, effects } = olderData(before, report, { by: 'members', members: seen }, now);
+  const { state, effects } = markDataStale(before, report, { by: 'members', members: seen }, now);
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
   const unknown = [...new Set([...(restored.unknown ?? []), ...seen])];
@@ -135,7 +135,7 @@ function learnRevision(before: ClusterState, report: Report, now: number): Outco
   const revision = documentRevision(report.revision);
   const ours = before.durable.revision;
   if (revision <= Math.max(ours, before.durable.restored?.revision ?? 0)) return { state: before, effects: [] };
-  const { state, effects } = olderData(before, report, { by: 'revision', seen: revision, stored: ours }, now);
+  const { state, effects } = markDataStale(before, report, { by: 'revision', seen: revision, stored: ours }, now);
   const { restored } = state.durable;
   if (restored === null) return { state, effects };
   const older = withDurable(state, { restored: { ...restored, revision } });
@@ -152,14 +152,14 @@ function answersEpochRequest({ durable, volatile }: ClusterState, { epochs, coor
 }
 
 /** Every node has to be asked again. */
-export function unasked({ asked: _asked, ...restored }: Restored): Restored {
+export function withoutEpochRequest({ asked: _asked, ...restored }: Restored): Restored {
   return { ...restored, reported: [] };
 }
 
 /** True if the node must report its epochs. */
-export function mustTellEpochs(state: ClusterState, { node, newestOnly }: Report, now: number): boolean {
+export function mustReportEpochs(state: ClusterState, { node, newestOnly }: Report, now: number): boolean {
   const live = state.volatile.nodes[node];
-  if (live?.epochsKnown === false || live?.hasTold === false) return true;
+  if (live?.epochsKnown === false || live?.hasReportedKeys === false) return true;
   // the agent has just started, and reported its epochs before its first reply from this instance
   if (inDoubt(state, now) && newestOnly === true && live?.newestOnly !== true) return true;
   return state.durable.restored?.asked !== undefined && yetToReport(state).includes(node);
@@ -169,11 +169,12 @@ export function mustTellEpochs(state: ClusterState, { node, newestOnly }: Report
  * C7: records the holder of an unrecorded lease as the owner, unless a node has seen a higher epoch. The voters are
  * unknown, so only this node may hold the next lease. Older decisions about the group are dropped.
  */
-export function enterOwner(before: ClusterState, report: Report, held: HeldLease, now: number): Outcome {
+export function recordUnknownOwner(before: ClusterState, report: Report, held: HeldLease, now: number): Outcome {
   if (!isLater(before, held)) return { state: before, effects: [] };
   const known = before.durable.groups[held.group];
   // the recorded owner has renewed with this instance, so there is no later one, unless another coordinator runs
-  const hasRenewed = !gathers(before) && known !== undefined && before.volatile.renewals[held.group] !== undefined;
+  const hasRenewed =
+    !isAwaitingNodes(before) && known !== undefined && before.volatile.renewals[held.group] !== undefined;
   // mutant: enter-owner/heard
   if (hasRenewed && currentOwner(before, known, now) !== undefined) return { state: before, effects: [] };
   const { node, incarnation, leaseMs } = report;
@@ -220,9 +221,9 @@ export function missingSinceRestore(state: ClusterState) {
   const revision = state.durable.restored?.revision;
   const later = nodeWithLaterSnapshot(state);
   return {
-    waitingFor: [...new Set([...yetToReport(state), ...(gathers(state) ? [] : yetToReportInstances(state))])],
+    waitingFor: [...new Set([...yetToReport(state), ...(isAwaitingNodes(state) ? [] : yetToReportInstances(state))])],
     ...(revision !== undefined && hasOlderConfig(state) ? { revision } : {}),
-    ...(gathers(state) ? { gathers: later === undefined ? {} : { later } } : {}),
+    ...(isAwaitingNodes(state) ? { gathers: later === undefined ? {} : { later } } : {}),
   };
 }
 
@@ -231,8 +232,8 @@ function nodeWithLaterSnapshot({ durable, volatile }: ClusterState): string | un
   const began = durable.restored?.gathers?.spare;
   const [newest] = Object.entries(volatile.nodes)
     .flatMap(([node, { spare }]) => (spare == null || durable.nodes[node]?.removed !== false ? [] : [{ node, spare }]))
-    .sort((a, b) => compareSpares(b.spare, a.spare));
-  return began !== undefined && newest !== undefined && isLaterSpare(newest.spare, began) ? newest.node : undefined;
+    .sort((a, b) => compareSnapshots(b.spare, a.spare));
+  return began !== undefined && newest !== undefined && isLaterSnapshot(newest.spare, began) ? newest.node : undefined;
 }
 
 /** The next revision of the configuration: higher than any that a node uses. */
@@ -252,7 +253,7 @@ export function restoreTimes(state: ClusterState, now: number): number[] {
   const { restored } = state.durable;
   if (restored === null) return [];
   const until = restoredUntil(state);
-  return until > now || (restored.asked === undefined && !gathers(state)) ? [until] : [];
+  return until > now || (restored.asked === undefined && !isAwaitingNodes(state)) ? [until] : [];
 }
 
 /** C7: true while an unrecorded grant of an earlier instance may still be in flight. */
@@ -261,18 +262,18 @@ export function inDoubt({ volatile }: ClusterState, now: number): boolean {
 }
 
 /** True if this instance knows that its data is current. Only a node's report can reveal stale data. */
-export function isVouchedFor(state: ClusterState, now: number): boolean {
+export function isDataVerified(state: ClusterState, now: number): boolean {
   const { durable, volatile } = state;
   const hasRun = Object.values(durable.nodes).some(({ removed, agentVersion }) => !removed && agentVersion !== null);
   const hasReports = Object.keys(volatile.nodes).length > 0;
-  return !hasRun || (hasReports && unheardInDoubt(state, now).length === 0);
+  return !hasRun || (hasReports && unreportedSinceStart(state, now).length === 0);
 }
 
 /**
  * C7: nodes that may still accept an unrecorded grant. No lease is granted until they have seen this instance.
  * @param repeated a recorded grant is being resent; then it is enough that the node has reported its epochs.
  */
-export function unheardInDoubt(state: ClusterState, now: number, { repeated = false } = {}): string[] {
+export function unreportedSinceStart(state: ClusterState, now: number, { repeated = false } = {}): string[] {
   if (!inDoubt(state, now)) return [];
   return Object.values(state.durable.nodes)
     .filter((node) => !node.removed && node.declaredDead === null)
@@ -284,9 +285,9 @@ export function unheardInDoubt(state: ClusterState, now: number, { repeated = fa
 }
 
 /** C7: why this data allows no new grant yet; undefined if it does. */
-export function oldDataBlocker(state: ClusterState, now: number): Reason | undefined {
+export function staleDataBlocker(state: ClusterState, now: number): Reason | undefined {
   if (state.durable.restored !== null) return { rule: 'restored', ...missingSinceRestore(state) };
-  const waitingFor = unheardInDoubt(state, now);
+  const waitingFor = unreportedSinceStart(state, now);
   if (waitingFor.length === 0) return undefined;
   return { rule: 'instance-new', waitingFor, remainingMs: state.volatile.doubtUntil - now };
 }
@@ -296,18 +297,18 @@ export function oldDataBlocker(state: ClusterState, now: number): Reason | undef
  * operator's confirmation.
  */
 export function restoredAgain(restored: Durable['restored'], now: number): Durable['restored'] {
-  return restored === null ? null : { ...unasked(restored), since: now, confirmed: false };
+  return restored === null ? null : { ...withoutEpochRequest(restored), since: now, confirmed: false };
 }
 
 /** True while this coordinator awaits its nodes, some of which may still reach the old one (decision 0028). */
-export function gathers({ durable: { restored } }: Pick<ClusterState, 'durable'>): boolean {
+export function isAwaitingNodes({ durable: { restored } }: Pick<ClusterState, 'durable'>): boolean {
   return restored?.gathers !== undefined && !restored.confirmed;
 }
 
 /** C7: nodes that have not reported their epochs since the restore or, while nodes are awaited, not switched yet. */
 export function yetToReport(state: ClusterState): string[] {
   const reported = state.durable.restored?.reported ?? [];
-  const isHere = gathers(state)
+  const isHere = isAwaitingNodes(state)
     ? (name: string) => state.volatile.nodes[name]?.newestOnly === true
     : (name: string) => reported.includes(name);
   const known = Object.values(state.durable.nodes)
@@ -349,7 +350,7 @@ function endAwaitingNodes(before: ClusterState, now: number): Outcome {
 /** C7: grants continue when every node has answered: then all owners and the highest epochs are known. */
 export function endRestore(before: ClusterState, now: number): Outcome {
   const { restored } = before.durable;
-  if (gathers(before)) return endAwaitingNodes(before, now);
+  if (isAwaitingNodes(before)) return endAwaitingNodes(before, now);
   if (restored === null || now < restoredUntil(before)) return { state: before, effects: [] }; // mutant: told-late
   const generation = before.durable.generation + 1;
   const state =

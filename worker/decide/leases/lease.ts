@@ -68,7 +68,7 @@ export function allHeldAt(state: ClusterState, now: number): number {
 type Availability = { readonly free: true; readonly cause: Cause } | { readonly free: false; readonly until: number };
 
 /** Whether the lease is free by the coordinator's clock. {@link claimProblem} checks the claimant's clock. */
-export function freedom(
+export function leaseAvailability(
   lease: Lease | null,
   renewal: Renewal | undefined,
   timing: LeaseTiming,
@@ -87,7 +87,9 @@ export function freedom(
 export function currentOwner(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { lease } = group;
   if (lease === null) return undefined;
-  return freedom(lease, state.volatile.renewals[group.name], timingOf(state), now).free ? undefined : lease.owner;
+  return leaseAvailability(lease, state.volatile.renewals[group.name], timingOf(state), now).free
+    ? undefined
+    : lease.owner;
 }
 
 /** `currentOwner` for a group that may not exist. */
@@ -106,7 +108,7 @@ export function isHeldBy(
 
 /** How long until the lease is free by the coordinator's clock. */
 export function remainingMs(state: ClusterState, { name, lease }: GroupRecord, now: number): number {
-  const still = freedom(lease, state.volatile.renewals[name], timingOf(state), now);
+  const still = leaseAvailability(lease, state.volatile.renewals[name], timingOf(state), now);
   return still.free ? 0 : still.until - now;
 }
 
@@ -127,7 +129,7 @@ export function claimProblem(
   if (lease === null || freeAtOnce(lease)) return undefined;
   const origin = waitOrigin(lease, renewal);
   if (claim.renewal !== origin?.id) return { rule: 'renewal-not-newest' }; // mutant: wait-claimant/newest
-  const state = freedom(lease, renewal, timing, now);
+  const state = leaseAvailability(lease, renewal, timing, now);
   // mutant: wait-coordinator
   if (!state.free)
     return { rule: 'lease-runs', owner: lease.owner, remainingMs: state.until - now, clock: 'coordinator' };

@@ -16,21 +16,21 @@ export function liveNode(state: ClusterState, node: string): NodeLive | undefine
  * True if the owner's machine reports as another incarnation, so the holder of this lease is gone. Another machine
  * under the same name does not prove that.
  */
-export function isSucceeded(state: ClusterState, { owner, incarnation, barred }: Lease): boolean {
+export function hasOwnerRestarted(state: ClusterState, { owner, incarnation, barred }: Lease): boolean {
   const live = liveNode(state, owner);
   // mutant: removed-group/rejoined
   return live !== undefined && live.incarnation !== incarnation && barred[owner] === undefined;
 }
 
 /** True if the coordinator started too recently for the node to report, so its silence means nothing yet. */
-export function unheardYet(state: ClusterState, node: string, now: number): boolean {
+export function awaitsFirstReport(state: ClusterState, node: string, now: number): boolean {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed || record.lost || record.agentVersion === null) return false;
   return state.volatile.nodes[node] === undefined && now - state.volatile.startedAt <= timingOf(state).leaseMs;
 }
 
 /** How long a node may be silent before it is lost: the configured L or its own, whichever is longer. */
-export function patienceMs(state: ClusterState, node: string): number {
+export function nodeTimeoutMs(state: ClusterState, node: string): number {
   return Math.max(timingOf(state).leaseMs, state.volatile.nodes[node]?.leaseMs ?? 0);
 }
 
@@ -38,14 +38,14 @@ export function patienceMs(state: ClusterState, node: string): number {
 export function lostSince(state: ClusterState, node: string, now: number): { lastSeen: number | null } | undefined {
   const live = state.volatile.nodes[node];
   if (live === undefined) return { lastSeen: null };
-  return live.ended !== null || now - live.lastSeenAt > patienceMs(state, node)
+  return live.ended !== null || now - live.lastSeenAt > nodeTimeoutMs(state, node)
     ? { lastSeen: live.lastSeenAt }
     : undefined;
 }
 
 /** True if the node is lost, and has had time to report since the coordinator started. */
 export function isGone(state: ClusterState, node: string, now: number): boolean {
-  return lostSince(state, node, now) !== undefined && !unheardYet(state, node, now);
+  return lostSince(state, node, now) !== undefined && !awaitsFirstReport(state, node, now);
 }
 
 /** True if the incarnation that holds the lease is reporting. */
@@ -60,7 +60,7 @@ export function ownerReports(state: ClusterState, { owner, incarnation }: Lease,
 export function isSilent(state: ClusterState, node: string, now: number): boolean {
   const live = liveNode(state, node);
   const isExpected = live !== undefined && lostSince(state, node, now) === undefined;
-  if (!isExpected && !unheardYet(state, node, now)) return false;
+  if (!isExpected && !awaitsFirstReport(state, node, now)) return false;
   const { renewMs, retries, retryMs } = timingOf(state);
   return now - (live?.lastSeenAt ?? state.volatile.startedAt) >= renewMs + retries * retryMs;
 }
@@ -71,7 +71,7 @@ export function findLost(before: ClusterState, now: number): Outcome {
   for (const node of Object.values(before.durable.nodes)) {
     if (node.removed || node.lost) continue;
     const lost = lostSince(state, node.name, now);
-    if (lost === undefined || now - (lost.lastSeen ?? state.volatile.startedAt) <= patienceMs(state, node.name))
+    if (lost === undefined || now - (lost.lastSeen ?? state.volatile.startedAt) <= nodeTimeoutMs(state, node.name))
       continue;
     // a node whose agent never ran is not lost
     if (lost.lastSeen === null && node.agentVersion === null) continue;
@@ -93,7 +93,7 @@ export function livenessTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.nodes).flatMap(({ name, removed, lost, agentVersion }) => {
     const live = state.volatile.nodes[name];
     if (removed || lost || (agentVersion === null && live === undefined)) return [];
-    const lostAt = (live?.lastSeenAt ?? state.volatile.startedAt) + patienceMs(state, name) + 1;
+    const lostAt = (live?.lastSeenAt ?? state.volatile.startedAt) + nodeTimeoutMs(state, name) + 1;
     return live !== undefined && live.readyAt > now ? [lostAt, live.readyAt] : lostAt;
   });
 }

@@ -50,11 +50,11 @@ describe('the owner is ordered to leave the group as it is', () => {
     test(`${when}, and may act again after it`, () => {
       const { cluster, epoch } = runs();
       cluster.handle(begin);
-      deepEqual(cluster.nudged, ALL);
+      deepEqual(cluster.wokenNodes, ALL);
       equal(order(cluster, epoch), 'pause');
       deepEqual([shown(cluster)?.state, shown(cluster)?.owner], ['running', 'alice']);
       cluster.handle(end);
-      deepEqual(cluster.nudged, ALL);
+      deepEqual(cluster.wokenNodes, ALL);
       equal(order(cluster, epoch), 'run');
     });
 
@@ -267,7 +267,7 @@ describe('a pause', () => {
     deepEqual(cluster.eventKinds, ['group.resumed']);
     deepEqual(cluster.eventParams('group.resumed/expired'), { reason: 'disk swap' });
     equal(cluster.group().pause, null);
-    deepEqual(cluster.nudged, ALL);
+    deepEqual(cluster.wokenNodes, ALL);
   });
 
   test('ended by an operator emits an event that says so', () => {
@@ -358,7 +358,7 @@ describe('a host that is shut down', () => {
     const { cluster, epoch } = runs();
     const [answer] = cluster.renew('alice', epoch, { leaving: true }).leases;
     equal(answer?.verdict === 'renewed' && answer.order, 'release');
-    deepEqual([cluster.eventKinds, cluster.nudged], [['node.leaving'], ALL]);
+    deepEqual([cluster.eventKinds, cluster.wokenNodes], [['node.leaving'], ALL]);
     deepEqual([shown(cluster)?.state, shown(cluster)?.reason], ['stopping', 'the node is shutting down']);
     equal(statusOf(cluster.state, cluster.now).nodes.alice?.note, 'shutting down');
     cluster.report('alice', { leaving: true, releases: [{ group: 'db', epoch }] });

@@ -44,7 +44,7 @@ export function haltedReason({ node, resource, reason, at }: Halt): Reason {
 }
 
 /** Why the owner must not start or stop the group's resources; undefined if it may. */
-export function handsOff(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+export function unmanagedReason(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   const { halt } = group;
   // a hold ends with the lease
   if (halt?.kind === 'hold' && currentOwner(state, group, now) !== undefined) return haltedReason(halt);
@@ -55,10 +55,10 @@ export function handsOff(state: ClusterState, group: GroupRecord, now: number): 
  * True if the group stays with its owner regardless of placement. C7: it also does after a restore, because no other
  * node would be granted it. It always leaves a host that shuts down.
  */
-export function staysAsItIs(state: ClusterState, group: GroupRecord, now: number): boolean {
+export function isPinnedToOwner(state: ClusterState, group: GroupRecord, now: number): boolean {
   if (group.lease !== null && liveNode(state, group.lease.owner)?.leaving === true) return false;
   if (state.durable.restored !== null && group.desired === 'started') return true; // mutant: restored/stays
-  return handsOff(state, group, now) !== undefined;
+  return unmanagedReason(state, group, now) !== undefined;
 }
 
 /** Why no node is granted the group; undefined: one may be. */
@@ -107,7 +107,7 @@ export function pauseTimes({ durable }: ClusterState): number[] {
 }
 
 /** Describes the pause, maintenance or halt that an operator must end first; undefined if there is none. */
-export function inTheWay(state: ClusterState, group: GroupRecord, now: number): string | undefined {
-  const reason = handsOff(state, group, now) ?? startBlocker(state, group, now);
+export function actionBlockerText(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+  const reason = unmanagedReason(state, group, now) ?? startBlocker(state, group, now);
   return reason === undefined ? undefined : requiredFirst(group.name, reason);
 }

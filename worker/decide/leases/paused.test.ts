@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { ABANDONED_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
-import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
@@ -15,7 +15,7 @@ const HOUR = 3_600_000;
 const pause: CoordinatorEvent = { type: 'pause', group: 'db', forMs: HOUR, reason: 'new switch' };
 const resume: CoordinatorEvent = { type: 'resume', group: 'db' };
 const maintenance: CoordinatorEvent = { type: 'node-maintenance', node: 'alice', forMs: HOUR, reason: 'new memory' };
-const able = { abilities: [RESTS_PAUSED] };
+const able = { abilities: [EXTENDS_PAUSED_LEASES] };
 
 /** db runs on alice, whose guard can leave it alone. */
 class Paused extends TestCluster {

@@ -6,7 +6,7 @@
 
 import type { Status } from '../../../schemas/api/api.ts';
 import { ABANDONED_MS } from '../../../schemas/limits.ts';
-import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { leaseName } from '../model/group-names.ts';
 import { supports, withGroup } from '../model/records.ts';
@@ -21,11 +21,14 @@ const ROUNDED = 1 / 8;
 const ROUNDED_MS = 300_000;
 
 /** Stores the reported pause extension. @param isOld the report may be overtaken, so it shortens nothing. */
-export function withRest(lease: Lease, reported: HeldLease['rest'], isOld: boolean): Lease {
+export function withPauseExtension(lease: Lease, reported: HeldLease['rest'], isOld: boolean): Lease {
   const { rest: known, ...plain } = lease;
   if (reported === undefined) return known === undefined || isOld ? lease : plain; // mutant: rest/overtaken-report
   const leastMs = known === undefined ? 0 : known.forMs - Math.min(known.forMs * ROUNDED, ROUNDED_MS);
-  if (!isLonger(lease, reported) && (isOld || (reported.forMs >= leastMs && reported.isKept === known?.isKept)))
+  if (
+    !isExtensionLonger(lease, reported) &&
+    (isOld || (reported.forMs >= leastMs && reported.isKept === known?.isKept))
+  )
     return lease;
   return { ...plain, rest: { forMs: reported.forMs, isKept: reported.isKept } };
 }
@@ -34,7 +37,7 @@ export function withRest(lease: Lease, reported: HeldLease['rest'], isOld: boole
  * Drops the extension from an overtaken report if the pause is over: the reply allows none, and the later report has
  * the extension that the owner still relies on. A node that leaves the cluster relies on any reply.
  */
-export function withoutEndedRest(state: ClusterState, held: HeldLease, now: number): HeldLease {
+export function withoutEndedExtension(state: ClusterState, held: HeldLease, now: number): HeldLease {
   const group = state.durable.groups[held.group];
   const { rest, ...plain } = held;
   if (group === undefined || rest?.forMs === ABANDONED_MS) return held;
@@ -42,7 +45,7 @@ export function withoutEndedRest(state: ClusterState, held: HeldLease, now: numb
 }
 
 /** C7: true if the reported extension exceeds the stored one. Nodes must then recognise earlier data as stale. */
-export function isLonger({ rest }: Lease, reported: HeldLease['rest']): boolean {
+export function isExtensionLonger({ rest }: Lease, reported: HeldLease['rest']): boolean {
   return reported !== undefined && reported.forMs > (rest?.forMs ?? 0);
 }
 
@@ -52,7 +55,7 @@ export function isAbandoned(lease: Lease | null): boolean {
 }
 
 /** The remaining pause, which is sent to the owner with its renewal. */
-export function pauseTold(state: ClusterState, group: GroupRecord, now: number): { readonly pausedMs?: number } {
+export function remainingPause(state: ClusterState, group: GroupRecord, now: number): { readonly pausedMs?: number } {
   const until = frozenUntil(state, group, now);
   if (until === undefined || group.lease === null || !supportsExtension(state, group.lease.owner)) return {};
   return { pausedMs: Math.floor(until - now) };
@@ -73,7 +76,7 @@ export function whenCutOff(state: ClusterState, group: GroupRecord, now: number)
 }
 
 function supportsExtension({ durable }: ClusterState, node: string): boolean {
-  return supports(durable.nodes[node], RESTS_PAUSED);
+  return supports(durable.nodes[node], EXTENDS_PAUSED_LEASES);
 }
 
 /**
@@ -81,7 +84,7 @@ function supportsExtension({ durable }: ClusterState, node: string): boolean {
  * The wait is L again, which gives the node time to report its orphans.
  * @param isOld a later report may have arrived already.
  */
-export function endRests(before: ClusterState, report: Report, isOld: boolean, now: number): ClusterState {
+export function endPauseExtensions(before: ClusterState, report: Report, isOld: boolean, now: number): ClusterState {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { name, lease } = group;
@@ -93,7 +96,10 @@ export function endRests(before: ClusterState, report: Report, isOld: boolean, n
         : (report.epochs?.[leaseName(group)] ?? 0) >= lease.epoch;
     // mutant: rest/new-incarnation
     if (isOver)
-      state = withGroup(state, { ...group, lease: { ...withRest(lease, undefined, false), suspectSince: now } });
+      state = withGroup(state, {
+        ...group,
+        lease: { ...withPauseExtension(lease, undefined, false), suspectSince: now },
+      });
   }
   return state;
 }

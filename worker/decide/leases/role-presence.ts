@@ -46,7 +46,7 @@ export function instanceNodes({ durable }: ClusterState, { name, roles }: Databa
 }
 
 /** The other nodes with a replica, even if lost, drained or refusing. After a restore any node may have one. */
-export function otherCopies(state: ClusterState, database: Database, except: string): string[] {
+export function otherReplicas(state: ClusterState, database: Database, except: string): string[] {
   const { members, restoredAt } = database.roles;
   return instanceNodes(state, database).filter((node) => {
     const hasCopy = members[node] !== undefined || restoredAt !== undefined;
@@ -79,7 +79,7 @@ function droppedReplicas(state: ClusterState, database: Database): string[] {
 }
 
 /** The removed or never joined nodes that count as a replica only because `on` lists them after a restore. */
-export function presumedCopies(state: ClusterState, database: Database): string[] {
+export function presumedReplicas(state: ClusterState, database: Database): string[] {
   const { members, restoredCopies = [] } = database.roles;
   return droppedReplicas(state, database).filter(
     (node) => members[node] === undefined && !restoredCopies.includes(node),
@@ -87,8 +87,8 @@ export function presumedCopies(state: ClusterState, database: Database): string[
 }
 
 /** The nodes whose replicas must be compared with this node's after a crash. */
-export function rivalCopies(state: ClusterState, database: Database, node: string): string[] {
-  return [...otherCopies(state, database, node), ...droppedReplicas(state, database).filter((one) => one !== node)];
+export function rivalReplicas(state: ClusterState, database: Database, node: string): string[] {
+  return [...otherReplicas(state, database, node), ...droppedReplicas(state, database).filter((one) => one !== node)];
 }
 
 /**
@@ -97,7 +97,7 @@ export function rivalCopies(state: ClusterState, database: Database, node: strin
  */
 export function withRelays(state: ClusterState, database: Database, node: string): string[] {
   const { members, writer } = database.roles;
-  const managed = otherCopies(state, database, node);
+  const managed = otherReplicas(state, database, node);
   const relays = Object.keys(members).filter((one) => one !== writer && !managed.includes(one));
   const sources = new Set([node]);
   for (const source of sources)
@@ -113,5 +113,5 @@ export function precedesStoredRoles({ durable }: ClusterState, { node, incarnati
 
 /** True until the node has acknowledged this coordinator instance. Earlier reports may be of any age. */
 export function mayBeLate({ volatile }: ClusterState, node: string): boolean {
-  return volatile.nodes[node]?.hasTold !== true;
+  return volatile.nodes[node]?.hasReportedKeys !== true;
 }

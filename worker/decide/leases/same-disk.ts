@@ -49,7 +49,7 @@ const mounted = memoized((state, _all, now): readonly Mounted[] => {
 });
 
 /** Why this node may not run the group: another node has one of its disks for another group. */
-export function objectionByDisk(
+export function sharedDiskViolation(
   state: ClusterState,
   { name }: GroupRecord,
   node: string,

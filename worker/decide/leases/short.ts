@@ -60,7 +60,7 @@ export function unkeptLease(state: ClusterState, node: string): string | undefin
 }
 
 /** Emits one event when a node can no longer sustain the configured lease, and one when it recovers. */
-export function judgeLease(state: ClusterState, node: string, now: number): Outcome {
+export function checkLeaseTiming(state: ClusterState, node: string, now: number): Outcome {
   const timing = timingOf(state);
   const live = liveNode(state, node);
   const record = state.durable.nodes[node];

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { clusterRunning, documentOf, renewals, running, runs, unitsOf } from '../testing/things.ts';
@@ -99,7 +99,7 @@ describe('C7, C8: data that may be older than what the nodes run', () => {
   });
 
   test('a node transfers only keys of a lease that it has renewed', () => {
-    const abilities = [PASSES_THINGS];
+    const abilities = [TRANSFERS_RESOURCES];
     const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql', web: 'alice: nginx' }));
     cluster.report('alice', { abilities });
     running(cluster, 'alice', ['db', 'web']);

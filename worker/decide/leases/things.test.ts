@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Config, type GroupConfig, NO_RULES } from '../../../schemas/document/config.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import { groupState } from '../status/group-state.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { clusterRunning, documentOf, group, recordOf, renewals, running, runs, unitsOf } from '../testing/things.ts';
@@ -25,7 +25,7 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
     deepEqual(unitsOf(cluster.report('bob', { leases: renewals(['web']), revision: before }), 'web'), ['nginx']);
 
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
-    ok(cluster.nudged.includes('bob'));
+    ok(cluster.wokenNodes.includes('bob'));
     const free = cluster.report('bob', { leases: renewals(['web']), revision: before });
     deepEqual(unitsOf(free, 'web'), ['nginx', 'mysql']);
     equal(free.config?.revision, cluster.state.durable.revision, 'and nothing is left out any more');
@@ -145,7 +145,7 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
   });
 
   describe('a node that can transfer resources', () => {
-    const abilities = [PASSES_THINGS];
+    const abilities = [TRANSFERS_RESOURCES];
 
     test('is sent a resource at once that moves between its groups, and releases the old key by its report', () => {
       const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql', web: 'alice bob: nginx' }));

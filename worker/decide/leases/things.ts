@@ -4,41 +4,41 @@
  * covers it. A resource that changes groups on one node keeps running, if the agent can transfer it.
  */
 import type { GroupConfig } from '../../../schemas/document/config.ts';
-import { type Things, thingsIn } from '../../../schemas/resources/index.ts';
-import { PASSES_THINGS } from '../../../schemas/wire/abilities.ts';
+import { type ExclusiveKeys, exclusiveKeysIn } from '../../../schemas/resources/index.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import type { GroupReport, Report } from '../../../schemas/wire/report.ts';
-import { toldRevision } from '../../../schemas/wire/revisions.ts';
+import { nodeRevision } from '../../../schemas/wire/revisions.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { computedOnce, memoized } from '../model/memo.ts';
 import { mapValues, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, GroupRun } from '../model/state.ts';
-import { oldDataBlocker } from './history.ts';
+import { staleDataBlocker } from './history.ts';
 import { currentOwner, freeAtOnce, isHeldBy } from './lease.ts';
-import { isSucceeded } from './liveness.ts';
-import { handsOff } from './maintenance.ts';
+import { hasOwnerRestarted } from './liveness.ts';
+import { unmanagedReason } from './maintenance.ts';
 import { promisingNodes } from './voters.ts';
 
-const NONE: Things = {};
-const keysOfGroup = computedOnce((group: GroupConfig): Things => thingsIn(group.resources));
+const NONE: ExclusiveKeys = {};
+const keysOfGroup = computedOnce((group: GroupConfig): ExclusiveKeys => exclusiveKeysIn(group.resources));
 
-export function declaredThings(group: GroupConfig | undefined): Things {
+export function declaredKeys(group: GroupConfig | undefined): ExclusiveKeys {
   return group === undefined ? NONE : keysOfGroup(group);
 }
 
-function declaredOf({ durable }: ClusterState, { name }: GroupRecord): Things {
-  return declaredThings(durable.config?.groups[name]);
+function declaredOf({ durable }: ClusterState, { name }: GroupRecord): ExclusiveKeys {
+  return declaredKeys(durable.config?.groups[name]);
 }
 
 const DEVICE = 'device ';
 const DISK = 'disk ';
 
-function declaredOn(state: ClusterState, group: GroupRecord, node: string): Things {
+function declaredOn(state: ClusterState, group: GroupRecord, node: string): ExclusiveKeys {
   return withDisks(state, node, declaredOf(state, group));
 }
 
 /** Adds the UUIDs and WWNs of the disks: one disk may have several names, and others on each machine. */
-function withDisks(state: ClusterState, node: string, declared: Things): Things {
+function withDisks(state: ClusterState, node: string, declared: ExclusiveKeys): ExclusiveKeys {
   const disks = state.durable.nodes[node]?.disks ?? [];
   const ids = disks.flatMap(({ device, ids: known }) => {
     const resource = declared[`${DEVICE}${device}`];
@@ -56,8 +56,8 @@ function isUnknownDisk({ durable }: ClusterState, node: string, key: string): bo
 }
 
 /** An exclusive key that another group's lease still covers. */
-export interface CoveredThing {
-  readonly thing: string;
+export interface CoveredKey {
+  readonly key: string;
   readonly group: string;
   readonly owner: string;
   /** Both groups have a disk, and nobody knows yet whether it is the same. */
@@ -71,27 +71,28 @@ export function isOver(state: ClusterState, group: GroupRecord, now: number): bo
   const { lease } = group;
   if (lease === null || freeAtOnce(lease)) return true;
   if (currentOwner(state, group, now) !== undefined || promisingNodes(state, group, now).length > 0) return false;
-  return lease.provenDeadAt !== null || isSucceeded(state, lease); // mutant: removed-group/voters
+  return lease.provenDeadAt !== null || hasOwnerRestarted(state, lease); // mutant: removed-group/voters
 }
 
 /** Keys that the document has removed from a group, and that the owner has not released yet. */
-const removedKeys = memoized((state, _all, now): ReadonlyMap<string, CoveredThing> => {
-  const left = new Map<string, CoveredThing>();
+const removedKeys = memoized((state, _all, now): ReadonlyMap<string, CoveredKey> => {
+  const left = new Map<string, CoveredKey>();
   for (const group of Object.values(state.durable.groups)) {
     // mutant: everywhere/things
     for (const [owner, { things: keys = NONE }] of Object.entries(group.everywhere?.nodes ?? {}))
       for (const key of missingIn(declaredOn(state, group, owner), keys))
-        left.set(key, { thing: key, group: group.name, owner, unleased: true });
+        left.set(key, { key, group: group.name, owner, unleased: true });
     const keys = group.lease?.things;
     if (group.lease === null || keys === undefined || isOver(state, group, now)) continue;
     const { owner } = group.lease;
     for (const key of missingIn(declaredOn(state, group, owner), keys))
-      left.set(key, { thing: key, group: group.name, owner });
+      left.set(key, { key, group: group.name, owner });
   }
   return left;
 });
 
-const missingIn = (declared: Things, keys: Things) => Object.keys(keys).filter((key) => declared[key] === undefined);
+const missingIn = (declared: ExclusiveKeys, keys: ExclusiveKeys) =>
+  Object.keys(keys).filter((key) => declared[key] === undefined);
 
 /**
  * True if the node can transfer running resources from this group to another of its groups. C7: it must first renew the
@@ -102,27 +103,27 @@ function canTransfer({ durable, volatile }: ClusterState, node: string, name: st
   // mutant: passes-on/same-node
   if (lease?.owner !== node || volatile.nodes[node]?.incarnation !== lease.incarnation) return false;
   // mutant: old-data/passes
-  return volatile.renewals[name] !== undefined && supports(durable.nodes[node], PASSES_THINGS);
+  return volatile.renewals[name] !== undefined && supports(durable.nodes[node], TRANSFERS_RESOURCES);
 }
 
 /**
  * The keys of this group that another group's lease still covers.
  * @param node the intended owner. Keys that it holds and can transfer are omitted.
  */
-export function coveredElsewhere(state: ClusterState, group: GroupRecord, now: number, node?: string): CoveredThing[] {
+export function coveredElsewhere(state: ClusterState, group: GroupRecord, now: number, node?: string): CoveredKey[] {
   const left = removedKeys(state, '', now);
   if (left.size === 0) return [];
-  const isOthers = (held: CoveredThing) =>
+  const isOthers = (held: CoveredKey) =>
     held.group !== group.name &&
     (node === undefined || held.unleased === true || !canTransfer(state, node, held.group));
   const others = [...left.values()].filter(isOthers);
-  const disk = others.find(({ thing: key }) => key.startsWith(DISK));
+  const disk = others.find(({ key }) => key.startsWith(DISK));
   const declared = node === undefined ? declaredOf(state, group) : declaredOn(state, group, node);
   return Object.keys(declared).flatMap((key) => {
-    const held = others.find((other) => other.thing === key);
+    const held = others.find((other) => other.key === key);
     if (held !== undefined) return [held];
     return disk !== undefined && node !== undefined && isUnknownDisk(state, node, key)
-      ? [{ ...disk, thing: key, perhaps: true }]
+      ? [{ ...disk, key, perhaps: true }]
       : [];
   });
 }
@@ -131,7 +132,7 @@ export function coveredElsewhere(state: ClusterState, group: GroupRecord, now: n
 export function runningElsewhere(state: ClusterState, group: GroupRecord, node: string, now: number): string[] {
   const declared = declaredOf(state, group);
   const ids = [...removedKeys(state, '', now).values()].flatMap((held) => {
-    const id = declared[held.thing];
+    const id = declared[held.key];
     const stays = id === undefined || held.group === group.name || held.unleased === true;
     return stays || !canTransfer(state, node, held.group) ? [] : [id];
   });
@@ -163,14 +164,14 @@ function takenHere(state: ClusterState, group: GroupRecord, node: string): Reado
   if (group.everywhere?.nodes[node] === undefined) return NOTHING;
   const declared = declaredOf(state, group);
   const held = [...removedKeys(state, '', state.volatile.lastEventAt).values()].flatMap((one) => {
-    const id = declared[one.thing];
+    const id = declared[one.key];
     return id === undefined || one.owner !== node || one.unleased === true ? [] : [id];
   });
   return held.length === 0 ? NOTHING : new Set(held);
 }
 
 /** True if the node still holds a lease of an everywhere group. Until that ends it is sent an ordinary group. */
-export function isToldByLease(
+export function isStillLeased(
   { durable }: ClusterState,
   { name, lease, everywhere }: GroupRecord,
   node: string,
@@ -194,15 +195,15 @@ const revisionNow = memoized((state, node): number => {
   let missing = 0;
   for (const resources of withheldFrom(state, node).values()) missing += resources.size;
   for (const group of Object.values(state.durable.groups)) {
-    if (isToldByLease(state, group, node) || droppedPrimary(state, group).includes(node)) missing += 1;
+    if (isStillLeased(state, group, node) || droppedPrimary(state, group).includes(node)) missing += 1;
     if (defersStarts(group, node)) missing += 1;
   }
-  return toldRevision(state.durable.revision, missing);
+  return nodeRevision(state.durable.revision, missing);
 });
 
 /** Records the keys that the lease covers, before a new document changes the declared ones. */
-export function keepThings(state: ClusterState, group: GroupRecord, next: GroupConfig | undefined): GroupRecord {
-  if (sameKeys(declaredOf(state, group), declaredThings(next))) return group;
+export function recordCoveredKeys(state: ClusterState, group: GroupRecord, next: GroupConfig | undefined): GroupRecord {
+  if (sameKeys(declaredOf(state, group), declaredKeys(next))) return group;
   const { lease, everywhere } = group;
   const kept = everywhere === undefined ? group : { ...group, everywhere: keptBy(state, group, everywhere) };
   if (lease === null || lease.released || lease.things !== undefined) return kept;
@@ -215,21 +216,21 @@ function keptBy(state: ClusterState, group: GroupRecord, { nodes, turn }: Everyw
   return { turn, nodes: kept };
 }
 
-const sameKeys = (a: Things, b: Things) => missingIn(a, b).length === 0 && missingIn(b, a).length === 0;
+const sameKeys = (a: ExclusiveKeys, b: ExclusiveKeys) => missingIn(a, b).length === 0 && missingIn(b, a).length === 0;
 
 /**
  * Extends leases to the new keys of their groups once no other lease covers those. A lost owner gets no new keys. C7:
  * while the data may be stale, an owner gets only keys that it holds under another lease.
  */
-export function updateThings(before: ClusterState, now: number): Outcome {
+export function updateCoveredKeys(before: ClusterState, now: number): Outcome {
   let state = before;
-  const mayBeOld = oldDataBlocker(before, now) !== undefined; // mutant: old-data/nothing-new
+  const mayBeOld = staleDataBlocker(before, now) !== undefined; // mutant: old-data/nothing-new
   for (const group of Object.values(before.durable.groups)) {
     const keys = group.lease?.things;
     if (group.lease === null || group.lease.released || keys === undefined) continue;
     const { owner } = group.lease;
     const declared = declaredOn(state, group, owner);
-    const held = new Set(coveredElsewhere(state, group, now, owner).map(({ thing: key }) => declared[key]));
+    const held = new Set(coveredElsewhere(state, group, now, owner).map(({ key }) => declared[key]));
     const running = mayBeOld ? new Set(runningElsewhere(state, group, owner, now)) : undefined;
     const lost = state.durable.nodes[owner]?.lost !== false;
     const free = Object.entries(declared).filter(
@@ -246,10 +247,10 @@ export function isIncomplete(state: ClusterState, group: GroupRecord, now: numbe
   const listed = group.run?.resources ?? [];
   const declared = state.durable.config?.groups[group.name]?.resources ?? [];
   if (listed.length === 0 || declared.every(({ id }) => listed.some((one) => one.id === id))) return false;
-  return handsOff(state, group, now) === undefined;
+  return unmanagedReason(state, group, now) === undefined;
 }
 
-function covering(state: ClusterState, group: GroupRecord, keys: Things): GroupRecord {
+function covering(state: ClusterState, group: GroupRecord, keys: ExclusiveKeys): GroupRecord {
   const { lease } = group;
   if (lease === null) return group;
   const nothingLeft = missingIn(declaredOn(state, group, lease.owner), keys).length === 0;
@@ -264,8 +265,8 @@ function covering(state: ClusterState, group: GroupRecord, keys: Things): GroupR
  * C7: adopts the held keys from the owner's first report to this instance, because the stored ones may be stale. Older
  * agents do not report them.
  */
-export function onThingsHeld(before: ClusterState, report: Report, hadReported: boolean): ClusterState {
-  if (hadReported || before.volatile.nodes[report.node]?.hasTold !== true) return before; // mutant: old-data/first-word
+export function onKeysHeld(before: ClusterState, report: Report, hadReported: boolean): ClusterState {
+  if (hadReported || before.volatile.nodes[report.node]?.hasReportedKeys !== true) return before; // mutant: old-data/first-word
   let state = before;
   // mutant: old-data/own-word
   for (const { group: name, things: keys } of report.things ?? []) {
@@ -283,7 +284,7 @@ export function onThingsHeld(before: ClusterState, report: Report, hadReported: 
  * Drops the keys that the owner reports as released. An older agent reports no revision for the group, only its
  * resources, including stopping ones. That is ambiguous if one resource has replaced another under the same id.
  */
-export function onThingsTold(
+export function onKeysReleased(
   state: ClusterState,
   group: GroupRecord,
   reported: Pick<GroupReport, 'revision'> & Pick<GroupRun, 'resources'>,
@@ -301,13 +302,13 @@ export function onThingsTold(
 }
 
 /** Older agents report a group only when it changes, so their last report still applies. */
-export function onNothingTold(before: ClusterState, report: Report): ClusterState {
+export function onUnchangedGroups(before: ClusterState, report: Report): ClusterState {
   if (report.abilities !== undefined) return before;
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { lease, run } = group;
     if (!isHeldBy(lease, report) || lease.things === undefined || run?.epoch !== lease.epoch) continue;
-    const next = onThingsTold(state, group, { resources: run.resources }, report);
+    const next = onKeysReleased(state, group, { resources: run.resources }, report);
     if (next !== group) state = withGroup(state, next);
   }
   return state;
@@ -318,5 +319,5 @@ export function onNothingTold(before: ClusterState, report: Report): ClusterStat
  * reports its epochs has not received this instance's configuration yet.
  */
 function isByThisData({ volatile }: ClusterState, { node, epochs }: Report): boolean {
-  return epochs === undefined && volatile.nodes[node]?.hasTold === true; // mutant: old-data/number
+  return epochs === undefined && volatile.nodes[node]?.hasReportedKeys === true; // mutant: old-data/number
 }

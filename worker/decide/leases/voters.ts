@@ -31,7 +31,7 @@ export function eligibleVoters(lease: Lease | null): readonly string[] | null {
 }
 
 /** C3, C6: why the node may not take over the lease; undefined: it may. */
-export function objectionByVoters(lease: Lease | null, node: string): Reason | undefined {
+export function voterViolation(lease: Lease | null, node: string): Reason | undefined {
   const voters = eligibleVoters(lease);
   if (lease === null || voters === null || voters.includes(node)) return undefined;
   const earlierOwners = lease.provenDeadAt === null ? {} : { earlierOwners: earlierOwnerNames(lease) };
@@ -86,7 +86,7 @@ export function excludeVoter(lease: Lease, node: string): Lease['barred'] {
  * C3: a change is complete when the owner reports its version. C7: an unrecorded later version means that a restore
  * lost a change. Those voters are unknown, so only the owner may hold the lease until the next change.
  */
-export function withVotersTold(lease: Lease, version: number | undefined): Pick<Lease, 'voters' | 'pendingVoters'> {
+export function withReportedVoters(lease: Lease, version: number | undefined): Pick<Lease, 'voters' | 'pendingVoters'> {
   const { voters, pendingVoters } = lease;
   const newest = newestVoters(lease);
   // mutant: unknown-voters

@@ -1,10 +1,10 @@
 /** How long resources took to start and to stop, as the nodes have measured it. */
 import type { GroupReport, Release, ResourceReport } from '../../../schemas/wire/report.ts';
 import { computedOnce } from './memo.ts';
-import type { ClusterState, GroupRecord, Took } from './state.ts';
+import type { ClusterState, GroupRecord, ResourceDuration } from './state.ts';
 
 /** How long the resources of a group that has just come up took to start, in their order. */
-export function startsOf({ resources }: GroupReport): Took[] {
+export function startsOf({ resources }: GroupReport): ResourceDuration[] {
   return resources.flatMap(({ id, state, startMs: ms }) =>
     state !== 'running' || ms === undefined ? [] : [{ resource: id, ms }],
   );

@@ -4,10 +4,10 @@ import type { NewEvent } from '../../../messages/events/index.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
 import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { Grant, LeaseAnswer, Reply } from '../../../schemas/wire/reply.ts';
+import type { Grant, LeaseVerdict, Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { Adoption } from '../../../schemas/wire/spare.ts';
-import type { ClusterState, Took } from './state.ts';
+import type { ClusterState, ResourceDuration } from './state.ts';
 
 export type { NewEvent };
 
@@ -24,8 +24,8 @@ export interface NewDecision {
   readonly lastServedAt?: number | undefined;
   readonly lastServedBy?: string | undefined;
   /** Stop durations on the previous owner, and start durations on the new one (added once the group runs). */
-  readonly stops?: readonly Took[];
-  readonly starts?: readonly Took[];
+  readonly stops?: readonly ResourceDuration[];
+  readonly starts?: readonly ResourceDuration[];
   readonly at: number;
 }
 
@@ -39,7 +39,7 @@ export type Effect =
       readonly group: string;
       readonly epoch: number;
       readonly at: number;
-      readonly starts: readonly Took[];
+      readonly starts: readonly ResourceDuration[];
     }
   /** Groups were renamed. Maps each old name to the new one. */
   | {
@@ -67,7 +67,7 @@ export interface Outcome {
 /** The verdicts on one report. */
 export interface Verdicts {
   readonly problem: Reply['problem'];
-  readonly leases: readonly LeaseAnswer[];
+  readonly leases: readonly LeaseVerdict[];
   readonly grants: readonly Grant[];
   readonly refused: readonly { readonly group: string; readonly reason: string }[];
 }

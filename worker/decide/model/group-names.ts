@@ -3,7 +3,7 @@
  * of the lease, so epochs and promises stay valid.
  */
 
-import type { LeaseAnswer, Reply } from '../../../schemas/wire/reply.ts';
+import type { LeaseVerdict, Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { Verdicts } from './events.ts';
 import { computedOnce } from './memo.ts';
@@ -24,8 +24,8 @@ export function freeLeaseName(wanted: string, groups: readonly GroupRecord[]): s
 
 interface Names {
   /** By the name of the lease. */
-  readonly toPeople: ReadonlyMap<string, string>;
-  readonly toNodes: ReadonlyMap<string, string>;
+  readonly groupByLease: ReadonlyMap<string, string>;
+  readonly leaseByGroup: ReadonlyMap<string, string>;
 }
 
 /** @returns null if every group has the name of its lease, as in most clusters. */
@@ -33,8 +33,8 @@ const namesIn = computedOnce((groups: Durable['groups']): Names | null => {
   const all = Object.values(groups);
   if (all.every((group) => leaseName(group) === group.name)) return null;
   return {
-    toPeople: new Map(all.map((group) => [leaseName(group), group.name])),
-    toNodes: new Map(all.map((group) => [group.name, leaseName(group)])),
+    groupByLease: new Map(all.map((group) => [leaseName(group), group.name])),
+    leaseByGroup: new Map(all.map((group) => [group.name, leaseName(group)])),
   };
 });
 
@@ -42,11 +42,11 @@ const namesIn = computedOnce((groups: Durable['groups']): Names | null => {
 const NO_GROUP = '?';
 
 /** Translates a report's lease names to the document's group names. `epochs` stays keyed by lease. */
-export function asPeopleSay(durable: Durable, report: Report): Report {
+export function withGroupNames(durable: Durable, report: Report): Report {
   const names = namesIn(durable.groups);
   if (names === null) return report;
   const called = (lease: string) =>
-    names.toPeople.get(lease) ?? (names.toNodes.has(lease) ? `${NO_GROUP}${lease}` : lease);
+    names.groupByLease.get(lease) ?? (names.leaseByGroup.has(lease) ? `${NO_GROUP}${lease}` : lease);
   const renamed = <T extends { readonly group: string }>(list: readonly T[]) =>
     list.map((item) => ({ ...item, group: called(item.group) }));
   const { groups, things, refusals, hindered, lacks, leftovers, mended, copies, found, events } = report;
@@ -87,29 +87,29 @@ export function unknownLease({ groups }: Durable, called: string): Pick<GroupRec
 }
 
 /** Resolves the name of a group that was recorded after the report was translated. */
-export function nameNow(durable: Durable, called: string): string {
-  return called.startsWith(NO_GROUP) ? (namesIn(durable.groups)?.toPeople.get(called.slice(1)) ?? called) : called;
+export function resolveGroupName(durable: Durable, called: string): string {
+  return called.startsWith(NO_GROUP) ? (namesIn(durable.groups)?.groupByLease.get(called.slice(1)) ?? called) : called;
 }
 
 /** The group that has this lease. */
 export function groupOfLease(durable: Durable, lease: string): GroupRecord | undefined {
   const names = namesIn(durable.groups);
-  const name = names === null ? lease : names.toPeople.get(lease);
+  const name = names === null ? lease : names.groupByLease.get(lease);
   return name === undefined ? undefined : durable.groups[name];
 }
 
 /** The name of the lease of this group, which nodes use. */
-export function asNodesSay(durable: Durable, group: string): string {
-  return namesIn(durable.groups)?.toNodes.get(group) ?? (group.startsWith(NO_GROUP) ? group.slice(1) : group);
+export function leaseNameOf(durable: Durable, group: string): string {
+  return namesIn(durable.groups)?.leaseByGroup.get(group) ?? (group.startsWith(NO_GROUP) ? group.slice(1) : group);
 }
 
 export function verdictsForNodes(durable: Durable, verdicts: Verdicts): Verdicts {
   if (namesIn(durable.groups) === null) return verdicts;
   const renamed = <T extends { readonly group: string }>(list: readonly T[]) =>
-    list.map((item) => ({ ...item, group: asNodesSay(durable, item.group) }));
+    list.map((item) => ({ ...item, group: leaseNameOf(durable, item.group) }));
   return {
     ...verdicts,
-    leases: renamed<LeaseAnswer>(verdicts.leases),
+    leases: renamed<LeaseVerdict>(verdicts.leases),
     grants: renamed<Reply['grants'][number]>(verdicts.grants),
     refused: renamed(verdicts.refused),
   };

@@ -85,11 +85,11 @@ export function withOperation(
   begun: Omit<Operation, 'state' | 'startedAt' | 'finishedAt'>,
   now: number,
 ): ClusterState {
-  return withChanged(state, { ...begun, state: 'running', startedAt: iso(now), finishedAt: null });
+  return withUpdatedOperation(state, { ...begun, state: 'running', startedAt: iso(now), finishedAt: null });
 }
 
 /** Replaces the record of an operation that is running. */
-export function withChanged(state: ClusterState, operation: Operation): ClusterState {
+export function withUpdatedOperation(state: ClusterState, operation: Operation): ClusterState {
   return withDurable(state, { operations: { ...state.durable.operations, [operation.id]: operation } });
 }
 

@@ -9,7 +9,7 @@ import type { Attribute, InstanceRole, Stamp } from '../../../schemas/wire/roles
  * - `stale`: it had no link, or lagged, while the primary was healthy.
  * - `suspect`: it was current, and has crashed or restarted since, so it may have lost writes.
  */
-export type Standing = 'current' | 'unconfirmed' | 'stale' | 'suspect';
+export type ReplicaStatus = 'current' | 'unconfirmed' | 'stale' | 'suspect';
 
 export interface Origin {
   readonly promotion: number;
@@ -17,7 +17,7 @@ export interface Origin {
 }
 
 /** A replica's place in the database's history. `promotion`: a `Promotion.count`; 0 predates all recorded ones. */
-export type Copy =
+export type DatabaseReplica =
   | { readonly is: 'empty' }
   /** `position` is only stored while no primary writes, or the instance is stopped. */
   | { readonly is: 'known'; readonly promotion: number; readonly timeline?: string; readonly position?: number }
@@ -39,7 +39,7 @@ export interface Member extends Omit<InstanceRole, 'node'> {
   /** The primaries in the views sent to it since it was last seen to follow at most one. Absent: any node. */
   readonly mayFollow?: readonly string[] | undefined;
   /** Absent: its promotion score decides alone. */
-  readonly standing?: Standing | undefined;
+  readonly standing?: ReplicaStatus | undefined;
   /** Its node was removed, or the document no longer lists it. `isOutdated`: a primary has been healthy since. */
   readonly dropped?: { readonly at: number; readonly isOutdated?: true } | undefined;
   /** Absent: there is no probe. */
@@ -50,7 +50,7 @@ export interface Member extends Omit<InstanceRole, 'node'> {
 export interface MemberProbe {
   /** The last `poll` that it has answered. */
   readonly polled?: number | undefined;
-  readonly copy?: Copy | undefined;
+  readonly copy?: DatabaseReplica | undefined;
   readonly persistence?: Persistence | undefined;
   readonly condition?: Condition | undefined;
   /** Why the last probe has failed. */

@@ -6,19 +6,19 @@
  */
 import type { GroupState, Operation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { Things } from '../../../schemas/resources/index.ts';
-import type { Copy } from '../../../schemas/wire/copies.ts';
+import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
+import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
 import type { Fencing } from '../../../schemas/wire/fencing.ts';
 import type { PeerEndpoint } from '../../../schemas/wire/peer.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type {
   Facts,
   GroupReport,
-  Leftover,
+  NeedsStatus,
+  OrphanReport,
   Refusal,
   Report,
   ResourceReport,
-  Standing,
   severities,
   Voters,
 } from '../../../schemas/wire/report.ts';
@@ -92,13 +92,13 @@ export interface Lease {
   /** The owner released the lease because the group failed there. */
   readonly failed?: boolean;
   /** How long the resources took to stop before the release. Absent: not reported. */
-  readonly stops?: readonly Took[];
+  readonly stops?: readonly ResourceDuration[];
   /** T_C has passed, and the expiry event was emitted. A renewal resets this. */
   readonly expired?: boolean;
   /** O6, pause extension: the owner may rely on the lease this long after a renewal. `isKept`: so does its guard. */
   readonly rest?: { readonly forMs: number; readonly isKept: boolean };
   /** C8: the exclusive keys that the lease covers. Absent: those that the configuration declares for the group. */
-  readonly things?: Things;
+  readonly things?: ExclusiveKeys;
   /** Keys that moved to a group that this one is `after`, and do not run there yet (prerequisites.ts). Never empty. */
   readonly pendingPrerequisites?: readonly string[];
   /** How the lease before this one ended. */
@@ -111,7 +111,7 @@ export interface EarlierOwner {
 }
 
 /** How long the start or the stop of a resource took. */
-export interface Took {
+export interface ResourceDuration {
   readonly resource: string;
   readonly ms: number;
 }
@@ -127,7 +127,7 @@ export interface GroupRun {
 /** A node's instance of an everywhere group. It has no lease. */
 export interface Instance {
   /** C8: the exclusive keys that it may hold. Absent: those that the configuration declares for the group. */
-  readonly things?: Things;
+  readonly things?: ExclusiveKeys;
 }
 
 /** All changes up to this revision and this number of requested restarts. */
@@ -168,7 +168,7 @@ export interface GroupRecord {
   /** The node that was last Primary for the group's data. Absent: none was yet. */
   readonly writer?: string;
   /** The writer's last report of replicas that it no longer reports: it was removed, replaced or dropped from `on`. */
-  readonly writerCopies?: readonly Copy[];
+  readonly writerCopies?: readonly DrbdReplica[];
   /** The data is from a recovery snapshot and no node has been Primary since, so the last writer is unknown. */
   readonly writerLost?: true;
   /** By node on which the group failed. Kept for a while after the node may retry (failure.ts). */
@@ -224,7 +224,7 @@ export interface NodeRecord extends Facts<'record'> {
   /** An event was emitted because the node cannot sustain the configured lease timing (leases/short.ts). */
   readonly unkept?: true;
   /** Its DRBD replicas. Absent: it has reported none. */
-  readonly copies?: readonly Copy[];
+  readonly copies?: readonly DrbdReplica[];
   /** The last report with a lagging peer. An earlier one that arrives after a coordinator restart must not undo it. */
   readonly behindAt?: { readonly incarnation: string; readonly sentMs: number };
   /** The last report that changed the stored roles of a database, for the same reason. */
@@ -317,7 +317,7 @@ export interface NodeLive extends Facts<'memory'> {
   /** A5: earlier incarnations, also of another machine with this name, that an operator has confirmed dead. */
   readonly deadPredecessors?: readonly string[] | undefined;
   /** C8: it has reported its exclusive keys to this instance, so it may be sent the configuration. */
-  readonly hasTold: boolean;
+  readonly hasReportedKeys: boolean;
   /** C7: it has received a reply from this instance, and accepts no grant of an earlier one. */
   readonly newestOnly?: boolean;
   /** P4: groups that it would claim, but for its promise to the owner of that epoch. */
@@ -327,13 +327,13 @@ export interface NodeLive extends Facts<'memory'> {
   /** When it first reported exactly these abstentions. Absent: it has none. */
   readonly abstainedAt?: number | undefined;
   /** This incarnation has reported its replicas to this instance. */
-  readonly hasReportedCopies?: boolean;
+  readonly hasReportedReplicas?: boolean;
   /** This incarnation's first report to this instance, or the first after it was lost or all nodes were awaited. */
   readonly firstSeenAt?: number;
   /** A5: the leases, by lease name, that this incarnation has confirmed as ended. */
   readonly letGo?: Report['letGo'] | undefined;
   /** Orphans in its latest report: resources that run without a lease. `told`: the event was emitted. */
-  readonly leftovers: readonly (Leftover & { readonly told: boolean })[];
+  readonly leftovers: readonly (OrphanReport & { readonly told: boolean })[];
   /** By group that it refuses: since when, as far as this instance knows. */
   readonly refusesSince?: Readonly<Record<string, number>> | undefined;
   /**
@@ -347,7 +347,7 @@ export interface NodeLive extends Facts<'memory'> {
    * By group with `needs`: whether the node meets them. `sinceMs`: when that last changed, by the node's clock; `at`: the same by the coordinator's. A group
    * is missing until the node has probed them.
    */
-  readonly standings?: Readonly<Record<string, Omit<Standing, 'group'> & { readonly at: number }>> | undefined;
+  readonly standings?: Readonly<Record<string, Omit<NeedsStatus, 'group'> & { readonly at: number }>> | undefined;
   /** By lease name of a promotable group: the latest replication probe. Undefined: an instance without a probe. */
   readonly replication?: Readonly<Record<string, Probed | undefined>> | undefined;
   /** Another incarnation that reported as this node while this one was alive. */
@@ -385,7 +385,7 @@ export interface Volatile {
   /** By `group/node`: the refusal that was recorded last. A node repeats its claim every second, and the same refusal is recorded once. */
   readonly lastRefusals: Readonly<Record<string, string>>;
   /** By node: the refusals for which an event was emitted, and when each was last in force. */
-  readonly toldRefusals: Readonly<Record<string, Readonly<Record<string, number>>>>;
+  readonly emittedRefusals: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** By group: the epoch whose lease has expired. */
   readonly expired: Readonly<Record<string, number>>;
   /** By group: a node that is preferred to its owner, and since when it could run the group (failback.ts). */
@@ -394,7 +394,7 @@ export interface Volatile {
    * By group: the owner of this epoch must yield, because `to` meets the needs and it does not. `why`: the unmet needs
    * as text. `foreseen`: a change is about to break them. Kept for `count`: recent yields, the last one `at`.
    */
-  readonly givesWay: Readonly<
+  readonly yields: Readonly<
     Record<
       string,
       {

@@ -182,6 +182,6 @@ describe('a new configuration', () => {
     equal(cluster.state.durable.revision, 2);
     equal(cluster.lease().owner, 'alice');
     equal(cluster.group('web').desired, 'started');
-    deepEqual(cluster.nudged, ['alice', 'bob', 'carol']);
+    deepEqual(cluster.wokenNodes, ['alice', 'bob', 'carol']);
   });
 });

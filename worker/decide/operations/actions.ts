@@ -1,9 +1,9 @@
 /** Dispatches operators' actions, and implements the simple ones. An action is applied or refused atomically. */
 import { isServed } from '../../../messages/takeover.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
-import { obstacleToRestored } from '../documents/role-changes.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
+import { restoredConfigBlocker } from '../documents/role-changes.ts';
 import { yetToReport } from '../leases/history.ts';
-import { handsOff, inForce, inTheWay, requiredFirst } from '../leases/maintenance.ts';
+import { actionBlockerText, inForce, requiredFirst, unmanagedReason } from '../leases/maintenance.ts';
 import { groupsOfDatabase } from '../model/databases.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse, unknownGroup, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
@@ -45,7 +45,7 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
       return withKnownGroup(state, action.group, (group) => onDesired(state, group, action, now));
     case 'group-restart':
       return withKnownGroup(state, action.group, (group) =>
-        onRestart(state, group, action, inTheWay(state, group, now), now),
+        onRestart(state, group, action, actionBlockerText(state, group, now), now),
       );
     case 'cleanup':
       return onCleanup(state, action.group, now);
@@ -84,7 +84,7 @@ function onDesired(
 ): Outcome {
   const stop = action.type === 'group-stop';
   const { clean, effects: cleanup } = settleFailures(group, stop, now);
-  const blocker = stop && clean.halt !== null ? undefined : inTheWay(withGroup(state, clean), clean, now);
+  const blocker = stop && clean.halt !== null ? undefined : actionBlockerText(withGroup(state, clean), clean, now);
   if (blocker !== undefined) return refuse(state, 'not-possible', blocker);
   const { name } = group;
   const next = withGroup(
@@ -130,7 +130,7 @@ function onConfirmHistory(state: ClusterState, now: number): Outcome {
   const { restored } = state.durable;
   if (restored === null)
     return refuse(state, 'not-possible', 'nothing is held back: the coordinator’s history is not in doubt');
-  const blocker = obstacleToRestored(state, now);
+  const blocker = restoredConfigBlocker(state, now);
   if (blocker !== undefined) return refuse(state, 'not-possible', blocker);
   return {
     // `endRestore` still waits for leases that the restored data does not know.
@@ -162,7 +162,7 @@ function onPause(before: ClusterState, action: Event<'pause'>, now: number): Out
     return action.group === null
       ? refuse(before, 'not-possible', 'there is no group to pause: none is configured')
       : unknownGroup(before, action.group);
-  return inTurn(before, groups, (state, group) => {
+  return foldSteps(before, groups, (state, group) => {
     const pause = renewed(group.pause, action, now);
     const paused = event(now, 'group.paused', { group: group.name, until: iso(pause.until), reason: pause.reason });
     return { state: withGroup(state, { ...group, pause }), effects: [paused] };
@@ -174,13 +174,13 @@ function onResume(before: ClusterState, action: Event<'resume'>, now: number): O
   const groups = selectGroups(before, action.group);
   if (groups.length === 0 && action.group !== null) return unknownGroup(before, action.group);
   const paused = groups.filter(({ pause }) => pause !== null);
-  const { state, effects } = inTurn(before, paused, (current, group) => ({
+  const { state, effects } = foldSteps(before, paused, (current, group) => ({
     state: withGroup(current, { ...group, pause: null }),
     effects: [event(now, 'group.resumed', { group: group.name })],
   }));
   const [only] = groups;
   if (state !== before || action.group === null || only === undefined) return { state, effects };
-  const other = handsOff(before, only, now);
+  const other = unmanagedReason(before, only, now);
   const blocker = other === undefined ? undefined : requiredFirst(only.name, other);
   return blocker === undefined
     ? { state, effects }

@@ -2,10 +2,10 @@
 
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ABSTAINS, KEEPS_SPARE } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/abilities.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { type Adoption, eraOf, nextEra, type Spare } from '../../../schemas/wire/spare.ts';
+import { type Adoption, nextTerm, type RecoverySnapshot, termOf } from '../../../schemas/wire/spare.ts';
 import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { emptyState } from '../decide.ts';
@@ -16,7 +16,7 @@ import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 const NODES = ['alice', 'bob', 'carol'];
 const DOCUMENT = config({ db: NODES, web: NODES });
 
-const spareOf = (change: Partial<Spare> = {}): Spare => ({
+const spareOf = (change: Partial<RecoverySnapshot> = {}): RecoverySnapshot => ({
   version: '7.1700000000000.0123456789abcdef',
   cluster: 'shop',
   history: 'h1',
@@ -44,7 +44,7 @@ function adopted(change: Partial<Adoption> = {}): TestCluster {
   return cluster;
 }
 
-const ABLE: Partial<Report> = { abilities: [KEEPS_SPARE], newestOnly: true };
+const ABLE: Partial<Report> = { abilities: [KEEPS_RECOVERY_SNAPSHOT], newestOnly: true };
 
 /** The node reports after a reply from this coordinator. */
 function switches(cluster: TestCluster, node: string, fields: Partial<Report> = {}): Reply {
@@ -63,7 +63,7 @@ describe('a coordinator that replaces a lost one', () => {
   test('has its history, document and nodes, and a generation that the lost one cannot reach', () => {
     const { durable } = adopted().state;
     deepEqual([durable.history, durable.revision, Object.keys(durable.nodes)], ['h1', 4, NODES]);
-    ok(eraOf(durable.generation) > eraOf(9));
+    ok(termOf(durable.generation) > termOf(9));
     equal(durable.highestEpochs.db, 5);
   });
 
@@ -127,7 +127,7 @@ describe('a coordinator that replaces a lost one', () => {
     const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
     for (const isRemoved of [false, true]) {
       const cluster = adopted();
-      const bob = () => switches(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained });
+      const bob = () => switches(cluster, 'bob', { abilities: [KEEPS_RECOVERY_SNAPSHOT, ABSTAINS], abstained });
       switches(cluster, 'carol');
       equal(bob().problem?.code, 'gathering');
       if (isRemoved) cluster.handle({ type: 'node-remove', node: 'alice', force: false });
@@ -141,7 +141,7 @@ describe('a coordinator that replaces a lost one', () => {
   test('ends those abstentions even if the machine reports before the voters do', () => {
     const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
     const cluster = adopted();
-    const bob = () => switches(cluster, 'bob', { abilities: [KEEPS_SPARE, ABSTAINS], abstained });
+    const bob = () => switches(cluster, 'bob', { abilities: [KEEPS_RECOVERY_SNAPSHOT, ABSTAINS], abstained });
     switches(cluster, 'carol');
     bob();
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
@@ -167,7 +167,7 @@ describe('a coordinator that replaces a lost one', () => {
   });
 
   describe('and a node that abstains from a lease which it never knew', () => {
-    const abilities = [KEEPS_SPARE, ABSTAINS];
+    const abilities = [KEEPS_RECOVERY_SNAPSHOT, ABSTAINS];
     const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
 
     /** bob and carol report for a minute. @returns true if bob's abstention was ended. */
@@ -281,10 +281,10 @@ describe('a coordinator that replaces a lost one', () => {
     const { revision, generation } = cluster.state.durable;
     const spare = spareOf({ revision, version: `${generation}.1700000000000.0123456789abcdef` });
     // alice has used another coordinator meanwhile.
-    const coordinator = { generation: nextEra(generation), instance: 'other' };
+    const coordinator = { generation: nextTerm(generation), instance: 'other' };
     cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare, coordinator }), config: DOCUMENT });
     equal(cluster.group().desired, 'stopped');
-    ok(eraOf(cluster.state.durable.generation) > eraOf(coordinator.generation));
+    ok(termOf(cluster.state.durable.generation) > termOf(coordinator.generation));
     for (const node of NODES) switches(cluster, node, node === 'alice' ? owns(1) : {});
     equal(statusOf(cluster.state, cluster.now).restored?.gathers, undefined);
   });

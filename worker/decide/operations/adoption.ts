@@ -6,11 +6,18 @@
 
 import { restoredWaitsFor } from '../../../messages/restored.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import { KEEPS_SPARE } from '../../../schemas/wire/abilities.ts';
+import { KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/abilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { type Adoption, eraOf, isLaterSpare, nextEra, readVersion, type Spare } from '../../../schemas/wire/spare.ts';
+import {
+  type Adoption,
+  isLaterSnapshot,
+  nextTerm,
+  type RecoverySnapshot,
+  readVersion,
+  termOf,
+} from '../../../schemas/wire/spare.ts';
 import { namesAfter, withGroupsCarriedOver } from '../documents/successors.ts';
-import { gathers, missingSinceRestore, yetToReport } from '../leases/history.ts';
+import { isAwaitingNodes, missingSinceRestore, yetToReport } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { CoordinatorEvent, Effect, Outcome } from '../model/events.ts';
 import { freeLeaseName, groupOfLease } from '../model/group-names.ts';
@@ -36,7 +43,9 @@ export function onAdopt(
       `another cluster ${durable.cluster} is here already, with ${Object.keys(durable.nodes).length} nodes of its own; nothing was changed. Start the new coordinator with an empty data directory`,
     );
   if (kind === 'here') return { state: before, effects: [] };
-  const known = withWriterLost(takesSpare(before, adoption).spare ? withSnapshot(before, spare, config, now) : before);
+  const known = withWriterLost(
+    adoptsSnapshot(before, adoption).spare ? withSnapshot(before, spare, config, now) : before,
+  );
   const restored = {
     since: now,
     reported: [],
@@ -48,12 +57,12 @@ export function onAdopt(
   for (const [lease, epoch] of Object.entries(epochs))
     highestEpochs[lease] = Math.max(highestEpochs[lease] ?? 0, epoch);
   const reported = reportedGeneration(adoption);
-  const isAhead = eraOf(durable.generation) > eraOf(reported);
-  const generation = isAhead ? durable.generation : nextEra(Math.max(reported, durable.generation));
+  const isAhead = termOf(durable.generation) > termOf(reported);
+  const generation = isAhead ? durable.generation : nextTerm(Math.max(reported, durable.generation));
   const state = withDurable(known, { history: spare.history, generation, highestEpochs, restored });
   const webhooksLost = isEmpty(before) && spare.webhooks;
   const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
-  const dropped = forgotten(spare.timed ?? [], durable, now);
+  const dropped = lostOperationEvents(spare.timed ?? [], durable, now);
   return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
 }
 
@@ -69,16 +78,16 @@ function classifyAdoption(state: ClusterState, adoption: Adoption): 'of-another'
   const { spare, coordinator } = adoption;
   if (isEmpty(state)) return 'new';
   if (durable.history !== spare.history) return 'of-another';
-  const began = gathers({ durable }) ? durable.restored?.gathers?.spare : undefined;
-  if (began !== undefined && isLaterSpare(spare.version, began)) return 'later';
+  const began = isAwaitingNodes({ durable }) ? durable.restored?.gathers?.spare : undefined;
+  if (began !== undefined && isLaterSnapshot(spare.version, began)) return 'later';
   const isKnown = coordinator?.instance === volatile.instance;
-  return isKnown || eraOf(durable.generation) > eraOf(reportedGeneration(adoption)) ? 'here' : 'new';
+  return isKnown || termOf(durable.generation) > termOf(reportedGeneration(adoption)) ? 'here' : 'new';
 }
 
 const isEmpty = ({ durable }: ClusterState) => durable.revision === 0 && Object.keys(durable.nodes).length === 0;
 
 /** Whether to adopt the snapshot, and its document. At equal revisions the coordinator's own data may be newer. */
-export function takesSpare(
+export function adoptsSnapshot(
   state: ClusterState,
   adoption: Adoption,
 ): { readonly spare: boolean; readonly document: boolean } {
@@ -96,7 +105,12 @@ export function withWriterLost(state: ClusterState): ClusterState {
 }
 
 /** Overwrites the stored state with the snapshot, but keeps the facts that nodes have reported about themselves. */
-function withSnapshot(stored: ClusterState, spare: Spare, reported: Durable['config'], now: number): ClusterState {
+function withSnapshot(
+  stored: ClusterState,
+  spare: RecoverySnapshot,
+  reported: Durable['config'],
+  now: number,
+): ClusterState {
   const config = spare.revision === stored.durable.revision ? stored.durable.config : reported;
   const named = config === null ? stored : withNamesOf(stored, spare, config);
   // C3: a different key may be a different machine, which does not know its predecessor's promises.
@@ -136,7 +150,7 @@ function withSnapshot(stored: ClusterState, spare: Spare, reported: Durable['con
 }
 
 /** Renames each stored group to the snapshot's name for its lease. Unlisted groups keep their leases. */
-function withNamesOf(state: ClusterState, spare: Spare, config: Config): ClusterState {
+function withNamesOf(state: ClusterState, spare: RecoverySnapshot, config: Config): ClusterState {
   const heirs = new Map<string, string>();
   for (const { name, lease = name } of spare.groups) {
     const known = groupOfLease(state.durable, lease);
@@ -148,16 +162,17 @@ function withNamesOf(state: ClusterState, spare: Spare, config: Config): Cluster
 }
 
 /** The reply while nodes are awaited. Older agents do not know the problem `gathering`, and get an empty reply. */
-export function answerGathering(state: ClusterState, { abilities }: Report): Outcome {
+export function replyAwaitingNodes(state: ClusterState, { abilities }: Report): Outcome {
   const waits = restoredWaitsFor(missingSinceRestore(state));
   const detail = `a new coordinator has taken over, and waits for ${waits}`;
-  const problem = abilities?.includes(KEEPS_SPARE) === true ? ({ code: 'gathering', detail } as const) : undefined;
+  const problem =
+    abilities?.includes(KEEPS_RECOVERY_SNAPSHOT) === true ? ({ code: 'gathering', detail } as const) : undefined;
   return { state, effects: [], verdicts: { problem, leases: [], grants: [], refused: [] } };
 }
 
 // Replacing the coordinator's data can lose scheduled operations and a pending rollback. Operators are notified.
 
-type Timed = NonNullable<Spare['timed']>;
+type Timed = NonNullable<RecoverySnapshot['timed']>;
 
 export function timedOf(durable: Durable): Timed {
   const timed = upcoming(durable).map(({ operation, what, at }) => ({ operation, what: `the ${what} at ${at}` }));
@@ -167,7 +182,7 @@ export function timedOf(durable: Durable): Timed {
 }
 
 /** An event for each operation that the data lacks. The others fail by themselves, as after any restore. */
-export function forgotten(timed: Timed, { operations }: Durable, now: number): Effect[] {
+export function lostOperationEvents(timed: Timed, { operations }: Durable, now: number): Effect[] {
   return timed
     .filter(({ operation }) => !Object.hasOwn(operations, operation))
     .map(({ operation, what }) => event(now, 'operation.finished/lost', { id: operation, title: what }));

@@ -1,7 +1,7 @@
 /** A backup is restored over the cluster that it was taken of. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSES_THINGS, RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import type { ClusterState } from '../model/state.ts';
 import { type ClusterWithAgents, ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { restoredFrom } from './backup.ts';
@@ -11,7 +11,8 @@ const LATER = ruled({ db: { on: ['alice', 'carol'] }, web: { on: ['bob', 'carol'
 
 function backedUp(): { cluster: ClusterWithAgents; backup: ClusterState } {
   const cluster = settled({ db: {} });
-  for (const agent of cluster.agents.values()) agent.told = { abilities: [RESTS_PAUSED, PASSES_THINGS] };
+  for (const agent of cluster.agents.values())
+    agent.reportFields = { abilities: [EXTENDS_PAUSED_LEASES, TRANSFERS_RESOURCES] };
   cluster.runFor(TAKEOVERS_MS);
   return { cluster, backup: cluster.state };
 }
@@ -88,7 +89,7 @@ test('a move that was under way in the backup, and was cancelled, does not begin
 
 test('a cluster is not deleted while a node has an orphan, even of a removed group', () => {
   const cluster = settled({ db: {} });
-  cluster.agent('bob').told = {
+  cluster.agent('bob').reportFields = {
     leftovers: [{ group: 'db', resources: ['ip'], reason: 'its stop fails', forMs: 9_000 }],
   };
   cluster.handle({ type: 'apply', config: ruled({}) });

@@ -2,11 +2,11 @@
  * C7 for a backup that an operator restores (decision 0032). The data is known to be old, so no node has to prove that.
  * Nothing is granted until every node has reported.
  */
-import { nextEra } from '../../../schemas/wire/spare.ts';
+import { nextTerm } from '../../../schemas/wire/spare.ts';
 import { freeName } from '../documents/successors.ts';
-import { gathers } from '../leases/history.ts';
+import { isAwaitingNodes } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { keepThings } from '../leases/things.ts';
+import { recordCoveredKeys } from '../leases/things.ts';
 import { groupOfLease, leaseName } from '../model/group-names.ts';
 import { memberSince, newGroup, withDurable, withGroup, withNode, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord, Restored } from '../model/state.ts';
@@ -31,11 +31,11 @@ export function restoredFrom(backup: ClusterState, present: Durable | null, take
     ...(revision > durable.revision ? { revision } : {}),
   };
   const generation = Math.max(durable.generation, present?.generation ?? 0);
-  if (present !== null && !gathers({ durable: present })) return { ...durable, generation, restored };
+  if (present !== null && !isAwaitingNodes({ durable: present })) return { ...durable, generation, restored };
   // C9: the backup's coordinator may still serve some nodes. A node with a later recovery snapshot than this version is
   // suggested for `coordinator adopt`.
   const spare = `${backup.durable.generation}.${takenAt}.${'0'.repeat(16)}`;
-  return { ...durable, generation: nextEra(generation), restored: { ...restored, gathers: { spare } } };
+  return { ...durable, generation: nextTerm(generation), restored: { ...restored, gathers: { spare } } };
 }
 
 /** Revisions that nodes may be using. */
@@ -77,7 +77,7 @@ function withLeasesOf(backup: ClusterState, present: Durable, now: number): Clus
     const saved = groupOfLease(state.durable, leaseName(group)) ?? (isHeld ? recordFor(state, group, now) : undefined);
     if (saved === undefined) continue;
     const [before, next] = [{ ...backup, durable: present }, backup.durable.config?.groups[saved.name]];
-    const { lease } = keepPrerequisites(before, keepThings(before, group, next), next);
+    const { lease } = keepPrerequisites(before, recordCoveredKeys(before, group, next), next);
     // `shown`: the next change of state must close the incident that the event log has open
     state = withLeaseOf(state, { ...saved, shown: group.shown, since: group.since }, { ...group, lease });
   }

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Operation } from '../../../schemas/api/api.ts';
 import { ABSTAINS, DRILLS } from '../../../schemas/wire/abilities.ts';
-import type { Copy } from '../../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
 import type { DrillFindings, DrillOrder } from '../../../schemas/wire/drill.ts';
 import { type ClusterWithAgents, settled } from '../testing/cluster-with-agents.ts';
 import { random } from '../testing/random.ts';
@@ -13,7 +13,8 @@ const SECOND_MS = 1_000;
 /** alice runs db, bob runs web. */
 function cluster(abilities: Readonly<Record<string, readonly string[]>> = {}): ClusterWithAgents {
   const all = settled({ db: { on: ['alice', 'bob'] }, web: { on: ['bob', 'alice'] } });
-  for (const [node, agent] of all.agents) agent.told = { abilities: [...(abilities[node] ?? [DRILLS, ABSTAINS])] };
+  for (const [node, agent] of all.agents)
+    agent.reportFields = { abilities: [...(abilities[node] ?? [DRILLS, ABSTAINS])] };
   all.runFor(SECOND_MS);
   return all;
 }
@@ -24,8 +25,11 @@ const drill = (all: ClusterWithAgents, forMs = MINUTE_MS, operation = 'op') =>
 /** The node's agent reports this from now on. */
 function reports(all: ClusterWithAgents, node: string, findings: Partial<DrillFindings> = {}): void {
   const agent = all.agent(node);
-  if (agent.told.abilities?.includes(DRILLS) !== true) return;
-  agent.told = { ...agent.told, drill: { id: 'op', forMs: 1_000, isOver: false, stops: [], ...findings } };
+  if (agent.reportFields.abilities?.includes(DRILLS) !== true) return;
+  agent.reportFields = {
+    ...agent.reportFields,
+    drill: { id: 'op', forMs: 1_000, isOver: false, stops: [], ...findings },
+  };
 }
 
 /** Both owners have finished the drill. */
@@ -49,7 +53,7 @@ const endOf = (all: ClusterWithAgents): Operation | undefined =>
 function orderFor(all: ClusterWithAgents, node: string): DrillOrder | undefined {
   const agent = all.agent(node);
   const leases = [...agent.groups].map(([group, { epoch }]) => ({ group, epoch }));
-  return all.report(node, { ...agent.told, leases }).drill;
+  return all.report(node, { ...agent.reportFields, leases }).drill;
 }
 
 const running = (all: ClusterWithAgents) => all.state.durable.operations.op;
@@ -164,7 +168,7 @@ test('the verdict follows from the document if it does not depend on a lease', (
     down: { on: ['carol'] },
   });
   all.handle({ type: 'group-stop', group: 'down', operation: 'stop' });
-  all.agent('alice').told = { abilities: [DRILLS, ABSTAINS] };
+  all.agent('alice').reportFields = { abilities: [DRILLS, ABSTAINS] };
   all.runFor(SECOND_MS);
   drill(all);
   const { state, drill: found } = ends(all);
@@ -175,7 +179,7 @@ test('the verdict follows from the document if it does not depend on a lease', (
 });
 
 describe('a DRBD peer that is lost meanwhile freezes the writes', () => {
-  const copy = (host: string, peer: string, connection: string): Copy => ({
+  const copy = (host: string, peer: string, connection: string): DrbdReplica => ({
     group: 'db',
     resource: 'data',
     name: 'r0',
@@ -191,8 +195,8 @@ describe('a DRBD peer that is lost meanwhile freezes the writes', () => {
   ] as const)
     test(what, () => {
       const all = cluster({ bob: abilities });
-      const has = (node: string, copies: Copy[]) => {
-        all.agent(node).told = { ...all.agent(node).told, copies };
+      const has = (node: string, copies: DrbdReplica[]) => {
+        all.agent(node).reportFields = { ...all.agent(node).reportFields, copies };
       };
       has('alice', [copy('a', 'b', 'Connected')]);
       has('bob', [copy('b', 'a', 'Connected')]);
@@ -223,7 +227,7 @@ describe('a real failure aborts the drill', () => {
         all.now += 100;
         for (const node of ['bob', 'carol', 'alice'])
           if (ended === undefined && all.agent(node).alive) {
-            const { releases, told } = all.agent(node);
+            const { releases, reportFields: told } = all.agent(node);
             const leases = [...all.agent(node).groups].map(([group, { epoch }]) => ({ group, epoch }));
             all.report(node, { ...told, leases, releases });
             ended = endOf(all);

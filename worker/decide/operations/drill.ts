@@ -3,11 +3,11 @@
  * would have stopped (node-agent/leases/keeper/drill.ts). No grant, renewal or order depends on a drill.
  */
 
-import { drilledText, untold, wouldStop } from '../../../messages/drill.ts';
+import { drilledText, withoutResult, wouldStop } from '../../../messages/drill.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Drilled, DrilledGroup } from '../../../schemas/api/drill.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
-import { formatDuration, lasting } from '../../../schemas/duration.ts';
+import { formatDuration, formatElapsed } from '../../../schemas/duration.ts';
 import { noticesOutageMs } from '../../../schemas/limits.ts';
 import { namesText } from '../../../schemas/phrases.ts';
 import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
@@ -16,9 +16,9 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import { currentOwner, isHeldBy, timingOf } from '../leases/lease.ts';
 import { abstainAfterMs, abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import type { Outcome } from '../model/events.ts';
-import { asPeopleSay } from '../model/group-names.ts';
+import { withGroupNames } from '../model/group-names.ts';
 import { refuse } from '../model/outcome.ts';
-import { isEqual, iso, supports, withChanged, withOperation } from '../model/records.ts';
+import { isEqual, iso, supports, withOperation, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, Durable } from '../model/state.ts';
 import { finish } from './operations.ts';
 
@@ -117,12 +117,12 @@ export function followDrill(
 ): Outcome {
   const operation = activeDrill(state.durable);
   if (operation === undefined) return { state, effects: [] };
-  const reported = report?.drill?.id === operation.id ? asPeopleSay(state.durable, report) : undefined;
+  const reported = report?.drill?.id === operation.id ? withGroupNames(state.durable, report) : undefined;
   const drill = reported === undefined ? operation.drill : withFindings(before, state, operation, reported, now);
   const next = advance(state, { ...operation, drill }, now);
   if (next.state !== 'running') return finish(state, next, now);
   if (next.progress === operation.progress && isEqual(drill, operation.drill)) return { state, effects: [] };
-  return { state: withChanged(state, next), effects: [] };
+  return { state: withUpdatedOperation(state, next), effects: [] };
 }
 
 /** The verdict `stops` is final, even if the group changes its owner. */
@@ -194,7 +194,7 @@ function advance(state: ClusterState, operation: Drill, now: number): Operation 
           .map((name) => failureOf(state, name, began))
           .find((what) => what !== undefined);
   if (failure !== undefined) {
-    const progress = `aborted after ${lasting(now - began)}, because of a real failure: ${failure}; until then ${drilledText(drill)}`;
+    const progress = `aborted after ${formatElapsed(now - began)}, because of a real failure: ${failure}; until then ${drilledText(drill)}`;
     return { ...operation, state: 'cancelled', progress };
   }
   const owners = Object.values(state.durable.groups).flatMap((group) => {
@@ -206,7 +206,7 @@ function advance(state: ClusterState, operation: Drill, now: number): Operation 
       : [owner];
   });
   if (owners.some((node) => !drill.done.includes(node))) return { ...operation, progress: progressText(drill, began) };
-  const hasPassed = wouldStop(drill).length + untold(drill).length === 0;
+  const hasPassed = wouldStop(drill).length + withoutResult(drill).length === 0;
   return { ...operation, state: hasPassed ? 'succeeded' : 'failed', progress: drilledText(drill) };
 }
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { DRILL_PATIENCE_MS } from '../../../schemas/limits.ts';
+import { DRILL_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { SOON_MS, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithOperations as Cluster } from '../testing/operations.ts';
 
@@ -75,7 +75,7 @@ for (const fault of ['fail', 'kill'] as const)
 test('the group stays on the target if its original node is lost', () => {
   const cluster = away();
   cluster.kill('alice');
-  cluster.runLong(STAY_MS + DRILL_PATIENCE_MS);
+  cluster.runLong(STAY_MS + DRILL_TIMEOUT_MS);
   match(cluster.outcome(), /^failed: it could not move back: alice cannot take db.* db is on bob$/);
   deepEqual(cluster.log, ['-db alice', '+db bob']);
 });
@@ -135,7 +135,7 @@ test('a stop that hangs ends the drill', () => {
   const cluster = Cluster.settled({ db: {} });
   cluster.hangingStops.add('db');
   cluster.handle({ ...order, operation: 'op' });
-  cluster.runLong(DRILL_PATIENCE_MS + 1_000);
+  cluster.runLong(DRILL_TIMEOUT_MS + 1_000);
   match(cluster.outcome(), /^failed: the move to bob has not arrived/);
 });
 

@@ -3,19 +3,19 @@
  * coordinator drives every step, so the group returns even if the command line has exited.
  */
 
-import { unwellIn } from '../../../messages/checks.ts';
+import { firstFailingCheckText } from '../../../messages/checks.ts';
 import { isAtWork } from '../../../messages/operations.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation, RoundTrip } from '../../../schemas/api/api.ts';
-import { lasting } from '../../../schemas/duration.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
-import { DRILL_PATIENCE_MS } from '../../../schemas/limits.ts';
+import { formatElapsed } from '../../../schemas/duration.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
+import { DRILL_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { because } from '../../../schemas/phrases.ts';
-import { isVouchedFor } from '../leases/history.ts';
+import { isDataVerified } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
 import type { GroupDrill, Outcome } from '../model/events.ts';
 import { refuse } from '../model/outcome.ts';
-import { isEqual, iso, withChanged } from '../model/records.ts';
+import { isEqual, iso, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { groupState } from '../status/group-state.ts';
@@ -56,7 +56,7 @@ export function onGroupDrill(
   if (moved.refused !== undefined || operation === undefined) return moved;
   const along = [...dependantsOf(state, group.name)].filter((name) => isServed(state.durable.groups[name]?.shown));
   const roundTrip = { ...newRoundTrip(stayMs, now), home, along };
-  return { ...moved, state: withChanged(moved.state, { ...operation, roundTrip }) };
+  return { ...moved, state: withUpdatedOperation(moved.state, { ...operation, roundTrip }) };
 }
 
 function dependantsOf(state: ClusterState, name: string, found = new Set<string>()): Set<string> {
@@ -71,12 +71,12 @@ function problemOf(state: ClusterState, group: GroupRecord, now: number): string
   const where = owner === undefined ? '' : ` on ${owner}`;
   const { state: shown, reason } = groupState(state, group, now);
   if (shown !== 'running') return `${group.name} is ${shown}${where}${because(reason)}`;
-  const unhealthy = unwellIn(group.run?.resources ?? []);
+  const unhealthy = firstFailingCheckText(group.run?.resources ?? []);
   return unhealthy === undefined ? undefined : `${group.name} runs${where}, but ${unhealthy}`;
 }
 
 export function followGroupDrills(before: ClusterState, now: number): Outcome {
-  return inTurn(before, activeDrills(before), (state, drill) => followPhases(state, drill, now));
+  return foldSteps(before, activeDrills(before), (state, drill) => followPhases(state, drill, now));
 }
 
 /** A phase may begin and end in the same event. */
@@ -100,14 +100,14 @@ function follow(state: ClusterState, drill: Drill, now: number): Outcome {
   if (state.durable.nodes[drill.node ?? '']?.mode === 'standby') return abort(`an operator has drained ${drill.node}`);
   const { phase } = drill.roundTrip;
   if (phase === 'out' || phase === 'back') return followMove(state, drill, group, now);
-  return isVouchedFor(state, now) ? followStay(state, drill, group, now) : { state, effects: [] };
+  return isDataVerified(state, now) ? followStay(state, drill, group, now) : { state, effects: [] };
 }
 
 function followMove(state: ClusterState, drill: Drill, group: GroupRecord, now: number): Outcome {
   const { roundTrip } = drill;
   const { state: how, progress } = progressOf(state, drill, now);
   if (how === 'running' && now >= deadlineOf(drill)) {
-    const finding = `the move to ${drill.node} has not arrived within ${lasting(DRILL_PATIENCE_MS)}, and continues without the drill: ${progress}`;
+    const finding = `the move to ${drill.node} has not arrived within ${formatElapsed(DRILL_TIMEOUT_MS)}, and continues without the drill: ${progress}`;
     return end(state, drill, [...roundTrip.findings, finding], currentOwner(state, group, now), now);
   }
   if (how === 'running')
@@ -163,7 +163,10 @@ function followStay(state: ClusterState, drill: Drill, group: GroupRecord, now: 
   if (back.refused !== undefined) return going(`waiting to move back: ${back.refused.detail}`);
   const roundTrip: RoundTrip = { ...drill.roundTrip, phase: 'back', since: iso(now), findings: [...found] };
   const progress = `moving back to ${home}`;
-  return { state: withChanged(back.state, { ...drill, node: home, progress, roundTrip }), effects: back.effects };
+  return {
+    state: withUpdatedOperation(back.state, { ...drill, node: home, progress, roundTrip }),
+    effects: back.effects,
+  };
 }
 
 function isComingUp({ shown }: GroupRecord, afterMs: number): boolean {
@@ -171,12 +174,12 @@ function isComingUp({ shown }: GroupRecord, afterMs: number): boolean {
 }
 
 function deadlineOf({ roundTrip: { phase, since, stayMs } }: Drill): number {
-  return Date.parse(since) + (phase === 'away' ? stayMs : 0) + DRILL_PATIENCE_MS;
+  return Date.parse(since) + (phase === 'away' ? stayMs : 0) + DRILL_TIMEOUT_MS;
 }
 
 function end(state: ClusterState, drill: Drill, findings: string[], owner: string | undefined, now: number): Outcome {
   const { moves } = drill.roundTrip;
-  const measured = moves.map(({ to, outageMs }) => `to ${to} in ${lasting(outageMs)}`).join(', back ');
+  const measured = moves.map(({ to, outageMs }) => `to ${to} in ${formatElapsed(outageMs)}`).join(', back ');
   const place = owner === undefined ? `${drill.group} runs nowhere` : `${drill.group} is on ${owner}`;
   const progress = findings.length === 0 ? `${drill.group} moved ${measured}` : `${findings.join('; ')}. Now ${place}`;
   const how = findings.length === 0 ? 'succeeded' : 'failed';
@@ -186,7 +189,7 @@ function end(state: ClusterState, drill: Drill, findings: string[], owner: strin
 /** Stores the drill only if something differs: each change costs a written row. */
 function changed(state: ClusterState, drill: Drill, progress: string, roundTrip = drill.roundTrip): Outcome {
   const isSame = progress === drill.progress && isEqual(roundTrip, drill.roundTrip);
-  return { state: isSame ? state : withChanged(state, { ...drill, progress, roundTrip }), effects: [] };
+  return { state: isSame ? state : withUpdatedOperation(state, { ...drill, progress, roundTrip }), effects: [] };
 }
 
 /** The future deadlines of all group drills. */

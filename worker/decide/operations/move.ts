@@ -4,22 +4,22 @@ import { interruptionText } from '../../../messages/events/groups.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode, UNMET } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
 import { startHeldFor } from '../instances/eligibility.ts';
 import { runsEverywhere } from '../instances/instances.ts';
 import { onBootstrap } from '../instances/quorum.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { inTheWay } from '../leases/maintenance.ts';
+import { actionBlockerText } from '../leases/maintenance.ts';
 import { databasesOf, isDatabase, isMultiPrimary } from '../model/databases.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { withGroup, withOperation, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { outlookOf } from '../placement/outlook.ts';
+import { projectionOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
-import { adviceFor, objections } from '../placement/rules.ts';
-import { objectionText, waitReasons } from '../status/group-state.ts';
+import { adviceFor, placementViolations } from '../placement/rules.ts';
+import { violationsText, waitReasons } from '../status/group-state.ts';
 import { finish } from './operations.ts';
 import { strandedByMove } from './stranded.ts';
 
@@ -59,13 +59,13 @@ export function onMove(
 ): Outcome {
   const cannot = (why: string) => refuse(state, 'not-possible', why);
   if (acceptsLoss === true && to !== null && isDatabase(group) && isMultiPrimary(state, group.name)) {
-    const paused = inTheWay(state, group, now);
+    const paused = actionBlockerText(state, group, now);
     return paused === undefined ? onBootstrap(state, group, to, id, now) : cannot(paused);
   }
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
   const owner = currentOwner(state, group, now);
-  const blocker = inTheWay(state, group, now);
+  const blocker = actionBlockerText(state, group, now);
   if (blocker !== undefined) return cannot(blocker);
   if (group.desired === 'stopped')
     return cannot(`${group.name} is stopped; \`holdfast group start ${group.name}\` first`);
@@ -79,7 +79,7 @@ export function onMove(
   const others = rank(state, { ...group, target: null }, now, { asked: true }).filter(({ node }) => node !== owner);
   const target = to ?? others.find((candidate) => candidate.eligible)?.node;
   if (target === undefined) {
-    const why = objectionText(others, group.name);
+    const why = violationsText(others, group.name);
     return cannot(
       `no other node can take ${group.name}: ${others.length === 0 ? 'its `on` list names only its owner' : why}${adviceText(others[0]?.reasons, to)}`,
     );
@@ -100,9 +100,10 @@ export function onMove(
     failures,
     target: { node: target, operation: id, aboveEpoch: group.lease?.epoch ?? 0, ...loss },
   };
-  const violations = objections(state, aimed, target, now, { asked: true, outlook: outlookOf(state, now) }).filter(
-    (reason) => acceptsLoss === undefined || !endsWithStart(state, group, target, reason, now),
-  );
+  const violations = placementViolations(state, aimed, target, now, {
+    asked: true,
+    projection: projectionOf(state, now),
+  }).filter((reason) => acceptsLoss === undefined || !endsWithStart(state, group, target, reason, now));
   if (violations.length > 0) return cannotTake(state, group.name, target, violations, to);
   // A move interrupts a long start: a database's crash recovery, for example, starts over.
   const { run, lease } = group;
@@ -122,7 +123,7 @@ export function dropAcceptedLosses(before: ClusterState, now: number): Outcome {
   if (restored === null) return { state: before, effects: [] };
   const progress =
     'the coordinator’s data was restored, and there may be newer writes than those you gave up; repeat the command to give them up too';
-  return inTurn(before, Object.values(groups), (state, group): Outcome => {
+  return foldSteps(before, Object.values(groups), (state, group): Outcome => {
     if (group.target?.acceptsLoss !== true) return { state, effects: [] };
     const operation = operations[group.target.operation];
     if (operation !== undefined && Date.parse(operation.startedAt) > restored.since) return { state, effects: [] };

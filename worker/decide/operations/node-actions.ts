@@ -4,7 +4,7 @@ import { unconfirmedText } from '../../../messages/reasons.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
-import { withWriterCopies } from '../leases/copies.ts';
+import { withWriterReplicas } from '../leases/copies.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { requiredFirst, startBlocker } from '../leases/maintenance.ts';
@@ -64,11 +64,11 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
   const again = known !== undefined;
   const barred = again && known.publicKey !== publicKey ? withBarred(state, name) : state;
   const changedAt = again ? { memberChangedAt: changedAfter(known, now) } : {};
-  const joined = withNode(withWriterCopies(barred, name), { ...newNode(name, publicKey, now), ...changedAt });
+  const joined = withNode(withWriterReplicas(barred, name), { ...newNode(name, publicKey, now), ...changedAt });
   return {
     state: withVolatile(joined, {
       nodes: withoutKeys(joined.volatile.nodes, [name]),
-      toldRefusals: withoutKeys(joined.volatile.toldRefusals, [name]),
+      emittedRefusals: withoutKeys(joined.volatile.emittedRefusals, [name]),
     }),
     effects: [event(now, again ? 'node.rejoined' : 'node.joined', { node: name })],
   };
@@ -146,7 +146,7 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
   // Stopped instances need no `confirm-dead`.
   const stopped = Object.keys(state.durable.groups).filter((group) => !unleased.includes(group));
   return {
-    state: withNode(withoutInstances(withWriterCopies(state, name), name, stopped), {
+    state: withNode(withoutInstances(withWriterReplicas(state, name), name, stopped), {
       ...record,
       ...forgotten,
       removed: true,

@@ -4,28 +4,28 @@ import { isAtWork } from '../../../messages/operations.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { because } from '../../../schemas/phrases.ts';
 import { instanceOn, instancesOn, nodesWith, runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { quorumOf } from '../instances/quorum.ts';
-import { unfitness } from '../instances/scores.ts';
+import { lastingViolation } from '../instances/scores.ts';
 import { causeText } from '../instances/words.ts';
 import { currentOwner, isRestarting } from '../leases/lease.ts';
 import { isGone, lostSince } from '../leases/liveness.ts';
-import { handsOff, maintenance, startBlocker } from '../leases/maintenance.ts';
+import { maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { iso, withChanged, withDurable, withoutKeys } from '../model/records.ts';
+import { iso, withDurable, withoutKeys, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Pause } from '../model/state.ts';
-import { failureInForce } from '../placement/failure.ts';
+import { activeFailure } from '../placement/failure.ts';
 import { rank } from '../placement/ranking.ts';
 import { handoverFailure } from '../reconcile/handover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
-import { groupState, objectionText, silenceOf, waitReasons } from '../status/group-state.ts';
+import { groupState, silenceOf, violationsText, waitReasons } from '../status/group-state.ts';
 import { everywhereState } from '../status/instances.ts';
-import { mayLiveOn } from '../status/outage.ts';
+import { mayRunOnPromises } from '../status/outage.ts';
 import { restartProgress } from './restart.ts';
 
 type Progress = Pick<Operation, 'state' | 'progress'>;
@@ -37,10 +37,10 @@ const failed = (progress: string): Progress => ({ state: 'failed', progress });
 export function endOperations(before: ClusterState, now: number): Outcome {
   // A group drill tracks its own moves.
   const active = Object.values(before.durable.operations).filter((one) => isAtWork(one) && one.roundTrip === undefined);
-  return inTurn(before, active, (state, operation) => {
+  return foldSteps(before, active, (state, operation) => {
     const next = { ...operation, ...progressOf(before, operation, now) };
     if (next.state === 'running')
-      return { state: next.progress === operation.progress ? state : withChanged(state, next), effects: [] };
+      return { state: next.progress === operation.progress ? state : withUpdatedOperation(state, next), effects: [] };
     const operations = withoutKeys(state.durable.operations, [next.id]);
     return { state: withDurable(state, { operations }), effects: endOf(next, now) };
   });
@@ -83,7 +83,7 @@ export function progressOf(state: ClusterState, operation: Operation, now: numbe
   if (kind === 'stop' && group.desired === 'started') return failed('the group was started again meanwhile');
   if (kind === 'start' && group.desired === 'stopped') return failed('the group was stopped again meanwhile');
   const next = (runsEverywhere(state, group.name) ? instancesProgress : leasedProgress)(state, group, operation, now);
-  const blocker = next.state === 'running' ? handsOff(state, group, now) : undefined;
+  const blocker = next.state === 'running' ? unmanagedReason(state, group, now) : undefined;
   return blocker === undefined ? next : running(`waiting: ${reasonText(blocker, { group: group.name })}`);
 }
 
@@ -145,7 +145,7 @@ function leasedProgress(state: ClusterState, group: GroupRecord, operation: Oper
     return running(silence ?? startingText(group, owner));
   }
   if (group.target?.operation !== id) {
-    const unfit = unfitness(state, group, node ?? '', now);
+    const unfit = lastingViolation(state, group, node ?? '', now);
     const why = failureText(group, node, now) || because(handoverFailure(state) ?? (unfit && causeText(unfit)));
     if (owner === undefined) return failed(`${node} can no longer take it${why}`);
     return failed(`${node} could not take it${why}; ${owner} has it`);
@@ -157,7 +157,7 @@ function leasedProgress(state: ClusterState, group: GroupRecord, operation: Oper
 /** The progress of a stop after lease expiry, if the owner may still run the group on promises. */
 function silentOwnerProgress(state: ClusterState, group: GroupRecord, now: number): Progress | undefined {
   const { lease } = group;
-  if (lease === null || !mayLiveOn(state, group)) return undefined;
+  if (lease === null || !mayRunOnPromises(state, group)) return undefined;
   const voters = promisingNodes(state, group, now);
   if (voters.length > 0)
     return running(
@@ -185,7 +185,7 @@ function restartingText({ run }: GroupRecord, owner: string | undefined): string
 }
 
 function failureText(group: GroupRecord, node: string | null, now: number): string {
-  const failure = failureInForce(group, node ?? '', now);
+  const failure = activeFailure(group, node ?? '', now);
   return failure === undefined ? '' : `: ${failure.resource} failed there (${failure.reason})`;
 }
 
@@ -244,14 +244,14 @@ function maintenanceText(node: string, { until, reason }: Pause): string {
 
 /** The name of a group that is still on the node, with its blocker. */
 function heldText(state: ClusterState, group: GroupRecord, now: number): string {
-  const kept = handsOff(state, group, now);
+  const kept = unmanagedReason(state, group, now);
   return kept === undefined ? group.name : `${group.name} (${reasonText(kept, { group: group.name })})`;
 }
 
 function failedText(state: ClusterState, group: GroupRecord, now: number): string {
-  const blocker = handsOff(state, group, now) ?? startBlocker(state, group, now);
+  const blocker = unmanagedReason(state, group, now) ?? startBlocker(state, group, now);
   if (blocker !== undefined) return reasonText(blocker, { group: group.name });
-  return `no node is left that could run it: ${objectionText(rank(state, group, now, { exceptOwner: true }), group.name)}`;
+  return `no node is left that could run it: ${violationsText(rank(state, group, now, { exceptOwner: true }), group.name)}`;
 }
 
 /** The progress of a start while the group has no owner. */

@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
-import { isNews } from './recall.ts';
+import { isNewerProof } from './recall.ts';
 
 const ALL = ['alice', 'bob', 'carol'];
 
@@ -49,7 +49,8 @@ describe('C7: a member that restored data does not know', () => {
   test('is not readmitted if it was removed or rekeyed after the date of its proof', () => {
     const cluster = new TestCluster();
     const joinedAt = cluster.state.durable.nodes.carol?.joinedAt ?? 0;
-    const proof = (publicKey: string, since: number) => isNews(cluster.state.durable.nodes.carol, { publicKey, since });
+    const proof = (publicKey: string, since: number) =>
+      isNewerProof(cluster.state.durable.nodes.carol, { publicKey, since });
     cluster.handle({ type: 'rekey', node: 'carol', publicKey: 'second' });
     equal(proof('key of carol', joinedAt), false, 'its first key may have been stolen');
     cluster.now += 1_000;

@@ -3,7 +3,7 @@
  * cluster's key (schemas/wire/session.ts). A recorded removal after that date overrides the proof.
  */
 import { MAX_NODES } from '../../../schemas/limits.ts';
-import { olderData } from '../leases/history.ts';
+import { markDataStale } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
@@ -14,7 +14,7 @@ import { withBarred } from './node-actions.ts';
 type Proof = Omit<Extract<CoordinatorEvent, { type: 'recall' }>, 'type' | 'node'>;
 
 /** True if the proof is newer than the node's record. */
-export function isNews(known: NodeRecord | undefined, { publicKey, since }: Proof): boolean {
+export function isNewerProof(known: NodeRecord | undefined, { publicKey, since }: Proof): boolean {
   if (known === undefined) return true;
   return (known.removed || known.publicKey !== publicKey) && since > memberSince(known); // mutant: recall/removed-since
 }
@@ -25,7 +25,7 @@ export function onRecall(
   now: number,
 ): Outcome {
   const known = before.durable.nodes[node];
-  if (!isNews(known, { publicKey, since })) return { state: before, effects: [] };
+  if (!isNewerProof(known, { publicKey, since })) return { state: before, effects: [] };
   const others = Object.values(before.durable.nodes).filter(({ name, removed }) => !removed && name !== node);
   if (others.length >= MAX_NODES)
     return refuse(
@@ -45,6 +45,6 @@ export function onRecall(
     declaredDead: known?.declaredDead ?? null,
   };
   const joined = withVolatile(withNode(state, record), { nodes: withoutKeys(state.volatile.nodes, [node]) });
-  const held = olderData(joined, { node, leaseMs: timingOf(joined).leaseMs }, { by: 'membership' }, now);
+  const held = markDataStale(joined, { node, leaseMs: timingOf(joined).leaseMs }, { by: 'membership' }, now);
   return { state: held.state, effects: [event(now, 'node.rejoined/after-restore', { node }), ...held.effects] };
 }

@@ -19,7 +19,7 @@ import { successorProblem } from '../reconcile/handover.ts';
 import { hasRestarted } from '../reconcile/instance-orders.ts';
 import { releaseOrder } from '../reconcile/release.ts';
 import { countedNodes } from '../reconcile/turns.ts';
-import { holdUp } from '../status/instances.ts';
+import { rolloutBlockerText } from '../status/instances.ts';
 
 type Action = Extract<CoordinatorEvent, { type: 'group-restart' }>;
 
@@ -73,7 +73,7 @@ function nextCount({ restart }: GroupRecord, now: number): number {
 }
 
 /** The restart order in the reply to the owner's renewal. */
-export function restartTold({ restart, restarting, lease }: GroupRecord): { readonly restart?: Restart } {
+export function restartOrderOf({ restart, restarting, lease }: GroupRecord): { readonly restart?: Restart } {
   return restart === undefined || restarting === undefined || restarting.epoch !== lease?.epoch ? {} : { restart };
 }
 
@@ -105,7 +105,7 @@ export function restartProgress(
   if (node !== undefined && report !== undefined && (report.state === 'failed' || report.state === 'held'))
     return {
       state: 'failed',
-      progress: holdUp(state, group, now) ?? `${instanceSentence(node, report)}; no other node waits`,
+      progress: rolloutBlockerText(state, group, now) ?? `${instanceSentence(node, report)}; no other node waits`,
     };
   const blocked = node === undefined ? undefined : successorProblem(state, group, node, now);
   if (blocked !== undefined)
@@ -115,5 +115,5 @@ export function restartProgress(
     };
   if (left.length === 0 && node === undefined) return undefined;
   const next = node === undefined ? `yet to restart it: ${left.join(', ')}` : `${node} is restarting it`;
-  return { state: 'running', progress: holdUp(state, group, now) ?? next };
+  return { state: 'running', progress: rolloutBlockerText(state, group, now) ?? next };
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
-import { withoutPlans } from '../forecast/assume.ts';
+import { withoutTimedOperations } from '../forecast/assume.ts';
 import type { Schedulable } from '../model/events.ts';
 import { ruled, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithOperations as Cluster } from '../testing/operations.ts';
@@ -138,7 +138,7 @@ test('an impossible operation is refused when it is scheduled', () => {
   deepEqual(cluster.state.durable.operations, {});
   for (let n = 0; n < MAX_SCHEDULED; n++) equal(schedule(cluster, toBob, LATER_MS, `op${n}`).refused, undefined);
   match(refusal(toBob), /which is the limit/);
-  deepEqual(withoutPlans(cluster.state).durable.operations, {}, 'a forecast leaves them out');
+  deepEqual(withoutTimedOperations(cluster.state).durable.operations, {}, 'a forecast leaves them out');
 });
 
 const STRANDED: Record<string, [Parameters<typeof ruled>[0], Schedulable, RegExp, ((cluster: Cluster) => void)?]> = {

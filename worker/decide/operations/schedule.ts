@@ -5,15 +5,15 @@
 
 import { isUpcoming, title } from '../../../messages/operations.ts';
 import type { Operation, Upcoming } from '../../../schemas/api/api.ts';
-import { lasting } from '../../../schemas/duration.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { formatElapsed } from '../../../schemas/duration.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
-import { isVouchedFor } from '../leases/history.ts';
+import { isDataVerified } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { inTheWay, maintenance } from '../leases/maintenance.ts';
+import { actionBlockerText, maintenance } from '../leases/maintenance.ts';
 import type { CoordinatorEvent, Outcome, Schedulable } from '../model/events.ts';
 import { refuse, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
-import { iso, withChanged, withOperation } from '../model/records.ts';
+import { iso, withOperation, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
 import { newRoundTrip, onGroupDrill } from './group-drill.ts';
 import { onHarmlessMove, refusalByDocument } from './move.ts';
@@ -95,19 +95,19 @@ function drainBlocker(state: ClusterState, { name }: NodeRecord, now: number): s
   const window = maintenance(state, name, now);
   if (window !== null) return `${name} is in maintenance until ${iso(window.until)} (${window.reason})`;
   const owned = Object.values(state.durable.groups).filter((group) => currentOwner(state, group, now) === name);
-  const held = owned.map((group) => inTheWay(state, group, now)).find((why) => why !== undefined);
+  const held = owned.map((group) => actionBlockerText(state, group, now)).find((why) => why !== undefined);
   return held ?? strandedByDrain(state, name, now);
 }
 
 /** Starts the operations that are due. A refused one is retried on every event until its grace period ends. */
 export function beginScheduled(state: ClusterState, now: number): Outcome {
-  return inTurn(state, waiting(state.durable), (current, operation) => follow(current, operation, now));
+  return foldSteps(state, waiting(state.durable), (current, operation) => follow(current, operation, now));
 }
 
 /** Restored data may not record that an operation was cancelled or completed. */
 export function dropScheduled(state: ClusterState, now: number): Outcome {
   if (state.durable.restored === null) return { state, effects: [] };
-  return inTurn(state, waiting(state.durable), (current, operation) => {
+  return foldSteps(state, waiting(state.durable), (current, operation) => {
     const progress = `the coordinator’s data was restored, so nobody knows whether the ${title(operation)} at ${operation.scheduled.at} is still wanted; schedule it again if it is`;
     return finish(current, { ...operation, state: 'failed', progress }, now);
   });
@@ -117,7 +117,7 @@ function follow(state: ClusterState, operation: Waiting, now: number): Outcome {
   const { id, scheduled, startedAt } = operation;
   const end = (how: Operation['state'], progress: string) => finish(state, { ...operation, state: how, progress }, now);
   const lateMs = now - dueAt(operation);
-  const isSure = isVouchedFor(state, now);
+  const isSure = isDataVerified(state, now);
   if (lateMs < 0 || (!isSure && lateMs < SCHEDULE_GRACE_MS)) return { state, effects: [] };
   const needless = isSure ? whyNeedless(state, operation, now) : undefined;
   if (needless !== undefined) return end('succeeded', `nothing to do: ${needless}`);
@@ -126,19 +126,19 @@ function follow(state: ClusterState, operation: Waiting, now: number): Outcome {
     const why = (isSure ? begun.refused?.detail : undefined) ?? 'the coordinator was down, or no node reported';
     return end(
       'failed',
-      `the ${title(operation)} did not begin within ${lasting(SCHEDULE_GRACE_MS)} of ${scheduled.at}, and is given up: ${why}`,
+      `the ${title(operation)} did not begin within ${formatElapsed(SCHEDULE_GRACE_MS)} of ${scheduled.at}, and is given up: ${why}`,
     );
   }
   if (begun.refused !== undefined) {
     const progress = `due since ${scheduled.at}, and waiting: ${begun.refused.detail}`;
     return {
-      state: progress === operation.progress ? state : withChanged(state, { ...operation, progress }),
+      state: progress === operation.progress ? state : withUpdatedOperation(state, { ...operation, progress }),
       effects: [],
     };
   }
   const running = begun.state.durable.operations[id] ?? operation;
   const changed = { ...running, startedAt, scheduled: { ...scheduled, waits: false } };
-  return { state: withChanged(begun.state, changed), effects: begun.effects };
+  return { state: withUpdatedOperation(begun.state, changed), effects: begun.effects };
 }
 
 /** A failover may have moved the group already. A second move would return it to the node it was meant to leave. */

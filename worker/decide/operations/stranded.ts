@@ -1,18 +1,18 @@
 /** Finds groups that a move or drain would leave without a node. Unattended operations check this first. */
 
-import { isObjection, reasonText } from '../../../messages/reasons.ts';
+import { isViolation, reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { inTheWayOn } from '../placement/displacement.ts';
-import { outlookOf } from '../placement/outlook.ts';
+import { yieldingOn } from '../placement/displacement.ts';
+import { projectionOf } from '../placement/outlook.ts';
 import { rank } from '../placement/ranking.ts';
 import { leadersOf, relationsOf } from '../placement/relations.ts';
-import { objectionsOfNode } from '../placement/rules.ts';
-import { objectionText, waitReasons } from '../status/group-state.ts';
+import { nodeViolations } from '../placement/rules.ts';
+import { violationsText, waitReasons } from '../status/group-state.ts';
 
 const nodesOf = ({ durable }: ClusterState, group: string) => durable.config?.groups[group]?.on ?? [];
 
@@ -32,7 +32,7 @@ export function strandedByMove(
     if (group === undefined || !isServed(group.shown) || !leadersOf(state, name).includes(leader)) continue;
     const nodes = nodesOf(state, name);
     if (nodes.every((node) => node === drained)) continue;
-    const against = nodes.includes(to) ? objectionsOfNode(state, group, to, now) : [{ rule: 'not-listed' } as const];
+    const against = nodes.includes(to) ? nodeViolations(state, group, to, now) : [{ rule: 'not-listed' } as const];
     const why = against.map((reason) => reasonText(reason, { group: name, node: to })).join('; ');
     const stranded =
       why === ''
@@ -40,7 +40,7 @@ export function strandedByMove(
         : `${name} runs with ${leader} and could not follow it: ${to} ${why}`;
     if (stranded !== undefined) return stranded;
   }
-  const preempted = inTheWayOn(state, leader, to, now, outlookOf(state, now)).find(
+  const preempted = yieldingOn(state, leader, to, now, projectionOf(state, now)).find(
     (name) => !hasOtherNode(state, name, leader, [to, drained], now),
   );
   return preempted === undefined
@@ -58,7 +58,7 @@ function hasOtherNode(
 ): boolean {
   const group = state.durable.groups[name];
   if (group === undefined || !isServed(group.shown)) return true;
-  const passes = (reason: Reason) => !isObjection(reason) || (reason.rule === 'not-apart' && reason.group === claimant);
+  const passes = (reason: Reason) => !isViolation(reason) || (reason.rule === 'not-apart' && reason.group === claimant);
   return rank(state, group, now, { asked: true }).some(
     ({ node, reasons }) => !taken.includes(node) && isSteady(state, node, now) && reasons.every(passes),
   );
@@ -92,7 +92,7 @@ function noOtherNode(state: ClusterState, group: GroupRecord, node: string, now:
   const owner = currentOwner(state, group, now);
   if (owner !== undefined && owner !== node && isSteady(state, owner, now)) return undefined;
   // The group does not need a node that could not take it over anyway.
-  if (owner !== node && objectionsOfNode(state, group, node, now).length > 0) return undefined;
+  if (owner !== node && nodeViolations(state, group, node, now).length > 0) return undefined;
   // A colocated group is checked together with its leader.
   if (leadersOf(state, group.name).length > 0) return undefined;
   const missing = owner === node ? waitReasons(state, group.name, now) : [];
@@ -102,7 +102,7 @@ function noOtherNode(state: ClusterState, group: GroupRecord, node: string, now:
   const next = others.find((candidate) => candidate.eligible && isSteady(state, candidate.node, now));
   if (next !== undefined) return strandedByMove(state, group.name, next.node, now, node);
   const silent = others.filter(({ eligible }) => eligible).map((candidate) => `${candidate.node} is silent`);
-  const against = objectionText(
+  const against = violationsText(
     others.filter(({ eligible }) => !eligible),
     group.name,
   );

@@ -7,9 +7,9 @@ import { trialText } from '../../../messages/operations.ts';
 import type { Operation, Trial } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { MAX_STORED_REVISIONS } from '../../../schemas/limits.ts';
-import { obstacleToPromotion } from '../documents/role-changes.ts';
+import { roleChangeBlocker } from '../documents/role-changes.ts';
 import { formerNames, onApply } from '../documents/successors.ts';
-import { isVouchedFor } from '../leases/history.ts';
+import { isDataVerified } from '../leases/history.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { refuse } from '../model/outcome.ts';
 import { iso, withDurable, withGroup, withOperation } from '../model/records.ts';
@@ -31,7 +31,7 @@ export function onDocument(
   const { durable } = before;
   const earlier = onTrial(durable);
   const backTo = earlier?.trial.backTo ?? durable.revision;
-  const blocker = obstacleToPromotion(before, config, now) ?? (wanted && trialBlocker(durable, backTo));
+  const blocker = roleChangeBlocker(before, config, now) ?? (wanted && trialBlocker(durable, backTo));
   if (blocker !== undefined) return refuse(before, 'not-possible', blocker);
   const applied = onApply(before, config, now);
   const { revision } = applied.state.durable;
@@ -41,7 +41,7 @@ export function onDocument(
   const effects = [...applied.effects, ...ended.effects];
   if (wanted === undefined) return { state: ended.state, effects };
   const fallback = (earlier === undefined ? durable.config : durable.fallback) ?? undefined;
-  const rollbackBlocker = fallback && obstacleToPromotion(applied.state, fallback, now);
+  const rollbackBlocker = fallback && roleChangeBlocker(applied.state, fallback, now);
   if (rollbackBlocker !== undefined)
     return refuse(
       before,
@@ -103,8 +103,8 @@ export function followTrial(state: ClusterState, now: number): Outcome {
     const why = `the coordinator’s data was restored, so nobody knows whether revision ${revision} was confirmed. Nothing is rolled back; \`holdfast config rollback ${backTo}\` does that`;
     return end(state, operation, 'failed', why, now);
   }
-  if (now < Date.parse(until) || !isVouchedFor(state, now)) return { state, effects: [] };
-  const blocker = obstacleToPromotion(state, fallback, now); // mutant: promotion/trial
+  if (now < Date.parse(until) || !isDataVerified(state, now)) return { state, effects: [] };
+  const blocker = roleChangeBlocker(state, fallback, now); // mutant: promotion/trial
   if (blocker !== undefined) {
     const why = `nobody confirmed revision ${revision} by ${until}, but it stays in force: ${blocker}. Then \`holdfast config rollback ${backTo}\``;
     return end(state, operation, 'failed', why, now);

@@ -23,7 +23,7 @@ export function foundAfter(before: NodeLive | undefined, report: Report): NodeLi
 }
 
 /** True if a node has reported a new probe result for a group that never had an owner. */
-export function isFoundNews(before: ClusterState, after: ClusterState): boolean {
+export function hasNewProbeResult(before: ClusterState, after: ClusterState): boolean {
   return Object.entries(after.volatile.nodes).some(([name, { found }]) => {
     const known = before.volatile.nodes[name]?.found;
     if (found === undefined || found === known) return false;

@@ -172,7 +172,7 @@ describe('a group that failed on every node', () => {
     const [event] = cluster.events;
     deepEqual([event?.kind, event?.node, event?.group], ['group.retried', 'alice', 'db']);
     partialDeepStrictEqual(event?.params, { failures: 1, reason: 'no carrier' });
-    deepEqual(cluster.nudged, ALL);
+    deepEqual(cluster.wokenNodes, ALL);
     equal(cluster.report('alice').observed[0]?.claim, 'now');
     equal(cluster.report('bob').observed[0]?.claim, 'never');
   });
@@ -331,7 +331,7 @@ describe('a failure with the policy hold', () => {
   test('ends with a cleanup, which reaches the owner with its next renewal', () => {
     const { cluster, epoch, reported } = held();
     cluster.handle({ type: 'cleanup', group: 'db' });
-    deepEqual([cluster.eventKinds, cluster.nudged], [['group.cleaned-up'], ALL]);
+    deepEqual([cluster.eventKinds, cluster.wokenNodes], [['group.cleaned-up'], ALL]);
     const [answer] = cluster.renew('alice', epoch, {
       groups: [{ ...reported, reason: 'reported before the cleanup' }],
     }).leases;

@@ -12,7 +12,7 @@ import type { ClusterState, Failure, GroupRecord } from '../model/state.ts';
 type ReleaseFailure = NonNullable<Release['failure']>;
 
 /** The failure that bans the group from this node; undefined if there is none, or its backoff has ended. */
-export function failureInForce(group: GroupRecord, node: string, now: number): Failure | undefined {
+export function activeFailure(group: GroupRecord, node: string, now: number): Failure | undefined {
   const failure = group.failures[node];
   return failure !== undefined && now < failure.until ? failure : undefined;
 }
@@ -38,7 +38,7 @@ export function withFailure(
 }
 
 /** Clears failures of resources whose files have since been changed on that node. */
-export function voidMended(before: ClusterState, { node, mended = [] }: Report): ClusterState {
+export function clearRepairedFailures(before: ClusterState, { node, mended = [] }: Report): ClusterState {
   let state = before;
   for (const { group: name, resource } of mended) {
     const group = state.durable.groups[name];
@@ -48,7 +48,7 @@ export function voidMended(before: ClusterState, { node, mended = [] }: Report):
   return state;
 }
 
-export function forgetFailures(before: ClusterState, now: number): Outcome {
+export function expireFailures(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const expired = Object.entries(group.failures)
@@ -76,7 +76,7 @@ function dependenciesUpSince({ durable }: ClusterState, name: string): number {
 }
 
 /** Clears failures when a new document changes the resources of the group. */
-export function corrected(group: GroupRecord, before?: GroupConfig, after?: GroupConfig): GroupRecord {
+export function clearFailuresIfChanged(group: GroupRecord, before?: GroupConfig, after?: GroupConfig): GroupRecord {
   if (before === undefined || after === undefined || Object.keys(group.failures).length === 0) return group;
   return isEqual(before.resources, after.resources) ? group : { ...group, failures: {} };
 }

@@ -1,7 +1,7 @@
 /** The first owner of a group whose resources may already run on a node. */
 import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
+import { INITIAL_PROBE_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
@@ -29,7 +29,7 @@ describe('the first grant', () => {
     cluster.report('bob', runs());
     deepEqual(cluster.claim('alice').grants, []);
     cluster.report('carol', runs());
-    deepEqual(cluster.nudged, ['alice', 'bob', 'carol'], 'the waiting nodes are woken');
+    deepEqual(cluster.wokenNodes, ['alice', 'bob', 'carol'], 'the waiting nodes are woken');
     equal(cluster.claim('alice').grants.length, 1);
   });
 
@@ -44,7 +44,7 @@ describe('the first grant', () => {
     equal(old.claim('alice', {}, runs()).grants.length, 1);
 
     const slow = probing();
-    slow.wait(FIRST_LOOK_MS, ['alice', 'bob', 'carol']);
+    slow.wait(INITIAL_PROBE_TIMEOUT_MS, ['alice', 'bob', 'carol']);
     equal(slow.claim('alice', {}, runs()).grants.length, 1);
   });
 
@@ -99,7 +99,7 @@ describe('a group that runs only on an ineligible node', () => {
       reasons: [{ rule: 'better-candidate', node: 'bob', runs: ['mysql'] }],
     });
     match(reasonOf(cluster), /bob.*mysql.service is enabled at boot; \w+/);
-    cluster.wait(10 * FIRST_LOOK_MS, ['alice', 'bob', 'carol']);
+    cluster.wait(10 * INITIAL_PROBE_TIMEOUT_MS, ['alice', 'bob', 'carol']);
     equal(cluster.claim('alice').grants.length, 0, 'however long that takes');
   });
 

@@ -4,32 +4,32 @@
  */
 
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
+import { INITIAL_PROBE_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { runsEverywhere } from '../instances/instances.ts';
 import { lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { hasYetToTell } from './needs.ts';
-import { isUndecided, outlookOf } from './outlook.ts';
+import { awaitsNeedsReport } from './needs.ts';
+import { isUndecided, projectionOf } from './outlook.ts';
 import { precedenceOf } from './precedence.ts';
-import { runsWhereItMayNot } from './scores.ts';
+import { adoptionBlocker } from './scores.ts';
 
 /** Blocks the first grant if the group already runs, but only on ineligible nodes. */
 export function firstOwnerBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
-  return runsWhereItMayNot(state, group, now, { outlook: outlookOf(state, now) });
+  return adoptionBlocker(state, group, now, { projection: projectionOf(state, now) });
 }
 
 /**
  * Delays the first grant until the nodes have probed the group and its needs, so that the order of `on` decides and not
  * the fastest probe. Does not wait for lost nodes, or for agents that never probe.
  */
-export function yetToLook(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
-  const remainingMs = group.since + FIRST_LOOK_MS - now;
-  if (group.lease !== null || group.target !== null || remainingMs <= 0 || remainingMs > FIRST_LOOK_MS)
+export function initialProbeBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+  const remainingMs = group.since + INITIAL_PROBE_TIMEOUT_MS - now;
+  if (group.lease !== null || group.target !== null || remainingMs <= 0 || remainingMs > INITIAL_PROBE_TIMEOUT_MS)
     return undefined;
   const waitingFor = (state.durable.config?.groups[group.name]?.on ?? []).filter((node) => {
     const live = state.volatile.nodes[node];
     if (live?.found === undefined || state.durable.nodes[node]?.removed !== false) return false;
-    const isProbing = live.found[group.name] === undefined || hasYetToTell(state, group.name, node);
+    const isProbing = live.found[group.name] === undefined || awaitsNeedsReport(state, group.name, node);
     return isProbing && lostSince(state, node, now) === undefined;
   });
   // mutant: first-owner/looked
@@ -37,14 +37,14 @@ export function yetToLook(state: ClusterState, group: GroupRecord, now: number):
 }
 
 /** With `near` or `givesWay`, delays the first grant (same timeout) until the preceding groups have a planned node. */
-export function othersYetToChoose(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
+export function precedenceBlocker(state: ClusterState, group: GroupRecord, now: number): Reason | undefined {
   const { near, givesWayTo } = state.durable.config?.groups[group.name] ?? {};
-  const isEarly = group.since <= now && now - group.since < FIRST_LOOK_MS;
+  const isEarly = group.since <= now && now - group.since < INITIAL_PROBE_TIMEOUT_MS;
   if ((near ?? givesWayTo) === undefined || group.lease !== null || group.target !== null || !isEarly) return undefined;
   for (const name of precedenceOf(state).earlier.get(group.name) ?? []) {
     const other = state.durable.groups[name];
     if (other?.desired !== 'started' || runsEverywhere(state, name)) continue;
-    if (yetToLook(state, other, now) !== undefined || isUndecided(state, name, now))
+    if (initialProbeBlocker(state, other, now) !== undefined || isUndecided(state, name, now))
       return { rule: 'waits-for', group: name, state: other.shown, detail: 'it is placed first' };
   }
   return undefined;

@@ -7,8 +7,8 @@ import { hasBegun, instanceOn, isServedOn, nodesWith } from '../instances/instan
 import { liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { outlookOf } from './outlook.ts';
-import { areBesideEachOther, goingTo } from './related.ts';
+import { projectionOf } from './outlook.ts';
+import { isLocalDependency, plannedNodes } from './related.ts';
 import { isAboutToStart, isUp, relationsOf } from './relations.ts';
 
 /** @returns the groups that the start of the instance on this node waits for. */
@@ -18,10 +18,10 @@ export function awaitedOn(state: ClusterState, group: GroupRecord, node: string,
   return startsAfter.flatMap(({ group: name, optional }) => {
     const other = state.durable.groups[name];
     if (other === undefined) return [];
-    if (!areBesideEachOther(state, group.name, name, node))
+    if (!isLocalDependency(state, group.name, name, node))
       return (optional === true ? isAboutToStart(state, name, now) : !isUp(state, name, now)) ? [name] : [];
     if (other.desired === 'started' && isServedOn(state, other, node, now)) return [];
-    return optional !== true || goingTo(outlookOf(state, now), name).includes(node) ? [name] : [];
+    return optional !== true || plannedNodes(projectionOf(state, now), name).includes(node) ? [name] : [];
   });
 }
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { NEEDS_CALM_MS, NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
-import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
 import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
@@ -27,7 +27,7 @@ describe('needs of a group', () => {
     const conditions = new Conditions();
     const { cluster } = conditions;
     const found = [{ group: 'db', resources: [] }];
-    for (const node of ['alice', 'carol']) cluster.agent(node).told = { abilities: [TELLS_NEEDS], found };
+    for (const node of ['alice', 'carol']) cluster.agent(node).reportFields = { abilities: [REPORTS_NEEDS], found };
     conditions.set({ bob: true });
     cluster.runFor(1_000);
     equal(cluster.place('db'), '');
@@ -50,8 +50,8 @@ describe('needs of a group', () => {
 
   test('a node that has not reported them, or cannot, is not granted the group', () => {
     const { cluster } = new Conditions();
-    cluster.agent('alice').told = { abilities: [] };
-    cluster.agent('bob').told = { abilities: [TELLS_NEEDS] };
+    cluster.agent('alice').reportFields = { abilities: [] };
+    cluster.agent('bob').reportFields = { abilities: [REPORTS_NEEDS] };
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), '');
     partialDeepStrictEqual(violationsOf(cluster, 'db'), {
@@ -65,7 +65,7 @@ describe('needs of a group', () => {
     equal(cluster.place('db'), 'alice');
     const { epoch } = cluster.lease();
     const told = {
-      ...cluster.agent('alice').told,
+      ...cluster.agent('alice').reportFields,
       sentMs: cluster.now,
       standings: [{ group: 'db', revision: 1, sinceMs: cluster.now, unmet }],
     };
@@ -158,7 +158,7 @@ describe('needs of a group', () => {
     cluster.runFor(NEEDS_STEADY_MS - 500);
     cluster.now = since + NEEDS_STEADY_MS;
     cluster.handle({ type: 'tick' });
-    deepEqual(cluster.nudged, ['bob']);
+    deepEqual(cluster.wokenNodes, ['bob']);
   });
 
   test('a group with a leader-only need follows the leader at once, with no event about the other nodes', () => {
@@ -217,13 +217,13 @@ describe('needs of a group', () => {
     const conditions = Conditions.steady({ db: { on: ['alice', 'bob'] } });
     const { cluster } = conditions;
     const bob = cluster.agent('bob');
-    const healthy = bob.told;
-    bob.told = { ...healthy, standings: (healthy.standings ?? []).map((one) => ({ ...one, wavers: true })) };
+    const healthy = bob.reportFields;
+    bob.reportFields = { ...healthy, standings: (healthy.standings ?? []).map((one) => ({ ...one, wavers: true })) };
     cluster.round();
     conditions.set({ alice: false });
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'alice');
-    bob.told = healthy;
+    bob.reportFields = healthy;
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob');
   });
@@ -236,13 +236,16 @@ describe('needs of a group', () => {
     conditions.set({ alice: false });
     cluster.runFor(MINUTE_MS);
     const alice = cluster.agent('alice');
-    const unhealthy = alice.told;
-    alice.told = { ...unhealthy, standings: (unhealthy.standings ?? []).map((one) => ({ ...one, wavers: true })) };
+    const unhealthy = alice.reportFields;
+    alice.reportFields = {
+      ...unhealthy,
+      standings: (unhealthy.standings ?? []).map((one) => ({ ...one, wavers: true })),
+    };
     cluster.round();
     conditions.set({ bob: true });
     cluster.runFor(1_000);
     equal(cluster.place('db'), 'alice');
-    alice.told = unhealthy;
+    alice.reportFields = unhealthy;
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob', 'the next probe failed');
   });
@@ -250,7 +253,7 @@ describe('needs of a group', () => {
   test('a status reported for an earlier document is ignored: the needs may have differed', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
-    for (const { told } of cluster.agents.values())
+    for (const { reportFields: told } of cluster.agents.values())
       Object.defineProperty(told, 'standings', { value: told.standings, enumerable: true });
     const { config } = cluster.state.durable;
     if (config === null) throw new Error('no document');

@@ -6,7 +6,7 @@
 import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
-import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
 import { blocking, type NodeCondition } from '../../../schemas/wire/conditions.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
@@ -25,7 +25,7 @@ import { haveSameEntries, iso, supports, unlessEqual } from '../model/records.ts
 import type { ClusterState, GroupRecord, NodeLive, Volatile } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 
-export type Fitness =
+export type NodeNeedsStatus =
   /** `wavers`: the status may be about to change. */
   | { readonly is: 'fit'; readonly since: number; readonly wavers?: true }
   /** `foreseen`: the needs are still met, but a change that will break them waits for the group to leave. */
@@ -38,12 +38,12 @@ export type Fitness =
     }
   | { readonly is: 'unknown'; readonly why: string };
 
-type NeedsMove = Volatile['givesWay'][string];
+type NeedsMove = Volatile['yields'][string];
 
-const NO_NEEDS: Fitness = { is: 'fit', since: 0 };
+const NO_NEEDS: NodeNeedsStatus = { is: 'fit', since: 0 };
 
 /** Whether the node meets all needs of the group. `since` is the last transition, by the coordinator's clock. */
-export function fitness(state: ClusterState, group: string, node: string): Fitness {
+export function needsStatusOf(state: ClusterState, group: string, node: string): NodeNeedsStatus {
   const found = [byReportedNeeds(state, group, node), byCompanions(state, group, node)].filter(
     (one) => one !== undefined,
   );
@@ -74,7 +74,7 @@ const groupsWithNeedsIn = computedOnce((config: Config): readonly GroupConfig[] 
 );
 
 /** Evaluates `needs` from the node's report; undefined if the group has none. */
-function byReportedNeeds(state: ClusterState, group: string, node: string): Fitness | undefined {
+function byReportedNeeds(state: ClusterState, group: string, node: string): NodeNeedsStatus | undefined {
   if ((state.durable.config?.groups[group]?.needs ?? []).length === 0) return undefined;
   const reported = state.volatile.nodes[node]?.standings?.[group];
   // another revision of the document may have declared other needs
@@ -94,15 +94,15 @@ function byReportedNeeds(state: ClusterState, group: string, node: string): Fitn
   return { is: 'unknown', why };
 }
 
-const reportsNeeds = ({ durable }: ClusterState, node: string) => supports(durable.nodes[node], TELLS_NEEDS);
+const reportsNeeds = ({ durable }: ClusterState, node: string) => supports(durable.nodes[node], REPORTS_NEEDS);
 
 /** True if the node supports `needs` but has not reported their status yet. */
-export function hasYetToTell(state: ClusterState, group: string, node: string): boolean {
+export function awaitsNeedsReport(state: ClusterState, group: string, node: string): boolean {
   return byReportedNeeds(state, group, node)?.is === 'unknown' && reportsNeeds(state, node);
 }
 
 /** A group runs only where the everywhere groups in its `with` are served. Undefined if there are none. */
-function byCompanions(state: ClusterState, name: string, node: string): Fitness | undefined {
+function byCompanions(state: ClusterState, name: string, node: string): NodeNeedsStatus | undefined {
   const companions = (state.durable.config?.groups[name]?.with ?? []).filter((leader) => runsEverywhere(state, leader));
   if (companions.length === 0) return undefined;
   const now = state.volatile.lastEventAt;
@@ -134,8 +134,8 @@ function byCompanions(state: ClusterState, name: string, node: string): Fitness 
 }
 
 /** Unmet or unknown needs. Unknown needs do not count against the owner, and none where the group already runs. */
-export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
-  const found = fitness(state, group.name, node);
+export function needsViolations(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
+  const found = needsStatusOf(state, group.name, node);
   if (found.is === 'fit' || alreadyRunning(state, group, node, now).length > 0) return [];
   // mutant: needs/start
   if (found.is === 'unfit') {
@@ -147,11 +147,11 @@ export function objectionsByNeeds(state: ClusterState, group: GroupRecord, node:
 }
 
 /** True if only leader-only conditions are unmet. Another node meets them, or will, so this is no fault. */
-export function isNotLeader(found: Fitness): boolean {
+export function isNotLeader(found: NodeNeedsStatus): boolean {
   return found.is === 'unfit' && found.unmet.every(({ code }) => code === 'not-leader');
 }
 
-export function isByNeeds(reason: Reason): boolean {
+export function isNeedsViolation(reason: Reason): boolean {
   return hasCode(reason, 'needs-unknown', ...UNMET);
 }
 
@@ -161,8 +161,8 @@ export function unmetText(unmet: NodeCondition[]): string {
 }
 
 /** Set if the owner must release the group, or has released it, to a node that meets its needs. */
-export function wayGiven({ volatile }: ClusterState, { name, lease }: GroupRecord): NeedsMove | undefined {
-  const move = volatile.givesWay[name];
+export function needsMoveOf({ volatile }: ClusterState, { name, lease }: GroupRecord): NeedsMove | undefined {
+  const move = volatile.yields[name];
   return lease !== null && move?.epoch === lease.epoch ? move : undefined;
 }
 
@@ -170,19 +170,22 @@ export function wayGiven({ volatile }: ClusterState, { name, lease }: GroupRecor
  * The node that last served the group and released it over unmet needs. It takes the group back if no node is eligible
  * any more or the successor failed to start, so that a need never takes down a group that was up.
  */
-export function gaveWay({ volatile }: ClusterState, { name, lease, lastServedBy }: GroupRecord): string | undefined {
-  const move = volatile.givesWay[name];
+export function fallbackOwner(
+  { volatile }: ClusterState,
+  { name, lease, lastServedBy }: GroupRecord,
+): string | undefined {
+  const move = volatile.yields[name];
   if (lease?.released !== true || move === undefined) return undefined;
   if (move.epoch === lease.epoch) return lease.owner;
   return lease.failed === true && lease.owner === move.to && lastServedBy === move.from ? move.from : undefined;
 }
 
-export function wayText(owner: string, { to, why }: NeedsMove): string {
+export function needsMoveText(owner: string, { to, why }: NeedsMove): string {
   return `${owner} does not meet ${why}; ${to} does`;
 }
 
 /** The needs statuses after a report. @returns the previous object if equal, so that no change is detected. */
-export function standingsAfter(before: NodeLive | undefined, report: Report, now: number): NodeLive['standings'] {
+export function needsStatusesAfter(before: NodeLive | undefined, report: Report, now: number): NodeLive['standings'] {
   const known = before?.incarnation === report.incarnation ? before.standings : undefined;
   if (report.standings === undefined) return known;
   const { sentMs = 0 } = report;

@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
-import { KNOWS_PATIENCE } from '../../../schemas/wire/abilities.ts';
+import { SUPPORTS_LINK_GRACE } from '../../../schemas/wire/abilities.ts';
 import { TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { rank } from './ranking.ts';
@@ -42,5 +42,5 @@ test('the grace period of an address is sent only to agents that support it', ()
   const sent = (abilities?: string[]) =>
     cluster.report('bob', { revision: 0, abilities }).config?.groups[0]?.resources.map((one) => 'patienceMs' in one);
   deepEqual(sent(), [false]);
-  deepEqual(sent([KNOWS_PATIENCE]), [true]);
+  deepEqual(sent([SUPPORTS_LINK_GRACE]), [true]);
 });

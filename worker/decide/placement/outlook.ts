@@ -5,41 +5,49 @@
  * not stored and authorizes no grant: the grant conditions check the actual leases.
  */
 
-import { isObjection } from '../../../messages/reasons.ts';
+import { isViolation } from '../../../messages/reasons.ts';
 import { hasCode } from '../../../messages/refusals.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import { FIRST_LOOK_MS } from '../../../schemas/limits.ts';
+import { INITIAL_PROBE_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { hasBegun, isServedOn, runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { handsOff, inForce, maintenance, startBlocker } from '../leases/maintenance.ts';
+import { inForce, maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { coveredElsewhere } from '../leases/things.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { apartOn, canGiveWay, claimantOf, missingFor } from './displacement.ts';
+import { apartOn, canYield, claimantOf, missingDependencies } from './displacement.ts';
 import { precedenceOf } from './precedence.ts';
-import { areBesideEachOther, goingTo, holderOf, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
-import { isOnItsWay, objectionsOfNode } from './rules.ts';
-import { rankBy, runsWhereItMayNot } from './scores.ts';
+import {
+  holderOf,
+  isLocalDependency,
+  leadersOf,
+  type Projection,
+  plannedNodes,
+  relationsOf,
+  steadyNode,
+} from './related.ts';
+import { canRunInstance, nodeViolations } from './rules.ts';
+import { adoptionBlocker, rankBy } from './scores.ts';
 
 const cachedProjection = memoized((state, _name, now) => project(state, now));
 
-export function outlookOf(state: ClusterState, now: number): Outlook {
+export function projectionOf(state: ClusterState, now: number): Projection {
   return cachedProjection(state, '', now);
 }
 
 /** A group may be `after` a group that is placed later. If that gets no node, replan without the dependant. */
-function project(state: ClusterState, now: number): Outlook {
+function project(state: ClusterState, now: number): Projection {
   const { order } = precedenceOf(state);
   const unplaceable = new Set<string>();
-  const takenOver = new Map(
+  const adoptedOn = new Map(
     order.map((name) => {
       const { on = [], givesWayTo } = state.durable.config?.groups[name] ?? {};
       return [name, givesWayTo === undefined ? [] : on.filter((node) => isAboutToBeAdopted(state, name, node, now))];
     }),
   );
   for (;;) {
-    const projection = { places: new Map<string, readonly string[]>(), heldBack: new Set(unplaceable), takenOver };
+    const projection = { places: new Map<string, readonly string[]>(), heldBack: new Set(unplaceable), adoptedOn };
     const lacks = (name: string, node: string) => lacksPrerequisite(state, name, node, projection, now);
     for (const name of order) {
       const wanted = nextNodes(state, name, projection, now);
@@ -49,7 +57,7 @@ function project(state: ClusterState, now: number): Outlook {
       if (nodes.length < wanted.length) projection.heldBack.add(name);
       projection.places.set(name, nodes);
     }
-    const late = order.find((name) => goingTo(projection, name).some((node) => lacks(name, node)));
+    const late = order.find((name) => plannedNodes(projection, name).some((node) => lacks(name, node)));
     if (late === undefined) return projection;
     unplaceable.add(late);
   }
@@ -63,16 +71,22 @@ function hasStartedOn(state: ClusterState, name: string, node: string, now: numb
 }
 
 /** Considers only the groups that have been placed so far. */
-function lacksPrerequisite(state: ClusterState, name: string, node: string, projection: Outlook, now: number): boolean {
+function lacksPrerequisite(
+  state: ClusterState,
+  name: string,
+  node: string,
+  projection: Projection,
+  now: number,
+): boolean {
   if (hasStartedOn(state, name, node, now)) return false;
   return relationsOf(state, name).startsAfter.some(({ group: other, optional }) => {
     const nodes = projection.places.get(other);
     if (optional === true || nodes === undefined) return false;
-    return areBesideEachOther(state, name, other, node) ? !nodes.includes(node) : nodes.length === 0;
+    return isLocalDependency(state, name, other, node) ? !nodes.includes(node) : nodes.length === 0;
   });
 }
 
-function nextNodes(state: ClusterState, name: string, projection: Outlook, now: number): readonly string[] {
+function nextNodes(state: ClusterState, name: string, projection: Projection, now: number): readonly string[] {
   const group = state.durable.groups[name];
   if (group === undefined) return [];
   if (runsEverywhere(state, name)) return nextInstances(state, group, now);
@@ -82,10 +96,16 @@ function nextNodes(state: ClusterState, name: string, projection: Outlook, now: 
   return node === undefined ? [] : [node];
 }
 
-function isPreempted(state: ClusterState, group: GroupRecord, node: string, projection: Outlook, now: number): boolean {
-  if (claimantOf(state, group.name, node, projection) !== undefined) return canGiveWay(state, group.name, now);
+function isPreempted(
+  state: ClusterState,
+  group: GroupRecord,
+  node: string,
+  projection: Projection,
+  now: number,
+): boolean {
+  if (claimantOf(state, group.name, node, projection) !== undefined) return canYield(state, group.name, now);
   const goes = (leader: string) =>
-    steadyNode(state, leader, now) === node && !goingTo(projection, leader).includes(node);
+    steadyNode(state, leader, now) === node && !plannedNodes(projection, leader).includes(node);
   return leadersOf(state, group.name).some(goes);
 }
 
@@ -93,37 +113,37 @@ function nextInstances(state: ClusterState, group: GroupRecord, now: number): st
   if (group.desired === 'stopped') return [];
   const mayStart = (node: string) => inForce(group.pause, now) === null && maintenance(state, node, now) === null;
   return (state.durable.config?.groups[group.name]?.on ?? []).filter(
-    (node) => isServedOn(state, group, node, now) || (mayStart(node) && isOnItsWay(state, group.name, node, now)),
+    (node) => isServedOn(state, group, node, now) || (mayStart(node) && canRunInstance(state, group.name, node, now)),
   );
 }
 
-function nextOwner(state: ClusterState, group: GroupRecord, projection: Outlook, now: number): string | undefined {
+function nextOwner(state: ClusterState, group: GroupRecord, projection: Projection, now: number): string | undefined {
   const node = possibleOwners(state, group, projection, now)[0]?.node;
   return node === undefined || coveredElsewhere(state, group, now, node).length > 0 ? undefined : node;
 }
 
 /** The eligible nodes, best first, followed by the nodes that are about to become eligible. */
-function possibleOwners(state: ClusterState, group: GroupRecord, projection: Outlook, now: number): Candidate[] {
+function possibleOwners(state: ClusterState, group: GroupRecord, projection: Projection, now: number): Candidate[] {
   const isHeld = holderOf(state, group, now) !== undefined;
   // the lease of a paused group outlasts its owner by the length of the pause
   const hasPauseExtension = !isHeld && group.lease?.rest !== undefined && currentOwner(state, group, now) !== undefined;
   const blocker =
-    handsOff(state, group, now) ??
+    unmanagedReason(state, group, now) ??
     startBlocker(state, group, now) ??
-    runsWhereItMayNot(state, group, now, { outlook: projection });
+    adoptionBlocker(state, group, now, { projection });
   if (group.desired === 'stopped' || hasPauseExtension || blocker !== undefined) return [];
-  return rankBy(state, group, now, { outlook: projection, asked: isHeld, exceptOwner: !isHeld }).filter(
+  return rankBy(state, group, now, { projection, asked: isHeld, exceptOwner: !isHeld }).filter(
     ({ node, eligible, reasons }) =>
       isWithLeaders(state, group.name, node, projection) &&
-      (eligible || reasons.filter(isObjection).every((reason) => isTransient(state, group, reason, now))),
+      (eligible || reasons.filter(isViolation).every((reason) => isTransient(state, group, reason, now))),
   );
 }
 
 /** True if the best node is not eligible yet, so that the next owner depends on which node is ready first. */
 export const isUndecided = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
-  const projection = outlookOf(state, now);
-  if (group === undefined || goingTo(projection, name).length === 0 || steadyNode(state, name, now) !== undefined)
+  const projection = projectionOf(state, now);
+  if (group === undefined || plannedNodes(projection, name).length === 0 || steadyNode(state, name, now) !== undefined)
     return false;
   const [best, other] = possibleOwners(state, group, projection, now).toSorted(
     (a, b) => (b.score ?? 0) - (a.score ?? 0),
@@ -132,15 +152,15 @@ export const isUndecided = memoized((state, name, now): boolean => {
 });
 
 /** A group may keep its node while an everywhere leader is down there, but starts only where that will be served. */
-function isWithLeaders(state: ClusterState, name: string, node: string, projection: Outlook): boolean {
+function isWithLeaders(state: ClusterState, name: string, node: string, projection: Projection): boolean {
   const { with: leaders = [] } = state.durable.config?.groups[name] ?? {};
-  return leaders.every((leader) => goingTo(projection, leader).includes(node));
+  return leaders.every((leader) => plannedNodes(projection, leader).includes(node));
 }
 
 /** True if the violation clears by itself, or once the `with` groups are on the node. */
 function isTransient(state: ClusterState, group: GroupRecord, reason: Reason, now: number): boolean {
   // a node may never report the missing data, so the wait is bounded
-  const isEarly = now - Math.max(group.since, state.volatile.startedAt) < FIRST_LOOK_MS;
+  const isEarly = now - Math.max(group.since, state.volatile.startedAt) < INITIAL_PROBE_TIMEOUT_MS;
   switch (reason.rule) {
     case 'not-with':
     case 'unheard':
@@ -162,6 +182,6 @@ function isAboutToBeAdopted(state: ClusterState, name: string, node: string, now
   const group = state.durable.groups[name];
   if (group === undefined || alreadyRunning(state, group, node, now).length === 0) return false;
   if (group.desired === 'stopped' || startBlocker(state, group, now) !== undefined) return false;
-  const isFree = objectionsOfNode(state, group, node, now).length + apartOn(state, name, node, now).length === 0;
-  return isFree && missingFor(state, name, node, now).length === 0;
+  const isFree = nodeViolations(state, group, node, now).length + apartOn(state, name, node, now).length === 0;
+  return isFree && missingDependencies(state, name, node, now).length === 0;
 }

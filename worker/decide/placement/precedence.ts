@@ -20,7 +20,7 @@ export function precedenceOf({ durable: { config } }: ClusterState): Precedence 
   return config === null ? NONE : precedenceIn(config);
 }
 
-export function choosesBefore(state: ClusterState, first: string, then: string): boolean {
+export function isPlacedBefore(state: ClusterState, first: string, then: string): boolean {
   return precedenceOf(state).earlier.get(then)?.has(first) === true;
 }
 

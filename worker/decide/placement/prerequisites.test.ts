@@ -3,7 +3,12 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { DEFERS_STARTS, PASSES_THINGS, RESTARTS_FEWEST, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import {
+  DEFERS_STARTS,
+  RESTARTS_FEWEST,
+  RUNS_EVERYWHERE,
+  TRANSFERS_RESOURCES,
+} from '../../../schemas/wire/abilities.ts';
 import { isLaterRevision } from '../../../schemas/wire/revisions.ts';
 import { statusOf } from '../cluster-status.ts';
 import { planChange } from '../documents/plan.ts';
@@ -196,5 +201,5 @@ test('plan and forecast show the wait', () => {
 
 test('the forecast has no interruption where the volume is passed on', () => {
   const local = documentOf({ ...db, after: ['fs'] }, data, { ...fs, on: ['alice'] });
-  equal(simulate(clusterWith([...CURRENT, PASSES_THINGS]), { config: local }).groups.db?.how, 'stays');
+  equal(simulate(clusterWith([...CURRENT, TRANSFERS_RESOURCES]), { config: local }).groups.db?.how, 'stays');
 });

@@ -7,17 +7,17 @@
 import { isServed } from '../../../messages/takeover.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { comesFirst, waitedFor } from '../../../schemas/document/relations.ts';
-import { dependenceOf, isNeeded, thingNames } from '../../../schemas/resources/index.ts';
+import { dependenceOf, exclusiveKeyNames, isNeeded } from '../../../schemas/resources/index.ts';
 import { DEFERS_STARTS } from '../../../schemas/wire/abilities.ts';
 import { runOn } from '../instances/instances.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
-import { staysAsItIs } from '../leases/maintenance.ts';
-import { coveredElsewhere, declaredThings } from '../leases/things.ts';
+import { isPinnedToOwner } from '../leases/maintenance.ts';
+import { coveredElsewhere, declaredKeys } from '../leases/things.ts';
 import type { Outcome } from '../model/events.ts';
 import { supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { outlookOf } from './outlook.ts';
-import { goingTo, relationsOf } from './related.ts';
+import { projectionOf } from './outlook.ts';
+import { plannedNodes, relationsOf } from './related.ts';
 
 /** Records the prerequisites that the next document takes out of the group. {@link updatePrerequisites} drops those that need no wait. */
 export function keepPrerequisites(
@@ -37,13 +37,13 @@ export function keepPrerequisites(
 
 /** The exclusive keys of resources that `next` removes, unless all its dependent resources started before them. */
 function removedPrerequisites({ resources }: GroupConfig, next: GroupConfig): string[] {
-  const kept = declaredThings(next);
+  const kept = declaredKeys(next);
   const dependants = next.resources.filter((resource) => dependenceOf(resource) !== 'independent');
   return resources.flatMap((resource, index) => {
     if (dependenceOf(resource) !== undefined) return [];
-    const earlier = new Set(resources.slice(0, index).flatMap(thingNames));
-    const isRequired = dependants.some((dependant) => !thingNames(dependant).some((key) => earlier.has(key)));
-    return isRequired ? thingNames(resource).filter((key) => kept[key] === undefined) : [];
+    const earlier = new Set(resources.slice(0, index).flatMap(exclusiveKeyNames));
+    const isRequired = dependants.some((dependant) => !exclusiveKeyNames(dependant).some((key) => earlier.has(key)));
+    return isRequired ? exclusiveKeyNames(resource).filter((key) => kept[key] === undefined) : [];
   });
 }
 
@@ -77,7 +77,7 @@ function awaitedGroup(state: ClusterState, group: GroupRecord, key: string, now:
   const { config } = state.durable;
   const { name, lease } = group;
   if (config === null || lease === null || config.groups[name]?.everywhere === true) return undefined;
-  const declares = (other: string) => declaredThings(config.groups[other])[key] !== undefined;
+  const declares = (other: string) => declaredKeys(config.groups[other])[key] !== undefined;
   if (declares(name)) return undefined;
   const { startsAfter, apart } = relationsOf(state, name);
   const required = requiredBy(config, name).find(declares);
@@ -86,7 +86,7 @@ function awaitedGroup(state: ClusterState, group: GroupRecord, key: string, now:
   const mayNeedThisNode = (other: string) =>
     apart.includes(other) && (other === provider.name || ownerNamed(state, other, now) === undefined);
   if ([...comesFirst(config.groups, provider.name, 'start')].some(mayNeedThisNode)) return undefined;
-  const isCovered = coveredElsewhere(state, provider, now).some((covered) => covered.thing === key);
+  const isCovered = coveredElsewhere(state, provider, now).some((covered) => covered.key === key);
   if (required === undefined && !isGoingToRun(state, provider, isCovered, now)) return undefined;
   const nodes = servingPlaces(config.groups[provider.name], currentOwner(state, group, now));
   return !isCovered && nodes.some((node) => servesKey(state, provider, node, key, now)) ? undefined : provider.name;
@@ -105,8 +105,8 @@ function requiredBy({ groups }: Config, name: string): string[] {
  * @param isCovered another lease covers one of the group's exclusive keys, so it has no node yet.
  */
 function isGoingToRun(state: ClusterState, group: GroupRecord, isCovered: boolean, now: number): boolean {
-  if (group.desired === 'stopped' || staysAsItIs(state, group, now)) return false;
-  return isCovered || goingTo(outlookOf(state, now), group.name).length > 0;
+  if (group.desired === 'stopped' || isPinnedToOwner(state, group, now)) return false;
+  return isCovered || plannedNodes(projectionOf(state, now), group.name).length > 0;
 }
 
 /** For an everywhere group only the instance on the waiting owner counts, if there is one. */
@@ -126,7 +126,7 @@ function servesKey(state: ClusterState, group: GroupRecord, node: string, key: s
   const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
   return resources.every((declared) => {
     const reported = run.resources.find(({ id }) => id === declared.id);
-    const mustRun = isNeeded(declared.policy) && thingNames(declared).includes(key);
+    const mustRun = isNeeded(declared.policy) && exclusiveKeyNames(declared).includes(key);
     return mustRun ? reported?.state === 'running' : reported !== undefined;
   });
 }

@@ -3,14 +3,14 @@
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { canRunEverywhere, instanceOn, nodesWith, servingNodes } from '../instances/instances.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
-import { maintenance, staysAsItIs } from '../leases/maintenance.ts';
+import { isPinnedToOwner, maintenance } from '../leases/maintenance.ts';
 import { coveredElsewhere } from '../leases/things.ts';
 import { isRefusedBy } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { wayGiven, wayText } from './needs.ts';
-import { outlookOf } from './outlook.ts';
+import { needsMoveOf, needsMoveText } from './needs.ts';
+import { projectionOf } from './outlook.ts';
 import { notReady } from './relations.ts';
-import { objections } from './rules.ts';
+import { placementViolations } from './rules.ts';
 import { rankBy, sum } from './scores.ts';
 
 /** {@link rankBy} for the current planned placement. */
@@ -20,7 +20,7 @@ export function rank(
   now: number,
   options: { asked?: boolean; exceptOwner?: boolean } = {},
 ): Candidate[] {
-  return rankBy(state, group, now, { ...options, outlook: outlookOf(state, now) });
+  return rankBy(state, group, now, { ...options, projection: projectionOf(state, now) });
 }
 
 /** The node's score from `near`, `prefer` and `on`, without the owner's stickiness. */
@@ -35,7 +35,7 @@ export function chosen(candidates: readonly Candidate[]): string | undefined {
 /** @returns why the owner must release the group, ignoring constraints between groups; undefined if it stays. */
 export function ownReasonToLeave(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { lease } = group;
-  if (lease === null || staysAsItIs(state, group, now)) return undefined;
+  if (lease === null || isPinnedToOwner(state, group, now)) return undefined;
   const config = state.durable.config?.groups[group.name];
   if (config === undefined) return 'removed from the configuration';
   if (group.desired === 'stopped') return 'stopped by an operator';
@@ -47,13 +47,13 @@ export function ownReasonToLeave(state: ClusterState, group: GroupRecord, now: n
   if (node === undefined || node.removed) return 'the node was removed';
   if (node.mode === 'standby') return 'the node is drained';
   if (liveNode(state, lease.owner)?.leaving === true) return 'the node is shutting down';
-  const move = wayGiven(state, group);
-  if (move !== undefined) return wayText(lease.owner, move);
+  const move = needsMoveOf(state, group);
+  if (move !== undefined) return needsMoveText(lease.owner, move);
   const { target } = group;
   if (target === null || target.node === lease.owner || notReady(state, group.name, now).length > 0) return undefined;
   // C8: the group could not start on the target yet
   if (coveredElsewhere(state, group, now, target.node).length > 0) return undefined;
-  return objections(state, group, target.node, now, { outlook: outlookOf(state, now) }).length === 0
+  return placementViolations(state, group, target.node, now, { projection: projectionOf(state, now) }).length === 0
     ? `moved to ${target.node}`
     : undefined;
 }

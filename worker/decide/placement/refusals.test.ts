@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { ANY_START } from '../../../messages/refusals.ts';
 import { REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { EXAMINES, KNOWS_PATIENCE, ROUTES, RUNS_SCRIPTS } from '../../../schemas/wire/abilities.ts';
+import { ROUTES, RUNS_PREFLIGHT, RUNS_SCRIPTS, SUPPORTS_LINK_GRACE } from '../../../schemas/wire/abilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 
@@ -50,7 +50,7 @@ test('a node-wide refusal is emitted and shown once, and applies to every group'
 
 describe('non-critical resources that are missing on a node', () => {
   const reason = 'there is no such unit';
-  const abilities = [EXAMINES];
+  const abilities = [RUNS_PREFLIGHT];
   const lacks = (...ids: string[]) => ({
     lacks: [{ group: 'db', parts: ids.map((resource) => ({ resource, reason })) }],
   });
@@ -168,7 +168,7 @@ test('a node whose agent does not support routes is ineligible for an address wi
     routes: [{ to: 'default', via: '192.0.2.1', table: 100 }],
   });
   const cluster = new TestCluster({ ...plain, groups: { db: { ...db, resources: [ip] } } });
-  const emitted = cluster.report('alice', { revision: 0, abilities: [KNOWS_PATIENCE] }).config;
+  const emitted = cluster.report('alice', { revision: 0, abilities: [SUPPORTS_LINK_GRACE] }).config;
   deepEqual(emitted?.groups[0]?.resources, [declare({ type: 'vip', address: '192.0.2.10/24' })]);
   deepEqual(cluster.claim('alice').grants, []);
   const { candidates = [] } = statusOf(cluster.state, cluster.now).groups.db ?? {};

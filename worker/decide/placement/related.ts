@@ -5,13 +5,13 @@ import type { Config, Order } from '../../../schemas/document/config.ts';
 import { waitedFor } from '../../../schemas/document/relations.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { isGone, ownerReports, unheardYet } from '../leases/liveness.ts';
-import { staysAsItIs } from '../leases/maintenance.ts';
+import { awaitsFirstReport, isGone, ownerReports } from '../leases/liveness.ts';
+import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { isIncomplete } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { computedOnce, memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { wayGiven } from './needs.ts';
+import { needsMoveOf } from './needs.ts';
 
 /** The groups that depend on a group, and those that may not run beside it. */
 interface Relations {
@@ -24,10 +24,10 @@ interface Relations {
   /** Symmetric: either group may declare the constraint. */
   readonly apart: readonly string[];
   /** The `apart` groups that yield to it. */
-  readonly givingWay: readonly string[];
+  readonly yielding: readonly string[];
 }
 
-const NOTHING: Relations = { dependants: [], stopFirst: [], startsAfter: [], apart: [], givingWay: [] };
+const NOTHING: Relations = { dependants: [], stopFirst: [], startsAfter: [], apart: [], yielding: [] };
 
 export function relationsOf({ durable: { config } }: ClusterState, name: string): Relations {
   return (config === null ? undefined : relationsIn(config).get(name)) ?? NOTHING;
@@ -45,7 +45,7 @@ const relationsIn = computedOnce(({ groups }: Config): ReadonlyMap<string, Relat
     found.set(name, { ...(found.get(name) ?? NOTHING), startsAfter });
     for (const other of [...stopLater, ...startsAfter.map(({ group }) => group)]) add(other, 'dependants', name);
     for (const other of stopLater) add(other, 'stopFirst', name);
-    for (const other of givesWayTo) add(other, 'givingWay', name);
+    for (const other of givesWayTo) add(other, 'yielding', name);
     for (const other of apart) {
       add(name, 'apart', other);
       add(other, 'apart', name);
@@ -66,12 +66,12 @@ export function leadersOf(state: ClusterState, name: string): readonly string[] 
 export const isLeavingAnyway = memoized((state, name, now): boolean => {
   const group = state.durable.groups[name];
   const owner = group === undefined ? undefined : currentOwner(state, group, now);
-  if (group === undefined || owner === undefined || staysAsItIs(state, group, now)) return false;
+  if (group === undefined || owner === undefined || isPinnedToOwner(state, group, now)) return false;
   const config = state.durable.config?.groups[name];
   if (config === undefined || group.desired === 'stopped' || !config.on.includes(owner)) return true;
   const node = state.durable.nodes[owner];
   if (node === undefined || node.removed || node.mode === 'standby') return true;
-  if (state.volatile.nodes[owner]?.leaving === true || wayGiven(state, group) !== undefined) return true;
+  if (state.volatile.nodes[owner]?.leaving === true || needsMoveOf(state, group) !== undefined) return true;
   if (group.target !== null && group.target.node !== owner) return true;
   return leadersOf(state, name).some(
     (leader) => isAway(state, leader, owner, now) || isLeavingAnyway(state, leader, now),
@@ -99,21 +99,21 @@ export function isUpAnyway(state: ClusterState, name: string, now: number): bool
   return (live === undefined || live.incarnation === lease.incarnation) && !isLeavingAnyway(state, name, now);
 }
 
-export interface Outlook {
+export interface Projection {
   /** By group: the node where it stays or will start; several for an everywhere group. Empty if it will not run. */
   readonly places: ReadonlyMap<string, readonly string[]>;
   /** Groups that cannot start because a group in their `after` will not run. */
   readonly heldBack: ReadonlySet<string>;
   /** By yielding group: the nodes on which it runs without a lease and is about to be adopted. */
-  readonly takenOver: ReadonlyMap<string, readonly string[]>;
+  readonly adoptedOn: ReadonlyMap<string, readonly string[]>;
 }
 
-export function goingTo({ places }: Outlook, name: string): readonly string[] {
+export function plannedNodes({ places }: Projection, name: string): readonly string[] {
   return places.get(name) ?? [];
 }
 
 /** True if both are everywhere groups and `other` lists this node. `after` then refers to the local instance. */
-export function areBesideEachOther(state: ClusterState, name: string, other: string, node: string): boolean {
+export function isLocalDependency(state: ClusterState, name: string, other: string, node: string): boolean {
   const { everywhere, on = [] } = state.durable.config?.groups[other] ?? {};
   return runsEverywhere(state, name) && everywhere === true && on.includes(node);
 }
@@ -124,7 +124,7 @@ export function holderOf(state: ClusterState, group: GroupRecord, now: number): 
   if (lease === null) return undefined;
   if (promisingNodes(state, group, now).length > 0) return lease.owner;
   if (currentOwner(state, group, now) === undefined) return undefined;
-  return ownerReports(state, lease, now) || unheardYet(state, lease.owner, now) ? lease.owner : undefined;
+  return ownerReports(state, lease, now) || awaitsFirstReport(state, lease.owner, now) ? lease.owner : undefined;
 }
 
 /** The node that runs the group and will keep it, ignoring preemption. */

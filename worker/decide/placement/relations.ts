@@ -3,13 +3,13 @@
 import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { ownerReports } from '../leases/liveness.ts';
-import { staysAsItIs } from '../leases/maintenance.ts';
+import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { outlookOf } from './outlook.ts';
-import { goingTo, isLeavingAnyway, isUpAnyway, leadersOf, relationsOf } from './related.ts';
-import { displacedBy, yetToGiveWay } from './yielding.ts';
+import { projectionOf } from './outlook.ts';
+import { isLeavingAnyway, isUpAnyway, leadersOf, plannedNodes, relationsOf } from './related.ts';
+import { displacedBy, yetToYield } from './yielding.ts';
 
 export { isAway, leadersOf, relationsOf } from './related.ts';
 
@@ -33,12 +33,12 @@ export function isUp(state: ClusterState, name: string, now: number): boolean {
 /** True if the group is starting or about to. False if it is up, stopped, on hold, or has no planned node. */
 export function isAboutToStart(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
-  const [node] = goingTo(outlookOf(state, now), name);
+  const [node] = plannedNodes(projectionOf(state, now), name);
   if (group === undefined || node === undefined || isUp(state, name, now)) return false;
   if (runsEverywhere(state, name) || currentOwner(state, group, now) !== node || !hasReportingOwner(state, group, now))
     return true;
   const run = group.run?.epoch === group.lease?.epoch ? group.run : null;
-  return (run === null || run.state === 'starting') && !staysAsItIs(state, group, now);
+  return (run === null || run.state === 'starting') && !isPinnedToOwner(state, group, now);
 }
 
 function hasReportingOwner(state: ClusterState, group: GroupRecord, now: number): boolean {
@@ -70,5 +70,5 @@ export function notReady(state: ClusterState, name: string, now: number): string
     return group !== undefined && (currentOwner(state, group, now) === undefined || isLeaving(state, leader, now));
   });
   // mutant: gives-way/released-first#2
-  return first.length + leaders.length === 0 ? yetToGiveWay(state, name, now) : [...new Set([...first, ...leaders])];
+  return first.length + leaders.length === 0 ? yetToYield(state, name, now) : [...new Set([...first, ...leaders])];
 }

@@ -159,12 +159,12 @@ describe('apart with givesWay', () => {
     ];
     for (const { on: nodes, first, later } of cases) {
       const cluster = settled({ batch: { on } });
-      cluster.agent('alice').told = probed();
-      cluster.agent('bob').told = first;
+      cluster.agent('alice').reportFields = probed();
+      cluster.agent('bob').reportFields = first;
       cluster.report('bob', first);
       cluster.handle({ type: 'apply', config: ruled({ ...pair, db: { on: nodes } }) });
       cluster.runFor(300);
-      cluster.agent('bob').told = later;
+      cluster.agent('bob').reportFields = later;
       cluster.runFor(SOON_MS);
       deepEqual(cluster.log, ['+batch alice', '+db bob']);
     }
@@ -184,7 +184,7 @@ describe('apart with givesWay', () => {
       { group: 'batch', resources },
       { group: 'db', resources: [] },
     ];
-    for (const [node, agent] of cluster.agents) agent.told = { found: found(node === 'alice' ? ['ip'] : []) };
+    for (const [node, agent] of cluster.agents) agent.reportFields = { found: found(node === 'alice' ? ['ip'] : []) };
     cluster.runFor(SOON_MS);
     deepEqual(
       cluster.log.filter((one) => one.endsWith('alice')),

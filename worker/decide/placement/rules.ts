@@ -11,50 +11,50 @@ import { missingCapabilities } from '../../../schemas/resources/index.ts';
 import { RESETS_ALWAYS } from '../../../schemas/wire/abilities.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn } from '../instances/instances.ts';
-import { inFavourByScore, objectionsByScore } from '../instances/scores.ts';
-import { objectionByAbstention } from '../leases/abstentions.ts';
-import { inFavourByCopy, objectionsByCopy } from '../leases/copies.ts';
+import { scorePreference, scoreViolations } from '../instances/scores.ts';
+import { abstentionViolation } from '../leases/abstentions.ts';
+import { replicaPreference, replicaViolations } from '../leases/copies.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
-import { lostSince, unheardYet } from '../leases/liveness.ts';
+import { awaitsFirstReport, lostSince } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
-import { objectionByDisk } from '../leases/same-disk.ts';
+import { sharedDiskViolation } from '../leases/same-disk.ts';
 import { runningElsewhere } from '../leases/things.ts';
 import { conditionsOf } from '../model/conditions.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { inFavourByWay, inTheWayOn, objectionsByApart } from './displacement.ts';
-import { failureInForce } from './failure.ts';
-import { objectionsByNeeds, wayGiven } from './needs.ts';
-import { choosesBefore, precedenceOf } from './precedence.ts';
-import { goingTo, leadersOf, type Outlook, relationsOf, steadyNode } from './related.ts';
-import { objectionByStray } from './strays.ts';
+import { apartViolations, preemptionPreference, yieldingOn } from './displacement.ts';
+import { activeFailure } from './failure.ts';
+import { needsMoveOf, needsViolations } from './needs.ts';
+import { isPlacedBefore, precedenceOf } from './precedence.ts';
+import { leadersOf, type Projection, plannedNodes, relationsOf, steadyNode } from './related.ts';
+import { orphanViolation } from './strays.ts';
 
 /** Stickiness. Each weight exceeds the sum of all lower ones: `near` is added to this, and a target gets double. */
 const OWNER = 1_000;
 /** For the last entry of `prefer`. Each entry before it adds the same again. */
 const PREFERENCE = 100;
 
-export interface Asked {
+export interface PlacementOptions {
   /** True for a move that an operator requests, to which `failover: manual` does not apply. */
   readonly asked?: boolean;
   /** The planned nodes of the groups that are placed before this one (projection.ts). */
-  readonly outlook: Outlook;
+  readonly projection: Projection;
 }
 
 /** All violations of the node for this group; empty if it is eligible. */
-export function objections(
+export function placementViolations(
   state: ClusterState,
   group: GroupRecord,
   node: string,
   now: number,
-  options: Asked,
+  options: PlacementOptions,
 ): Reason[] {
-  return [...objectionsOfNode(state, group, node, now), ...objectionsByGroups(state, group, node, now, options)];
+  return [...nodeViolations(state, group, node, now), ...constraintViolations(state, group, node, now, options)];
 }
 
 /** The violations that do not come from constraints between groups. */
-export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
+export function nodeViolations(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
   const record = state.durable.nodes[node];
   if (record === undefined) return [{ rule: 'not-joined' }];
   if (record.removed) return [{ rule: 'removed' }];
@@ -65,7 +65,7 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
     against.push({ rule: 'declared-dead', since: iso(record.declaredDead.at) });
   else if (live?.ended === 'retired') against.push({ rule: 'agent-ended', since: iso(live.lastSeenAt) });
   else if (live === undefined && record.agentVersion === null) against.push({ rule: 'not-started' });
-  else if (unheardYet(state, node, now)) against.push({ rule: 'unheard' });
+  else if (awaitsFirstReport(state, node, now)) against.push({ rule: 'unheard' });
   else if (lost !== undefined)
     against.push({ rule: 'lost', lastSeen: lost.lastSeen === null ? null : iso(lost.lastSeen) });
   if (record.mode === 'standby') against.push({ rule: 'standby' });
@@ -75,18 +75,18 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
     against.push({ rule: 'maintenance', until: iso(inMaintenance.until), detail: inMaintenance.reason });
   for (const { code, resource, reason, effect } of conditionsOf(state, node, group.name))
     if (effect === 'blocks') against.push(refuses(code, resource, reason));
-  const orphan = objectionByStray(state, group, now, node);
+  const orphan = orphanViolation(state, group, now, node);
   if (orphan !== undefined) against.push(orphan); // mutant: gone/granted
-  const abstention = objectionByAbstention(state, group, node, now);
+  const abstention = abstentionViolation(state, group, node, now);
   if (abstention !== undefined) against.push(abstention);
-  const disk = objectionByDisk(state, group, node, now);
+  const disk = sharedDiskViolation(state, group, node, now);
   if (disk !== undefined) against.push(disk);
   const config = state.durable.config?.groups[group.name];
   const fence = fencingViolation(config, record);
   if (fence !== undefined) against.push(fence); // mutant: fence
   const unknown = capabilityViolation(config, record);
   if (unknown !== undefined) against.push(unknown);
-  const failure = failureInForce(group, node, now);
+  const failure = activeFailure(group, node, now);
   if (failure !== undefined)
     against.push({
       rule: 'failed-here',
@@ -101,10 +101,10 @@ export function objectionsOfNode(state: ClusterState, group: GroupRecord, node: 
     if (revision !== state.durable.revision)
       against.push({ rule: 'outdated-config', revision, wanted: state.durable.revision });
     if (!live.epochsKnown) against.push({ rule: 'epochs-unreported' });
-    against.push(...objectionsByNeeds(state, group, node, now));
+    against.push(...needsViolations(state, group, node, now));
   }
-  if (config !== undefined) against.push(...objectionsByCopy(state, group, config, node));
-  if (config !== undefined) against.push(...objectionsByScore(state, group, config, node, now));
+  if (config !== undefined) against.push(...replicaViolations(state, group, config, node));
+  if (config !== undefined) against.push(...scoreViolations(state, group, config, node, now));
   return against;
 }
 
@@ -135,18 +135,18 @@ function capabilityViolation(
 }
 
 /** False if `constraintViolations` can be skipped. Every node is evaluated for every group, and few have any. */
-export function hasRules(state: ClusterState, name: string): boolean {
+export function hasConstraints(state: ClusterState, name: string): boolean {
   const { with: leaders = [], failover = 'automatic' } = state.durable.config?.groups[name] ?? {};
   return leaders.length > 0 || failover === 'manual' || relationsOf(state, name).apart.length > 0;
 }
 
 /** `with`, `apart` and `failover: manual`. */
-export function objectionsByGroups(
+export function constraintViolations(
   state: ClusterState,
   group: GroupRecord,
   node: string,
   now: number,
-  { asked = false, outlook: projection }: Asked,
+  { asked = false, projection }: PlacementOptions,
 ): Reason[] {
   const config = state.durable.config?.groups[group.name];
   if (config === undefined) return [];
@@ -155,7 +155,7 @@ export function objectionsByGroups(
     const owner = ownerNamed(state, leader, now);
     if (owner !== node) against.push({ rule: 'not-with', group: leader, owner: owner ?? null });
   }
-  against.push(...objectionsByApart(state, group, node, now, projection));
+  against.push(...apartViolations(state, group, node, now, projection));
   if (config.failover === 'manual' && !asked && group.target?.node !== node && !mayTakeAutomatically(group, node))
     against.push({ rule: 'manual-failover' });
   return against;
@@ -171,13 +171,13 @@ function mayTakeAutomatically({ lease }: GroupRecord, node: string): boolean {
  * The reasons in favour of a node, each with its weight.
  * @param position of the node in the `on` list, from 1.
  */
-export function merits(
+export function weightedReasons(
   state: ClusterState,
   group: GroupRecord,
   node: string,
   position: number,
   now: number,
-  { outlook: projection }: Asked,
+  { projection }: PlacementOptions,
 ): Reason[] {
   const { name, lease, target } = group;
   const config = state.durable.config?.groups[name];
@@ -187,22 +187,22 @@ export function merits(
   const targetWeight = 2 * ownerWeight;
   const found: Reason[] = [];
   if (target?.node === node) found.push({ rule: 'target', operation: target.operation, weight: targetWeight });
-  if (lease !== null && wayGiven(state, group)?.to === node)
+  if (lease !== null && needsMoveOf(state, group)?.to === node)
     found.push({ rule: 'target', operation: 'needs', weight: targetWeight, unmetBy: lease.owner });
   // a former owner gets no stickiness if that would preempt another group
   const isSticky =
     node === lease?.owner &&
-    (currentOwner(state, group, now) === node || inTheWayOn(state, name, node, now, projection).length === 0);
+    (currentOwner(state, group, now) === node || yieldingOn(state, name, node, now, projection).length === 0);
   if (isSticky) found.push({ rule: 'owner', weight: ownerWeight });
   const runs =
     lease === null ? [...alreadyRunning(state, group, node, now), ...runningElsewhere(state, group, node, now)] : [];
   // the group never had an owner, so the node that runs it gets the stickiness
   if (runs.length > 0) found.push({ rule: 'owner', weight: ownerWeight, runs }); // mutant: first-owner/runs
   if (isNear) found.push(...nearWeights(state, name, node, now, projection));
-  if (precedenceOf(state).order.length > 0) found.push(...inFavourByWay(state, name, node, now, projection));
+  if (precedenceOf(state).order.length > 0) found.push(...preemptionPreference(state, name, node, now, projection));
   const preferred = config && preference(state, config, node);
-  const replica = config && inFavourByCopy(state, config, node);
-  const score = config && inFavourByScore(state, group, config, node, now);
+  const replica = config && replicaPreference(state, config, node);
+  const score = config && scorePreference(state, group, config, node, now);
   for (const reason of [preferred, replica, score]) if (reason !== undefined) found.push(reason);
   found.push({ rule: 'preference', position, weight: MAX_NODES - position + 1 });
   return found;
@@ -246,20 +246,20 @@ const INSTANCE_RULES: ReadonlySet<Reason['rule']> = new Set([
   'refuses',
 ]);
 /** An operator has taken the node out of service, so its instance does not count as missing. */
-export const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'leaving']);
+export const OUT_OF_SERVICE: ReadonlySet<Reason['rule']> = new Set(['standby', 'leaving']);
 
-export function against(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
-  const found = objectionsOfNode(state, group, node, now).filter(({ rule }) => INSTANCE_RULES.has(rule));
-  const isHere = found.every(({ rule }) => ASIDE.has(rule));
+export function instanceViolations(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
+  const found = nodeViolations(state, group, node, now).filter(({ rule }) => INSTANCE_RULES.has(rule));
+  const isHere = found.every(({ rule }) => OUT_OF_SERVICE.has(rule));
   if (isHere && !canRunEverywhere(state, node) && currentOwner(state, group, now) !== node)
     found.push(refuses('agent-too-old', 'everywhere', 'its agent is too old to run it without a lease; upgrade it'));
   return found;
 }
 
 /** True if the node is eligible for an instance, and the instance is neither failed nor held. */
-export function isOnItsWay(state: ClusterState, group: string, node: string, now: number): boolean {
+export function canRunInstance(state: ClusterState, group: string, node: string, now: number): boolean {
   const record = state.durable.groups[group];
-  if (record === undefined || against(state, record, node, now).length > 0) return false;
+  if (record === undefined || instanceViolations(state, record, node, now).length > 0) return false;
   const instance = instanceOn(state, group, node, now);
   return instance === undefined || !['failed', 'held'].includes(instance.state);
 }
@@ -277,7 +277,7 @@ function maxNearWeight(state: ClusterState, name: string): number {
   return (NEAR * length * (length + 1)) / 2;
 }
 
-function nearWeights(state: ClusterState, name: string, node: string, now: number, projection: Outlook): Reason[] {
+function nearWeights(state: ClusterState, name: string, node: string, now: number, projection: Projection): Reason[] {
   return entriesOf(state, name).flatMap(({ group, not = false }, index, { length }): Reason[] => {
     const nodes = nodesSeen(state, name, group, now, projection);
     if (nodes.length === 0 || nodes.includes(node) === not) return [];
@@ -291,14 +291,14 @@ function nodesSeen(
   name: string,
   other: string,
   now: number,
-  projection: Outlook,
+  projection: Projection,
 ): readonly string[] {
-  if (choosesBefore(state, other, name)) return goingTo(projection, other);
+  if (isPlacedBefore(state, other, name)) return plannedNodes(projection, other);
   const node = steadyNode(state, other, now);
   return node === undefined ? [] : [node];
 }
 
 /** True if the entry closes a cycle. It may prevent a failback but never causes one: the groups would oscillate. */
-export function onlyHolds(state: ClusterState, name: string, reason: Reason): boolean {
-  return reason.rule === 'prefer' && reason.near !== undefined && !choosesBefore(state, reason.near, name);
+export function closesNearCycle(state: ClusterState, name: string, reason: Reason): boolean {
+  return reason.rule === 'prefer' && reason.near !== undefined && !isPlacedBefore(state, reason.near, name);
 }

@@ -5,12 +5,19 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import type { NodeCondition } from '../../../schemas/wire/conditions.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
-import { objectionByVoters } from '../leases/voters.ts';
+import { voterViolation } from '../leases/voters.ts';
 import { conditionsOf, isDeclaredOn } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { gaveWay, isByNeeds } from './needs.ts';
-import { type Asked, hasRules, merits, objections, objectionsByGroups, objectionsOfNode } from './rules.ts';
+import { fallbackOwner, isNeedsViolation } from './needs.ts';
+import {
+  constraintViolations,
+  hasConstraints,
+  nodeViolations,
+  type PlacementOptions,
+  placementViolations,
+  weightedReasons,
+} from './rules.ts';
 
 /**
  * Ranks every node of the group's `on` list, best first; the first eligible one is chosen.
@@ -20,33 +27,33 @@ export function rankBy(
   state: ClusterState,
   group: GroupRecord,
   now: number,
-  options: Asked & { exceptOwner?: boolean },
+  options: PlacementOptions & { exceptOwner?: boolean },
 ): Candidate[] {
   const { lease } = group;
   const owner = lease?.owner;
   const ownerLives =
     lease !== null && !lease.released && liveNode(state, lease.owner)?.incarnation === lease.incarnation;
-  const isConstrained = hasRules(state, group.name);
+  const isConstrained = hasConstraints(state, group.name);
   // an owner that reports releases the group before a takeover, so its successor need not be a voter
   const orderly =
     ownerLives && currentOwner(state, group, now) !== undefined && lostSince(state, lease.owner, now) === undefined;
   const evaluated = (state.durable.config?.groups[group.name]?.on ?? []).map((node, index) => {
-    const against = objectionsOfNode(state, group, node, now);
-    if (isConstrained) against.push(...objectionsByGroups(state, group, node, now, options));
-    const byVoters = orderly ? undefined : objectionByVoters(lease, node);
+    const against = nodeViolations(state, group, node, now);
+    if (isConstrained) against.push(...constraintViolations(state, group, node, now, options));
+    const byVoters = orderly ? undefined : voterViolation(lease, node);
     if (byVoters !== undefined) against.push(byVoters);
     if (options.exceptOwner === true && ownerLives && node === owner && against.length === 0) {
       const holdsLease = currentOwner(state, group, now) !== undefined;
       against.push({ rule: holdsLease ? 'owner-has-it' : 'owner-let-lapse', owner: node });
     }
-    const inFavour = merits(state, group, node, index + 1, now, options);
+    const inFavour = weightedReasons(state, group, node, index + 1, now, options);
     // for the owner, the group's state already shows missing resources
-    const lacks = node === owner && lease?.released === false ? [] : lacksOf(state, group.name, node);
+    const lacks = node === owner && lease?.released === false ? [] : missingResourcesOf(state, group.name, node);
     return { node, score: sum(inFavour), against, inFavour, lacks };
   });
   if (evaluated.every(({ against }) => against.length > 0)) {
-    const last = gaveWay(state, group);
-    const back = evaluated.find(({ node, against }) => node === last && against.every(isByNeeds));
+    const last = fallbackOwner(state, group);
+    const back = evaluated.find(({ node, against }) => node === last && against.every(isNeedsViolation));
     if (back !== undefined) back.against.length = 0; // mutant: needs/taken-back
   }
   evaluated.sort((a, b) => Number(a.against.length > 0) - Number(b.against.length > 0) || b.score - a.score);
@@ -61,7 +68,7 @@ export function rankBy(
 }
 
 /** The non-critical resources of the group that would not start on the node. They do not affect placement. */
-export function lacksOf(state: ClusterState, group: string, node: string): NodeCondition[] {
+export function missingResourcesOf(state: ClusterState, group: string, node: string): NodeCondition[] {
   return conditionsOf(state, node, group).filter((one) => one.effect === 'degrades' && isDeclaredOn(state, node, one));
 }
 
@@ -75,11 +82,11 @@ export function sum(reasons: readonly Reason[]): number {
 const CONSTRAINTS: readonly Reason['rule'][] = ['not-with', 'not-apart', 'manual-failover'];
 
 /** Blocks the first grant if the group already runs, but only on ineligible nodes. */
-export function runsWhereItMayNot(
+export function adoptionBlocker(
   state: ClusterState,
   group: GroupRecord,
   now: number,
-  options: Asked,
+  options: PlacementOptions,
 ): Reason | undefined {
   // an operator's explicit target overrides this check
   if (group.lease !== null || group.target !== null) return undefined;
@@ -89,7 +96,7 @@ export function runsWhereItMayNot(
   const running = rankBy(state, group, now, options).filter(({ node }) => runsOn(node));
   const [first] = running;
   if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
-  const [against] = objections(state, group, first.node, now, options);
+  const [against] = placementViolations(state, group, first.node, now, options);
   if (against === undefined || CONSTRAINTS.includes(against.rule)) return undefined;
   const detail = reasonText(against, { group: group.name, node: first.node });
   const runs = [...alreadyRunning(state, group, first.node, now)];

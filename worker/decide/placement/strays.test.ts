@@ -43,7 +43,7 @@ describe('an orphan', () => {
     const cluster = lostByAlice();
     cluster.report('alice');
     deepEqual(cluster.eventKinds, ['node.accepts']);
-    deepEqual(cluster.nudged, ['alice', 'bob', 'carol']);
+    deepEqual(cluster.wokenNodes, ['alice', 'bob', 'carol']);
     equal(cluster.claim('bob').grants.length, 1);
   });
 

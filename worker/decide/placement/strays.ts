@@ -6,7 +6,7 @@
 import { refuses } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { RefusalReason } from '../../../schemas/api/decisions.ts';
-import type { Leftover, Report } from '../../../schemas/wire/report.ts';
+import type { OrphanReport, Report } from '../../../schemas/wire/report.ts';
 import { nodesWith, runsEverywhere } from '../instances/instances.ts';
 import { ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
@@ -29,7 +29,7 @@ const nodesWithOrphans = computedOnce((nodes: ClusterState['volatile']['nodes'])
  * Blocks every grant of the group while a reporting node has an orphan of it.
  * @param candidate the node being evaluated; by default the node with the orphan.
  */
-export function objectionByStray(
+export function orphanViolation(
   state: ClusterState,
   { name }: GroupRecord,
   now: number,
@@ -62,7 +62,7 @@ function formerInstanceViolation(state: ClusterState, name: string, now: number)
 }
 
 /** Replaces the node's orphans with those in the report. */
-export function onStrays(before: ClusterState, report: Report, now: number): Outcome {
+export function onOrphans(before: ClusterState, report: Report, now: number): Outcome {
   const { node } = report;
   const live = liveNode(before, node);
   if (live === undefined) return { state: before, effects: [] };
@@ -86,7 +86,7 @@ export function onStrays(before: ClusterState, report: Report, now: number): Out
 function emitOrphanEvent(
   state: ClusterState,
   { node }: Report,
-  orphan: Leftover,
+  orphan: OrphanReport,
   now: number,
   effects: Effect[],
 ): boolean {

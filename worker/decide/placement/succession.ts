@@ -9,8 +9,8 @@ import { isGone, liveNode } from '../leases/liveness.ts';
 import { isRunning } from '../leases/role-presence.ts';
 import { type Database, databasesOf, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { outlookOf } from './outlook.ts';
-import { objections } from './rules.ts';
+import { projectionOf } from './outlook.ts';
+import { placementViolations } from './rules.ts';
 
 /** Switchover candidates: the move's target, or else the other `on` nodes in service (the eligible ones, if any). */
 export function successorsOf(state: ClusterState, promoter: GroupRecord, primary: string, now: number): string[] {
@@ -21,8 +21,10 @@ export function successorsOf(state: ClusterState, promoter: GroupRecord, primary
     return node !== primary && record?.removed === false && record.mode === 'ready' && !isGone(state, node, now);
   });
   if (inService.length < 2) return inService;
-  const options = { asked: true, outlook: outlookOf(state, now) };
-  const eligible = inService.filter((node) => objections(state, promoter, node, now, options).every(endsWithHandover));
+  const options = { asked: true, projection: projectionOf(state, now) };
+  const eligible = inService.filter((node) =>
+    placementViolations(state, promoter, node, now, options).every(endsWithHandover),
+  );
   return eligible.length > 0 ? eligible : inService;
 }
 
@@ -35,7 +37,7 @@ function endsWithHandover(reason: Reason): boolean {
 
 /** True if a need has actually failed on the owner, as opposed to a pending change that will break it. */
 export function hasFailedNeed({ volatile }: ClusterState, { name, lease }: GroupRecord): boolean {
-  const move = volatile.givesWay[name];
+  const move = volatile.yields[name];
   return lease !== null && move?.epoch === lease.epoch && move.foreseen !== true;
 }
 

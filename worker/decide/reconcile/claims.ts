@@ -4,7 +4,7 @@ import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Grant } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
-import { freedom, lastHeldAt, nextEpoch, timingOf } from '../leases/lease.ts';
+import { lastHeldAt, leaseAvailability, nextEpoch, timingOf } from '../leases/lease.ts';
 import { baseAfter, firstVoters, newestVoters } from '../leases/voters.ts';
 import type { NewDecision, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -51,7 +51,7 @@ export function onClaim(
 
   const { lease } = group;
   const timing = timingOf(before);
-  const state = freedom(lease, before.volatile.renewals[group.name], timing, now);
+  const state = leaseAvailability(lease, before.volatile.renewals[group.name], timing, now);
   const cause = state.free ? state.cause : 'lease-expired';
   const granted: Lease = {
     owner: report.node,

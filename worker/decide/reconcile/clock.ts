@@ -2,7 +2,7 @@
 
 import { trialText } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { restoredUntil, unasked } from '../leases/history.ts';
+import { restoredUntil, withoutEpochRequest } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import { doubtMs } from '../leases/short.ts';
 import type { Outcome } from '../model/events.ts';
@@ -10,11 +10,11 @@ import { event } from '../model/outcome.ts';
 import {
   iso,
   mapValues,
-  withChanged,
   withDurable,
   withGroup,
   withLease,
   withNode,
+  withUpdatedOperation,
   withVolatile,
 } from '../model/records.ts';
 import type { ClusterState, NodeLive, Pause } from '../model/state.ts';
@@ -41,7 +41,7 @@ export function suspectAll(before: ClusterState, now: number, { again }: { again
 /** C7: only this clock measures the wait for leases missing from restored data, so any clock anomaly restarts it. */
 function restartRestoreWait(state: ClusterState, now: number): ClusterState {
   const { restored } = state.durable;
-  return restored === null ? state : withDurable(state, { restored: { ...unasked(restored), since: now } });
+  return restored === null ? state : withDurable(state, { restored: { ...withoutEpochRequest(restored), since: now } });
 }
 
 /** A restore in the future was recorded before the clock stepped back: its wait begins now. */
@@ -144,7 +144,7 @@ export function shiftTimes(before: ClusterState, backMs: (since: number) => numb
   }
   for (const operation of Object.values(before.durable.operations)) {
     const next = shifted(operation, backMs);
-    if (next !== operation) state = withChanged(state, next);
+    if (next !== operation) state = withUpdatedOperation(state, next);
   }
   return state;
 }

@@ -1,9 +1,9 @@
 /** Stores the conditions that nodes report, and emits `node.refuses` and `node.accepts` when they begin and end. */
 
 import { refusalsShown } from '../../../messages/refusals.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { MAX_GROUPS, NEEDS_CALM_MS, NEEDS_STEADY_MS, REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
-import { EXAMINES } from '../../../schemas/wire/abilities.ts';
+import { RUNS_PREFLIGHT } from '../../../schemas/wire/abilities.ts';
 import { type NodeCondition, toCondition } from '../../../schemas/wire/conditions.ts';
 import type { Refusal, Report } from '../../../schemas/wire/report.ts';
 import { lostSince } from '../leases/liveness.ts';
@@ -12,10 +12,10 @@ import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { isEqual, supports, withLive, withNode, withVolatile } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
-import { fitness, groupsWithNeeds, isNotLeader, unmetText } from '../placement/needs.ts';
+import { groupsWithNeeds, isNotLeader, needsStatusOf, unmetText } from '../placement/needs.ts';
 
 export function onConditions(before: ClusterState, report: Report, now: number): Outcome {
-  return inTurn(before, [onRefusals, onMissingResources], (state, step) => step(state, report, now));
+  return foldSteps(before, [onRefusals, onMissingResources], (state, step) => step(state, report, now));
 }
 
 function refusesEvent(state: ClusterState, node: string, condition: NodeCondition, now: number): Effect {
@@ -43,8 +43,8 @@ function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
     effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
   const current = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
   const emittedNow = refusals.length === 0 ? {} : { ...emitted, ...current };
-  const toldRefusals = { ...state.volatile.toldRefusals, [report.node]: emittedNow };
-  return { state: withVolatile(refuses, { toldRefusals }), effects };
+  const toldRefusals = { ...state.volatile.emittedRefusals, [report.node]: emittedNow };
+  return { state: withVolatile(refuses, { emittedRefusals: toldRefusals }), effects };
 }
 
 function withRefusesSince(state: ClusterState, node: string, refusals: readonly Refusal[], now: number): ClusterState {
@@ -56,7 +56,7 @@ function withRefusesSince(state: ClusterState, node: string, refusals: readonly 
 
 /** Refusals with a recent event. Two alternating reasons must not cause an event on every change. */
 function recentlyEmitted(state: ClusterState, { name, refusals }: NodeRecord, now: number): Record<string, number> {
-  const recent = Object.entries(state.volatile.toldRefusals[name] ?? {})
+  const recent = Object.entries(state.volatile.emittedRefusals[name] ?? {})
     .filter(([, at]) => at <= now && now - at < REFUSAL_FORGET_MS)
     .slice(-MAX_GROUPS);
   return Object.fromEntries([...recent, ...refusals.map((refusal) => [JSON.stringify(refusal), now] as const)]);
@@ -75,7 +75,7 @@ function onMissingResources(state: ClusterState, { node, lacks: reported }: Repo
   const { lacks: known = [] } = record ?? {};
   if (record === undefined || (reported === undefined && known.length === 0)) return { state, effects: [] };
   // an older agent never reports `lacks`, so after a downgrade the stored entries would never clear
-  const before = reported === undefined && !supports(record, EXAMINES) ? [] : known;
+  const before = reported === undefined && !supports(record, RUNS_PREFLIGHT) ? [] : known;
   const reportedGroups = new Set(reported?.map(({ group }) => group));
   const lacks = [
     ...before.filter((missing) => !reportedGroups.has(missing.group) && isStillMissing(state, node, missing)),
@@ -103,7 +103,7 @@ function groupsWithNeedsOn(state: ClusterState, node: string): string[] {
 
 /** When an event about the group's needs on the node is due; undefined if the last event is still accurate. */
 function dueAt(state: ClusterState, { name: node, unmet = NONE }: NodeRecord, group: string): number | undefined {
-  const found = fitness(state, group, node);
+  const found = needsStatusOf(state, group, node);
   const wasEmitted = unmet.includes(group);
   // a change that waits for the group to leave is not a fault
   if (found.is === 'unfit' && !wasEmitted)
@@ -112,7 +112,7 @@ function dueAt(state: ClusterState, { name: node, unmet = NONE }: NodeRecord, gr
 }
 
 /** Emits events about needs, debounced because a need may flap. Only the fact that an event was emitted is stored. */
-export function tellUnmet(before: ClusterState, now: number): Outcome {
+export function emitNeedsEvents(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
   for (const record of Object.values(before.durable.nodes)) {
@@ -127,7 +127,7 @@ export function tellUnmet(before: ClusterState, now: number): Outcome {
     const begun = due.filter((group) => !unmet.includes(group));
     if (begun.length === 0 && left.length === unmet.length) continue;
     for (const group of begun) {
-      const found = fitness(before, group, node);
+      const found = needsStatusOf(before, group, node);
       const needs = found.is === 'unfit' ? unmetText(found.unmet) : undefined;
       effects.push(event(now, 'node.refuses/needs', { node, group, unmet: needs }));
     }
@@ -144,7 +144,7 @@ export function unmetTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.nodes).flatMap((record) => {
     if (lostSince(state, record.name, now) !== undefined) return [];
     return groupsWithNeedsOn(state, record.name).flatMap((group) => {
-      const found = fitness(state, group, record.name);
+      const found = needsStatusOf(state, group, record.name);
       // from then on its group counts as degraded
       const lasts = found.is === 'unfit' && found.since + NEEDS_STEADY_MS > now ? [found.since + NEEDS_STEADY_MS] : [];
       return [...lasts, ...[dueAt(state, record, group) ?? []].flat()];

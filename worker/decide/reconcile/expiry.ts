@@ -1,8 +1,8 @@
 /** Expires leases that were not renewed, records of removed groups, and targets of moves. */
 import { isServed } from '../../../messages/takeover.ts';
 import { nodesWith } from '../instances/instances.ts';
-import { isTargetUnfit } from '../instances/scores.ts';
-import { currentOwner, freedom, takeoverMs, timingOf } from '../leases/lease.ts';
+import { isTargetIneligible } from '../instances/scores.ts';
+import { currentOwner, leaseAvailability, takeoverMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
 import { isOver } from '../leases/things.ts';
@@ -11,9 +11,9 @@ import { leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { withDurable, withGroup, withLease, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
-import { failureInForce } from '../placement/failure.ts';
-import { outlookOf } from '../placement/outlook.ts';
-import { objectionsByGroups } from '../placement/rules.ts';
+import { activeFailure } from '../placement/failure.ts';
+import { projectionOf } from '../placement/outlook.ts';
+import { constraintViolations } from '../placement/rules.ts';
 
 export function findExpired(before: ClusterState, now: number): Outcome {
   let state = before;
@@ -22,7 +22,7 @@ export function findExpired(before: ClusterState, now: number): Outcome {
   for (const group of Object.values(before.durable.groups)) {
     const { lease } = group;
     if (lease === null || lease.released || state.volatile.expired[group.name] === lease.epoch) continue;
-    if (!freedom(lease, state.volatile.renewals[group.name], timing, now).free) continue;
+    if (!leaseAvailability(lease, state.volatile.renewals[group.name], timing, now).free) continue;
     state = withVolatile(state, { expired: { ...state.volatile.expired, [group.name]: lease.epoch } });
     // the event was written by an earlier instance
     if (lease.expired === true) continue;
@@ -40,7 +40,7 @@ export function findExpired(before: ClusterState, now: number): Outcome {
 export function expiryTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.groups).flatMap(({ name, lease }) => {
     if (lease === null || lease.released || state.volatile.expired[name] === lease.epoch) return [];
-    const free = freedom(lease, state.volatile.renewals[name], timingOf(state), now);
+    const free = leaseAvailability(lease, state.volatile.renewals[name], timingOf(state), now);
     return free.free ? now : free.until;
   });
 }
@@ -80,14 +80,15 @@ export function endTargets(before: ClusterState, now: number): Outcome {
     const arrived = currentOwner(state, group, now) === target.node && isServed(group.run?.state);
     const elsewhere = lease !== null && lease.owner !== target.node && lease.epoch > target.aboveEpoch;
     const impossible =
-      failureInForce(group, target.node, now) !== undefined ||
+      activeFailure(group, target.node, now) !== undefined ||
       state.durable.nodes[target.node]?.mode !== 'ready' ||
       maintenance(state, target.node, now) !== null ||
       liveNode(state, target.node)?.leaving === true ||
       isGone(state, target.node, now) ||
-      isTargetUnfit(state, group, now) ||
+      isTargetIneligible(state, group, now) ||
       !(state.durable.config?.groups[group.name]?.on.includes(target.node) ?? false) ||
-      objectionsByGroups(state, group, target.node, now, { asked: true, outlook: outlookOf(state, now) }).length > 0;
+      constraintViolations(state, group, target.node, now, { asked: true, projection: projectionOf(state, now) })
+        .length > 0;
     if (arrived || elsewhere || impossible) state = withGroup(state, { ...group, target: null });
   }
   return { state, effects: [] };

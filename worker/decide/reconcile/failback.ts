@@ -4,17 +4,17 @@ import { isAtWork } from '../../../messages/operations.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { handsOff } from '../leases/maintenance.ts';
+import { unmanagedReason } from '../leases/maintenance.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { haveSameEntries, withGroup, withOperation, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Volatile } from '../model/state.ts';
-import { outlookOf } from '../placement/outlook.ts';
+import { projectionOf } from '../placement/outlook.ts';
 import { preferenceScore, rank } from '../placement/ranking.ts';
-import { goingTo } from '../placement/related.ts';
+import { plannedNodes } from '../placement/related.ts';
 import { isUp, notReady } from '../placement/relations.ts';
-import { onlyHolds } from '../placement/rules.ts';
-import { movesLately, steadyMs } from './giving-way.ts';
+import { closesNearCycle } from '../placement/rules.ts';
+import { holdDownMs, recentMoves } from './giving-way.ts';
 import { reasonToLeave } from './release.ts';
 
 /** Moves the groups whose failback delay has elapsed. A restart of the coordinator resets the delay. */
@@ -52,13 +52,14 @@ export function failBackTimes(state: ClusterState, now: number): number[] {
 
 /** The delay grows after recent moves over unmet needs, because the needs may be flapping on the preferred node. */
 function waitMs(state: ClusterState, name: string, failbackMs: number, now: number): number {
-  return Math.max(failbackMs, steadyMs(movesLately(state, name, now)));
+  return Math.max(failbackMs, holdDownMs(recentMoves(state, name, now)));
 }
 
 /** @returns the node that the group prefers to its owner; undefined if there is none, or it must not move now. */
 export function betterNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
-  if (owner === undefined || group.target !== null || handsOff(state, group, now) !== undefined) return undefined;
+  if (owner === undefined || group.target !== null || unmanagedReason(state, group, now) !== undefined)
+    return undefined;
   // mutant: near/up-first
   if (isDrilled(state, group.name) || awaitsNeighbour(state, group.name, now)) return undefined;
   if (state.durable.restored !== null || !isUp(state, group.name, now)) return undefined;
@@ -71,7 +72,7 @@ export function betterNode(state: ClusterState, group: GroupRecord, now: number)
   );
   if (mine === undefined) return undefined;
   const pull = ({ reasons }: Candidate) =>
-    preferenceScore({ reasons: reasons.filter((reason) => !onlyHolds(state, group.name, reason)) });
+    preferenceScore({ reasons: reasons.filter((reason) => !closesNearCycle(state, group.name, reason)) });
   const better = others.filter((one) => preferenceScore(one) > preferenceScore(mine) && pull(one) > pull(mine));
   return better.toSorted((a, b) => preferenceScore(b) - preferenceScore(a))[0]?.node;
 }
@@ -81,7 +82,7 @@ function awaitsNeighbour(state: ClusterState, name: string, now: number): boolea
   return (state.durable.config?.groups[name]?.near ?? []).some(({ group }) => {
     const isUpOn = (node: string) =>
       runsEverywhere(state, group) ? servingNodes(state, group, now).includes(node) : isUp(state, group, now);
-    return !goingTo(outlookOf(state, now), group).every(isUpOn);
+    return !plannedNodes(projectionOf(state, now), group).every(isUpOn);
   });
 }
 

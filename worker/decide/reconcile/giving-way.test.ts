@@ -53,6 +53,6 @@ describe('a group that has moved over unmet needs', () => {
       [],
     );
     deepEqual(cluster.state.durable.nodes.carol?.unmet, ['data']);
-    deepEqual(Object.keys(cluster.state.volatile.givesWay), ['data']);
+    deepEqual(Object.keys(cluster.state.volatile.yields), ['data']);
   });
 });

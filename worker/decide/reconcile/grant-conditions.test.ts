@@ -37,7 +37,7 @@ function happens(cluster: ClusterWithAgents, random: Random): void {
     () => cluster.standby(node),
     () => void cluster.handle({ type: 'node-ready', node }),
     () => void cluster.handle({ type: 'confirm-dead', node }),
-    () => (agent.told = random.chance(0.5) ? {} : { leftovers: [{ group, resource: 'ip', reason: 'test' }] }),
+    () => (agent.reportFields = random.chance(0.5) ? {} : { leftovers: [{ group, resource: 'ip', reason: 'test' }] }),
   ])();
 }
 
@@ -52,7 +52,7 @@ test('a node with the advice `now` is granted the group, and a node with `never`
         if (!agent.alive) continue;
         const incarnation = `${node}-${agent.incarnation}`;
         const leases = [...agent.groups].map(([group, { epoch }]) => ({ group, epoch }));
-        const report = { ...agent.told, incarnation, leases };
+        const report = { ...agent.reportFields, incarnation, leases };
         const { observed } = cluster.report(node, report);
         const { state } = cluster;
         for (const { group, renewal, claim, waitMs } of observed) {

@@ -8,20 +8,20 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import type { Observation } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { runsEverywhere } from '../instances/instances.ts';
-import { missingSinceRestore, unheardInDoubt } from '../leases/history.ts';
+import { missingSinceRestore, unreportedSinceStart } from '../leases/history.ts';
 import { claimProblem, currentOwner, freeAtOnce, isSuperseded, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
-import { type CoveredThing, coveredElsewhere } from '../leases/things.ts';
-import { objectionByVoters, promisingNodes } from '../leases/voters.ts';
+import { type CoveredKey, coveredElsewhere } from '../leases/things.ts';
+import { promisingNodes, voterViolation } from '../leases/voters.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { apartOn } from '../placement/displacement.ts';
-import { firstOwnerBlocker, othersYetToChoose, yetToLook } from '../placement/first-owner.ts';
-import { outlookOf } from '../placement/outlook.ts';
+import { firstOwnerBlocker, initialProbeBlocker, precedenceBlocker } from '../placement/first-owner.ts';
+import { projectionOf } from '../placement/outlook.ts';
 import { awaitedGroups } from '../placement/prerequisites.ts';
 import { chosen, rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
-import { objectionsByGroups } from '../placement/rules.ts';
+import { constraintViolations } from '../placement/rules.ts';
 
 export interface Claimant {
   readonly state: ClusterState;
@@ -125,9 +125,9 @@ export function isRepeated(
 ): group is GroupRecord & { readonly lease: Lease } {
   if (!isOwnLease(state, group, report) || startBlocker(state, group, now) !== undefined) return false;
   // mutant: restored/repeat
-  if (state.durable.restored !== null || unheardInDoubt(state, now, { repeated: true }).length > 0) return false;
+  if (state.durable.restored !== null || unreportedSinceStart(state, now, { repeated: true }).length > 0) return false;
   if (currentOwner(state, group, now) !== undefined) return true;
-  const violations = objectionsByGroups(state, group, report.node, now, { outlook: outlookOf(state, now) });
+  const violations = constraintViolations(state, group, report.node, now, { projection: projectionOf(state, now) });
   return violations.length === 0 && apartOn(state, group.name, report.node, now).length === 0;
 }
 
@@ -149,7 +149,7 @@ function isRestored({ state }: Claimant): Reason[] {
 
 /** C7: a lease that is missing from this data may still begin. */
 function mayHaveUnknownLease({ state, group, now }: Claimant): Reason[] {
-  return freeAtOnce(group.lease) ? awaitingReports(state, now, unheardInDoubt(state, now)) : [];
+  return freeAtOnce(group.lease) ? awaitingReports(state, now, unreportedSinceStart(state, now)) : [];
 }
 
 /** C8, `after`, `with`. */
@@ -167,7 +167,7 @@ function mayRunElsewhereInParts({ state, group, now }: Claimant): Reason[] {
   const leases = Object.values(state.durable.groups).flatMap(({ name, lease }) =>
     name === group.name || lease === null || lease.released || lease.expired === true ? [] : [lease],
   );
-  const owners = unheardInDoubt(state, now).filter((node) => leases.some(({ owner }) => owner === node));
+  const owners = unreportedSinceStart(state, now).filter((node) => leases.some(({ owner }) => owner === node));
   return awaitingReports(state, now, owners);
 }
 
@@ -179,7 +179,7 @@ function runsOnPromises({ state, group, now }: Claimant): Reason[] {
 
 /** C3, C6. */
 function isNoVoter({ group, node }: Claimant): Reason[] {
-  return listed(objectionByVoters(group.lease, node));
+  return listed(voterViolation(group.lease, node));
 }
 
 function isNotBest({ node, candidates }: Claimant): readonly Reason[] {
@@ -198,7 +198,7 @@ function isNotApart({ state, group, node, now }: Claimant): Reason[] {
 
 /** A group that never had an owner may be running anyway, and so may a group that its placement depends on. */
 function mayRunUnleased({ state, group, now }: Claimant): Reason[] {
-  return listed(yetToLook(state, group, now) ?? othersYetToChoose(state, group, now));
+  return listed(initialProbeBlocker(state, group, now) ?? precedenceBlocker(state, group, now));
 }
 
 const listed = (reason: Reason | undefined): Reason[] => (reason === undefined ? [] : [reason]);
@@ -212,7 +212,7 @@ function awaitingReports({ volatile }: ClusterState, now: number, waitingFor: st
 /** `group` is the one that is waited for. */
 export type Wait =
   /** C8: its lease still covers a resource of the waiting group. */
-  | ({ readonly for: 'release' } & CoveredThing)
+  | ({ readonly for: 'release' } & CoveredKey)
   /** `after` or `with` names it, and it does not run. */
   | { readonly for: 'dependency'; readonly group: string }
   /** A resource has moved there from the waiting group, and does not run yet. */

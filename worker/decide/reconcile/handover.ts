@@ -5,23 +5,23 @@
  * rolling change cannot be aborted, so for those the wait restarts.
  */
 import { formatDuration } from '../../../schemas/duration.ts';
-import { inTurn } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/in-turn.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { namesText } from '../../../schemas/phrases.ts';
-import { objectionToPromotion } from '../instances/eligibility.ts';
+import { promotionViolation } from '../instances/eligibility.ts';
 import { instanceOn } from '../instances/instances.ts';
 import { versionSeen, withEnd, withPoll } from '../instances/promotions.ts';
 import { followBootstrap } from '../instances/quorum.ts';
 import {
   awaitsSuccessor,
-  drainedLastCopy,
-  hasLastCopy,
+  drainedLastReplica,
+  hasLastReplica,
   promoterInMemory,
   scoreDeadline,
 } from '../instances/rolling.ts';
 import { probedOn } from '../instances/standbys.ts';
-import { causeText, lastCopyText } from '../instances/words.ts';
-import { oldDataBlocker } from '../leases/history.ts';
+import { causeText, lastReplicaText } from '../instances/words.ts';
+import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { withRoles } from '../leases/role-lifetime.ts';
 import { isReporting, isRunning } from '../leases/role-presence.ts';
@@ -62,9 +62,9 @@ function followHandover(state: ClusterState, database: Database, now: number): O
 function lastCopyFailure({ state, promoter, database, now }: Subject): Handover | undefined {
   const isWanted = promoter.desired === 'started' && database.desired === 'started';
   const node =
-    isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastCopy(state, database, now) : undefined;
+    isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastReplica(state, database, now) : undefined;
   if (node === undefined) return undefined;
-  return { phase: 'failed', node, problem: lastCopyText(database.name, node, promoter.name) };
+  return { phase: 'failed', node, problem: lastReplicaText(database.name, node, promoter.name) };
 }
 
 function nextPhase(subject: Subject): Handover | undefined {
@@ -90,7 +90,7 @@ function isRequested(subject: Subject): boolean {
   const { state, promoter, primary, now } = subject;
   if (reasonToLeave(state, promoter.name, now) !== undefined) return true;
   const node = promoter.target?.node ?? primary;
-  return node !== primary && objectionToPromotion({ ...subject, node }) !== undefined;
+  return node !== primary && promotionViolation({ ...subject, node }) !== undefined;
 }
 
 function whilePreparing(subject: Subject, handover: Extract<Handover, { phase: 'preparing' }>): Handover {
@@ -122,7 +122,7 @@ function positionSincePoll({ state, database }: Subject, node: string): number |
 function problemOf(subject: Subject, node: string, mark: number | undefined, isOverdue: boolean): string | undefined {
   const { state, database, primary, now } = subject;
   if (!isRunning(state, database, node, now)) return 'its instance does not run';
-  const violation = objectionToPromotion({ ...subject, node });
+  const violation = promotionViolation({ ...subject, node });
   const isExcused = violation?.kind === 'score' && isOverdue && mayBeScoredLater(subject, node);
   if (violation !== undefined && !isExcused) return causeText(violation);
   const { members } = database.roles;
@@ -199,7 +199,7 @@ export function successorProblem(
   if (failure !== undefined || !isDatabase(instances)) return failure;
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
-  if (hasLastCopy(state, instances, node, now)) {
+  if (hasLastReplica(state, instances, node, now)) {
     const { persistence, error } = members[node]?.probe ?? {};
     const discardHint = `\`holdfast group stop ${instances.name}\` gives it up`;
     if (persistence === undefined)
@@ -223,7 +223,7 @@ function moveProblem(state: ClusterState, instances: GroupRecord, node: string, 
   const promoter = promoterInMemory(state, instances, node, now);
   if (promoter === undefined || instanceOn(state, instances.name, node, now)?.waits !== true) return undefined;
   const mayLeave =
-    reasonToLeave(state, promoter.name, now) ?? replacement(state, promoter, now) ?? oldDataBlocker(state, now);
+    reasonToLeave(state, promoter.name, now) ?? replacement(state, promoter, now) ?? staleDataBlocker(state, now);
   return mayLeave === undefined
     ? `a restart would empty the instance on ${node}: \`holdfast move ${promoter.name}\` first`
     : undefined;
@@ -240,9 +240,9 @@ export function handoverProblem(state: ClusterState, promoter: string): string |
 // Reconciles each database after every event.
 
 export function followDatabases(before: ClusterState, now: number): Outcome {
-  return inTurn(before, Object.values(before.durable.groups).filter(isDatabase), (current, { name }) => {
+  return foldSteps(before, Object.values(before.durable.groups).filter(isDatabase), (current, { name }) => {
     const steps = isMultiPrimary(current, name) ? [followBootstrap] : [endSilentPromotion, followHandover];
-    return inTurn(current, steps, (state, step) => {
+    return foldSteps(current, steps, (state, step) => {
       const database = state.durable.groups[name];
       return isDatabase(database) ? step(state, database, now) : { state, effects: [] };
     });

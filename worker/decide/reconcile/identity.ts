@@ -11,19 +11,19 @@ import {
   versionProblem,
 } from '../../../schemas/wire/report.ts';
 import { abstentionsAfter } from '../leases/abstentions.ts';
-import { gathers, isLater, learnOfOlder, otherHistory } from '../leases/history.ts';
-import { freedom, timingOf } from '../leases/lease.ts';
+import { detectStaleData, isAwaitingNodes, isLater, otherHistory } from '../leases/history.ts';
+import { leaseAvailability, timingOf } from '../leases/lease.ts';
 import { liveNode } from '../leases/liveness.ts';
-import { withRest } from '../leases/paused.ts';
+import { withPauseExtension } from '../leases/paused.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { deadIncarnations, isDeclaredDead, isEqual, unlessEqual, withLive, withNode } from '../model/records.ts';
 import type { ClusterState, Lease, NodeLive, NodeRecord } from '../model/state.ts';
 import { foundAfter } from '../placement/already-running.ts';
-import { standingsAfter } from '../placement/needs.ts';
+import { needsStatusesAfter } from '../placement/needs.ts';
 
 /** True if a later report was already handled. Only the leases, releases and claims of this one then count. */
-export function overtaken(before: ClusterState, report: Report): boolean {
+export function isOutOfOrder(before: ClusterState, report: Report): boolean {
   const live = before.volatile.nodes[report.node];
   return live?.incarnation === report.incarnation && report.sentMs !== undefined && report.sentMs < live.sentMs;
 }
@@ -65,7 +65,8 @@ function rightfulIncarnation(state: ClusterState, { node, leases }: Report, now:
   for (const { name, lease } of Object.values(state.durable.groups)) {
     if (lease === null || lease.owner !== node || lease.released || lease.provenDeadAt !== null) continue;
     // a rebooted machine need not wait for the end of a pause
-    if (freedom(withRest(lease, undefined, false), state.volatile.renewals[name], timing, now).free) continue;
+    if (leaseAvailability(withPauseExtension(lease, undefined, false), state.volatile.renewals[name], timing, now).free)
+      continue;
     // mutant: one-incarnation/lease, one-incarnation/newest
     if (last === undefined || lease.grantedAt > last.grantedAt) last = lease;
   }
@@ -128,7 +129,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
       const told = live.rival?.incarnation === incarnation && live.rival.told;
       state = withLive(before, report.node, { ...live, rival: { incarnation, at: now, told } });
     }
-    const learned = learnOfOlder(state, report, now); // mutant: restored/refused
+    const learned = detectStaleData(state, report, now); // mutant: restored/refused
     return refuse(
       'identity-conflict',
       `another incarnation of ${report.node} is alive or may still hold a lease; this incarnation is accepted once that one has ended`,
@@ -141,7 +142,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   if (live !== own) effects.push(event(now, 'node.new-incarnation', about));
   const rival = own?.rival ?? null;
   if (rival?.told === false) effects.push(event(now, 'node.identity-conflict', about));
-  const newest = live !== undefined && overtaken(before, report) ? live : undefined;
+  const newest = live !== undefined && isOutOfOrder(before, report) ? live : undefined;
   const leaving = newest?.leaving ?? report.leaving === true;
   if (leaving && own?.leaving !== true) effects.push(event(now, 'node.leaving', about));
   const current = newest === undefined ? report : undefined;
@@ -150,7 +151,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     ...changedFacts('memory', own ?? {}, current),
     incarnation: report.incarnation,
     lastSeenAt: now,
-    firstSeenAt: record.lost || gathers(before) ? now : Math.min(own?.firstSeenAt ?? now, now),
+    firstSeenAt: record.lost || isAwaitingNodes(before) ? now : Math.min(own?.firstSeenAt ?? now, now),
     backAt: record.lost ? now : own?.backAt,
     leaseMs: newest?.leaseMs ?? report.leaseMs,
     answersMs: report.answersMs ?? own?.answersMs,
@@ -162,17 +163,17 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     epochsKnown: report.epochs !== undefined || own?.epochsKnown === true,
     epochs: newest?.epochs ?? report.epochs ?? own?.epochs,
     deadPredecessors: deadPredecessorsOf(record, live, report),
-    hasTold: (newest === undefined && reportsCurrentEpochs(before, report)) || own?.hasTold === true,
+    hasReportedKeys: (newest === undefined && reportsCurrentEpochs(before, report)) || own?.hasReportedKeys === true,
     newestOnly:
       (report.newestOnly === true && report.coordinator?.instance === before.volatile.instance) ||
       own?.newestOnly === true,
     promised: newest?.promised ?? unlessEqual(live?.promised, report.promised ?? NO_PROMISES),
     ...abstentionsAfter(live, newest ?? report, now),
-    hasReportedCopies: (newest === undefined && report.copies !== undefined) || own?.hasReportedCopies === true,
+    hasReportedReplicas: (newest === undefined && report.copies !== undefined) || own?.hasReportedReplicas === true,
     leftovers: own?.leftovers ?? [],
     found: newest === undefined ? foundAfter(live, report) : newest.found,
     refusesSince: live?.refusesSince,
-    standings: newest === undefined ? standingsAfter(live, report, now) : newest.standings,
+    standings: newest === undefined ? needsStatusesAfter(live, report, now) : newest.standings,
     rival: rival === null ? null : { ...rival, told: true },
   });
   const facts = changedFacts('record', record, current);

@@ -3,14 +3,14 @@
 import { RESTARTS } from '../../../schemas/wire/abilities.ts';
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
-import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from '../instances/instances.ts';
-import { oldDataBlocker } from '../leases/history.ts';
+import { canRunEverywhere, instanceOn, isHealthyOn, runsEverywhere } from '../instances/instances.ts';
+import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { revisionFor } from '../leases/things.ts';
 import { droppedPrimary } from '../model/databases.ts';
-import { asNodesSay } from '../model/group-names.ts';
+import { leaseNameOf } from '../model/group-names.ts';
 import { supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn, isStopping } from '../placement/instance-order.ts';
@@ -21,17 +21,21 @@ import { reasonToLeave } from './release.ts';
 export function ordersFor(state: ClusterState, node: string, now: number): EverywhereOrder[] | undefined {
   // C7: restored data may lack an operator's latest orders
   if (!canRunEverywhere(state, node) || state.durable.restored !== null) return undefined;
-  const mayBeOld = oldDataBlocker(state, now) !== undefined;
+  const mayBeOld = staleDataBlocker(state, now) !== undefined;
   const supportsRestarts = supports(state.durable.nodes[node], RESTARTS);
   return Object.values(state.durable.groups).flatMap((group) => {
     const { everywhere, restart, cleanups, name } = group;
     if (everywhere?.nodes[node] === undefined) return [];
     const order = orderFor(state, group, node, now);
     return {
-      group: asNodesSay(state.durable, name),
+      group: leaseNameOf(state.durable, name),
       order,
       // the node keeps the rollout slot itself until it has been healthy for a while
-      turn: order === 'run' && !mayBeOld && hasTurn(state, group, node) && !hasChanged(state, group, node, now),
+      turn:
+        order === 'run' &&
+        !mayBeOld &&
+        hasActiveSlot(state, group, node) &&
+        !hasAppliedChanges(state, group, node, now),
       ...(restart === undefined || !supportsRestarts ? {} : { restart }),
       cleanups,
     };
@@ -39,20 +43,22 @@ export function ordersFor(state: ClusterState, node: string, now: number): Every
 }
 
 /** True if the node's rollout slot is active for the current revision and restart count. */
-export function hasTurn({ durable }: ClusterState, { everywhere, restart }: GroupRecord, node: string): boolean {
+export function hasActiveSlot({ durable }: ClusterState, { everywhere, restart }: GroupRecord, node: string): boolean {
   const { begun, node: holder } = everywhere?.turn ?? {};
   return holder === node && begun?.revision === durable.revision && begun.restarts === (restart?.count ?? 0);
 }
 
 /** True if the node has applied all changes of its rollout slot and is healthy. */
-export function hasChanged(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+export function hasAppliedChanges(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   const { begun } = group.everywhere?.turn ?? {};
   const instance = instanceOn(state, group.name, node, now);
-  if (begun === undefined || instance?.revision === undefined || !isWellOn(state, group, node, now)) return false;
+  if (begun === undefined || instance?.revision === undefined || !isHealthyOn(state, group, node, now)) return false;
   if (documentRevision(instance.revision) < begun.revision) return false;
   if (!hasRestarted(state, node, begun.restarts, instance.restarts)) return false;
   // the newest document must be fully applied, including parts that waited for another group
-  return !hasTurn(state, group, node) || (instance.waits !== true && instance.revision === revisionFor(state, node));
+  return (
+    !hasActiveSlot(state, group, node) || (instance.waits !== true && instance.revision === revisionFor(state, node))
+  );
 }
 
 export function hasRestarted({ durable }: ClusterState, node: string, ordered: number, done = 0): boolean {
@@ -72,11 +78,11 @@ export function orderFor(state: ClusterState, group: GroupRecord, node: string, 
 }
 
 function stopAfterOthers(state: ClusterState, group: GroupRecord, node: string, now: number): 'run' | 'stop' {
-  return isLeftFirst(state, group, node, now) ? 'run' : 'stop';
+  return hasLeavingFollower(state, group, node, now) ? 'run' : 'stop';
 }
 
 /** True if a group that runs `with` this one is about to leave the node. The instance keeps running until then. */
-export function isLeftFirst(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
+export function hasLeavingFollower(state: ClusterState, { name }: GroupRecord, node: string, now: number): boolean {
   return relationsOf(state, name).dependants.some((dependant) => {
     if (state.durable.config?.groups[dependant]?.with.includes(name) !== true) return false;
     return ownerNamed(state, dependant, now) === node && reasonToLeave(state, dependant, now) !== undefined;

@@ -2,7 +2,7 @@
 import { ordersOf } from '../../../schemas/document/relations.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import type { ClusterState, GroupRecord, NodeLive, NodeRecord } from '../model/state.ts';
-import { isFoundNews } from '../placement/already-running.ts';
+import { hasNewProbeResult } from '../placement/already-running.ts';
 import { isStoppingAnywhere } from '../placement/instance-order.ts';
 import { isUp, relationsOf } from '../placement/relations.ts';
 
@@ -54,7 +54,7 @@ export function concernsOthers(before: ClusterState, after: ClusterState, now: n
     Object.values(b.groups).some((group) => groupConcerns(a.groups[group.name], group)) ||
     Object.values(b.nodes).some((node) => differs(a.nodes[node.name], node, NODE)) ||
     hasNodeOrOrphanLeft(before, after) ||
-    isFoundNews(before, after) ||
+    hasNewProbeResult(before, after) ||
     Object.entries(after.volatile.expired).some(([group, epoch]) => before.volatile.expired[group] !== epoch) ||
     freesDependants(before, after, now)
   );

@@ -1,6 +1,6 @@
 import { deepEqual, equal, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
+import { CLAIM_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { nextTick } from '../controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { clusterRunning, documentOf, renewals } from '../testing/things.ts';
@@ -24,7 +24,7 @@ const mayClaim = (cluster: TestCluster, node: string) => cluster.report(node).ob
 describe('a chosen node that does not claim its group', () => {
   test('fails the move after the timeout, and the next node may take the group', () => {
     const cluster = moving();
-    waits(cluster, TAKE_PATIENCE_MS - 1);
+    waits(cluster, CLAIM_TIMEOUT_MS - 1);
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'alice')], ['now', 'never']);
     equal((nextTick(cluster.state, cluster.now) ?? 0) <= cluster.now + 1, true);
     waits(cluster, 1);
@@ -37,11 +37,11 @@ describe('a chosen node that does not claim its group', () => {
 
   test('does not time out if no other node is eligible, or while the group must not start', () => {
     const alone = new TestCluster(config({ db: ['alice'] }));
-    waits(alone, 2 * TAKE_PATIENCE_MS);
+    waits(alone, 2 * CLAIM_TIMEOUT_MS);
     equal(alone.claim('alice').grants.length, 1);
     const paused = moving();
     paused.handle({ type: 'pause', group: 'db', forMs: 3_600_000, reason: 'r' });
-    waits(paused, 2 * TAKE_PATIENCE_MS);
+    waits(paused, 2 * CLAIM_TIMEOUT_MS);
     deepEqual(paused.group().failures, {});
   });
 
@@ -59,7 +59,7 @@ describe('a chosen node that does not claim its group', () => {
     const cluster = TestCluster.running('alice');
     waits(cluster, TAKEOVER_MS, ['bob', 'carol']);
     equal(cluster.lease().expired, true);
-    waits(cluster, TAKE_PATIENCE_MS + TAKEOVER_MS - 1, ['bob', 'carol']);
+    waits(cluster, CLAIM_TIMEOUT_MS + TAKEOVER_MS - 1, ['bob', 'carol']);
     equal(mayClaim(cluster, 'bob'), 'after');
     waits(cluster, 1_000, ['bob', 'carol']);
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'carol')], ['never', 'after']);
@@ -67,7 +67,7 @@ describe('a chosen node that does not claim its group', () => {
 
   test('gets a new timeout when the coordinator stalls or its clock steps', () => {
     const cluster = moving();
-    waits(cluster, TAKE_PATIENCE_MS - 2);
+    waits(cluster, CLAIM_TIMEOUT_MS - 2);
     cluster.now += 60_000;
     cluster.handle({ type: 'late', byMs: 60_000 });
     deepEqual(cluster.group().failures, {});

@@ -3,8 +3,8 @@
  * counts as failed on that node, provided that another node can take it.
  */
 import { unclaimedText } from '../../../messages/events/groups.ts';
-import { TAKE_PATIENCE_MS } from '../../../schemas/limits.ts';
-import { unheardInDoubt } from '../leases/history.ts';
+import { CLAIM_TIMEOUT_MS } from '../../../schemas/limits.ts';
+import { unreportedSinceStart } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, takeoverMs, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
 import { coveredElsewhere } from '../leases/things.ts';
@@ -19,7 +19,7 @@ import { rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 
 /** Records a failure for each chosen node that has not claimed its group in time. */
-export function passOver(before: ClusterState, now: number): Outcome {
+export function failUnclaimed(before: ClusterState, now: number): Outcome {
   let state = before;
   const effects: Effect[] = [];
   const awaited: Record<string, Volatile['awaited'][string]> = {};
@@ -44,7 +44,7 @@ export function passOver(before: ClusterState, now: number): Outcome {
 }
 
 /** @returns when the claim timeouts expire, ms of the coordinator's clock. */
-export function passOverTimes(state: ClusterState): number[] {
+export function claimDeadlines(state: ClusterState): number[] {
   return Object.entries(state.volatile.awaited).flatMap(([name, { since }]) => {
     const group = state.durable.groups[name];
     return group === undefined ? [] : [since + claimTimeoutMs(state, group)];
@@ -54,7 +54,7 @@ export function passOverTimes(state: ClusterState): number[] {
 /** Where the lease has expired, the claimant first waits T_C by its own clock. */
 function claimTimeoutMs(state: ClusterState, { lease }: GroupRecord): number {
   const timing = timingOf(state);
-  return TAKE_PATIENCE_MS + (lease === null || freeAtOnce(lease) ? 0 : takeoverMs(lease, timing));
+  return CLAIM_TIMEOUT_MS + (lease === null || freeAtOnce(lease) ? 0 : takeoverMs(lease, timing));
 }
 
 /** @returns the node that should claim the group now; undefined if there is none, or no alternative to it. */
@@ -63,7 +63,7 @@ function awaitedNode(state: ClusterState, group: GroupRecord, now: number): stri
   if (group.desired === 'stopped' || config === undefined || config.everywhere === true) return undefined;
   if (currentOwner(state, group, now) !== undefined) return undefined;
   if ((startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now)) !== undefined) return undefined;
-  if (state.durable.restored !== null || unheardInDoubt(state, now).length > 0) return undefined;
+  if (state.durable.restored !== null || unreportedSinceStart(state, now).length > 0) return undefined;
   // the owner keeps running the group on its voters' promises
   if (promisingNodes(state, group, now).length > 0) return undefined;
   if (notReady(state, group.name, now).length > 0) return undefined;

@@ -2,7 +2,7 @@
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
-import { staysAsItIs } from '../leases/maintenance.ts';
+import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { coveredElsewhere } from '../leases/things.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -32,7 +32,7 @@ export function leavingFirst(state: ClusterState, name: string, now: number): st
   return relationsOf(state, name).stopFirst.filter((dependant) => {
     const group = state.durable.groups[dependant];
     if (group !== undefined && isStoppingAnywhere(state, group, now)) return true;
-    if (group === undefined || currentOwner(state, group, now) === undefined || staysAsItIs(state, group, now))
+    if (group === undefined || currentOwner(state, group, now) === undefined || isPinnedToOwner(state, group, now))
       return false;
     return reasonToLeave(state, dependant, now) !== undefined;
   });
@@ -41,7 +41,7 @@ export function leavingFirst(state: ClusterState, name: string, now: number): st
 /** @returns why the group must leave its owner, now or after its dependants; undefined if it stays. */
 export const reasonToLeave = memoized((state, name, now): string | undefined => {
   const group = state.durable.groups[name];
-  if (group === undefined || group.lease === null || staysAsItIs(state, group, now)) return undefined;
+  if (group === undefined || group.lease === null || isPinnedToOwner(state, group, now)) return undefined;
   return (
     ownReasonToLeave(state, group, now) ??
     followed(state, group, now) ??

@@ -4,7 +4,7 @@ import { MAX_REPLICATION_TEXT, type ReplicationView } from '../../../schemas/wir
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { InstanceRole, Role, RoleView } from '../../../schemas/wire/roles.ts';
-import { acceptsLoss, followersOf, type Objection, objectionToPromotion } from '../instances/eligibility.ts';
+import { acceptsLoss, followersOf, type PromotionViolation, promotionViolation } from '../instances/eligibility.ts';
 import { versionSeen } from '../instances/promotions.ts';
 import { mustRestart } from '../instances/quorum.ts';
 import { probedOn } from '../instances/standbys.ts';
@@ -15,7 +15,7 @@ import {
   instanceNodes,
   isPrimaryGone,
   isReporting,
-  otherCopies,
+  otherReplicas,
   precedesStoredRoles,
   withRelays,
 } from '../leases/role-presence.ts';
@@ -23,7 +23,7 @@ import { type Database, isDatabase, isMultiPrimary, primaryOf, promoterOf } from
 import { groupOfLease } from '../model/group-names.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { catchUpOf, hasFailedNeed } from '../placement/succession.ts';
-import { overtaken } from './identity.ts';
+import { isOutOfOrder } from './identity.ts';
 
 interface Subject {
   readonly state: ClusterState;
@@ -37,7 +37,7 @@ interface Subject {
 export function rolesFor(state: ClusterState, report: Report, now: number): Pick<Reply, 'roles'> {
   if (state.volatile.nodes[report.node]?.epochsKnown !== true) return {};
   // `mayFollow` is stored only with the roles of a current report
-  if (overtaken(state, report) || precedesStoredRoles(state, report)) return {};
+  if (isOutOfOrder(state, report) || precedesStoredRoles(state, report)) return {};
   const views = (report.roles ?? []).flatMap(({ group }) => viewOf(state, group, report, now) ?? []);
   return views.length === 0 ? {} : { roles: views };
 }
@@ -109,12 +109,12 @@ function roleShown(subject: Subject, node: string): Role {
 }
 
 /** The lease is not enough: it may predate the last writes, and owners also promote after a restart, pause or edit. */
-function promotingViolation({ state, database, promoter, now }: Subject, node: string): Objection | undefined {
+function promotingViolation({ state, database, promoter, now }: Subject, node: string): PromotionViolation | undefined {
   const { writer, members, promotion } = database.roles;
   if (promoter === undefined) return undefined;
   const primary = primaryOf(database.roles);
   if (primary !== undefined && primary !== node) return { kind: 'pending', node: primary };
-  const violation = objectionToPromotion({ state, promoter, database, node, now });
+  const violation = promotionViolation({ state, promoter, database, node, now });
   // a restart in place: the agent cleared the score when it demoted
   const isRestart = node === writer && (promotion === undefined || members[node]?.standing !== 'suspect');
   return isRestart && violation?.kind === 'score' ? undefined : violation;
@@ -159,7 +159,7 @@ function followersOfStandby({ state, database, now }: Subject, recipient: string
   // without a promotion on record, the recipient may itself be the primary
   if (promotion === undefined || own?.persistence === 'crash') return [];
   const sources = withRelays(state, database, recipient);
-  return otherCopies(state, database, recipient).filter((other) => {
+  return otherReplicas(state, database, recipient).filter((other) => {
     const { role, probe, mayFollow } = members[other] ?? {};
     const isStopped = role === 'stopped' && isReporting(state, database, other, now);
     if (other === primaryOf(database.roles) || isStopped) return false;

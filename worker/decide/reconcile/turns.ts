@@ -6,9 +6,9 @@
  * after the change: the others keep serving unchanged, and the next document goes to that node first.
  */
 import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
-import { canRunEverywhere, instanceOn, isWellOn, runsEverywhere } from '../instances/instances.ts';
+import { canRunEverywhere, instanceOn, isHealthyOn, runsEverywhere } from '../instances/instances.ts';
 import { awaitsSuccessor, promoterInMemory } from '../instances/rolling.ts';
-import { oldDataBlocker } from '../leases/history.ts';
+import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
@@ -18,11 +18,11 @@ import type { Outcome } from '../model/events.ts';
 import { withGroup } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, InstanceReport } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
-import { hasChanged, hasRestarted, hasTurn, isLeftFirst, orderFor } from './instance-orders.ts';
+import { hasActiveSlot, hasAppliedChanges, hasLeavingFollower, hasRestarted, orderFor } from './instance-orders.ts';
 
 type RolloutSlot = NonNullable<Everywhere['turn']>;
 
-export function updateTurns(before: ClusterState, now: number): Outcome {
+export function assignRolloutSlots(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     if (group.everywhere === undefined) continue;
@@ -39,16 +39,17 @@ export function updateTurns(before: ClusterState, now: number): Outcome {
  * Activates assigned slots for all current changes. The node may then stop resources, and keeps the slot until it is
  * done. A later change joins the slot only if the node is unhealthy anyway, or all other nodes are healthy.
  */
-export function beginTurns(before: ClusterState, now: number): Outcome {
+export function activateRolloutSlots(before: ClusterState, now: number): Outcome {
   let state = before;
   for (const group of Object.values(before.durable.groups)) {
     const { everywhere } = group;
     const turn = everywhere?.turn ?? null;
-    if (everywhere === undefined || turn === null || hasTurn(before, group, turn.node)) continue;
+    if (everywhere === undefined || turn === null || hasActiveSlot(before, group, turn.node)) continue;
     const { node } = turn;
-    if (oldDataBlocker(before, now) !== undefined || instanceOn(before, group.name, node, now) === undefined) continue;
+    if (staleDataBlocker(before, now) !== undefined || instanceOn(before, group.name, node, now) === undefined)
+      continue;
     // groups that run `with` this one have their release order by now
-    if (isLeftFirst(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
+    if (hasLeavingFollower(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
     if (!mayChange(before, group, node, now) || awaitsSuccessor(before, group, node, now)) continue;
     if (promoterInMemory(before, group, node, now) !== undefined) continue;
     const begun = { revision: before.durable.revision, restarts: group.restart?.count ?? 0 };
@@ -58,7 +59,7 @@ export function beginTurns(before: ClusterState, now: number): Outcome {
 }
 
 /** @returns when the slot holders will have been stable for long enough, ms of the coordinator's clock. */
-export function turnTimes(state: ClusterState, now: number): number[] {
+export function rolloutTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.groups).flatMap((group) => {
     const { node } = group.everywhere?.turn ?? {};
     const instance = node === undefined ? undefined : instanceOn(state, group.name, node, now);
@@ -79,14 +80,14 @@ function isOver(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now:
   if (isDone(state, group, turn, now) || isUnused(state, group, turn, now)) return true;
   // neither a drained node nor a node that refuses the change blocks the rollout
   const isStopped = instanceOn(state, group.name, node, now)?.state === 'stopped';
-  if (isRefusedBy(state, node, group.name)) return isStopped || isWellOn(state, group, node, now);
+  if (isRefusedBy(state, node, group.name)) return isStopped || isHealthyOn(state, group, node, now);
   return record.mode === 'standby' && isStopped;
 }
 
 /** True if the node has applied the changes of its slot and has been healthy for long enough. */
 function isDone(state: ClusterState, group: GroupRecord, { node }: RolloutSlot, now: number): boolean {
   const instance = instanceOn(state, group.name, node, now);
-  return instance !== undefined && hasChanged(state, group, node, now) && steadyInMs(instance, now) === 0;
+  return instance !== undefined && hasAppliedChanges(state, group, node, now) && steadyInMs(instance, now) === 0;
 }
 
 /** A time in the future was written before the clock stepped back. */
@@ -97,17 +98,17 @@ function steadyInMs({ since }: Pick<InstanceReport, 'since'>, now: number): numb
 /** True if the slot can be withdrawn: it is inactive, the node has stopped nothing, and another may need it more. */
 function isUnused(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now: number): boolean {
   const { node } = turn;
-  const isActive = hasTurn(state, group, node) && oldDataBlocker(state, now) === undefined;
+  const isActive = hasActiveSlot(state, group, node) && staleDataBlocker(state, now) === undefined;
   if (isActive && orderFor(state, group, node, now) !== 'pause') return false;
   const isUntouched = turn.begun === undefined || instanceOn(state, group.name, node, now)?.waits === true;
   // an instance under maintenance does not report `waits`
-  if (maintenance(state, node, now) !== null) return isUntouched || isWellOn(state, group, node, now);
+  if (maintenance(state, node, now) !== null) return isUntouched || isHealthyOn(state, group, node, now);
   return isUntouched && !mayChange(state, group, node, now);
 }
 
 /** True if all nodes are healthy, or this node is unhealthy so that changing it costs nothing. */
 function mayChange(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
-  const unhealthy = countedNodes(state, group, now).filter((one) => !isWellOn(state, group, one, now));
+  const unhealthy = countedNodes(state, group, now).filter((one) => !isHealthyOn(state, group, one, now));
   return unhealthy.length === 0 || unhealthy.includes(node);
 }
 
@@ -129,10 +130,10 @@ export function countedNodes(state: ClusterState, group: GroupRecord, now: numbe
 function nextNode(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   if (!runsEverywhere(state, group.name) || group.desired === 'stopped' || inForce(group.pause, now) !== null)
     return undefined;
-  if (oldDataBlocker(state, now) !== undefined) return undefined;
+  if (staleDataBlocker(state, now) !== undefined) return undefined;
   const counted = countedNodes(state, group, now);
   const waiting = counted.filter((node) => instanceOn(state, group.name, node, now)?.waits === true);
-  const unhealthy = counted.filter((node) => !isWellOn(state, group, node, now));
+  const unhealthy = counted.filter((node) => !isHealthyOn(state, group, node, now));
   const first = waiting.find((node) => unhealthy.includes(node));
   if (first !== undefined || unhealthy.length > 0) return first;
   // a node that has not received the change may need the slot too, and cannot take over any group

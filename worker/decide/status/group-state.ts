@@ -1,6 +1,6 @@
 /** Derives each group's state and its reason for `status`, `why` and events. */
 
-import { unwellIn } from '../../../messages/checks.ts';
+import { firstFailingCheckText } from '../../../messages/checks.ts';
 import { clauses, type Phrase, quote, reasonFrom } from '../../../messages/reason-parts.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode } from '../../../messages/refusals.ts';
@@ -9,12 +9,12 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { because, namesText, stateText } from '../../../schemas/phrases.ts';
 import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
-import { missingSinceRestore, oldDataBlocker } from '../leases/history.ts';
+import { missingSinceRestore, staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, isRestarting, remainingMs, timingOf } from '../leases/lease.ts';
-import { isGone, liveNode, lostSince, ownerReports, unheardYet } from '../leases/liveness.ts';
-import { frozenUntil, haltedReason, handsOff, startBlocker } from '../leases/maintenance.ts';
+import { awaitsFirstReport, isGone, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
+import { frozenUntil, haltedReason, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { type CoveredThing, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
+import { type CoveredKey, coveredElsewhere, isIncomplete, withheld } from '../leases/things.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
@@ -22,18 +22,18 @@ import { event } from '../model/outcome.ts';
 import { iso, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { firstOwnerBlocker } from '../placement/first-owner.ts';
-import { fitness, unmetText, wayGiven } from '../placement/needs.ts';
+import { needsMoveOf, needsStatusOf, unmetText } from '../placement/needs.ts';
 import { chosen, rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
-import { objectionByStray } from '../placement/strays.ts';
+import { orphanViolation } from '../placement/strays.ts';
 import { replacement } from '../reconcile/giving-way.ts';
 import { movedResourceWaits, type Wait, waitsOf } from '../reconcile/grant-conditions.ts';
 import { handoverProblem } from '../reconcile/handover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
 import { everywhereState, type Shown } from './instances.ts';
-import { mayLiveOn } from './outage.ts';
-import { needsPerson, withReplicationState } from './roles.ts';
-import { downWhileLeftAlone, lastServed } from './served.ts';
+import { mayRunOnPromises } from './outage.ts';
+import { needsOperator, withReplicationState } from './roles.ts';
+import { downWhileUnmanaged, lastServed } from './served.ts';
 
 /** The state of a group, and the reason in words. */
 export function groupState(state: ClusterState, group: GroupRecord, now: number): Shown {
@@ -68,7 +68,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
       ...reasonFrom(quote(lost, blocker, { group: group.name })),
     };
   }
-  const orphan = objectionByStray(state, group, now);
+  const orphan = orphanViolation(state, group, now);
   if (owner === undefined && orphan !== undefined)
     return {
       state: 'waiting',
@@ -85,7 +85,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
   if (wait !== '')
     return { state: best !== undefined && isHandedOver(group, waits) ? changing : 'waiting', reason: wait };
   if (owner !== undefined && last !== undefined) {
-    const caveat = mayLiveOn(state, group) ? `, unless the voters still have contact with ${owner}` : '';
+    const caveat = mayRunOnPromises(state, group) ? `, unless the voters still have contact with ${owner}` : '';
     if (best !== undefined) return { state: 'waiting', reason: `${last.after} ${best} takes over${caveat}` };
     const violations = firstViolations(candidates, group.name);
     return { state: 'waiting', ...reasonFrom(`${last.after} no other node can take it (`, ...violations, ')') };
@@ -100,7 +100,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return { state: group.shown, ...reasonFrom(...firstViolations(candidates, group.name)) };
   const failed = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'failed-here'));
   // mutant: promotion/needs-person
-  if (needsPerson(state, group, candidates, now))
+  if (needsOperator(state, group, candidates, now))
     return { state: 'failed', ...reasonFrom(...firstViolations(candidates.map(withPromotionFirst), group.name)) };
   return { state: failed ? 'failed' : 'waiting', ...reasonFrom(...firstViolations(candidates, group.name)) };
 }
@@ -158,7 +158,7 @@ function lastOwner(
 /** Describes the wait for a silent owner. Undefined if the owner reports, or there is none. */
 export function silenceOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const owner = currentOwner(state, group, now);
-  if (owner === undefined || unheardYet(state, owner, now)) return undefined;
+  if (owner === undefined || awaitsFirstReport(state, owner, now)) return undefined;
   if (group.lease !== null && ownerReports(state, group.lease, now)) return undefined;
   return lastOwner(state, group, owner, now).ending;
 }
@@ -188,16 +188,16 @@ export function explainWait(state: ClusterState, wait: Wait, now: number): Reaso
     };
   }
   const other = state.durable.groups[group];
-  const off = other && handsOff(state, other, now);
+  const off = other && unmanagedReason(state, other, now);
   const detail = `a resource that has moved there from ${wait.from} does not run yet${because(off && reasonText(off, { group }))}`;
   // Use the stored state, because the current one may depend on the waiting group.
   return { rule: 'waits-for', group, state: other?.shown ?? 'stopped', detail };
 }
 
-function heldText(state: ClusterState, { thing, group: name, owner, perhaps }: CoveredThing, now: number): Reason {
+function heldText(state: ClusterState, { key: thing, group: name, owner, perhaps }: CoveredKey, now: number): Reason {
   const group = state.durable.groups[name];
   const silent = isGone(state, owner, now);
-  const off = silent || group === undefined ? undefined : handsOff(state, group, now);
+  const off = silent || group === undefined ? undefined : unmanagedReason(state, group, now);
   const why = off === undefined ? '' : `: ${reasonText(off, { group: name })}`;
   const advice = silent ? `; if ${owner} is switched off: \`holdfast confirm-dead ${owner}\`` : why;
   const what = perhaps === true ? `a disk that may be ${thing}` : `its ${thing}`;
@@ -259,7 +259,7 @@ function goneText(state: ClusterState, owner: string): string {
 
 /** A caveat for a stopped group whose owner may not have received the order. */
 function noContactText(state: ClusterState, group: GroupRecord): string {
-  if (group.lease === null || !mayLiveOn(state, group)) return '';
+  if (group.lease === null || !mayRunOnPromises(state, group)) return '';
   const { owner } = group.lease;
   return `; ${owner} has not reported since, and stops it as soon as it reaches the coordinator or its voters do not answer it`;
 }
@@ -268,7 +268,7 @@ export function isDeclaredDead(state: ClusterState, node: string): boolean {
   return (state.durable.nodes[node]?.declaredDead ?? null) !== null && liveNode(state, node) === undefined;
 }
 
-export const objectionText = (candidates: readonly Candidate[], group: string): string =>
+export const violationsText = (candidates: readonly Candidate[], group: string): string =>
   reasonFrom(...firstViolations(candidates, group)).reason;
 
 /** The first violation of each node. */
@@ -299,7 +299,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   const order = reasonToLeave(state, group.name, now);
   const others = order === undefined ? [] : leavingFirst(state, group.name, now);
   const until = others.length === 0 ? '' : `; ${others.join(', ')} ${others.length === 1 ? 'stops' : 'stop'} first`;
-  const moves = group.target !== null || wayGiven(state, group) !== undefined;
+  const moves = group.target !== null || needsMoveOf(state, group) !== undefined;
   if (order !== undefined && isServed(run?.state) && awaitsStandby(state, group.name, now)) {
     const problem = handoverProblem(state, group.name);
     const waits = `${order}, but it keeps running here until a standby has caught up${because(problem)}`;
@@ -316,7 +316,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
       const missing = stillMissing(state, group, now);
       if (missing !== undefined) return { state: 'starting', reason: missing };
       if (isIncomplete(state, group, now)) return { state: 'starting' };
-      const reason = run.reason ?? unwellIn(run.resources);
+      const reason = run.reason ?? firstFailingCheckText(run.resources);
       return unmetNeedsState(state, group, now) ?? { state: run.state, ...(reason !== undefined && { reason }) };
     }
     case 'held':
@@ -344,7 +344,7 @@ function deferredStart(state: ClusterState, group: GroupRecord, now: number): Sh
 /** The state of a group whose owner does not meet its needs. It is degraded after `NEEDS_STEADY_MS`. */
 function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
   const owner = group.lease?.owner ?? '';
-  const found = fitness(state, group.name, owner);
+  const found = needsStatusOf(state, group.name, owner);
   if (found.is !== 'unfit') return undefined;
   const next = replacement(state, group, now);
   const then =
@@ -368,7 +368,7 @@ function stillMissing(state: ClusterState, group: GroupRecord, now: number): str
   if (group.lease?.things === undefined) return undefined;
   const held = coveredElsewhere(state, group, now, group.lease.owner);
   if (held.length > 0) return held.map((one) => reasonText(heldText(state, one, now))).join('; ');
-  const blocker = withheld(state, group).size === 0 ? undefined : oldDataBlocker(state, now);
+  const blocker = withheld(state, group).size === 0 ? undefined : staleDataBlocker(state, now);
   return blocker === undefined ? undefined : reasonText(blocker);
 }
 
@@ -385,7 +385,7 @@ export function updateGroupStates(before: ClusterState, now: number): Outcome {
     if (group.shown === 'failed') effects.push(...retried(state, group, now));
     // A degraded group can lose or regain service without changing its state.
     if (shown === group.shown && shown !== 'degraded') continue;
-    const down = shown === 'degraded' ? downWhileLeftAlone(before, group, now) : [];
+    const down = shown === 'degraded' ? downWhileUnmanaged(before, group, now) : [];
     const about = { group: group.name, epoch: group.lease?.epoch };
     const node = group.lease?.owner;
     if (down.length > 0) effects.push(event(now, 'group.degraded/unmanaged', { ...about, node, down }));

@@ -11,19 +11,19 @@ import {
   instanceOn,
   instanceSentence,
   instanceText,
+  isHealthyOn,
   isServedOn,
-  isWellOn,
   nodesWith,
   outsideOfQuorum,
   runsEverywhere,
   servingNodes,
 } from '../instances/instances.ts';
-import { isGone, unheardYet } from '../leases/liveness.ts';
+import { awaitsFirstReport, isGone } from '../leases/liveness.ts';
 import { inForce } from '../leases/maintenance.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn } from '../placement/instance-order.ts';
-import { ASIDE, against, isOnItsWay } from '../placement/rules.ts';
+import { canRunInstance, instanceViolations, OUT_OF_SERVICE } from '../placement/rules.ts';
 import { successorProblem } from '../reconcile/handover.ts';
 import { countedNodes } from '../reconcile/turns.ts';
 
@@ -51,7 +51,7 @@ function problemOn(
   now: number,
 ): { readonly short: string; readonly sentence: ReasonPart } | undefined {
   if (isServedOn(state, group, node, now)) return undefined;
-  const [first] = against(state, group, node, now);
+  const [first] = instanceViolations(state, group, node, now);
   const report = instanceOn(state, group.name, node, now);
   const awaited = first === undefined && report?.state !== 'failed' ? waitsOn(state, group, node, now) : [];
   if (awaited.length > 0) {
@@ -70,7 +70,7 @@ function problemOn(
 }
 
 /** Describes the node that blocks a rollout, and the fix. Undefined if no node is waiting. */
-export function holdUp(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+export function rolloutBlockerText(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { turn = null } = group.everywhere ?? {};
   const waiting = (state.durable.config?.groups[group.name]?.on ?? []).filter(
     (node) => node !== turn?.node && instanceOn(state, group.name, node, now)?.waits === true,
@@ -81,7 +81,7 @@ export function holdUp(state: ClusterState, group: GroupRecord, now: number): st
   const who = namesText(waiting);
   if (turn === null) {
     if (inForce(group.pause, now) !== null) return undefined;
-    const node = countedNodes(state, group, now).find((one) => !isWellOn(state, group, one, now));
+    const node = countedNodes(state, group, now).find((one) => !isHealthyOn(state, group, one, now));
     const report = node === undefined ? undefined : instanceOn(state, group.name, node, now);
     if (node === undefined || report === undefined) return `the change waits on ${who} until every node is healthy`;
     return `the change waits on ${who}: ${instanceSentence(node, report)}; fix that, or \`holdfast node drain ${node}\` to continue without it`;
@@ -90,7 +90,7 @@ export function holdUp(state: ClusterState, group: GroupRecord, now: number): st
   const since = iso(turn.since);
   const problem = problemOn(state, group, node, now);
   // The instance is restarting.
-  if (problem === undefined || isOnItsWay(state, group.name, node, now))
+  if (problem === undefined || canRunInstance(state, group.name, node, now))
     return `${node} has been applying the change since ${since}${because(problem?.sentence.text)}; ${who} ${waiting.length === 1 ? 'follows' : 'follow'}`;
   const advice = isGone(state, node, now)
     ? `it continues when ${node} is back; or, if that is switched off, after \`holdfast confirm-dead ${node}\``
@@ -117,14 +117,15 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   }
   const missing = config.on.filter((node) => !serving.includes(node));
   const problems = missing.map((node) => ({ node, text: problemOn(state, group, node, now)?.sentence ?? node }));
-  const isAside = (node: string) => against(state, group, node, now).some(({ rule }) => ASIDE.has(rule));
+  const isAside = (node: string) =>
+    instanceViolations(state, group, node, now).some(({ rule }) => OUT_OF_SERVICE.has(rule));
   const { turn = null } = group.everywhere ?? {};
   // The holder of the rollout slot is expected to restart its instance.
-  const changes = (node: string) => node === turn?.node && isOnItsWay(state, name, node, now);
+  const changes = (node: string) => node === turn?.node && canRunInstance(state, name, node, now);
   const unexpected = problems.filter(({ node }) => !isAside(node) && !changes(node));
   const causes = clauses(problems.map(({ text }) => text));
   const starts = (node: string) =>
-    isOnItsWay(state, name, node, now) &&
+    canRunInstance(state, name, node, now) &&
     outsideOfQuorum(group, node) !== 'partitioned' &&
     waitsOn(state, group, node, now).every(isBrief);
   if (serving.length === 0) {
@@ -136,14 +137,15 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   const isBeginning = group.shown === 'starting' || group.shown === 'waiting';
   if (isBeginning && unexpected.every(({ node }) => starts(node)))
     return { state: 'starting', ...reasonFrom(...causes) };
-  const others = unexpected.some(({ node }) => node === turn?.node) && holdUp(state, group, now) !== undefined;
+  const others =
+    unexpected.some(({ node }) => node === turn?.node) && rolloutBlockerText(state, group, now) !== undefined;
   return { state: 'degraded', ...reasonFrom(...causes, ...(others ? ['; a change waits for that'] : [])) };
 }
 
 const isBrief = (reason: Reason) => reason.rule === 'waits-for' && ['starting', 'moving'].includes(reason.state);
 
 function isUnknown(state: ClusterState, group: string, node: string, now: number): boolean {
-  if (unheardYet(state, node, now)) return true;
+  if (awaitsFirstReport(state, node, now)) return true;
   const { startedAt, nodes } = state.volatile;
   const isYoung = now - startedAt <= (state.durable.config?.timing.leaseMs ?? 0);
   const wasHere = state.durable.groups[group]?.everywhere?.nodes[node] !== undefined;
@@ -161,7 +163,7 @@ function stoppingText(state: ClusterState, group: GroupRecord, node: string, now
 export function nodesAsCandidates(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
   return on.map((node, index) => {
-    const reasons = against(state, group, node, now);
+    const reasons = instanceViolations(state, group, node, now);
     return {
       node,
       eligible: reasons.length === 0,
@@ -178,7 +180,7 @@ export function nodesShown(state: ClusterState, group: GroupRecord, now: number)
   const { on = [] } = state.durable.config?.groups[group.name] ?? {};
   const serving = servingNodes(state, group.name, now);
   const { turn = null } = group.everywhere ?? {};
-  const held = holdUp(state, group, now);
+  const held = rolloutBlockerText(state, group, now);
   const nodes = [...new Set([...on, ...nodesWith(group)])].map((node): [string, Nodes['nodes'][string]] => {
     const report = instanceOn(state, group.name, node, now);
     const reason = problemOn(state, group, node, now)?.short;

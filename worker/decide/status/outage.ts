@@ -5,7 +5,7 @@ import { formatDuration } from '../../../schemas/duration.ts';
 import { noticesOutageMs } from '../../../schemas/limits.ts';
 import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner, isSuperseded, timingOf } from '../leases/lease.ts';
-import { isGone, isSilent, isSucceeded, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
+import { hasOwnerRestarted, isGone, isSilent, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { frozenUntil } from '../leases/maintenance.ts';
 import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
@@ -21,11 +21,11 @@ export function ownerOf(state: ClusterState, group: GroupRecord, now: number): s
 }
 
 /** True if a silent owner may keep running the group on promises. */
-export function mayLiveOn(state: ClusterState, { name, lease }: GroupRecord): boolean {
+export function mayRunOnPromises(state: ClusterState, { name, lease }: GroupRecord): boolean {
   const { durable, volatile } = state;
   if (lease === null || lease.released || lease.provenDeadAt !== null) return false;
   if (durable.config?.groups[name]?.requires === 'uplink') return false;
-  if (isSucceeded(state, lease) || (volatile.nodes[lease.owner]?.ended ?? null) !== null) return false;
+  if (hasOwnerRestarted(state, lease) || (volatile.nodes[lease.owner]?.ended ?? null) !== null) return false;
   return volatile.renewals[name]?.backed ?? true;
 }
 
@@ -37,7 +37,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     const takers = eligibleVoters(lease) ?? on;
     return { survives: false, takeover: takers.length > 1, voters: [], ...uplink, reason: 'nobody runs it' };
   }
-  const missing = isLeftAlone(state, group, now)
+  const missing = hasConfirmedPause(state, group, now)
     ? undefined
     : requires === null
       ? whyExposed(state, group, lease, now)
@@ -52,7 +52,8 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   const reasons = [missing, takeover ? undefined : whyNoTakeover(state, group, lease, abstaining, now)];
   const settling = young || isSettling(state, group, lease) || isRevokedSoon(state, abstaining, now);
   const reason = reasons.filter((one) => one !== undefined).join('; ');
-  const { windows } = requires === null && !isLeftAlone(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
+  const { windows } =
+    requires === null && !hasConfirmedPause(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
   return {
     survives: missing === undefined,
     ...(missing === undefined && windows?.abstainAfterMs === noticesOutageMs(timingOf(state)) ? { alone: true } : {}),
@@ -67,7 +68,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
 }
 
 /** O6: true if the group is paused, and its owner has confirmed that it keeps running without coordinator or voters. */
-export function isLeftAlone(state: ClusterState, group: GroupRecord, now: number): boolean {
+export function hasConfirmedPause(state: ClusterState, group: GroupRecord, now: number): boolean {
   const { lease } = group;
   if (lease?.rest?.isKept !== true || frozenUntil(state, group, now) === undefined) return false;
   return ownerReports(state, lease, now);

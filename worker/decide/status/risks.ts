@@ -2,7 +2,7 @@
 import type { Risk } from '../../../schemas/api/warnings.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { riskOf } from '../../../schemas/document/risk.ts';
-import { thingsOf } from '../../../schemas/resources/index.ts';
+import { exclusiveKeysOf } from '../../../schemas/resources/index.ts';
 import { freeAtOnce } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -31,7 +31,7 @@ export function riskOfNext(
   if (next.failover === 'manual') return undefined;
   const identity = (config: GroupConfig | undefined, id: string) => {
     const resource = config?.resources.find((one) => one.id === id);
-    return resource === undefined ? '' : JSON.stringify(thingsOf(resource));
+    return resource === undefined ? '' : JSON.stringify(exclusiveKeysOf(resource));
   };
   return riskOf(next, new Set(outsideOf(group).filter((id) => identity(before, id) === identity(next, id))));
 }

@@ -5,14 +5,14 @@ import { isServed } from '../../../messages/takeover.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import type { EverywhereShown, ReplicationShown } from '../../../schemas/api/status.ts';
 import { namesText } from '../../../schemas/phrases.ts';
-import { objectionToPromotion } from '../instances/eligibility.ts';
+import { promotionViolation } from '../instances/eligibility.ts';
 import { quorumOf } from '../instances/quorum.ts';
 import { scoreOn } from '../instances/scores.ts';
 import { healthOf, probedOn } from '../instances/standbys.ts';
 import { acceptRiskCommand, needsDecision } from '../instances/words.ts';
 import { canDetach, instanceNodes, isReporting, isRunning } from '../leases/role-presence.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../model/databases.ts';
-import type { Member, Standing } from '../model/role-state.ts';
+import type { Member, ReplicaStatus } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import type { Shown } from './instances.ts';
 
@@ -31,7 +31,7 @@ export function withRolesShown(state: ClusterState, database: GroupRecord, shown
   return { ...shown, nodes: Object.fromEntries(nodes) };
 }
 
-const BY_STANDING: Readonly<Record<Standing, ReplicationShown['state']>> = {
+const BY_STANDING: Readonly<Record<ReplicaStatus, ReplicationShown['state']>> = {
   current: 'replicating',
   unconfirmed: 'connecting',
   stale: 'not-replicating',
@@ -154,7 +154,7 @@ function lastCommitOn(state: ClusterState, database: Database, node: string): nu
 }
 
 /** True if no instance can be promoted until a lost replica returns, or an operator repairs one or accepts a loss. */
-export function needsPerson(
+export function needsOperator(
   state: ClusterState,
   promoter: GroupRecord,
   candidates: readonly Candidate[],
@@ -164,7 +164,7 @@ export function needsPerson(
     const present = candidates.filter(({ node }) => isReporting(state, database, node, now));
     const verdicts = present.map(({ node }) => {
       if (database.roles.members[node]?.probe?.condition?.kind === 'crashed') return 'person';
-      const violation = objectionToPromotion({ state, promoter, database, node, now });
+      const violation = promotionViolation({ state, promoter, database, node, now });
       if (violation?.kind === 'stopped' && violation.heldFor.every((one) => canDetach(state, database, one, now)))
         return state.volatile.nodes[node]?.instances?.[database.name]?.state === 'starting' ? 'soon' : 'no';
       return violation !== undefined && needsDecision(violation) ? 'person' : 'soon';

@@ -1,14 +1,14 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { serviceOf } from '../../../messages/takeover.ts';
-import { RESTS_PAUSED } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { ClusterWithAgents, ruled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 
 /** alice runs db, and has received its pause if there is one. */
 function onAlice(options: { paused?: boolean } = {}): ClusterWithAgents {
   const cluster = new ClusterWithAgents(ruled({ db: { on: ['alice', 'bob'] } }));
-  for (const agent of cluster.agents.values()) agent.told = { abilities: [RESTS_PAUSED] };
+  for (const agent of cluster.agents.values()) agent.reportFields = { abilities: [EXTENDS_PAUSED_LEASES] };
   cluster.runFor(5_000);
   if (options.paused) cluster.handle({ type: 'pause', group: 'db', forMs: 3_600_000, reason: 'a new switch' });
   cluster.runFor(5_000);

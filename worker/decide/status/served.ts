@@ -16,7 +16,7 @@ type Doubts = Pick<Status['groups'][string], 'unheardMs' | 'down'>;
 
 /** Empty if the group's state is conclusive. */
 export function doubtsOf(state: ClusterState, group: GroupRecord, now: number): Doubts {
-  const down = downWhileLeftAlone(state, group, now);
+  const down = downWhileUnmanaged(state, group, now);
   if (down.length > 0) return { down };
   const at = silentSince(state, group, now);
   return at === undefined ? {} : { unheardMs: Math.max(0, now - at) };
@@ -41,7 +41,7 @@ function silentSince(state: ClusterState, group: GroupRecord, now: number): numb
 /** Whether the group is not served although it should be. */
 function isUnserved(state: ClusterState, group: GroupRecord, shown: GroupState, now: number): boolean {
   if (group.desired === 'stopped' || state.durable.config?.groups[group.name] === undefined) return false;
-  return !isServed(shown) || downWhileLeftAlone(state, group, now).length > 0;
+  return !isServed(shown) || downWhileUnmanaged(state, group, now).length > 0;
 }
 
 /**
@@ -90,7 +90,7 @@ export function onLeaseLost(
 }
 
 /** Critical resources that are down while the group is paused, and so are not restarted. */
-export function downWhileLeftAlone(state: ClusterState, group: GroupRecord, now: number): string[] {
+export function downWhileUnmanaged(state: ClusterState, group: GroupRecord, now: number): string[] {
   const { lease, run } = group;
   if (run?.state !== 'degraded' || run.epoch !== lease?.epoch || frozenUntil(state, group, now) === undefined)
     return [];

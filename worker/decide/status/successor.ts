@@ -1,10 +1,10 @@
 /** The successor of a group whose placement depends on other groups, which fail over too if they share its owner. */
 
-import { isObjection } from '../../../messages/reasons.ts';
+import { isViolation } from '../../../messages/reasons.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { staysAsItIs } from '../leases/maintenance.ts';
+import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { memoized } from '../model/memo.ts';
 import { withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -54,9 +54,9 @@ const isGoingToRun = memoized((state, name, now): boolean => {
   if (group === undefined || group.desired === 'stopped') return false;
   if (runsEverywhere(state, name)) return isUpAnyway(state, name, now);
   if (holderOf(state, group, now) !== undefined) return true;
-  if (staysAsItIs(state, group, now) || missingPrerequisite(state, name, now) !== undefined) return false;
+  if (isPinnedToOwner(state, group, now) || missingPrerequisite(state, name, now) !== undefined) return false;
   if (!leadersOf(state, name).every((leader) => isGoingToRun(state, leader, now))) return false;
   return rank(state, group, now, { exceptOwner: true }).some(({ reasons }) =>
-    reasons.every((reason) => reason.rule === 'not-with' || !isObjection(reason)),
+    reasons.every((reason) => reason.rule === 'not-with' || !isViolation(reason)),
   );
 });

@@ -1,6 +1,6 @@
 /** For tests of many steps: a cluster whose agents claim, renew and release by themselves. */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
-import { PASSES_THINGS, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS, RUNS_EVERYWHERE, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
 import type { Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { GroupReport, Release, Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
@@ -26,13 +26,13 @@ interface Agent {
   releases: Release[];
   observed: readonly Observation[];
   /** More fields for each of its reports. */
-  told: Partial<Report>;
+  reportFields: Partial<Report>;
   /** More fields for its reports on a group. */
   readonly groupReports: Map<string, Partial<GroupReport>>;
   /** Groups that it runs without a lease, if it can. */
   readonly instances: Instances;
   /** The coordinator instance that last replied, and the configuration received from it. */
-  heard: string;
+  seenInstance: string;
   revision: number;
   /** O6: for how much longer a group is paused. */
   readonly pausedMs: Map<string, number>;
@@ -64,11 +64,11 @@ export class ClusterWithAgents extends TestCluster {
       groups: new Map(),
       releases: [],
       observed: [],
-      told: {},
+      reportFields: {},
       groupReports: new Map(),
       pausedMs: new Map(),
       instances: new Instances(),
-      heard: '',
+      seenInstance: '',
       revision: 0,
     });
     this.agents = new Map(wanted.nodes.map((node) => [node, agent()]));
@@ -114,12 +114,12 @@ export class ClusterWithAgents extends TestCluster {
     const releases = agent.releases;
     agent.releases = [];
     const incarnation = `${node}-${agent.incarnation}`;
-    const report = { incarnation, leases, groups, claims, releases, ...agent.told };
+    const report = { incarnation, leases, groups, claims, releases, ...agent.reportFields };
     const isAble = report.abilities?.includes(RUNS_EVERYWHERE) === true;
-    const epochs = agent.heard === this.state.volatile.instance ? undefined : {};
+    const epochs = agent.seenInstance === this.state.volatile.instance ? undefined : {};
     const reply = this.report(node, isAble ? { epochs, revision: agent.revision, ...report } : report);
     if (isAble) {
-      agent.heard = reply.problem === undefined && reply.tellEpochs !== true ? reply.instance : '';
+      agent.seenInstance = reply.problem === undefined && reply.tellEpochs !== true ? reply.instance : '';
       agent.revision = reply.config?.revision ?? agent.revision;
       agent.instances.obey(reply);
     }
@@ -183,7 +183,7 @@ export class ClusterWithAgents extends TestCluster {
     agent.incarnation += 1;
     agent.pausedMs.clear();
     agent.instances.reboot();
-    agent.heard = '';
+    agent.seenInstance = '';
   }
 
   /** Where the group runs; '' for nowhere. */
@@ -219,7 +219,8 @@ export const stateOf = (cluster: ClusterWithAgents, group: string) =>
 /** The same with agents that can run groups everywhere. */
 export function settledEverywhere(...rules: Parameters<typeof ruled>): ClusterWithAgents {
   const cluster = new ClusterWithAgents(ruled(...rules));
-  for (const agent of cluster.agents.values()) agent.told = { abilities: [RUNS_EVERYWHERE, RESTARTS, PASSES_THINGS] };
+  for (const agent of cluster.agents.values())
+    agent.reportFields = { abilities: [RUNS_EVERYWHERE, RESTARTS, TRANSFERS_RESOURCES] };
   cluster.runFor(SOON_MS);
   return cluster;
 }

@@ -185,7 +185,7 @@ export class TestCluster {
     return this.effects.flatMap((effect) => (effect.kind === 'decision' ? [effect.decision] : []))[0];
   }
 
-  get nudged(): string[] {
+  get wokenNodes(): string[] {
     return this.effects.flatMap((effect) => (effect.kind === 'nudge' ? [effect.node] : []));
   }
 }

@@ -2,8 +2,8 @@
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
-import { TELLS_NEEDS } from '../../../schemas/wire/abilities.ts';
-import type { Standing } from '../../../schemas/wire/report.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import type { NeedsStatus } from '../../../schemas/wire/report.ts';
 import { ClusterWithAgents, ruled, SOON_MS } from './cluster-with-agents.ts';
 
 const pace = { everyMs: 1_000, timeoutMs: 1_000, fall: 3, rise: 2 };
@@ -16,7 +16,7 @@ type Rules = Partial<Omit<GroupConfig, 'name'>>;
 export class Conditions {
   readonly cluster: ClusterWithAgents;
   /** The unmet needs that an unhealthy node reports. */
-  lacks: Standing['unmet'] = unmet;
+  lacks: NeedsStatus['unmet'] = unmet;
   readonly #well = new Map<string, boolean>();
 
   constructor(groups: Record<string, Rules> = { db: {} }) {
@@ -34,8 +34,8 @@ export class Conditions {
       const sinceMs = this.cluster.now - 3_600_000;
       const groups = Object.keys(this.cluster.state.durable.config?.groups ?? {});
       const { lacks } = this;
-      agent.told = {
-        abilities: [TELLS_NEEDS],
+      agent.reportFields = {
+        abilities: [REPORTS_NEEDS],
         get standings() {
           const { revision } = clock.state.durable;
           return groups.map((group) => ({ group, revision, sinceMs, unmet: well ? [] : lacks }));

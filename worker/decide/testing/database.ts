@@ -18,8 +18,8 @@ import { ClusterWithOperations } from './operations.ts';
 
 type Rules = Parameters<typeof ruled>[0][string];
 
-export const RELEASED_ABILITIES = [RUNS_EVERYWHERE, RESTARTS, PROMOTES];
-export const PROBING_ABILITIES = [...RELEASED_ABILITIES, PROBES_REPLICATION];
+export const RELEASED_CAPABILITIES = [RUNS_EVERYWHERE, RESTARTS, PROMOTES];
+export const PROBING_CAPABILITIES = [...RELEASED_CAPABILITIES, PROBES_REPLICATION];
 
 /** The document of the database, with more rules for `db` and for `pg`. */
 export function databaseDocument(db: Rules = {}, pg: Rules = {}): Config {
@@ -95,7 +95,9 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     super(databaseDocument(options.db, options.pg));
     this.#options = options;
     for (const [node, agent] of this.agents) {
-      agent.told = { abilities: options.released?.includes(node) === true ? RELEASED_ABILITIES : PROBING_ABILITIES };
+      agent.reportFields = {
+        abilities: options.released?.includes(node) === true ? RELEASED_CAPABILITIES : PROBING_CAPABILITIES,
+      };
       this.#servers.set(node, {
         link: options.links?.[node] ?? 'up',
         delayMs: 0,
@@ -201,7 +203,10 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   /** The node cannot run this group. */
   refuse(node: string, group: string): void {
     const agent = this.agent(node);
-    agent.told = { ...agent.told, refusals: [{ group, resource: 'pgsql', reason: 'it is not installed' }] };
+    agent.reportFields = {
+      ...agent.reportFields,
+      refusals: [{ group, resource: 'pgsql', reason: 'it is not installed' }],
+    };
     agent.instances.refusing.add(group);
   }
 
@@ -364,7 +369,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   }
 
   #probes(node: string): boolean {
-    return this.agent(node).told.abilities?.includes(PROBES_REPLICATION) === true;
+    return this.agent(node).reportFields.abilities?.includes(PROBES_REPLICATION) === true;
   }
 
   #roleReport(node: string, server: Server): RoleReport {

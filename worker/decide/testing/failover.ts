@@ -7,7 +7,7 @@ export const STANDBYS = ['bob', 'carol'];
 export const FAILOVER_SECONDS = 15;
 
 /** Asserts that nobody is promoted, and that status has the command by which an operator promotes this node. */
-export function assertNeedsPerson(cluster: ClusterWithDatabase, node: string): void {
+export function assertNeedsOperator(cluster: ClusterWithDatabase, node: string): void {
   cluster.runSeconds(FAILOVER_SECONDS);
   equal(cluster.primary, '');
   match(cluster.summary(), new RegExp(`^failed: .*\`holdfast move db --to ${node} --accept-risk=lose-newer-writes\``));

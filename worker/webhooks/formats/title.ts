@@ -2,7 +2,7 @@
 
 import { withTimestamps } from '../../../messages/free-text.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
-import { lasting } from '../../../schemas/duration.ts';
+import { formatElapsed } from '../../../schemas/duration.ts';
 import { someOf } from '../../../schemas/phrases.ts';
 import { operationResult } from './alarm.ts';
 
@@ -62,7 +62,7 @@ const MINUTE_MS = 60_000;
 
 /** `outage 4.2 s at most` */
 export const outageText = (outageMs: number): string =>
-  `outage ${outageMs < MINUTE_MS ? `${(outageMs / 1_000).toFixed(1)} s` : lasting(outageMs)} at most`;
+  `outage ${outageMs < MINUTE_MS ? `${(outageMs / 1_000).toFixed(1)} s` : formatElapsed(outageMs)} at most`;
 
 /** The text on one line, with times as `22:53 UTC`. The date is added if it differs from that of `at`. */
 export function readable(text: string, at: string): string {

@@ -16,7 +16,7 @@ export interface Caller {
 const WRITE_TIMEOUT_MS = 3_000;
 
 /** Why an action was killed: the coordinator did not reply to a write about another node, or refused it. */
-export type Cut = 'unheard' | 'refused';
+export type Interruption = 'unheard' | 'refused';
 
 export class Actions {
   #queue: Promise<unknown> = Promise.resolve();
@@ -40,7 +40,7 @@ export class Actions {
   }
 
   /** Runs the work after all work that was queued earlier. */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
+  enqueue<T>(work: () => Promise<T>): Promise<T> {
     this.#waiting += 1;
     const done = this.#queue.then(work).finally(() => {
       this.#waiting -= 1;
@@ -50,7 +50,7 @@ export class Actions {
   }
 
   /** Runs an action whose tool calls wait for the coordinator until the action ends. */
-  async patient<T>(action: () => Promise<T>): Promise<T> {
+  async run<T>(action: () => Promise<T>): Promise<T> {
     return (await this.#call(action, [], false)).result;
   }
 
@@ -58,24 +58,24 @@ export class Actions {
    * Runs an action and kills it on any of `causes`, so that it neither times out nor assumes its write was stored.
    * @param action its signal fires when it is to be killed.
    */
-  impatient<T>(
-    causes: readonly Cut[],
+  runInterruptible<T>(
+    causes: readonly Interruption[],
     isMonitor: boolean,
     action: (signal: AbortSignal) => Promise<T>,
     timeoutMs = WRITE_TIMEOUT_MS,
-  ): Promise<{ readonly result: T; readonly cut: Cut | undefined }> {
+  ): Promise<{ readonly result: T; readonly cut: Interruption | undefined }> {
     return this.#call(action, causes, isMonitor, Math.min(timeoutMs, WRITE_TIMEOUT_MS));
   }
 
   async #call<T>(
     action: (signal: AbortSignal) => Promise<T>,
-    causes: readonly Cut[],
+    causes: readonly Interruption[],
     isMonitor: boolean,
     timeoutMs = WRITE_TIMEOUT_MS,
   ) {
     const [ended, killed] = [new AbortController(), new AbortController()];
-    let cut: Cut | undefined;
-    const interrupt = (cause: Cut) => {
+    let cut: Interruption | undefined;
+    const interrupt = (cause: Interruption) => {
       if (!causes.includes(cause)) return;
       cut ??= cause;
       killed.abort();

@@ -14,7 +14,7 @@ import { script } from './replication/script.ts';
 
 export interface Agent {
   readonly id: string;
-  readonly ocf: Pick<OcfResource, 'times' | 'start' | 'stop' | 'forceStop' | 'act' | 'holdings' | 'obstacle'>;
+  readonly ocf: Pick<OcfResource, 'times' | 'start' | 'stop' | 'forceStop' | 'act' | 'holdings' | 'blocker'>;
   /** Every instance is promoted, without a lease. */
   readonly all: boolean;
   readonly group: Pick<GroupCgroup, 'operate'>;

@@ -12,8 +12,8 @@ import {
   type RoleView,
   withWrite,
 } from '../../../../schemas/wire/roles.ts';
-import type { Memory, Remembered } from './memory.ts';
-import { notifiedInNewLife } from './notices.ts';
+import type { InstanceRecord, InstanceStore } from './memory.ts';
+import { notifiedAfterReset } from './notices.ts';
 
 export type Key = Pick<Attribute, 'node' | 'name'>;
 export type Write = Omit<AttributeWrite, 'number'>;
@@ -22,10 +22,10 @@ export type Write = Omit<AttributeWrite, 'number'>;
 export type Written = 'written' | 'unheard' | 'refused' | 'full';
 
 export class Attributes {
-  readonly #memory: Memory;
+  readonly #memory: InstanceStore;
   readonly #node: string;
 
-  constructor(memory: Memory, node: string) {
+  constructor(memory: InstanceStore, node: string) {
     this.#memory = memory;
     this.#node = node;
   }
@@ -38,7 +38,7 @@ export class Attributes {
     this.#memory.change({
       view,
       pending: pending.filter(({ number }) => number > view.stored),
-      ...(isNewLife ? { notified: notified && notifiedInNewLife(notified, view.instances), prepared: 0 } : {}),
+      ...(isNewLife ? { notified: notified && notifiedAfterReset(notified, view.instances), prepared: 0 } : {}),
     });
   }
 
@@ -59,7 +59,7 @@ export class Attributes {
    * @returns false if the signal fired first.
    */
   known(key: Key, signal: AbortSignal): Promise<boolean> {
-    const isKnown = ({ pending }: Remembered) => !pending.some((one) => isSameAttribute(one, key));
+    const isKnown = ({ pending }: InstanceRecord) => !pending.some((one) => isSameAttribute(one, key));
     return key.node === this.#node ? Promise.resolve(true) : this.#memory.until(isKnown, signal);
   }
 

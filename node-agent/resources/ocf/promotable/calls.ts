@@ -58,7 +58,7 @@ export interface Call {
   readonly seen: string;
 }
 
-export interface Said {
+export interface ToolResult {
   readonly code: number;
   readonly output?: string;
   readonly error?: string;
@@ -81,7 +81,7 @@ export function installTools(directory: string): void {
  * @returns a function that ends the listening.
  * @throws when the pipe cannot be made.
  */
-export async function answerCalls(directory: string, handle: (call: Call) => Promise<Said>): Promise<() => void> {
+export async function serveCalls(directory: string, handle: (call: Call) => Promise<ToolResult>): Promise<() => void> {
   const path = join(directory, 'calls');
   if (!existsSync(path)) {
     const made = await run(['/usr/bin/env', 'mkfifo', '-m', '600', path], {
@@ -99,7 +99,7 @@ export async function answerCalls(directory: string, handle: (call: Call) => Pro
     const [caller = '', seen = '', tool = '', ...args] = line.split(SEPARATOR);
     if (!isCaller(caller)) return;
     void handle({ tool, args, seen })
-      .catch((error: unknown): Said => ({ code: 1, error: `${tool}: ${textOf(error)}` }))
+      .catch((error: unknown): ToolResult => ({ code: 1, error: `${tool}: ${textOf(error)}` }))
       .then((result) => reply(join(directory, caller), result));
   });
   return () => pipe.destroy();
@@ -108,7 +108,7 @@ export async function answerCalls(directory: string, handle: (call: Call) => Pro
 const isCaller = (name: string) => /^\d+$/.test(name);
 
 /** The caller may have been killed meanwhile. The pipe is removed first, because the next process with this id makes its own. */
-function reply(path: string, { code, output, error }: Said): void {
+function reply(path: string, { code, output, error }: ToolResult): void {
   const text = (lines: string | undefined) =>
     lines === undefined ? '' : `${lines}\n`.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll(SEPARATOR, ' ');
   const open = () => openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);

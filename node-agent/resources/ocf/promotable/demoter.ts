@@ -10,7 +10,7 @@ import type { Demotion } from '../../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../../schemas/wire/roles.ts';
 import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
-import type { Remembered } from './memory.ts';
+import type { InstanceRecord } from './memory.ts';
 import { listsOf } from './notices.ts';
 import type { Parts } from './transitions.ts';
 
@@ -49,7 +49,7 @@ export class Demoter {
     const result = this.#isPromoted ? undefined : await runner.monitor(signal);
     if (result?.state === 'failed' || runner.processes.haveEnded) return runner.kill();
     if (this.#isPromoted) return this.#handOver(signal, isPlanned);
-    runner.processes.takeBack();
+    runner.processes.moveFromLease();
     return { ok: true };
   }
 
@@ -104,7 +104,7 @@ export class Demoter {
     const hasCrashed = monitored.state === 'stopped' && driver?.detach !== undefined;
     const after = hasCrashed ? failedProbe('it has ended after its demote') : monitored;
     if (!this.#isPromoted && after.state !== 'failed') {
-      runner.processes.takeBack();
+      runner.processes.moveFromLease();
       return warning === undefined ? { ok: true } : { ok: true, warning };
     }
     const reason = warning ?? (after.state === 'failed' ? after.reason : 'it is still promoted after its demote');
@@ -130,7 +130,7 @@ export class Demoter {
   async #awaitCatchUp({ isPlanned, position }: Demotion, signal: AbortSignal): Promise<void> {
     if (position === undefined) return;
     const { memory, clock } = this.#parts;
-    const isOver = ({ view }: Remembered) =>
+    const isOver = ({ view }: InstanceRecord) =>
       view?.replication === undefined || view.replication.catchUp === 'done' || view.replication.detach === true;
     await memory.until(isOver, anySignal([signal, clock.limit(isPlanned ? CATCH_UP_MS : FAILURE_CATCH_UP_MS)]));
   }

@@ -2,13 +2,13 @@
 import type { Clock, Log } from '../../../system/index.ts';
 import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
-import type { Memory } from './memory.ts';
+import type { InstanceStore } from './memory.ts';
 
 export interface InstanceDeps {
   readonly node: string;
   readonly clock: Clock;
   readonly log: Log;
-  readonly memory: Memory;
+  readonly memory: InstanceStore;
   readonly actions: Actions;
   /** The OCF agent as currently declared. */
   readonly agent: () => Agent;

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { type RoleView, roleViewSchema } from '../../../../schemas/wire/roles.ts';
 import { type Log, parseJson, textOf } from '../../../system/index.ts';
 import type { InstanceFiles } from './machine.ts';
-import type { Remembered } from './memory.ts';
+import type { InstanceRecord } from './memory.ts';
 import { isAnotherPromoted } from './succession.ts';
 
 const durableSchema = z.object({
@@ -33,7 +33,7 @@ export class DurableState {
   }
 
   /** Settles when this state is on the disk. */
-  save({ wasPromoted, view }: Remembered): Promise<void> {
+  save({ wasPromoted, view }: InstanceRecord): Promise<void> {
     const isStandby = !wasPromoted && isAnotherPromoted(view, this.#node);
     const kept = view === null ? this.found.view : isStandby ? lasting(view) : null;
     const text = JSON.stringify({ wasPromoted, view: wasPromoted ? null : kept } satisfies Durable);

@@ -17,14 +17,14 @@ import { Demoter } from './demoter.ts';
 import type { InstanceDeps } from './deps.ts';
 import { DurableState } from './durable.ts';
 import type { InstanceMachine } from './machine.ts';
-import { Memory, type Remembered } from './memory.ts';
+import { type InstanceRecord, InstanceStore } from './memory.ts';
 import { listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
 import type { Processes } from './processes.ts';
 import { Prober } from './replication/prober.ts';
 import { Runner } from './runner.ts';
 import { isAnotherPromoted, type Wait } from './succession.ts';
-import { ToolAnswers } from './tool-answers.ts';
+import { ToolHandler } from './tool-answers.ts';
 import { forceStop, join, type Parts, promoteAlone, start, stop } from './transitions.ts';
 
 const OK: Outcome = { ok: true };
@@ -39,7 +39,7 @@ export class Instance {
   readonly #group: string;
   readonly #parts: Parts;
   readonly #attributes: Attributes;
-  readonly #tools: ToolAnswers;
+  readonly #tools: ToolHandler;
   readonly #demoter: Demoter;
   readonly #listening: Promise<() => void>;
   readonly #watchers = new Set<() => void>();
@@ -55,7 +55,10 @@ export class Instance {
     const { tools, calls, listen, ...files } = machine.filesOf(group);
     const durable = new DurableState(files.durable, node, log);
     // mutant: promotion/was-primary
-    const memory = new Memory(files.runtime, { session: machine.newId(), wasPromoted: durable.found.wasPromoted });
+    const memory = new InstanceStore(files.runtime, {
+      session: machine.newId(),
+      wasPromoted: durable.found.wasPromoted,
+    });
     const actions = new Actions(clock);
     const shared = { node, clock, log, memory, actions, agent, onChange };
     const notifier = new Notifier(shared);
@@ -67,14 +70,14 @@ export class Instance {
     });
     this.#group = group;
     this.#attributes = new Attributes(memory, node);
-    this.#tools = new ToolAnswers({
+    this.#tools = new ToolHandler({
       ...shared,
       tools,
       calls,
       attributes: this.#attributes,
       onBan: () => runner.markFailed('its agent has banned it from this node'),
     });
-    this.#listening = actions.inTurn(() => listen((call) => this.#tools.answer(call)));
+    this.#listening = actions.enqueue(() => listen((call) => this.#tools.answer(call)));
     this.#listening.catch((error: unknown) => log.warn(`the calls of its agent will fail: ${textOf(error)}`));
     memory.watch((before) => {
       const { role, written, prepared, monitored, view } = memory.now;
@@ -187,9 +190,9 @@ export class Instance {
     if (actions.isBusy && runner.lastResult !== undefined) {
       const isOver = this.processes.haveEnded && notifier.isBusy;
       if (!isOver) return Promise.resolve(runner.lastResult);
-      notifier.callOff();
+      notifier.cancel();
     }
-    const probing = actions.inTurn(() => runner.monitor(signal));
+    const probing = actions.enqueue(() => runner.monitor(signal));
     this.#probing = probing.finally(() => {
       this.#probing = undefined;
       notifier.follow();
@@ -210,7 +213,7 @@ export class Instance {
 
   /** True if the score allows promotion within `ms`. A bootstrap needs a stored score, as the view may be stale. */
   async mayBePromoted(signal: AbortSignal, ms: number): Promise<boolean> {
-    const isAllowed = ({ pending, view }: Remembered) =>
+    const isAllowed = ({ pending, view }: InstanceRecord) =>
       allowsPromotion(this.score) && (pending.length === 0 || isAnotherPromoted(view, this.#parts.node));
     return this.#parts.memory.until(isAllowed, anySignal([signal, this.#parts.clock.limit(ms)]));
   }
@@ -225,7 +228,7 @@ export class Instance {
 
   async #promote(signal: AbortSignal, lease: Cgroup | undefined): Promise<Outcome> {
     if (this.role === 'stopped') return NOT_RUNNING;
-    if (lease !== undefined) this.processes.putUnder(lease); // mutant: promotion/held
+    if (lease !== undefined) this.processes.moveToLease(lease); // mutant: promotion/held
     if (this.role === 'promoted') return OK;
     try {
       return await (lease === undefined ? join(this.#parts, signal) : promoteAlone(this.#parts, signal));
@@ -258,7 +261,7 @@ export class Instance {
     if (this.role !== 'promoted' && !this.isUnderLease) return OK;
     if (this.processes.exist || this.processes.haveEnded) return this.#parts.runner.kill();
     // the guard would kill the demote in the cgroup of the lease
-    this.processes.takeBack();
+    this.processes.moveFromLease();
     const demoted = this.demote(new AbortController().signal, false);
     return (await Promise.race([demoted, aborted(signal)])) ?? fail('its demote is still running');
   }
@@ -278,8 +281,8 @@ export class Instance {
 
   /** A role change preempts notifications, some of which wait for a primary that is gone. */
   #change(work: () => Promise<Outcome>): Promise<Outcome> {
-    this.#parts.notifier.callOff();
-    const done = this.#parts.actions.inTurn(work).catch((error: unknown) => fail(textOf(error)));
+    this.#parts.notifier.cancel();
+    const done = this.#parts.actions.enqueue(work).catch((error: unknown) => fail(textOf(error)));
     return done.finally(() => this.#parts.notifier.follow());
   }
 

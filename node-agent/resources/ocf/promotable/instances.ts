@@ -1,6 +1,6 @@
 /** The instances of promotable agents on this node, by the groups that run them, with their reports and the coordinator's views. */
 import type { RoleReport, RoleView } from '../../../../schemas/wire/roles.ts';
-import { logAbout, textOf } from '../../../system/index.ts';
+import { textOf, withLogFields } from '../../../system/index.ts';
 import type { ResourceContext } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import { Instance, type InstanceOptions } from './instance.ts';
@@ -60,7 +60,7 @@ export class Instances {
     if (entry === undefined || first === undefined || entry.instance !== undefined) return entry?.instance;
     const { node, machine, log, onChange } = this.#options;
     const agent = () => entry.agents[0] ?? first;
-    entry.instance = new Instance({ group, node, machine, agent, onChange, log: logAbout(log, { group }) });
+    entry.instance = new Instance({ group, node, machine, agent, onChange, log: withLogFields(log, { group }) });
     for (const onNew of this.#onNew) onNew(group, entry.instance);
     queueMicrotask(onChange);
     return entry.instance;

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cgroup, type Clock, systemClock, tolerating, writeFileDurably } from '../../../system/index.ts';
 import { STATE_DIRECTORY } from '../action.ts';
-import { answerCalls, type Call, installTools, type Said } from './calls.ts';
+import { type Call, installTools, serveCalls, type ToolResult } from './calls.ts';
 
 export interface InstanceMachine {
   readonly clock: Clock;
@@ -22,7 +22,7 @@ export interface InstanceFiles {
   readonly tools: string;
   readonly calls: string;
   /** See `serveCalls`. */
-  listen(answer: (call: Call) => Promise<Said>): Promise<() => void>;
+  listen(answer: (call: Call) => Promise<ToolResult>): Promise<() => void>;
 }
 
 /** @param runDir a directory that is empty after a boot. Default: the state directory of OCF agents. */
@@ -44,7 +44,7 @@ export function instanceMachine(stateDir: string, runDir = STATE_DIRECTORY): Ins
       calls,
       runtime: { read: reader(runtime), write: replace },
       durable: { read: reader(durable), write: (text) => writeFileDurably(durable, text) },
-      listen: (answer) => answerCalls(calls, answer),
+      listen: (answer) => serveCalls(calls, answer),
     };
   }
   return { clock: systemClock, newId: randomUUID, cgroupAt: (path) => new Cgroup(path), filesOf };

@@ -37,15 +37,15 @@ const rememberedSchema = z.object({
   /** Private attributes of this node that are too long for the coordinator, by name. */
   local: z.record(z.string(), z.string()).default({}),
 });
-export type Remembered = Readonly<z.infer<typeof rememberedSchema>>;
+export type InstanceRecord = Readonly<z.infer<typeof rememberedSchema>>;
 
-export class Memory {
+export class InstanceStore {
   readonly #file: InstanceFiles['runtime'];
-  readonly #listeners = new Set<(before: Remembered) => void>();
-  #now: Remembered;
+  readonly #listeners = new Set<(before: InstanceRecord) => void>();
+  #now: InstanceRecord;
 
   /** @param first what a new session begins with. */
-  constructor(file: InstanceFiles['runtime'], first: Pick<Remembered, 'session' | 'wasPromoted'>) {
+  constructor(file: InstanceFiles['runtime'], first: Pick<InstanceRecord, 'session' | 'wasPromoted'>) {
     this.#file = file;
     this.#now =
       rememberedSchema.safeParse(parseJson(file.read())).data ??
@@ -64,12 +64,12 @@ export class Memory {
       });
   }
 
-  get now(): Remembered {
+  get now(): InstanceRecord {
     return this.#now;
   }
 
   /** @throws when the file cannot be written; nothing has changed then. */
-  change(changes: Partial<Remembered>): void {
+  change(changes: Partial<InstanceRecord>): void {
     const before = this.#now;
     const after = { ...before, ...changes };
     if (isDeepStrictEqual(before, after)) return;
@@ -79,13 +79,13 @@ export class Memory {
   }
 
   /** @returns a function that ends the watch. */
-  watch(changed: (before: Remembered) => void): () => void {
+  watch(changed: (before: InstanceRecord) => void): () => void {
     this.#listeners.add(changed);
     return () => this.#listeners.delete(changed);
   }
 
   /** @returns true if the condition held before the signal fired. */
-  async until(isTrue: (now: Remembered) => boolean, signal: AbortSignal): Promise<boolean> {
+  async until(isTrue: (now: InstanceRecord) => boolean, signal: AbortSignal): Promise<boolean> {
     if (isTrue(this.#now) || signal.aborted) return isTrue(this.#now);
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const giveUp = () => resolve(false);

@@ -44,7 +44,7 @@ export function noticesBetween(before: readonly InstanceRole[], after: readonly 
  * The roles that count as notified when the coordinator's versions restart. Its first view may omit running instances,
  * so only a missed promotion stays due.
  */
-export function notifiedInNewLife(before: readonly InstanceRole[], first: readonly InstanceRole[]): InstanceRole[] {
+export function notifiedAfterReset(before: readonly InstanceRole[], first: readonly InstanceRole[]): InstanceRole[] {
   const known = before.filter(({ role, since }) => role === 'promoted' && since !== UNNOTIFIED);
   return first.map((one) => (known.some(({ node }) => node === one.node) ? one : withPromotionDue(one)));
 }

@@ -6,7 +6,7 @@
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
 import { anySignal, type Cgroup, textOf } from '../../../system/index.ts';
 import type { InstanceDeps } from './deps.ts';
-import type { Remembered } from './memory.ts';
+import type { InstanceRecord } from './memory.ts';
 import { beforePromotion, type Notice, noticesBetween, variablesOf, withPromotionDue } from './notices.ts';
 
 export class Notifier {
@@ -29,7 +29,7 @@ export class Notifier {
   }
 
   /** Settles when no cancelled notification is still running. */
-  get calledOff(): Promise<void> {
+  get cancelled(): Promise<void> {
     return this.#round?.end.signal.aborted === true ? this.#round.done : Promise.resolve();
   }
 
@@ -46,11 +46,11 @@ export class Notifier {
     const { view, role, notified } = memory.now;
     if (view === null || role === 'stopped' || this.#hasEnded) return;
     const leaders = leadersIn(view.instances);
-    if (this.#round !== undefined && this.#round.leaders !== leaders) this.callOff();
+    if (this.#round !== undefined && this.#round.leaders !== leaders) this.cancel();
     if (actions.isBusy || (notified !== null && this.#due().length === 0)) return;
     const end = new AbortController();
     const done = actions
-      .inTurn(() => this.#notifyAll(end.signal))
+      .enqueue(() => this.#notifyAll(end.signal))
       .then(
         () => true,
         (error: unknown) => log.warn(`its agent could not be notified: ${textOf(error)}`),
@@ -63,13 +63,13 @@ export class Notifier {
   }
 
   /** Cancels the running notifications; they are repeated later. */
-  callOff(): void {
+  cancel(): void {
     this.#round?.end.abort();
   }
 
   end(): void {
     this.#hasEnded = true;
-    this.callOff();
+    this.cancel();
   }
 
   /** Waits until the coordinator allows the promotion, and the other running instances were notified of it. @returns why it may not take place. */
@@ -78,8 +78,8 @@ export class Notifier {
     const notifies = agent().notifyMs !== undefined;
     const before = memory.now.view;
     if (!notifies && before !== null && before.replication === undefined) return undefined;
-    const refusal = ({ view }: Remembered) => (view === before ? undefined : view?.replication?.refusal);
-    const unprepared = ({ view }: Remembered) => {
+    const refusal = ({ view }: InstanceRecord) => (view === before ? undefined : view?.replication?.refusal);
+    const unprepared = ({ view }: InstanceRecord) => {
       const own = view?.instances.find((one) => one.node === node);
       if (view === null || own?.role !== 'promoting' || view === before) return ['the coordinator'];
       const others = view.instances.filter((one) => notifies && one !== own && one.role !== 'stopped');
@@ -101,7 +101,7 @@ export class Notifier {
     const { id, ocf, group, notifyMs: timeoutMs } = agent();
     if (timeoutMs === undefined) return;
     const environment = variablesOf(id, notice);
-    const { result, cut } = await actions.impatient(
+    const { result, cut } = await actions.runInterruptible(
       cgroup === undefined ? ['unheard', 'refused'] : [],
       false,
       (killed) => {

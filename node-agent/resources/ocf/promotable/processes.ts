@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { type Cgroup, livingProcesses, tolerating } from '../../../system/index.ts';
-import type { Memory } from './memory.ts';
+import type { InstanceStore } from './memory.ts';
 
 /** The number of scans for processes that were forked while the others were moved. */
 const PASSES = 20;
@@ -12,10 +12,10 @@ const GONE = ['ENOENT', 'ESRCH'];
 
 export class Processes {
   readonly #own: Cgroup;
-  readonly #memory: Memory;
+  readonly #memory: InstanceStore;
   readonly #cgroupAt: (path: string) => Cgroup;
 
-  constructor(own: Cgroup, memory: Memory, cgroupAt: (path: string) => Cgroup) {
+  constructor(own: Cgroup, memory: InstanceStore, cgroupAt: (path: string) => Cgroup) {
     this.#cgroupAt = cgroupAt;
     this.#own = own;
     this.#memory = memory;
@@ -39,13 +39,13 @@ export class Processes {
   }
 
   /** Moves the processes to the lease's cgroup. Records that first, so that a restarted agent checks both cgroups. */
-  putUnder(lease: Cgroup): void {
+  moveToLease(lease: Cgroup): void {
     this.#memory.change({ leased: lease.path });
     this.#own.moveTo(this.cgroup);
   }
 
   /** Moves the processes back to the instance's cgroup. Call only if none of them is promoted. */
-  takeBack(): void {
+  moveFromLease(): void {
     if (this.#memory.now.leased === null) return;
     this.#own.create();
     this.cgroup.moveTo(this.#own);

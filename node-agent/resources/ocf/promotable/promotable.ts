@@ -5,20 +5,20 @@
 import { CATCH_UP_MS, REPLICATION_PROBE_TIMEOUT_MS } from '../../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../../schemas/resources/index.ts';
 import {
-  type Attendance,
-  couldNotLook,
   fail,
   failedProbe,
   failure,
   type Holding,
-  type LetGo,
-  type Obstacle,
   type OperationTimes,
   type Outcome,
   type Probe,
   type ProbeOptions,
+  probeError,
   type Refused,
+  type ReleaseHoldings,
+  type ReplicaMonitor,
   type Resource,
+  type StartBlocker,
   type StopReason,
 } from '../../resource.ts';
 import { findAction } from '../metadata.ts';
@@ -79,20 +79,20 @@ export class PromotableResource implements Resource {
     return instance;
   }
 
-  attend(): Attendance {
-    return { look: async () => true, end: this.#promotion.instances.add(this.#group, this.#agent) };
+  monitorReplica(): ReplicaMonitor {
+    return { probe: async () => true, end: this.#promotion.instances.add(this.#group, this.#agent) };
   }
 
   holdings(): Promise<readonly Holding[]> {
     return this.#agent.ocf.holdings();
   }
 
-  obstacle(): Promise<Obstacle | undefined> {
-    return this.#agent.ocf.obstacle();
+  blocker(): Promise<StartBlocker | undefined> {
+    return this.#agent.ocf.blocker();
   }
 
   probe(options: ProbeOptions): Promise<Probe> {
-    return this.#probe(options).catch(couldNotLook);
+    return this.#probe(options).catch(probeError);
   }
 
   async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
@@ -145,7 +145,7 @@ export class PromotableResource implements Resource {
     return started;
   }
 
-  async stop(signal: AbortSignal, _release?: LetGo, why?: StopReason): Promise<Outcome> {
+  async stop(signal: AbortSignal, _release?: ReleaseHoldings, why?: StopReason): Promise<Outcome> {
     return this.#instance.stop(signal, why !== 'failure');
   }
 

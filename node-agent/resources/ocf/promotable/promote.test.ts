@@ -104,7 +104,7 @@ async function boot(root: string) {
     group: 'primary',
   });
   ok(!('problem' in server) && !('problem' in promote));
-  const { end } = server.attend();
+  const { end } = server.monitorReplica();
   const instance = instances.of('servers');
   ok(instance !== undefined);
   return {

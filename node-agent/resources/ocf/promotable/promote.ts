@@ -7,17 +7,17 @@ import { OPERATION_TIMES } from '../../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../../schemas/resources/index.ts';
 import type { Cgroup } from '../../../system/index.ts';
 import {
-  couldNotLook,
   fail,
   failedProbe,
   failure,
   type Holding,
-  type LetGo,
   type OperationTimes,
   type Outcome,
   type Probe,
   type ProbeOptions,
+  probeError,
   type Refused,
+  type ReleaseHoldings,
   type Resource,
   type ResourceType,
   type StopReason,
@@ -68,14 +68,14 @@ export class PromoteResource implements Resource {
   }
 
   probe(options: ProbeOptions): Promise<Probe> {
-    return this.#probe(options).catch(couldNotLook);
+    return this.#probe(options).catch(probeError);
   }
 
   async #probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     const instance = this.#instance;
     if (instance !== undefined && (await instance.isPromoted(signal))) {
       // probes recur only under a lease, so this adopts an instance that is already promoted
-      if (recurring) instance.processes.putUnder(this.#cgroup);
+      if (recurring) instance.processes.moveToLease(this.#cgroup);
       this.outside = instance.isOutside;
       return { state: 'running' };
     }
@@ -92,7 +92,7 @@ export class PromoteResource implements Resource {
     return outcome;
   }
 
-  stop(signal: AbortSignal, _release?: LetGo, why?: StopReason): Promise<Outcome> {
+  stop(signal: AbortSignal, _release?: ReleaseHoldings, why?: StopReason): Promise<Outcome> {
     return this.#end((instance) => instance.demote(signal, why !== 'failure')).catch(failure);
   }
 
@@ -115,7 +115,7 @@ export class PromoteResource implements Resource {
 
 export const promote: ResourceType<DeclarationOf<'promote'>, PromotionContext> = {
   create: PromoteResource.create,
-  secondHarms: () => 'data',
+  splitBrainRisk: () => 'data',
   // it runs only the agent of the instance, which is checked with its own group
   permissions: () => [],
 };

@@ -3,7 +3,7 @@
 import type { Role } from '../../../../schemas/wire/roles.ts';
 import { anySignal, type Cgroup } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
-import type { Action, Answer } from '../action.ts';
+import type { Action, ActionResult } from '../action.ts';
 import { monitorResult } from '../codes.ts';
 import type { Agent } from './agent.ts';
 import type { InstanceDeps } from './deps.ts';
@@ -53,10 +53,10 @@ export class Runner {
     timeoutMs: number,
     signal: AbortSignal,
     environment: Record<string, string>,
-  ): Promise<Answer> {
+  ): Promise<ActionResult> {
     const { actions, agent } = this.#options;
     const { cgroup } = this.processes;
-    return actions.patient(() => agent().ocf.act({ action, cgroup, timeoutMs, signal, environment }));
+    return actions.run(() => agent().ocf.act({ action, cgroup, timeoutMs, signal, environment }));
   }
 
   /** @param isDemoted true right after a demote, for which some OCF agents stop the instance; a start follows. */
@@ -197,7 +197,7 @@ function run({ agent, memory, actions }: Subject, isProbe: boolean, waitMs: numb
       ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: anySignal([signal, killed]) }),
     );
   const isRoleUnknown = all && memory.now.role === 'stopped';
-  return actions.impatient(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, waitMs);
+  return actions.runInterruptible(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, waitMs);
 }
 
 function withProcesses(reported: Probe, processes: Processes, mayLinger: boolean): Probe {
@@ -212,9 +212,9 @@ function withProcesses(reported: Probe, processes: Processes, mayLinger: boolean
   return { ...(reported.state === 'failed' ? reported : failedProbe('its last process ended')), ended: true };
 }
 
-const roleBy = (result: Answer) => ('code' in result ? ROLE_BY_CODE[result.code] : undefined);
+const roleBy = (result: ActionResult) => ('code' in result ? ROLE_BY_CODE[result.code] : undefined);
 
-function probeBy(result: Answer, recurring: boolean): Probe {
+function probeBy(result: ActionResult, recurring: boolean): Probe {
   if (!('code' in result)) return { state: 'failed', severity: 'soft', ...result };
   return result.code === 8 ? { state: 'running' } : monitorResult(result, recurring);
 }

@@ -9,7 +9,7 @@ import { anySignal } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import type { InstanceDeps } from './deps.ts';
-import type { Memory, Remembered } from './memory.ts';
+import type { InstanceRecord, InstanceStore } from './memory.ts';
 
 /** How long a rebooted standby waits for the coordinator before it starts from the stored view. */
 export const FIRST_VIEW_MS = 3_000;
@@ -31,13 +31,13 @@ export async function awaitStart(
   signal: AbortSignal,
   onWait: (wait: Wait | undefined) => void,
 ): Promise<boolean> {
-  const hasView = ({ view }: Remembered) => view !== null;
+  const hasView = ({ view }: InstanceRecord) => view !== null;
   if (!(await memory.until(hasView, anySignal([signal, clock.limit(FIRST_VIEW_MS)]))) && !signal.aborted) {
     if (stored !== null) memory.change({ view: { ...stored, session: memory.now.session } });
     else onWait({ progress: 'waits until the coordinator has reported the other instances', isHeld: false });
   }
   if (!(await memory.until(hasView, signal))) return false;
-  const isFree = (now: Remembered) => {
+  const isFree = (now: InstanceRecord) => {
     const hold = agent.driver?.startsAsStandby === true ? undefined : startHold(now, node, agent);
     onWait(hold === undefined ? undefined : { progress: hold, isHeld: true });
     return hold === undefined;
@@ -49,7 +49,7 @@ type Action = (signal: AbortSignal) => Promise<Outcome>;
 
 /** The start of heartbeat:redis waits for the link to the primary, even when that is gone. */
 export function whileSamePrimary({ memory, agent }: Starting, signal: AbortSignal, start: Action) {
-  const primaryIn = ({ view }: Remembered) => view?.instances.find(({ role }) => role === 'promoted')?.node;
+  const primaryIn = ({ view }: InstanceRecord) => view?.instances.find(({ role }) => role === 'promoted')?.node;
   const primary = agent.driver?.detach && primaryIn(memory.now);
   return whileTrue(memory, (now) => primary === undefined || primaryIn(now) === primary, signal, start);
 }
@@ -66,8 +66,8 @@ export function whileJoinable(
 
 /** @returns undefined: the action was ended because the condition stopped holding. */
 async function whileTrue(
-  memory: Memory,
-  holds: (now: Remembered) => boolean,
+  memory: InstanceStore,
+  holds: (now: InstanceRecord) => boolean,
   signal: AbortSignal,
   action: Action,
 ): Promise<Outcome | undefined> {
@@ -83,7 +83,7 @@ export function isAnotherPromoted(view: RoleView | null, node: string): boolean 
 
 /** @returns what a former primary waits for; undefined: it may start. */
 function startHold(
-  { view, wasPromoted, lastSample, demotion }: Remembered,
+  { view, wasPromoted, lastSample, demotion }: InstanceRecord,
   node: string,
   { id: resource, driver }: Agent,
 ): string | undefined {

@@ -2,7 +2,7 @@
 import type { InstanceRole, Stamp } from '../../../../schemas/wire/roles.ts';
 import { BASE_ENVIRONMENT } from '../agents.ts';
 import type { Attributes, Written } from './attributes.ts';
-import type { Call, Said } from './calls.ts';
+import type { Call, ToolResult } from './calls.ts';
 import type { InstanceDeps } from './deps.ts';
 import { requestOf } from './tools.ts';
 
@@ -17,7 +17,7 @@ const NOT_WRITTEN: Readonly<Record<Exclude<Written, 'written'>, string>> = {
   full: 'there is no room for more attributes',
 };
 
-export interface ToolAnswersOptions extends Omit<InstanceDeps, 'clock' | 'onChange'> {
+export interface ToolHandlerOptions extends Omit<InstanceDeps, 'clock' | 'onChange'> {
   readonly attributes: Attributes;
   /** Directories of the tools, and of the pipes. */
   readonly tools: string;
@@ -25,11 +25,11 @@ export interface ToolAnswersOptions extends Omit<InstanceDeps, 'clock' | 'onChan
   readonly onBan: () => void;
 }
 
-export class ToolAnswers {
-  readonly #options: ToolAnswersOptions;
+export class ToolHandler {
+  readonly #options: ToolHandlerOptions;
   #lastProblem = '';
 
-  constructor(options: ToolAnswersOptions) {
+  constructor(options: ToolHandlerOptions) {
     this.#options = options;
   }
 
@@ -57,16 +57,16 @@ export class ToolAnswers {
     };
   }
 
-  async answer(call: Call): Promise<Said> {
+  async answer(call: Call): Promise<ToolResult> {
     const { node, attributes, agent, onBan } = this.#options;
     const { caller } = this.#options.actions;
     const request = requestOf(call, { node, resource: agent().id, instances: this.instances, meta: this.#meta() });
     switch (request.kind) {
       case 'answered':
-        return request.said;
+        return request.result;
       case 'read': {
         const isKnown = await caller.waitFor(attributes.known(request.key, caller.ended));
-        return isKnown ? request.say(attributes.get(request.key)) : { code: 1, error: NOT_WRITTEN.unheard };
+        return isKnown ? request.format(attributes.get(request.key)) : { code: 1, error: NOT_WRITTEN.unheard };
       }
       case 'write': {
         const { key, value, forever } = request;
@@ -90,7 +90,7 @@ export class ToolAnswers {
   }
 
   /** Also logs the error, because OCF agents discard the tools' output. */
-  #failed({ tool, args }: Call, code: number, why: string): Said {
+  #failed({ tool, args }: Call, code: number, why: string): ToolResult {
     const problem = `${[tool, ...args].join(' ').slice(0, 300)}: ${why}`;
     if (problem !== this.#lastProblem) this.#options.log.warn(`${this.#options.agent().id}: ${problem}`);
     this.#lastProblem = problem;

@@ -11,9 +11,9 @@ import { silent, systemClock } from '../../../system/index.ts';
 import { Actions } from './actions.ts';
 import { Attributes } from './attributes.ts';
 import { instanceMachine } from './machine.ts';
-import { Memory } from './memory.ts';
-import { noticesBetween, notifiedInNewLife } from './notices.ts';
-import { ToolAnswers } from './tool-answers.ts';
+import { InstanceStore } from './memory.ts';
+import { noticesBetween, notifiedAfterReset } from './notices.ts';
+import { ToolHandler } from './tool-answers.ts';
 import { requestOf } from './tools.ts';
 
 const INSTANCES = [
@@ -26,10 +26,10 @@ const FIRST = { session: 's', wasPromoted: false };
 async function alice(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'holdfast-tools-'));
   const { tools, calls, runtime: file, listen } = instanceMachine(root, root).filesOf('pg');
-  const memory = new Memory(file, FIRST);
+  const memory = new InstanceStore(file, FIRST);
   const attributes = new Attributes(memory, 'alice');
   const actions = new Actions(systemClock);
-  const answers = new ToolAnswers({
+  const answers = new ToolHandler({
     node: 'alice',
     memory,
     attributes,
@@ -72,7 +72,7 @@ test('an OCF agent reads its own nodeâ€™s writes at once, even without the coord
     attrd_updater --private --name nodes --update 'alice bob'; attrd_updater --name nodes --query
     attrd_updater -n nodes -D; crm_attribute -N ALICE -l reboot -n nodes -d none -q`);
   equal(output, '105\n-INFINITY\nname="nodes" host="alice" value="alice bob"\nnone\n');
-  equal(new Memory(file, FIRST).now.pending.length, 2, 'the next agent has them, each attribute once');
+  equal(new InstanceStore(file, FIRST).now.pending.length, 2, 'the next agent has them, each attribute once');
 });
 
 test('a private attribute that is too long for the coordinator stays on its node', async (t) => {
@@ -81,7 +81,7 @@ test('a private attribute that is too long for the coordinator stays on its node
   const [update, query] = ['attrd_updater -p -n nodes -U', 'attrd_updater -p -n nodes -Q'];
   const value = (text: string) => `name="nodes" host="alice" value="${text}"\n`;
   equal(await sh(`${update} '${names}'; ${query}`), value(names));
-  deepEqual(new Memory(file, FIRST).now.pending, []);
+  deepEqual(new InstanceStore(file, FIRST).now.pending, []);
   equal(await sh(`${update} short; ${query}`), value('short'));
   equal(await sh(`${update} '${names}'; attrd_updater -p -n nodes -D; ${query}`), value(''));
   equal(await sh(`attrd_updater -n nodes -U '${names}' 2>/dev/null; echo $?`), '3\n');
@@ -93,7 +93,7 @@ test('a write about another node returns when it is stored, and fails when it is
     ['STREAMING|SYNC', false, '0\nSTREAMING|SYNC\n'],
     ['DISCONNECT', true, '1\nSTREAMING|SYNC\n'],
   ] as const) {
-    const output = actions.patient(() =>
+    const output = actions.run(() =>
       sh(`crm_attribute -N bob -n s -v '${value}' 2>/dev/null; echo $?; crm_attribute -N bob -n s -q`),
     );
     ok(await pending());
@@ -105,7 +105,12 @@ test('a write about another node returns when it is stored, and fails when it is
 test('without the coordinator, a monitor is killed at a write about another node or a later read of it', async (t) => {
   const { sh, actions } = await alice(t);
   for (const call of ['crm_attribute -N bob -n s -v DISCONNECT', 'crm_attribute -N bob -n s -G']) {
-    const ended = await actions.impatient(['unheard'], true, (killed) => sh(`${call}; echo went on`, killed), 20);
+    const ended = await actions.runInterruptible(
+      ['unheard'],
+      true,
+      (killed) => sh(`${call}; echo went on`, killed),
+      20,
+    );
     deepEqual(ended, { result: '', cut: 'unheard' });
   }
 });
@@ -131,10 +136,10 @@ function parsed(call: string) {
   const [tool = '', ...args] = call.split(' ').map((word) => (word === "''" ? '' : word));
   const situation = { node: 'alice', resource: 'pg', instances: INSTANCES, meta: { notify: 'true' } };
   const request = requestOf({ tool, args }, situation);
-  if (request.kind === 'answered') return request.said.output;
+  if (request.kind === 'answered') return request.result.output;
   if (request.kind !== 'read' && request.kind !== 'write') return request.kind;
   const attribute = `${request.key.node ?? 'cluster'}/${request.key.name}`;
-  if (request.kind === 'read') return `read ${attribute}: ${request.say('7').output}`;
+  if (request.kind === 'read') return `read ${attribute}: ${request.format('7').output}`;
   if (request.value === null) return `delete ${attribute}`;
   return `${attribute}=${request.value} ${request.forever ? 'forever' : 'until reboot'}`;
 }
@@ -265,7 +270,7 @@ test('a node that has missed views is notified of the net change, in Pacemakerâ€
 test('of the first view after a restore, only a promotion that the agent has missed is due', () => {
   // the coordinator may restart before the notification
   const due = (first: readonly InstanceRole[]) =>
-    noticesBetween([first, first].reduce(notifiedInNewLife, INSTANCES), first).map(({ operation }) => operation);
+    noticesBetween([first, first].reduce(notifiedAfterReset, INSTANCES), first).map(({ operation }) => operation);
   const [alice, bob] = INSTANCES;
   deepEqual(due([alice]), []);
   deepEqual(due([alice, { ...bob, since: 7 }]), []);

@@ -14,9 +14,9 @@ import {
   scoreName,
 } from '../../../../schemas/wire/roles.ts';
 import type { Key } from './attributes.ts';
-import type { Call, Said } from './calls.ts';
+import type { Call, ToolResult } from './calls.ts';
 
-export interface Situation {
+export interface CallContext {
   readonly node: string;
   /** Id of the resource. */
   readonly resource: string;
@@ -26,8 +26,8 @@ export interface Situation {
 }
 
 export type Request =
-  | { readonly kind: 'answered'; readonly said: Said }
-  | { readonly kind: 'read'; readonly key: Key; readonly say: (value: string | undefined) => Said }
+  | { readonly kind: 'answered'; readonly result: ToolResult }
+  | { readonly kind: 'read'; readonly key: Key; readonly format: (value: string | undefined) => ToolResult }
   | { readonly kind: 'write'; readonly key: Key; readonly value: string | null; readonly forever: boolean }
   /** A write that stays on this node. */
   | { readonly kind: 'keep'; readonly name: string; readonly value: string }
@@ -62,35 +62,36 @@ const ATTRIBUTE_OPTIONS: Options = {
   uname: 'U=',
 };
 
-const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, context: Situation) => Request | undefined]>> = {
-  crm_attribute: [{ ...ATTRIBUTE_OPTIONS, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
-  crm_master: [ATTRIBUTE_OPTIONS, crmMaster],
-  attrd_updater: [
-    {
-      name: 'n=',
-      node: 'N=',
-      lifetime: 'l=',
-      delay: 'd=',
-      private: 'p',
-      quiet: 'q',
-      update: 'U=',
-      value: 'v=',
-      'update-both': 'B=',
-      query: 'Q',
-      delete: 'D',
-    },
-    attrdUpdater,
-  ],
-  crm_node: [{ name: 'n', partition: 'p', list: 'l', quorum: 'q' }, crmNode],
-  crm_mon: [{ 'one-shot': '1', 'as-xml': 'X', 'output-as': '=', inactive: 'r' }, crmMon],
-  crm_resource: [{ resource: 'r=', node: 'N=', meta: 'm', 'get-parameter': 'g=', ban: 'B', quiet: 'Q' }, crmResource],
-  // the agents' shell functions hand this to crm_mon
-  cibadmin: [{ query: 'Q' }, (given) => (given.has('query') ? answered('<cib/>') : undefined)],
-  // this version makes OCF agents get the node name from crm_node
-  pacemakerd: [{ version: '$' }, (given) => (given.has('version') ? answered('Pacemaker 2.1.5') : undefined)],
-};
+const TOOLS: Readonly<Record<string, readonly [Options, (given: Given, context: CallContext) => Request | undefined]>> =
+  {
+    crm_attribute: [{ ...ATTRIBUTE_OPTIONS, promotion: 'p?' }, crmAttribute], // mutant: promotion/optional-resource
+    crm_master: [ATTRIBUTE_OPTIONS, crmMaster],
+    attrd_updater: [
+      {
+        name: 'n=',
+        node: 'N=',
+        lifetime: 'l=',
+        delay: 'd=',
+        private: 'p',
+        quiet: 'q',
+        update: 'U=',
+        value: 'v=',
+        'update-both': 'B=',
+        query: 'Q',
+        delete: 'D',
+      },
+      attrdUpdater,
+    ],
+    crm_node: [{ name: 'n', partition: 'p', list: 'l', quorum: 'q' }, crmNode],
+    crm_mon: [{ 'one-shot': '1', 'as-xml': 'X', 'output-as': '=', inactive: 'r' }, crmMon],
+    crm_resource: [{ resource: 'r=', node: 'N=', meta: 'm', 'get-parameter': 'g=', ban: 'B', quiet: 'Q' }, crmResource],
+    // the agents' shell functions hand this to crm_mon
+    cibadmin: [{ query: 'Q' }, (given) => (given.has('query') ? answered('<cib/>') : undefined)],
+    // this version makes OCF agents get the node name from crm_node
+    pacemakerd: [{ version: '$' }, (given) => (given.has('version') ? answered('Pacemaker 2.1.5') : undefined)],
+  };
 
-export function requestOf({ tool, args }: Pick<Call, 'tool' | 'args'>, context: Situation): Request {
+export function requestOf({ tool, args }: Pick<Call, 'tool' | 'args'>, context: CallContext): Request {
   const [options, interpret] = (Object.hasOwn(TOOLS, tool) ? TOOLS[tool] : undefined) ?? [];
   const given = options === undefined ? undefined : optionsIn(args, options);
   const request = given === undefined ? undefined : interpret?.(given, context);
@@ -125,9 +126,9 @@ function optionsIn(args: readonly string[], known: Options): Given | undefined {
   return given;
 }
 
-const answered = (output: string): Request => ({ kind: 'answered', said: { code: 0, output } });
+const answered = (output: string): Request => ({ kind: 'answered', result: { code: 0, output } });
 
-function crmAttribute(given: Given, { node: local, resource }: Situation): Request | undefined {
+function crmAttribute(given: Given, { node: local, resource }: CallContext): Request | undefined {
   const isScore = given.has('promotion');
   const name = isScore
     ? scoreName(given.get('promotion') || given.get('resource') || resource)
@@ -147,7 +148,7 @@ function crmAttribute(given: Given, { node: local, resource }: Situation): Reque
   return {
     kind: 'read',
     key,
-    say(found = given.get('default')) {
+    format(found = given.get('default')) {
       if (found === undefined) return { code: NO_SUCH, error: `crm_attribute: ${name} is not set` };
       return { code: 0, output: isQuiet ? found : `scope=${scope}  name=${name} value=${found}` };
     },
@@ -155,11 +156,11 @@ function crmAttribute(given: Given, { node: local, resource }: Situation): Reque
 }
 
 /** Unlike `crm_attribute --promotion`, it defaults to the lifetime `forever`. */
-function crmMaster(given: Given, context: Situation): Request | undefined {
+function crmMaster(given: Given, context: CallContext): Request | undefined {
   return crmAttribute(new Map([['type', 'forever'], ...given, ['promotion', '']]), context);
 }
 
-function attrdUpdater(given: Given, { node: local }: Situation): Request | undefined {
+function attrdUpdater(given: Given, { node: local }: CallContext): Request | undefined {
   const name = given.get('name');
   if (name === undefined) return undefined;
   const key = { node: (given.get('node') ?? local).toLowerCase(), name };
@@ -169,7 +170,7 @@ function attrdUpdater(given: Given, { node: local }: Situation): Request | undef
     return { kind: 'keep', name, value }; // mutant: promotion/long-attribute
   if (value !== undefined) return write(key, value, false);
   const format = (found = '') => ({ code: 0, output: `name="${name}" host="${key.node}" value="${found}"` });
-  return given.has('query') ? { kind: 'read', key, say: format } : undefined;
+  return given.has('query') ? { kind: 'read', key, format } : undefined;
 }
 
 function write(key: Key, value: string | null, forever: boolean): Request {
@@ -181,7 +182,7 @@ function write(key: Key, value: string | null, forever: boolean): Request {
   return { kind: 'write', key, value, forever };
 }
 
-function crmNode(given: Given, { node, instances }: Situation): Request | undefined {
+function crmNode(given: Given, { node, instances }: CallContext): Request | undefined {
   if (given.has('name')) return answered(node);
   if (given.has('partition')) return answered(instances.map((one) => one.node).join(' '));
   if (given.has('list')) return answered(instances.map((one, index) => `${index + 1} ${one.node} member`).join('\n'));
@@ -189,7 +190,7 @@ function crmNode(given: Given, { node, instances }: Situation): Request | undefi
 }
 
 /** Agents search this with `grep`, so the order of the XML attributes counts, and each element has a line. */
-function crmMon(given: Given, { resource, instances }: Situation): Request | undefined {
+function crmMon(given: Given, { resource, instances }: CallContext): Request | undefined {
   if (!given.has('as-xml') && given.get('output-as') !== 'xml') return undefined;
   const nodes = instances.map(
     ({ node }, index) =>
@@ -209,7 +210,7 @@ function crmMon(given: Given, { resource, instances }: Situation): Request | und
   return answered(['<pacemaker-result>', ...parts, '</pacemaker-result>'].join('\n'));
 }
 
-function crmResource(given: Given, { node, resource, meta }: Situation): Request | undefined {
+function crmResource(given: Given, { node, resource, meta }: CallContext): Request | undefined {
   if (given.get('resource') !== resource) return undefined;
   if (given.has('ban')) return given.get('node')?.toLowerCase() === node ? { kind: 'ban' } : undefined;
   const name = given.has('meta') ? (given.get('get-parameter') ?? '') : '';

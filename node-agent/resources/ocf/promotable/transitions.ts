@@ -5,7 +5,7 @@ import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import { startOutcome } from '../codes.ts';
 import type { InstanceDeps } from './deps.ts';
 import type { DurableState } from './durable.ts';
-import type { Remembered } from './memory.ts';
+import type { InstanceRecord } from './memory.ts';
 import { beforePromotion, listsOf } from './notices.ts';
 import type { Notifier } from './notifier.ts';
 import type { Prober } from './replication/prober.ts';
@@ -34,12 +34,12 @@ export async function start(
   // mutant: promotion/stored-view
   const starting = { node, memory, agent, clock, stored: agent.all ? null : durable.found.view };
   if (!(await awaitStart(starting, signal, onWait))) return fail('its start was cancelled');
-  runner.processes.takeBack();
+  runner.processes.moveFromLease();
   runner.clearFailure();
   const probed = memory.now.view?.life ?? null;
   memory.change({ wasPromoted: false, isStarting: true, lastSample: null, notified: instances(), probed });
   const outcome = await runner.during('start', () =>
-    whileSamePrimary(starting, signal, (same) => actions.patient(() => agent.ocf.start(same))),
+    whileSamePrimary(starting, signal, (same) => actions.run(() => agent.ocf.start(same))),
   );
   if (outcome === undefined) return start(parts, signal, onWait);
   memory.change({ hadProcesses: outcome.ok && runner.processes.exist });
@@ -88,7 +88,7 @@ async function promote(parts: Parts, signal: AbortSignal): Promise<Outcome> {
 /** Waits until the coordinator has stored the new timeline. No address may lead clients here before that. */
 async function awaitRecord({ node, memory, prober }: Parts, signal: AbortSignal): Promise<Outcome> {
   await prober.probe();
-  const isRecorded = ({ view, role }: Remembered) =>
+  const isRecorded = ({ view, role }: InstanceRecord) =>
     role !== 'promoted' ||
     view?.replication === undefined ||
     view.instances.some((one) => one.node === node && one.role === 'promoted');
@@ -105,7 +105,7 @@ export async function stop(parts: Parts, signal: AbortSignal, hasFailed: boolean
   memory.change({ role: 'stopped' });
   if (runner.lastResult?.state !== 'stopped')
     await notifier.notify({ type: 'pre', operation: 'stop', instances, changes }, signal, runner.processes.cgroup);
-  const outcome = await noteStop(parts, await actions.patient(() => agent().ocf.stop(signal)));
+  const outcome = await noteStop(parts, await actions.run(() => agent().ocf.stop(signal)));
   if (outcome.ok && lastSample !== null) {
     memory.change({ lastSample, wasPromoted: false });
     await prober.probe();
@@ -115,11 +115,11 @@ export async function stop(parts: Parts, signal: AbortSignal, hasFailed: boolean
 
 /** Called after the instance's processes were killed. */
 export async function forceStop(parts: Parts, signal: AbortSignal): Promise<Outcome> {
-  return noteStop(parts, await parts.actions.patient(() => parts.agent().ocf.forceStop(signal)));
+  return noteStop(parts, await parts.actions.run(() => parts.agent().ocf.forceStop(signal)));
 }
 
 /** The sample of a detached instance whose data survives a stop; otherwise null. */
-async function lastingSample({ memory, prober }: Parts): Promise<Remembered['lastSample']> {
+async function lastingSample({ memory, prober }: Parts): Promise<InstanceRecord['lastSample']> {
   if (memory.now.role !== 'unpromoted') return null;
   await prober.probe();
   const { sample, follows } = prober.reading;

@@ -4,7 +4,15 @@
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { until } from '../../index.ts';
-import { adopt, freshCoordinator, keepSpares, lookAt, replaced, unnoticed, urlOf } from '../adopt-steps.ts';
+import {
+  adopt,
+  freshCoordinator,
+  replaced,
+  unnoticed,
+  urlOf,
+  useCoordinator,
+  waitForRecoverySnapshots,
+} from '../adopt-steps.ts';
 import { SETTLED_MS, safe } from '../outage-steps.ts';
 import { clusterTest, lasting, runningOnAlice } from '../steps.ts';
 
@@ -18,7 +26,7 @@ clusterTest(
     const alice = await runningOnAlice(cluster);
     await cluster.settled('running', { group: 'mail', on: 'bob' });
     await safe(cluster);
-    await keepSpares(cluster);
+    await waitForRecoverySnapshots(cluster);
     await lasting(PEER_QUERY_MS, 'bob to stop querying its peers for a newer coordinator');
     const first = cluster.lab.arbiter.address('uplink');
     await unnoticed(cluster, t, async () => {
@@ -36,7 +44,7 @@ clusterTest(
       await lasting(2 * SETTLED_MS, 'four takeovers');
       deepEqual(cluster.observer.holders('192.0.2.99'), ['bob']);
       await cluster.product.stopCoordinator();
-      await lookAt(cluster, url);
+      await useCoordinator(cluster, url);
       await until(async () => (await cluster.status()).restored === undefined, {
         deadlineMs: 60_000,
         what: 'bob to follow, and the new coordinator to grant again',

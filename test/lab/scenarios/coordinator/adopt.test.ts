@@ -9,13 +9,13 @@ import {
   adopt,
   document,
   freshCoordinator,
-  keepSpares,
-  lookAt,
   lose,
   replaced,
   tokenFile,
   unnoticed,
   urlOf,
+  useCoordinator,
+  waitForRecoverySnapshots,
 } from '../adopt-steps.ts';
 import { goesOnWithout, guardState, localStatus, runsAbove, safe } from '../outage-steps.ts';
 import { clusterTest, names, nothingLeft, pidsOf, runningOnAlice } from '../steps.ts';
@@ -27,7 +27,7 @@ clusterTest(
     const alice = await runningOnAlice(cluster);
     await cluster.settled('running', { group: 'mail' });
     await safe(cluster);
-    await keepSpares(cluster);
+    await waitForRecoverySnapshots(cluster);
     const early = await adopt(cluster, alice, 'http://198.51.100.250:8443', '1s');
     equal(early.code, 78, 'no token is there yet');
     const epoch = (await cluster.status()).groups.web?.epoch ?? 0;
@@ -39,7 +39,7 @@ clusterTest(
       equal(done.code, 0, done.stderr);
       match(done.stdout, /every node follows it/);
       for (const name of names) equal(await urlOf(cluster.host(name)), url);
-      await lookAt(cluster, url);
+      await useCoordinator(cluster, url);
       await until(async () => (await cluster.status()).restored === undefined, {
         deadlineMs: 40_000,
         what: 'the new coordinator to grant again',
@@ -61,7 +61,7 @@ clusterTest(
   replaced,
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
-    await keepSpares(cluster);
+    await waitForRecoverySnapshots(cluster);
     await safe(cluster);
     await unnoticed(cluster, t, async () => {
       await cluster.product.stopCoordinator('SIGKILL');
@@ -72,7 +72,7 @@ clusterTest(
       equal(done.code, 75, done.stderr);
       match(done.stderr, /carol does not follow yet/);
       const old = cluster.product.url;
-      await lookAt(cluster, url);
+      await useCoordinator(cluster, url);
       await cluster.product.mustCli(['cluster', 'confirm-history']);
       await until(async () => (await cluster.status()).restored === undefined, {
         deadlineMs: 40_000,
@@ -124,7 +124,7 @@ clusterTest(
   async (cluster) => {
     const alice = await runningOnAlice(cluster);
     await safe(cluster);
-    await keepSpares(cluster);
+    await waitForRecoverySnapshots(cluster);
     await lose(cluster);
     await goesOnWithout(alice, ['bob', 'carol']);
     for (const pid of pidsOf(alice, 'nginx')) process.kill(pid, 'SIGKILL');
@@ -140,7 +140,7 @@ clusterTest(
     const url = await freshCoordinator(cluster);
     const done = await adopt(cluster, alice, url);
     equal(done.code, 0, done.stderr);
-    await lookAt(cluster, url);
+    await useCoordinator(cluster, url);
     await runsAbove(cluster, 1, 40_000);
   },
 );

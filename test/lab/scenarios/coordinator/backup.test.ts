@@ -7,7 +7,15 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertNeverTwo, Cluster, documentOf, labUnavailable, repoRoot, resources, until, VIP } from '../../index.ts';
 import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
-import { adopt, freshCoordinator, keepSpares, lookAt, lose, tokenFile, unnoticed } from '../adopt-steps.ts';
+import {
+  adopt,
+  freshCoordinator,
+  lose,
+  tokenFile,
+  unnoticed,
+  useCoordinator,
+  waitForRecoverySnapshots,
+} from '../adopt-steps.ts';
 import { safe } from '../outage-steps.ts';
 import { clusterTest, lasting, names, runningOnAlice, stateDir, step } from '../steps.ts';
 
@@ -19,7 +27,7 @@ const SLOW = { deadlineMs: 90_000 };
 
 async function backUp(cluster: Cluster): Promise<void> {
   await cluster.lab.arbiter.writeFile('/srv/backup.key', 'a key of more than sixteen bytes\n', 0o600);
-  if (cluster.names.length === names.length) await keepSpares(cluster);
+  if (cluster.names.length === names.length) await waitForRecoverySnapshots(cluster);
   await cluster.product.mustCli(['cluster', 'backup', FILE, ...KEY]);
 }
 
@@ -130,7 +138,7 @@ clusterTest('the coordinator loses its disk, and a backup is restored at its URL
       if ((await cluster.settled('running')) !== 'alice') await product.mustCli(['move', 'web', '--to', 'alice']);
       await backUp(cluster);
       await changeMuch(cluster);
-      await keepSpares(cluster);
+      await waitForRecoverySnapshots(cluster);
       await unnoticed(cluster, inner, async () => {
         await replaceDisk();
         const { code, stderr } = await restore(cluster, '--wait', '5s');
@@ -170,7 +178,7 @@ clusterTest(
       await unnoticed(cluster, inner, async () => {
         await lose(cluster);
         await succeeds(adopt(cluster, cluster.host('bob'), url));
-        await lookAt(cluster, url);
+        await useCoordinator(cluster, url);
         await grantsAgain(cluster);
       });
       await failsOver(cluster);

@@ -17,7 +17,7 @@ import {
   takeoverMs,
   Watch,
 } from '../outage-steps.ts';
-import { backAndReady, checked, clusterTest, lasting, names, runningOnAlice, stateDir, step } from '../steps.ts';
+import { backAndReady, clusterTest, lasting, names, runningOnAlice, stateDir, statusCheck, step } from '../steps.ts';
 
 /** Kills the coordinator of a healthy cluster, and waits until the voters abstain. @returns the owner and the epoch. */
 async function aloneInOutage(cluster: Cluster): Promise<{ owner: Host; others: readonly string[]; epoch: number }> {
@@ -63,7 +63,7 @@ async function waitsFor(cluster: Cluster, owner: string, others: readonly string
   await nobodyStarts(cluster);
   await waitForOutput(cluster, ['why', 'web'], new RegExp(`boot ${owner}.*\`?holdfast confirm-dead ${owner}`, 'is'));
   await waitForOutput(cluster, ['status'], new RegExp(`web .*${owner}`));
-  equal((await checked(cluster)).code, 2, '`status --check` is critical');
+  equal((await statusCheck(cluster)).code, 2, '`status --check` is critical');
 }
 
 for (const hosts of [['alice', 'bob'], names])

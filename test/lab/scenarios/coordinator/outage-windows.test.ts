@@ -8,7 +8,6 @@ import { ABSTAIN_AFTER_MS, VOTER_LOST_MS } from '../../../../schemas/limits.ts';
 import { type Cluster, until } from '../../index.ts';
 import {
   backAsBefore,
-  foretold,
   leaseMs,
   livesOnPromises,
   runsOnlyOn,
@@ -16,6 +15,7 @@ import {
   safe,
   served,
   Watch,
+  waitForForecast,
 } from '../outage-steps.ts';
 import { clusterTest, lasting, runningOnAlice, step } from '../steps.ts';
 
@@ -103,8 +103,8 @@ clusterTest(
     const watch = await Watch.start(cluster);
     await watch.unnoticed(t, 'a lost voter, then an outage', 'alice', async () => {
       await cluster.host('carol').cut();
-      await foretold(cluster, ({ survives }) => !survives, 'the warning that an outage would stop web');
-      await foretold(
+      await waitForForecast(cluster, ({ survives }) => !survives, 'the warning that an outage would stop web');
+      await waitForForecast(
         cluster,
         ({ survives, settling, voters }) => survives && settling !== true && !voters.includes('carol'),
         'carol to be dropped',

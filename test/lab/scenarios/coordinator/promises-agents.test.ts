@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { LEASE_PROFILES, PEER_PORT } from '../../../../schemas/limits.ts';
 import { type Cluster, monotonicMs, repoRoot, until, VIP } from '../../index.ts';
 import { nativeProgram } from '../../tools/native.ts';
-import { foretold, livesOnPromises, nobodyStarts, safe, served, stopsInTime, Watch } from '../outage-steps.ts';
-import { checked, clusterTest, lasting, names, rememberedEpochs, runningOnAlice } from '../steps.ts';
+import { livesOnPromises, nobodyStarts, safe, served, stopsInTime, Watch, waitForForecast } from '../outage-steps.ts';
+import { clusterTest, lasting, names, rememberedEpochs, runningOnAlice, statusCheck } from '../steps.ts';
 
 /** How often this host has held the address. */
 const holdings = async (cluster: Cluster, name: string) =>
@@ -92,7 +92,7 @@ clusterTest(
     );
     await until(() => taken, { deadlineMs: 10_000, what: 'the port to be taken' });
     await agent.start();
-    const outage = await foretold(
+    const outage = await waitForForecast(
       cluster,
       ({ survives, settling, reason = '' }) => !survives && settling !== true && /bob/.test(reason),
       'the status to name bob',
@@ -103,13 +103,13 @@ clusterTest(
       /no promises: cannot listen for the other nodes on UDP port 7480: another process has it \(`ss -ulpn/,
     );
     match(await cluster.product.mustCli(['status']), /an outage of the coordinator would stop web: .*bob/);
-    const warned = await checked(cluster);
+    const warned = await statusCheck(cluster);
     equal(warned.code, 1);
     match(warned.line, /not safe from an outage of the coordinator/);
 
     // bob can still run, release and take over groups
     await cluster.product.mustCli(['move', 'web', '--to', 'bob', '--wait', '30s']);
-    await foretold(cluster, ({ survives }) => !survives, 'the same warning with bob as owner');
+    await waitForForecast(cluster, ({ survives }) => !survives, 'the same warning with bob as owner');
     await cluster.product.mustCli(['move', 'web', '--to', 'alice', '--wait', '30s']);
     await cluster.healthy();
     const watch = await Watch.start(cluster);

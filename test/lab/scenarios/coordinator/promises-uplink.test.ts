@@ -5,8 +5,17 @@
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { type Cluster, monotonicMs, until, VIP } from '../../index.ts';
-import { leaseMs, livesOnPromises, safe, saidOnLoss, served, stopsInTime, takeoverMs, Watch } from '../outage-steps.ts';
-import { addressGaps, backAndReady, checked, clusterTest, lasting, pidsOf, step } from '../steps.ts';
+import {
+  assertLossReason,
+  leaseMs,
+  livesOnPromises,
+  safe,
+  served,
+  stopsInTime,
+  takeoverMs,
+  Watch,
+} from '../outage-steps.ts';
+import { addressGaps, backAndReady, clusterTest, lasting, pidsOf, statusCheck, step } from '../steps.ts';
 
 const UP = '192.0.2.20';
 const document = `${served().document}  up:
@@ -77,7 +86,7 @@ clusterTest(
           match(web?.reason ?? '', /alice does not reach the coordinator.* by the promise of (bob|carol)/);
           equal((await cluster.status()).nodes.alice?.state, 'lost');
           ok((await reasonsOf(cluster, 'bob')).some(({ rule }) => rule === 'promised'));
-          equal((await checked(cluster)).code, 1, 'a warning, nothing critical');
+          equal((await statusCheck(cluster)).code, 1, 'a warning, nothing critical');
         });
         await alice.mend('uplink');
         await cluster.settled('running', { on: 'alice' });
@@ -150,7 +159,7 @@ clusterTest(
       );
       equal((await cluster.why()).lastGrant?.cause, 'lease-expired');
       await alice.mend();
-      await saidOnLoss(
+      await assertLossReason(
         cluster,
         alice,
         /no renewal was answered for \d+ ms, and bob, carol did not promise to keep out/,

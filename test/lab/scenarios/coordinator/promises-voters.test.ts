@@ -8,8 +8,8 @@ import { VOTER_LOST_MS } from '../../../../schemas/limits.ts';
 import { type Cluster, monotonicMs, until, VIP } from '../../index.ts';
 import {
   anotherVoter,
+  assertLossReason,
   backAsBefore,
-  foretold,
   leaseMs,
   livesOnPromises,
   nobodyStarts,
@@ -17,13 +17,13 @@ import {
   SETTLED_MS,
   safe,
   safeByAnother,
-  saidOnLoss,
   served,
   stopsInTime,
   takeoverMs,
   Watch,
+  waitForForecast,
 } from '../outage-steps.ts';
-import { backAndReady, checked, clusterTest, lasting, names, pidsOf, runningOnAlice, step } from '../steps.ts';
+import { backAndReady, clusterTest, lasting, names, pidsOf, runningOnAlice, statusCheck, step } from '../steps.ts';
 
 const DROPPED_MS = VOTER_LOST_MS + 30_000;
 
@@ -31,7 +31,7 @@ const DROPPED_MS = VOTER_LOST_MS + 30_000;
 async function safeWith(cluster: Cluster, voters: readonly string[], deadlineMs = 30_000) {
   const same = (found: readonly string[]) => found.toSorted().join() === voters.toSorted().join();
   const what = `${voters.join(', ')} to be the voters`;
-  return await foretold(cluster, (outage) => outage.survives && same(outage.voters), what, { deadlineMs });
+  return await waitForForecast(cluster, (outage) => outage.survives && same(outage.voters), what, { deadlineMs });
 }
 
 const textOf = (cluster: Cluster) => cluster.product.mustCli(['status']);
@@ -70,7 +70,11 @@ clusterTest(
       t.diagnostic(
         `gone ${goneMs.toFixed(0)} ms after both were lost; ${text} answers ${(answeredMs - startedMs).toFixed(0)} ms after the coordinator was started`,
       );
-      await saidOnLoss(cluster, alice, /no renewal was answered for \d+ ms, and carol did not promise to keep out/);
+      await assertLossReason(
+        cluster,
+        alice,
+        /no renewal was answered for \d+ ms, and carol did not promise to keep out/,
+      );
       equal((await cluster.status()).groups.web?.epoch, 2);
       const { incident } = JSON.parse(await cluster.product.mustCli(['incident', 'show', 'last', '--json']));
       const [reported, seen] = [incident.outageMs as number, watch.client.longestGap(cutMs)];
@@ -81,9 +85,9 @@ clusterTest(
 
     await step(t, 'until the voter is dropped the status warns; then an outage costs nothing', async (t) => {
       const lostMs = monotonicMs();
-      await foretold(cluster, ({ reason = '' }) => /carol is lost \(after 30s /.test(reason), 'the warning');
+      await waitForForecast(cluster, ({ reason = '' }) => /carol is lost \(after 30s /.test(reason), 'the warning');
       await waitForStatus(cluster, /an outage of the coordinator would stop web: .*carol is lost/);
-      equal((await checked(cluster)).code, 1);
+      equal((await statusCheck(cluster)).code, 1);
       await safeWith(cluster, ['alice', 'bob'], DROPPED_MS);
       t.diagnostic(`dropped ${((monotonicMs() - lostMs) / 1_000).toFixed(0)} s after the coordinator was back`);
       const { owner, epoch } = (await cluster.status()).groups.web ?? {};
@@ -133,7 +137,7 @@ clusterTest(
         equal(outage.takeover, false);
         match(outage.reason ?? '', /alice is its only voter, so no other node may take it over \(bob is lost\)/);
         match(await textOf(cluster), /no automatic takeover of web/);
-        equal((await checked(cluster)).code, 1);
+        equal((await statusCheck(cluster)).code, 1);
         await watch.unnoticed(t, 'an outage for the one node', 'alice', async () => {
           await product.stopCoordinator('SIGKILL');
           await livesOnPromises(alice);
@@ -164,7 +168,7 @@ clusterTest(
         await lasting(takeoverMs, 'more than the wait since the start of the coordinator');
         match(await product.mustCli(['why', 'web']), /was no voter .*`holdfast confirm-dead`/);
         match(await textOf(cluster), /web is waiting.*(confirm-dead|voter)/);
-        equal((await checked(cluster)).code, 2);
+        equal((await statusCheck(cluster)).code, 2);
         t.diagnostic(`still nobody ${((monotonicMs() - cutMs) / 1_000).toFixed(0)} s after its power was cut`);
       },
     );
@@ -248,7 +252,7 @@ clusterTest(
         await runsAbove(cluster, epoch);
         await watch.client.nextAnswer(10_000);
         t.diagnostic(`gone ${goneMs.toFixed(0)} ms after the cut`);
-        await saidOnLoss(cluster, cluster.host(owner), new RegExp(`and ${voter} did not promise to keep out`));
+        await assertLossReason(cluster, cluster.host(owner), new RegExp(`and ${voter} did not promise to keep out`));
         for (const name of names) await backAndReady(cluster, name);
       });
     await watch.stop();

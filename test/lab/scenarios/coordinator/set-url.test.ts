@@ -5,7 +5,16 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { type Cluster, labUnavailable, until } from '../../index.ts';
 import { releasedBinary, releaseUnavailable } from '../../product/released.ts';
-import { adopt, keepSpares, lookAt, lose, replaced, tokenFile, unnoticed, urlOf } from '../adopt-steps.ts';
+import {
+  adopt,
+  lose,
+  replaced,
+  tokenFile,
+  unnoticed,
+  urlOf,
+  useCoordinator,
+  waitForRecoverySnapshots,
+} from '../adopt-steps.ts';
 import { runsAbove, safe } from '../outage-steps.ts';
 import { clusterTest, names, runningOnAlice, stateDir, step } from '../steps.ts';
 
@@ -155,14 +164,14 @@ clusterTest(
       deadlineMs: 30_000,
       what: 'the standby to catch up',
     });
-    await keepSpares(cluster);
+    await waitForRecoverySnapshots(cluster);
     await safe(cluster);
     await unnoticed(cluster, t, async () => {
       await lose(cluster);
       const url = (await dave.mustExec([product.binary, 'coordinator', 'url', '--data', '/srv/standby'])).trim();
       const done = await adopt(cluster, alice, url);
       equal(done.code, 0, done.stderr);
-      await lookAt(cluster, url);
+      await useCoordinator(cluster, url);
       await cluster.healthy();
       // the order that named the first coordinator is not in the snapshot
       for (const name of names) equal(await urlOf(lab.host(name)), url);

@@ -4,7 +4,7 @@
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { Client, type Cluster, documentOf, monotonicMs, resources, VIP } from '../../index.ts';
-import { authorityFile, passedOn, proxyUnit, tlsProxy } from '../../services/tls-proxy.ts';
+import { authorityFile, proxiedRequests, proxyUnit, tlsProxy } from '../../services/tls-proxy.ts';
 import { clusterTest, step } from '../steps.ts';
 
 const hosts = ['alice', 'bob'];
@@ -20,7 +20,7 @@ async function joinCarol({ lab, product }: Cluster, url: string, env: Readonly<R
 }
 
 const reportsByHttp = async ({ lab }: Cluster) =>
-  (await passedOn(lab)).filter((line) => line.startsWith('POST /v1/clusters/lab/agent/report'));
+  (await proxiedRequests(lab)).filter((line) => line.startsWith('POST /v1/clusters/lab/agent/report'));
 
 /** Waits until every node has reported after this moment. */
 async function allReported(cluster: Cluster, sinceMs: number): Promise<void> {

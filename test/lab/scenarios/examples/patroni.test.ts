@@ -4,7 +4,7 @@
  */
 import { deepEqual, match } from 'node:assert/strict';
 import { type Cluster, type Host, monotonicMs, until, VIP } from '../../index.ts';
-import { checked, step } from '../steps.ts';
+import { statusCheck, step } from '../steps.ts';
 import { addressOn, playExample, unmet } from './example.ts';
 
 const ETCD = '198.51.100.1:2379';
@@ -104,7 +104,7 @@ playExample(
     const sql = async (text: string) =>
       (await cluster.lab.client.mustExec(['psql', '-qtA', '-h', VIP, '-U', 'postgres', '-c', text])).trim();
     await addressOn(cluster, VIP, 'alice');
-    await until(async () => (await checked(cluster)).code === 0, {
+    await until(async () => (await statusCheck(cluster)).code === 0, {
       deadlineMs: 20_000,
       what: 'a status without a warning, although bob does not lead',
     });

@@ -5,7 +5,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { type Cluster, documentOf, type Host, resources, signalAll, until, VIP } from '../../index.ts';
 import {
-  checked,
   clusterTest,
   names,
   nothingLeft,
@@ -14,6 +13,7 @@ import {
   restartAgent,
   runningOnAlice,
   stateDir,
+  statusCheck,
 } from '../steps.ts';
 
 const policyPath = `${stateDir}/policy.yaml`;
@@ -90,7 +90,7 @@ clusterTest(
       await cluster.host(name).writeFile(policyPath, `${before}  servise: [mariadb.service]\n`, 0o644);
     const reported = await cluster.event('node.refuses', { node: 'alice' });
     match(reported.detail, /unknown key servise; did you mean service\?.*the last policy that could be read holds/);
-    const { code, line } = await checked(cluster);
+    const { code, line } = await statusCheck(cluster);
     equal(code, 1, line);
     match(line, /3 of 3 nodes with a policy that has a mistake/);
     match(await cluster.product.mustCli(['status']), /alice refuses policy\.yaml\/line-\d+: unknown key servise/);

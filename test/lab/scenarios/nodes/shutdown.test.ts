@@ -16,7 +16,7 @@ import {
   until,
   VIP,
 } from '../../index.ts';
-import { runAgentByUnit, saidByAgent } from '../../product/agent-unit.ts';
+import { runAgentByUnit, unitAgentLog } from '../../product/agent-unit.ts';
 
 const skip = labUnavailable() ?? false;
 const hosts = ['alice', 'bob'];
@@ -89,7 +89,7 @@ test('a host that is shut down hands over the web server, then the database it c
   const outageMs = Math.round(web.longestGap(downMs));
   t.diagnostic(`no answers for ${outageMs} ms; alice was off ${Math.round(offMs)} ms after poweroff`);
   ok(outageMs < 5_000, `${outageMs} ms`);
-  quiet(await saidByAgent(alice));
+  quiet(await unitAgentLog(alice));
   deepEqual(
     steps(await everyEvent(cluster), since, [
       'group.released',
@@ -107,7 +107,7 @@ test('a host that is shut down hands over the web server, then the database it c
   since = (await everyEvent(cluster)).at(-1)?.seq ?? 0;
   await bob.exec(['systemctl', 'poweroff', '--no-block']);
   await off(bob);
-  quiet(await saidByAgent(bob));
+  quiet(await unitAgentLog(bob));
   deepEqual(
     steps(await everyEvent(cluster), since, [
       'group.released',
@@ -138,7 +138,7 @@ test('a host that is shut down also stops paused groups and those on hold in ord
   await alice.exec(['systemctl', 'poweroff', '--no-block']);
   await off(alice);
   t.diagnostic(`alice was off ${Math.round(monotonicMs() - downMs)} ms after poweroff`);
-  quiet(await saidByAgent(alice));
+  quiet(await unitAgentLog(alice));
   match(await alice.readFile('/srv/database.log'), /^up\ndown \d+\n$/);
   deepEqual(
     steps(await everyEvent(cluster), since, [
@@ -165,7 +165,7 @@ test('a host that is shut down also stops paused groups and those on hold in ord
   const heldSince = (await everyEvent(cluster)).at(-1)?.seq ?? 0;
   await bob.exec(['systemctl', 'poweroff', '--no-block']);
   await off(bob);
-  quiet(await saidByAgent(bob));
+  quiet(await unitAgentLog(bob));
   deepEqual(steps(await everyEvent(cluster), heldSince, ['group.released', 'group.granted', 'group.lease-expired']), [
     'released web',
     'released db',

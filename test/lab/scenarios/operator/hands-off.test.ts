@@ -18,7 +18,6 @@ import {
 import { safe } from '../outage-steps.ts';
 import {
   backAndReady,
-  checked,
   clusterTest,
   lasting,
   names,
@@ -26,6 +25,7 @@ import {
   pidsOf,
   restartAgent,
   runningOnAlice,
+  statusCheck,
   step,
 } from '../steps.ts';
 
@@ -79,14 +79,14 @@ clusterTest(
     const client = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
     await client.nextAnswer(10_000);
     const { product } = cluster;
-    equal((await checked(cluster)).code, 0);
+    equal((await statusCheck(cluster)).code, 0);
 
     const withoutReason = await product.cli(['group', 'pause', 'web']);
     equal(withoutReason.code, 64);
     match(withoutReason.stderr, /say why with --reason/);
     await product.mustCli(['group', 'pause', 'web', '--reason', 'a new disk', '--for', '10m']);
     equal((await cluster.status()).groups.web?.paused?.reason, 'a new disk');
-    const warned = await checked(cluster);
+    const warned = await statusCheck(cluster);
     equal(warned.code, 1, warned.line);
     match(warned.line, /paused/);
     await cluster.settled('running', { on: 'alice' });
@@ -138,7 +138,7 @@ clusterTest(
     await product.mustCli(['group', 'resume', '--all']);
     await cluster.settled('running', { group: 'other', on: 'bob' });
     deepEqual(cluster.observer.holders(OTHER), ['bob']);
-    equal((await checked(cluster)).code, 0);
+    equal((await statusCheck(cluster)).code, 0);
     await client.stop();
   },
 );
@@ -157,7 +157,7 @@ clusterTest(
     await cluster.settled('running', { group: 'web', on: 'alice' });
     deepEqual(pidsOf(alice, 'nginx'), nginx, 'nginx was left running');
     match(await cluster.product.mustCli(['status']), /alice is in maintenance .*new memory/);
-    equal((await checked(cluster)).code, 1);
+    equal((await statusCheck(cluster)).code, 1);
     await breakEverything(cluster, alice);
     await leftBroken(cluster, alice);
     const refused = await cluster.product.cli(['move', 'other', '--to', 'alice']);
@@ -186,7 +186,7 @@ clusterTest(
     await nothingLeft(cluster, alice, 15_000);
     const goneMs = monotonicMs() - pausedMs;
     ok(goneMs > 10_000, `it was stopped at the end of the pause, ${goneMs} ms after it began`);
-    equal((await checked(cluster)).code, 3, '`status --check` reports unknown');
+    equal((await statusCheck(cluster)).code, 3, '`status --check` reports unknown');
     const backMs = monotonicMs();
     await cluster.product.startCoordinator();
     await client.nextAnswer(40_000, backMs);
@@ -303,7 +303,7 @@ clusterTest(
     await backAndReady(cluster, 'alice');
     await until(() => monotonicMs() - pausedMs > 12_000, { deadlineMs: 15_000, what: 'more than a takeover' });
     deepEqual(cluster.observer.holders(VIP), []);
-    const critical = await checked(cluster);
+    const critical = await statusCheck(cluster);
     equal(critical.code, 2, critical.line);
     match(critical.line, /CRITICAL.*not served/);
     const output = await cluster.product.mustCli(['status']);

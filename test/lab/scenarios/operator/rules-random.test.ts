@@ -11,7 +11,7 @@ import { parseDocument } from '../../../../schemas/document/document.ts';
 import { RUNS_EVERYWHERE } from '../../../../schemas/wire/abilities.ts';
 import { statusOf } from '../../../../worker/decide/cluster-status.ts';
 import { awaitedOn } from '../../../../worker/decide/placement/instance-order.ts';
-import { choosesBefore } from '../../../../worker/decide/placement/precedence.ts';
+import { isPlacedBefore } from '../../../../worker/decide/placement/precedence.ts';
 import { notReady, relationsOf } from '../../../../worker/decide/placement/relations.ts';
 import { ClusterWithAgents } from '../../../../worker/decide/testing/cluster-with-agents.ts';
 
@@ -70,7 +70,7 @@ function started(config: Config, nodes = NODES): ClusterWithAgents {
   const agents = cluster.agents as Map<string, ReturnType<ClusterWithAgents['agent']>>;
   for (const node of nodes) {
     const agent = cluster.agent(node);
-    agent.told = { abilities: [RUNS_EVERYWHERE] };
+    agent.reportFields = { abilities: [RUNS_EVERYWHERE] };
     // the last in the map reports last
     agents.delete(node);
     agents.set(node, agent);
@@ -118,7 +118,7 @@ function hasOneOrder(config: Config): boolean {
   return Object.values(config.groups).every(({ name, apart, near = [] }) =>
     [...apart, ...near.map(({ group }) => group)].every(
       (other) =>
-        choosesBefore(state, other, name) &&
+        isPlacedBefore(state, other, name) &&
         (!apart.includes(other) || config.groups[name]?.givesWayTo?.includes(other)),
     ),
   );
@@ -162,7 +162,7 @@ test('a cold start gives the same placement in whatever order the nodes report',
     fc.pre(hasOneOrder(read.config));
     const [one, other] = [NODES, NODES.toReversed()].map((nodes) => {
       const cluster = started(read.config, nodes);
-      for (const [node, { told }] of cluster.agents) cluster.report(node, told);
+      for (const [node, { reportFields: told }] of cluster.agents) cluster.report(node, told);
       settle(cluster);
       return cluster.places;
     });

@@ -100,7 +100,7 @@ export async function installHoldfast(host: Host, lab: Lab): Promise<void> {
 }
 
 /** The distinct actions on a host's watchdog since boot: `open`, `pet`, `magic`; `left` would be a reset. */
-export async function watchdogSaw(host: Host): Promise<Set<string>> {
+export async function watchdogActions(host: Host): Promise<Set<string>> {
   return new Set((await host.readFile(WATCHDOG_LOG)).match(/^\w+/gm));
 }
 

@@ -9,7 +9,7 @@ import { type Host, until, VIP } from '../../index.ts';
 import { freezeAgent, startAgentAgain } from '../../product/packaged-node.ts';
 import { pacemakerState } from '../../services/pacemaker.ts';
 import { pidsOf, step } from '../steps.ts';
-import { watchdogSaw } from './changeover.ts';
+import { watchdogActions } from './changeover.ts';
 import { GROUP, pacemakerRunsOn, RESOURCES, shopTest } from './shop.ts';
 
 /** The levels of the doctor's findings about other cluster managers. */
@@ -87,7 +87,7 @@ shopTest('a Pacemaker cluster changes over and back, and its clients notice neit
     doesNotMatch(await alice.mustExec(['systemctl', 'cat', 'nginx']), /holdfast/i);
     doesNotMatch(await pacemakerState(alice), /<failure |managed="false"/);
     deepEqual([pidsOf(alice, 'holdfast-guard'), pidsOf(bob, 'holdfast-guard')], [[], []]);
-    const saw = await watchdogSaw(alice);
+    const saw = await watchdogActions(alice);
     ok(saw.has('open') && !saw.has('left'), `the watchdog was disarmed cleanly: ${[...saw].join()}`);
   });
 

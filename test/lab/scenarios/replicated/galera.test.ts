@@ -6,7 +6,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { monotonicMs } from '../../index.ts';
 import { lasting, pidsOf, step } from '../steps.ts';
 import { rowsIn, servedBy, start, writerOf } from './galera.ts';
-import { DEADLINE_MS, hostsOf, paste, replicatedTest, says } from './replicated.ts';
+import { DEADLINE_MS, hostsOf, paste, replicatedTest, waitForOutput } from './replicated.ts';
 
 const BOOTSTRAP = /bootstrap the cluster by hand: `(holdfast move galera [^`]*)`/;
 
@@ -74,7 +74,7 @@ replicatedTest(
     await step(t, 'all nodes lose power, and one stays dead: the command in `status` bootstraps', async (t) => {
       await Promise.all(hosts.map((host) => host.powerCut()));
       for (const host of hosts.slice(0, 2)) await host.boot();
-      const [command] = await says(cluster, ['status'], BOOTSTRAP);
+      const [command] = await waitForOutput(cluster, ['status'], BOOTSTRAP);
       equal((await cluster.status()).groups.galera?.state, 'failed');
       const since = monotonicMs();
       await paste(cluster, command);
@@ -86,7 +86,7 @@ replicatedTest(
 
     await step(t, 'one of the last two nodes dies: the command in `status` gives the other a quorum', async () => {
       await cluster.host('bob').powerCut();
-      const [command] = await says(cluster, ['status'], BOOTSTRAP);
+      const [command] = await waitForOutput(cluster, ['status'], BOOTSTRAP);
       await paste(cluster, command);
       await writer.writes();
       await writer.assertNoneLost(rows);

@@ -6,7 +6,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict';
 import { until } from '../../index.ts';
 import { pidsOf, step } from '../steps.ts';
 import { primariesOf, rowsIn, serverOf, startPgsql, writerOf } from './postgres.ts';
-import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
+import { DEADLINE_MS, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 replicatedTest(
   'the groups of heartbeat:pgsql are renamed and removed',
@@ -32,7 +32,7 @@ replicatedTest(
         const before = await standby();
         await writer.through(t, async () => {
           await product.apply(renamed);
-          await says(cluster, ['status', 'leader'], /promote-db running/);
+          await waitForOutput(cluster, ['status', 'leader'], /promote-db running/);
           await primaryOn(cluster, 'alice', 2, 'leader');
         });
         equal(await standby(), before);
@@ -45,7 +45,7 @@ replicatedTest(
       async () => {
         await product.apply(renamed.replace(/ {2}leader:.*/s, ''));
         await groupsAre('db');
-        await says(cluster, ['status', 'db'], /alice running unpromoted .* bob running unpromoted/);
+        await waitForOutput(cluster, ['status', 'db'], /alice running unpromoted .* bob running unpromoted/);
         await product.apply(renamed);
         await primaryOn(
           cluster,
@@ -61,7 +61,7 @@ replicatedTest(
       // this address preserves the identity of the group `leader`
       const own = '{ vip: 192.0.2.21/24 }';
       await product.apply(`${renamed.trimEnd()}\n      - ${own}\n`);
-      await says(cluster, ['status', 'leader'], /21 running/);
+      await waitForOutput(cluster, ['status', 'leader'], /21 running/);
       const split = renamed.replace('  leader:', `  leader:\n    resources: [${own}]\n  promoter:`);
       await writer.through(t, async () => {
         await product.apply(split);

@@ -6,7 +6,7 @@ import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { goesOnWithout } from '../outage-steps.ts';
 import { lasting, step } from '../steps.ts';
 import { asPostgres, primariesOf, rowsIn, serverOf, start, startPgsql, stop, writerOf } from './postgres.ts';
-import { holdfast, primaryOn, replicatedTest, says, withDefaultLease } from './replicated.ts';
+import { holdfast, primaryOn, replicatedTest, waitForOutput, withDefaultLease } from './replicated.ts';
 
 /** Enough log for a crash recovery that outlasts a monitor interval. */
 const BULK = 'CREATE TABLE bulk AS SELECT generate_series(1, 1000000)';
@@ -24,7 +24,7 @@ replicatedTest(
     await step(t, 'the standby’s cable is pulled: writes do not wait for wal_sender_timeout', async (t) => {
       await writer.through(t, async () => {
         await bob.cut('lan');
-        await says(cluster, ['status'], /bob does not replicate from alice/);
+        await waitForOutput(cluster, ['status'], /bob does not replicate from alice/);
       });
       doesNotMatch(await alice.mustExec(['sh', '-c', 'cat /srv/postgresql/tmp/rep_mode.conf']), /bob/);
       await bob.mend('lan');
@@ -56,7 +56,7 @@ replicatedTest(
     });
 
     await step(t, 'the standby boots during an outage of the coordinator', async (t) => {
-      await says(cluster, ['status', 'postgres'], /bob running unpromoted .*100 /);
+      await waitForOutput(cluster, ['status', 'postgres'], /bob running unpromoted .*100 /);
       await cluster.healthy('primary');
       await product.stopCoordinator();
       await goesOnWithout(alice, ['bob'], 'primary');

@@ -6,7 +6,7 @@ import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll, until } from '../../index.ts';
 import { lasting, pidsOf, restartAgent, step } from '../steps.ts';
 import { asPostgres, copy, primariesOf, rowsIn, serverOf, startPgsql, writerOf } from './postgres.ts';
-import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
+import { DEADLINE_MS, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 const LOCK = '/srv/postgresql/tmp/PGSQL.lock';
 
@@ -18,11 +18,15 @@ replicatedTest(
     const [alice, bob] = await startPgsql(cluster, document);
     const primaries = await primariesOf(cluster);
     const writer = await writerOf(cluster);
-    await says(cluster, ['status', 'postgres'], /alice running promoted .*1000 .* bob running unpromoted .*100 /);
+    await waitForOutput(
+      cluster,
+      ['status', 'postgres'],
+      /alice running promoted .*1000 .* bob running unpromoted .*100 /,
+    );
 
     /** Rebuilds a failed primary as docs/replicated.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
-      await says(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
+      await waitForOutput(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
       await copy(host, primary);
       await host.mustExec(['rm', LOCK]);
       await product.mustCli(['group', 'cleanup', 'postgres']);
@@ -97,15 +101,15 @@ replicatedTest(
     await step(t, 'a standby that fell behind while it was cut off is not promoted', async (t) => {
       await writer.through(t, async () => {
         await bob.cut();
-        await says(cluster, ['why', 'primary'], /bob .*may lack writes/);
+        await waitForOutput(cluster, ['why', 'primary'], /bob .*may lack writes/);
       });
       await alice.powerCut();
       await bob.mend();
-      await says(cluster, ['why', 'primary'], /--to bob --accept-risk=lose-newer-writes/);
+      await waitForOutput(cluster, ['why', 'primary'], /--to bob --accept-risk=lose-newer-writes/);
       await lasting(15_000, 'any attempt to promote the standby');
       notEqual((await cluster.status()).groups.primary?.owner, 'bob');
       await alice.boot();
-      await says(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
+      await waitForOutput(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
       await alice.mustExec(['rm', LOCK]);
       await until(async () => (await product.cli(['group', 'cleanup', 'postgres'])).code === 0, {
         deadlineMs: DEADLINE_MS,

@@ -6,7 +6,7 @@ import { equal } from 'node:assert/strict';
 import type { Host } from '../../index.ts';
 import { step } from '../steps.ts';
 import { copy, createForPgsqlms, follow, rowsIn, stop, writerOf } from './postgres.ts';
-import { holdfast, paste, primaryOn, replicatedTest, says } from './replicated.ts';
+import { holdfast, paste, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 replicatedTest(
   'a crashed pgsqlms primary without a successor is repaired by the commands in `status`',
@@ -24,7 +24,7 @@ replicatedTest(
       await host.powerCut();
       await host.boot();
       const commands = new RegExp(`postgres has failed: .*run \`([^\`]*)\` by hand on ${host.name}, then \`([^\`]*)\``);
-      const [repair = '', cleanup] = await says(cluster, ['status'], commands);
+      const [repair = '', cleanup] = await waitForOutput(cluster, ['status'], commands);
       equal((await cluster.status()).groups.primary?.state, 'failed');
       await host.mustExec(['sh', '-c', repair]);
       await paste(cluster, cleanup);
@@ -33,7 +33,7 @@ replicatedTest(
     await step(t, 'the standby is drained: the primary is promoted when the two replicas can be compared', async () => {
       await holdfast(cluster, 'node', 'drain', 'bob');
       await crashAndRepair(alice);
-      await says(cluster, ['status'], /not shown to have all that the copy on bob has/);
+      await waitForOutput(cluster, ['status'], /not shown to have all that the copy on bob has/);
       await holdfast(cluster, 'node', 'ready', 'bob');
       await primaryOn(cluster, 'alice', 2);
       await writer.assertNoneLost(rowsIn(cluster));
@@ -43,7 +43,7 @@ replicatedTest(
       await alice.powerCut();
       await primaryOn(cluster, 'bob');
       await alice.boot();
-      await says(cluster, ['status'], /on alice has probably crashed .*base backup of bob/);
+      await waitForOutput(cluster, ['status'], /on alice has probably crashed .*base backup of bob/);
       await crashAndRepair(bob);
       await writer.writes();
       await copy(alice, bob);

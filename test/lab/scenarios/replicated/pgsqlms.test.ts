@@ -16,7 +16,7 @@ import {
   start,
   writerOf,
 } from './postgres.ts';
-import { DEADLINE_MS, primaryOn, replicatedTest, says } from './replicated.ts';
+import { DEADLINE_MS, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 replicatedTest(
   'pgsqlms is adopted while running, loses no acknowledged row, and never has two primaries',
@@ -35,7 +35,7 @@ replicatedTest(
 
     /** Rebuilds a failed primary as docs/replicated.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
-      await says(cluster, ['status'], /probably crashed/);
+      await waitForOutput(cluster, ['status'], /probably crashed/);
       await copy(host, primary);
       await follow(host);
       await product.mustCli(['group', 'cleanup', 'postgres']);
@@ -50,7 +50,7 @@ replicatedTest(
       await writer.through(t, async () => {
         product.agent(bob).kill('SIGSTOP');
         await bob.cut();
-        await says(cluster, ['status'], /primary running (alice|carol)/);
+        await waitForOutput(cluster, ['status'], /primary running (alice|carol)/);
       });
       // the next agent may be running `postgres -C`, by which pgsqlms reads a setting
       deepEqual(
@@ -81,7 +81,7 @@ replicatedTest(
     await step(t, 'the primary loses power', async (t) => {
       await writer.through(t, async () => {
         await bob.powerCut();
-        await says(cluster, ['status'], /primary running (alice|carol)/);
+        await waitForOutput(cluster, ['status'], /primary running (alice|carol)/);
       });
       await writer.assertNoneLost(rowsIn(cluster));
     });

@@ -6,7 +6,15 @@ import type { TestContext } from 'node:test';
 import { type Cluster, type Host, monotonicMs } from '../../index.ts';
 import { step } from '../steps.ts';
 import { asPostgres, createForPgsqlms, follow, rowsIn, startPgsql, stop, writerOf } from './postgres.ts';
-import { assertMoveFails, move, primaryOn, replicatedTest, says, type Writer, whileFrozen } from './replicated.ts';
+import {
+  assertMoveFails,
+  move,
+  primaryOn,
+  replicatedTest,
+  type Writer,
+  waitForOutput,
+  whileFrozen,
+} from './replicated.ts';
 
 /** Leaves the primary where it was. */
 async function moves(t: TestContext, cluster: Cluster, writer: Writer, primary: Host, standby: Host): Promise<void> {
@@ -50,7 +58,7 @@ replicatedTest(
     const writer = await writerOf(cluster, 10);
 
     await step(t, 'a standby with a wrong primary_conninfo degrades its group, and is no successor', async () => {
-      await says(cluster, ['status'], /postgres runs degraded: .*bob does not replicate from alice/);
+      await waitForOutput(cluster, ['status'], /postgres runs degraded: .*bob does not replicate from alice/);
       await assertMoveFails(cluster, writer, bob, /may lack writes/);
       await follow(bob);
       await asPostgres(bob, "psql -h /tmp -c 'SELECT pg_reload_conf()'");

@@ -1,6 +1,6 @@
 /** PostgreSQL on the hosts, as a person would set it up and repair it. */
 import { type Cluster, type Host, VIP } from '../../index.ts';
-import { hostsOf, POSTGRES_BIN, primaryOn, Writer, witness } from './replicated.ts';
+import { hostsOf, POSTGRES_BIN, primaryOn, Writer, watchPrimaries } from './replicated.ts';
 
 export const DATA = '/srv/postgresql/data';
 
@@ -83,4 +83,4 @@ export const rowsIn = (cluster: Pick<Cluster, 'lab'>) => () =>
   cluster.lab.client.mustExec(['sh', '-c', `${psql(VIP)} -c 'SELECT row FROM written'`]);
 
 export const primariesOf = (cluster: Pick<Cluster, 'lab' | 'names'>) =>
-  witness(cluster, `[ "$(${psql('127.0.0.1')} -c 'SELECT pg_is_in_recovery()')" = f ]`);
+  watchPrimaries(cluster, `[ "$(${psql('127.0.0.1')} -c 'SELECT pg_is_in_recovery()')" = f ]`);

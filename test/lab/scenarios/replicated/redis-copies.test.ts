@@ -5,17 +5,17 @@
  */
 import { equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll } from '../../index.ts';
-import { checked, lasting, pidsOf, step } from '../steps.ts';
+import { lasting, pidsOf, statusCheck, step } from '../steps.ts';
 import { append, install, lengthOn, pairOf, replicates, rowsIn, start, writerOf } from './redis.ts';
-import { assertMoveFails, eventually, holdfast, move, replicatedTest, says } from './replicated.ts';
+import { assertMoveFails, eventually, holdfast, move, replicatedTest, waitForOutput } from './replicated.ts';
 
 replicatedTest('a Redis replica that has never replicated is no successor', 'Redis', async (cluster, document, t) => {
   const [primary, replica] = await install(cluster, document, 'masterauth wrong\n');
   const writer = await writerOf(cluster);
 
   await step(t, 'its group is degraded, and a move to it fails', async () => {
-    await says(cluster, ['status'], new RegExp(`redis runs degraded: .*${replica.name} does not replicate`));
-    notEqual((await checked(cluster)).code, 0);
+    await waitForOutput(cluster, ['status'], new RegExp(`redis runs degraded: .*${replica.name} does not replicate`));
+    notEqual((await statusCheck(cluster)).code, 0);
     await assertMoveFails(cluster, writer, replica, /not seen to replicate/);
   });
 

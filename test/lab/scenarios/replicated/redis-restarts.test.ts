@@ -5,7 +5,7 @@
 import { equal } from 'node:assert/strict';
 import { step } from '../steps.ts';
 import { append, configure, lengthOn, pairOf, replicates, rowsIn, start, writerOf } from './redis.ts';
-import { eventually, holdfast, hostsOf, primaryOn, replicatedTest, says } from './replicated.ts';
+import { eventually, holdfast, hostsOf, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 replicatedTest('Redis starts again after an orderly stop of both groups', 'Redis', async (cluster, document, t) => {
   await start(cluster, document);
@@ -40,20 +40,20 @@ replicatedTest(
     const { product } = cluster;
     const [primary, replica] = await start(cluster, document);
     const carol = cluster.host('carol');
-    await says(cluster, ['status', 'redis'], /carol running unpromoted/);
+    await waitForOutput(cluster, ['status', 'redis'], /carol running unpromoted/);
     const writer = await writerOf(cluster);
 
     product.agent(carol).kill('SIGSTOP');
     await carol.mustExec(['sh', '-c', 'rm -rf /var/lib/holdfast/*']);
     await carol.powerCut();
-    await says(cluster, ['status'], /carol is lost/);
+    await waitForOutput(cluster, ['status'], /carol is lost/);
     await holdfast(cluster, 'confirm-dead', 'carol', '--accept-risk=not-really-off');
     await holdfast(cluster, 'node', 'remove', 'carol');
     await carol.boot();
     await product.agent(carol).stop();
     await product.enrol(carol, { allow: ['vip=192.0.2.0/24'] });
     await product.startAgent(carol);
-    await says(cluster, ['status'], /carol refuses redis/);
+    await waitForOutput(cluster, ['status'], /carol refuses redis/);
     await cluster.healthy('primary', 30_000, 2);
 
     await writer.through(t, async () => {

@@ -133,7 +133,7 @@ export async function primaryOn(cluster: Cluster, node: string, able?: number, g
 }
 
 /** Waits until the command's output matches. @returns the groups of the match. */
-export async function says(cluster: Cluster, command: readonly string[], words: RegExp): Promise<string[]> {
+export async function waitForOutput(cluster: Cluster, command: readonly string[], words: RegExp): Promise<string[]> {
   const find = async () => words.exec((await cluster.product.cli(command)).stdout.replaceAll(/\s+/g, ' '));
   return (await eventually(`holdfast ${command.join(' ')} to say ${words}`, find)).slice(1);
 }
@@ -223,7 +223,10 @@ export class Writer {
  * @param probe a command that succeeds on a primary.
  * @returns the hosts found primary, one entry per change: two simultaneous primaries alternate in the list.
  */
-export async function witness(cluster: Pick<Cluster, 'lab' | 'names'>, probe: string): Promise<readonly string[]> {
+export async function watchPrimaries(
+  cluster: Pick<Cluster, 'lab' | 'names'>,
+  probe: string,
+): Promise<readonly string[]> {
   const primaries: string[] = [];
   const startProbe = async (host: Host) => {
     await host.spawn(['bash', '-c', `while sleep 0.2; do ${probe} && echo yes; done 2>/dev/null`], {

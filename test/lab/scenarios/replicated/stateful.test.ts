@@ -5,7 +5,7 @@
 import { deepEqual, match, notEqual } from 'node:assert/strict';
 import { type Host, until } from '../../index.ts';
 import { clusterTest, step } from '../steps.ts';
-import { hostsOf, move, primaryOn, runningOwner, says } from './replicated.ts';
+import { hostsOf, move, primaryOn, runningOwner, waitForOutput } from './replicated.ts';
 
 const STATE = '/run/stateful';
 const instances = `cluster: lab
@@ -88,7 +88,7 @@ clusterTest(
     await primaryOn(cluster, primary.name, 2);
 
     async function assertNoSuccessor(reason: string): Promise<void> {
-      await says(cluster, ['status'], new RegExp(`copies runs degraded: .*${reason}`));
+      await waitForOutput(cluster, ['status'], new RegExp(`copies runs degraded: .*${reason}`));
       const { code, stderr } = await cluster.product.cli(['move', 'primary', '--to', standby.name]);
       notEqual(code, 0);
       match(stderr, /not seen to replicate/);

@@ -19,7 +19,7 @@ import {
   VIP,
 } from '../../index.ts';
 import { safe } from '../outage-steps.ts';
-import { checked, clusterTest, lasting, names, nothingLeft, pidsOf, restartAgent } from '../steps.ts';
+import { clusterTest, lasting, names, nothingLeft, pidsOf, restartAgent, statusCheck } from '../steps.ts';
 
 /** The address, a test agent under test, and nginx after it. */
 function optionsWith(agent: TestAgent, policy: string, options: { requires?: 'uplink' } = {}) {
@@ -101,7 +101,7 @@ clusterTest(
     deepEqual(pidsOf(alice, 'sleep'), []);
     untouched(alice, nginx);
     deepEqual(cluster.observer.holders(VIP), ['alice']);
-    const warned = await checked(cluster);
+    const warned = await statusCheck(cluster);
     equal(warned.code, 1, warned.line);
     match(warned.line, /WARNING.*degraded/);
 
@@ -110,7 +110,7 @@ clusterTest(
     await cluster.event('resource.recovered', { node: 'alice', resource: 'daemon' });
     ok(monotonicMs() - startedMs > 1_500, 'not before four good monitors in a row');
     await cluster.settled('running', { on: 'alice' });
-    equal((await checked(cluster)).code, 0);
+    equal((await statusCheck(cluster)).code, 0);
     deepEqual(await kindsOf(cluster, 'daemon'), ['resource.failed', 'resource.ignored', 'resource.recovered']);
     untouched(alice, nginx);
   },
@@ -142,7 +142,7 @@ clusterTest(
         down.every((state) => state === 'failed' || state === 'stopped'),
         down.join(),
       );
-      const critical = await checked(cluster);
+      const critical = await statusCheck(cluster);
       equal(critical.code, 2, critical.line);
       match(critical.line, /CRITICAL.*on hold/);
     };
@@ -157,7 +157,7 @@ clusterTest(
     ok(pidsOf(alice, 'nginx').length > 0 && pidsOf(alice, 'sleep').length === 1);
     equal((await cluster.status()).groups.web?.epoch, 1, 'in place, under the lease that it had all the time');
     await cluster.healthy();
-    equal((await checked(cluster)).code, 0);
+    equal((await statusCheck(cluster)).code, 0);
   },
 );
 
@@ -176,7 +176,7 @@ clusterTest(
       deepEqual(cluster.observer.holders(VIP), []);
       const { web } = (await cluster.status()).groups;
       deepEqual([web?.state, web?.owner, web?.epoch, web?.halted?.kind], ['failed', null, 1, 'stop']);
-      const critical = await checked(cluster);
+      const critical = await statusCheck(cluster);
       equal(critical.code, 2, critical.line);
       match(
         await cluster.product.mustCli(['status']),
@@ -259,7 +259,7 @@ clusterTest(
       (await cluster.status()).groups.web?.reason ?? '',
       /alice refuses vip-192\.0\.2\.10: the link of eth0 is down/,
     );
-    const critical = await checked(cluster);
+    const critical = await statusCheck(cluster);
     equal(critical.code, 2, critical.line);
     match(critical.line, /2 of 2 groups not served/);
     for (const node of names) await setFault(cluster.host(node), 'failstart', 'failstart', undefined);
@@ -324,7 +324,7 @@ clusterTest(
     ok(nginx.length > 0, 'the later resource does not wait for the failed one');
     match((await cluster.status()).groups.web?.reason ?? '', /^failstart: start: error/);
     match((await cluster.event('resource.failed', { resource: 'failstart' })).detail, /told to fail by/);
-    const warned = await checked(cluster);
+    const warned = await statusCheck(cluster);
     equal(warned.code, 1, warned.line);
     match(warned.line, /WARNING.*1 of 1 group degraded/);
     await lasting(7_000, 'two more tries');

@@ -20,7 +20,7 @@ import {
   until,
   VIP,
 } from '../../index.ts';
-import { runAgentByUnit, saidByAgent } from '../../product/agent-unit.ts';
+import { runAgentByUnit, unitAgentLog } from '../../product/agent-unit.ts';
 import { pidsOf, runningOnAlice } from '../steps.ts';
 
 const skip = labUnavailable() ?? false;
@@ -294,7 +294,7 @@ async function withAgentUnit(): Promise<Cluster> {
 
 async function poweredOff(alice: Host): Promise<string> {
   await until(() => alice.state.is === 'off', { deadlineMs: 60_000, what: 'the host to power off' });
-  return await saidByAgent(alice);
+  return await unitAgentLog(alice);
 }
 
 test('a host that is shut down hands its group over before it is gone, in order and under the lease', {

@@ -5,7 +5,7 @@ import type { Code } from './code.ts';
 import type { Refusal } from './desk.ts';
 import { GROUP } from './guard.ts';
 import type { CodeNode } from './node.ts';
-import type { PromiseUnderWay } from './post.ts';
+import type { PromiseInFlight } from './post.ts';
 import { LEASE_TICKS } from './world.ts';
 
 /** The owner learns that a voter abstains, and its guard does without that voter. */
@@ -14,7 +14,7 @@ export function countOn(code: Code, index: number, voter: number): Refusal | und
 }
 
 /** The owner learns that the voter could take over, and its guard requires that voter again. */
-export function takeBack(code: Code, index: number, voter: number): Refusal | undefined {
+export function revokeAbstention(code: Code, index: number, voter: number): Refusal | undefined {
   return doesWithout(code, index, voter, false);
 }
 
@@ -24,7 +24,7 @@ function doesWithout(code: Code, index: number, voter: number, wanted: boolean):
   if (inFlight === undefined || code.age(inFlight.atMs) === LEASE_TICKS) return 'nothing-sent';
   if (node.held?.nextVoters !== undefined) return 'not-counted';
   const promised = node.held?.promised[inFlight.from];
-  node.hearsAgain(inFlight, { abstained: inFlight.answer.abstained, ...(wanted ? {} : { hears: true }) }, code.nowMs);
+  node.receiveAgain(inFlight, { abstained: inFlight.answer.abstained, ...(wanted ? {} : { hears: true }) }, code.nowMs);
   if (node.held?.promised[inFlight.from] !== promised) return 'extends-first';
   node.settle(code.nowMs);
   node.shortened = true;
@@ -33,24 +33,24 @@ function doesWithout(code: Code, index: number, voter: number, wanted: boolean):
 }
 
 /** The newest request of an owner that requires this voter again arrives, and the reply is lost. */
-export function hearFree(code: Code, voter: number, owner: number): Refusal | undefined {
+export function receiveRevocation(code: Code, voter: number, owner: number): Refusal | undefined {
   const [asker, asked] = [code.node(owner), code.node(voter)];
   asker.sendAll(code.nowMs);
-  const ask = asker.said.asks.get(asked.name);
+  const ask = asker.outbox.asks.get(asked.name);
   if (ask === undefined) return 'nothing-sent';
   const { abstain: _unasked, ...request } = ask.what;
-  asked.asked(request, code.nowMs);
+  asked.receiveAsk(request, code.nowMs);
   return abstention(asked) === undefined ? undefined : 'not-free';
 }
 
 /** A node reports its abstention, and the coordinator replies whether it is still needed. */
-export function hearOver(code: Code, index: number): Refusal | undefined {
+export function reportAbstention(code: Code, index: number): Refusal | undefined {
   const node = code.node(index);
   const report = node.hello(code.nowMs);
   if (report === undefined || node.keep === undefined) return 'nothing-sent';
   const withAbstentions = { ...report, abilities: [ABSTAINS], abstained: abstentionsToReport(node.keep) };
-  const { reply } = code.desk.hears(withAbstentions, code.nowMs);
-  node.does({ type: 'reply', reply }, code.nowMs);
+  const { reply } = code.coordinator.receive(withAbstentions, code.nowMs);
+  node.handle({ type: 'reply', reply }, code.nowMs);
   code.inform();
   return abstention(node) === undefined ? undefined : 'not-over';
 }
@@ -59,4 +59,4 @@ export function abstention({ keep, guard }: CodeNode) {
   return (keep ?? guard.disk).abstentions[GROUP];
 }
 
-export type Told = Partial<Pick<PromiseUnderWay['answer'], 'abstained' | 'hears'>>;
+export type AbstentionFields = Partial<Pick<PromiseInFlight['answer'], 'abstained' | 'hears'>>;

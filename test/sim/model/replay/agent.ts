@@ -1,5 +1,5 @@
 /** One agent process with its disk and guard. It drives the lease keeper as loop.ts and beginning.ts do. */
-import { heldBy } from '../../../../node-agent/leases/guarded-leases.ts';
+import { leasesInGuard } from '../../../../node-agent/leases/guarded-leases.ts';
 import {
   type KeepEffect,
   type KeepEvent,
@@ -109,7 +109,7 @@ export class Agent {
           abstentions,
           longestPromise: { ms: promiseMs, untilMs: nowMs + promiseMs },
           quarantineEndMs: this.guard.quarantineEndMs,
-          leases: heldBy(found, nowMs, this.timing.stopMs),
+          leases: leasesInGuard(found, nowMs, this.timing.stopMs),
         },
         Math.max(nowMs, this.newestNumber),
       ),
@@ -131,7 +131,7 @@ export class Agent {
   }
 
   /** Handles an event and then a tick, as loop.ts does. Arming completes only in `settle`. */
-  does(event: KeepEvent, nowMs: number): void {
+  handle(event: KeepEvent, nowMs: number): void {
     for (const next of [event, { type: 'tick' } as const]) {
       if (this.keep === undefined) return;
       // assume an outage: the model decides about abstentions through requests and replies alone
@@ -150,7 +150,7 @@ export class Agent {
     this.#arming = undefined;
     if (this.held?.epoch !== arming.epoch) return;
     this.guard.arm(arming);
-    this.does({ type: 'armed', group: GROUP, epoch: arming.epoch, ...arming.voters }, nowMs);
+    this.handle({ type: 'armed', group: GROUP, epoch: arming.epoch, ...arming.voters }, nowMs);
   }
 
   #applyEffect(effect: KeepEffect, nowMs: number): void {
@@ -196,12 +196,12 @@ export class Agent {
   }
 
   /** Handles a peer's request. @returns the reply. */
-  asked(ask: Ask, nowMs: number): Answer | undefined {
+  receiveAsk(ask: Ask, nowMs: number): Answer | undefined {
     if (this.bold && this.keep !== undefined) {
       const unclaimed = [...this.keep.requests].map(([id, request]) => [id, { ...request, claims: [] }] as const);
       this.keep = { ...this.keep, requests: new Map(unclaimed) };
     }
-    this.does({ type: 'ask', ask }, nowMs);
+    this.handle({ type: 'ask', ask }, nowMs);
     return this.#replies.findLast(({ id }) => id === ask.id);
   }
 

@@ -6,7 +6,7 @@ import type { Report } from '../../../../schemas/wire/report.ts';
 import type { Refusal } from './desk.ts';
 import { GROUP, OutOfOrder } from './guard.ts';
 import type { CodeNode, Sent } from './node.ts';
-import { eventOf, type UnderWay } from './post.ts';
+import { eventOf, type ReplyInFlight } from './post.ts';
 import { LEASE_MS, LEASE_TICKS, World } from './world.ts';
 
 export class Code extends World {
@@ -22,11 +22,11 @@ export class Code extends World {
       this.extend(0, 1, 0, 0);
     }
     const owner = this.node(0);
-    owner.said = { ...owner.said, claim: undefined };
+    owner.outbox = { ...owner.outbox, claim: undefined };
     owner.group = 'up';
   }
 
-  #sendReply(answer: Omit<UnderWay, 'atMs'>, sent: Sent<Report>): void {
+  #sendReply(answer: Omit<ReplyInFlight, 'atMs'>, sent: Sent<Report>): void {
     const node = this.node(answer.index);
     if (sent.process === node.process && node.keep !== undefined) this.post.answer({ ...answer, atMs: sent.atMs });
     else this.mustIgnore(node, { type: 'reply', reply: answer.reply });
@@ -36,15 +36,15 @@ export class Code extends World {
   renew(index: number, held: number, version: number, age: number): Refusal | undefined {
     const node = this.node(index);
     node.sendAll(this.nowMs);
-    const sent = node.said.renewals.get(version + 1);
+    const sent = node.outbox.renewals.get(version + 1);
     const epoch = sent?.what.leases[0]?.epoch;
     if (sent === undefined || epoch !== held) return node.held?.armed === false ? 'not-kept' : 'nothing-sent';
     // a request of a dead process counts as old: its reply is worthless
     const old = node.keep === undefined || sent.process !== node.process;
     if (!old && this.age(sent.atMs) !== age) return 'nothing-sent';
-    const { reply } = this.desk.hears(sent.what, this.nowMs);
+    const { reply } = this.coordinator.receive(sent.what, this.nowMs);
     if (reply.leases[0]?.verdict !== 'renewed') return reply.problem?.code ?? 'not-renewed';
-    this.#sendReply({ kind: 'renewal', index, epoch, version: (this.desk.newest ?? 1) - 1, reply }, sent);
+    this.#sendReply({ kind: 'renewal', index, epoch, version: (this.coordinator.newest ?? 1) - 1, reply }, sent);
     this.inform();
     return undefined;
   }
@@ -55,9 +55,9 @@ export class Code extends World {
     // a new incarnation may not have reported yet
     if (kind === 'claim' && node.keep?.instance === null) this.greet(node);
     if (kind === 'claim') node.claimNow(this.nowMs);
-    const claim = node.said[kind];
+    const claim = node.outbox[kind];
     if (claim === undefined) return 'nothing-sent';
-    const { reply, reasons } = this.desk.hearsClaim(claim.what, voters, this.nowMs);
+    const { reply, reasons } = this.coordinator.receiveClaim(claim.what, voters, this.nowMs);
     const [grant] = reply.grants;
     if (grant === undefined) return reasons[0] ?? 'not-granted';
     const version = grant.voters.version - 1;
@@ -82,15 +82,15 @@ export class Code extends World {
     const node = this.node(index);
     if (!node.wouldAdopt(inFlight.reply, this.nowMs)) return 'not-adopted';
     node.sendAll(this.nowMs);
-    node.does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
+    node.handle({ type: 'reply', reply: inFlight.reply }, this.nowMs);
     node.shortened = false;
     const confirmed = this.probe(() => {
       node.sendAll(this.nowMs);
-      const early = node.said.renewals.get(0);
-      if (early !== undefined) this.desk.hears(early.what, this.nowMs);
-      return early === undefined ? 'nothing' : this.desk.lease?.confirmedAt;
+      const early = node.outbox.renewals.get(0);
+      if (early !== undefined) this.coordinator.receive(early.what, this.nowMs);
+      return early === undefined ? 'nothing' : this.coordinator.lease?.confirmedAt;
     });
-    if (epoch === this.desk.lease?.epoch && confirmed !== null && this.desk.lease.confirmedAt === null)
+    if (epoch === this.coordinator.lease?.epoch && confirmed !== null && this.coordinator.lease.confirmedAt === null)
       throw new OutOfOrder(`epoch ${epoch} is confirmed before it is on the disk of ${node.name}`);
     // a void promise stays in the guard until the lease is armed
     if (!node.slow || node.guard.promised !== undefined) node.settle(this.nowMs);
@@ -120,7 +120,7 @@ export class Code extends World {
   extend(index: number, epoch: number, version: number, age: number): Refusal | undefined {
     const inFlight = this.post.reply({ kind: 'renewal', index, epoch, version });
     if (inFlight === undefined || this.age(inFlight.atMs) !== age) return 'nothing-sent';
-    this.node(index).does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
+    this.node(index).handle({ type: 'reply', reply: inFlight.reply }, this.nowMs);
     return undefined;
   }
 
@@ -132,7 +132,7 @@ export class Code extends World {
       if (inFlight === undefined) return 'nothing-sent';
       if (this.nowMs - inFlight.atMs >= LEASE_MS) return 'forgotten';
       const untilMs = node.held?.deadlineMs;
-      node.does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
+      node.handle({ type: 'reply', reply: inFlight.reply }, this.nowMs);
       if (node.held?.deadlineMs !== untilMs) return 'extends-first';
     }
     if (node.held?.nextVoters?.version !== version + 1) return 'not-learned';
@@ -149,14 +149,14 @@ export class Code extends World {
   promise(voter: number, owner: number, epoch: number, abstains = false): Refusal | undefined {
     const [asker, asked] = [this.node(owner), this.node(voter)];
     asker.sendAll(this.nowMs);
-    const ask = asker.said.asks.get(asked.name);
+    const ask = asker.outbox.asks.get(asked.name);
     // a request older than the lease binds the voter and gives the owner nothing: the model omits it
     if (ask === undefined || ask.process !== asker.process || this.age(ask.atMs) === LEASE_TICKS) return 'nothing-sent';
     // the model also omits the request of an owner whose lease expired while it was paused
     if (asker.active !== undefined && this.remaining(asker.active.deadlineMs) === 0) return 'nothing-sent';
     const why = this.#refusalOf(asked);
     const { abstain, ...what } = ask.what;
-    const answer = asked.asked(abstains ? { ...what, abstain } : what, this.nowMs);
+    const answer = asked.receiveAsk(abstains ? { ...what, abstain } : what, this.nowMs);
     if (!answer?.promised.some((lease) => lease.group === GROUP && lease.epoch === epoch)) return why;
     if (abstains && answer.abstained === undefined) return 'not-abstained';
     this.post.promised({ owner, voter, from: asked.name, answer, atMs: ask.atMs });
@@ -172,46 +172,46 @@ export class Code extends World {
   }
 
   /** A voter's reply arrives. */
-  hearPromise(owner: number, voter: number): Refusal | undefined {
+  receivePromise(owner: number, voter: number): Refusal | undefined {
     const inFlight = this.post.promise(owner, voter);
     if (inFlight === undefined) return 'nothing-sent';
-    this.node(owner).does(eventOf(inFlight), this.nowMs);
+    this.node(owner).handle(eventOf(inFlight), this.nowMs);
     return undefined;
   }
 
   /** Down, disarmed, and a release is on its way (loop.ts `#onDown`). */
   release(index: number): Refusal | undefined {
     const node = this.node(index);
-    node.does({ type: 'closing', group: GROUP }, this.nowMs);
+    node.handle({ type: 'closing', group: GROUP }, this.nowMs);
     node.group = 'down';
     node.guard.lease = undefined;
-    node.does({ type: 'stopped', group: GROUP }, this.nowMs);
+    node.handle({ type: 'stopped', group: GROUP }, this.nowMs);
     if (node.keep?.releases[GROUP] === undefined) return 'not-released';
     node.sendAll(this.nowMs);
     return undefined;
   }
 
   /** A node releases an epoch that it has held and is granted again. */
-  giveBack(index: number, epoch: number): Refusal | undefined {
+  releaseRepeatedGrant(index: number, epoch: number): Refusal | undefined {
     const node = this.node(index);
     if (node.held !== undefined) return this.release(index);
     const inFlight = this.post.replies.find(
       (one) => one.kind === 'grant' && one.index === index && one.epoch === epoch,
     );
     if (inFlight === undefined) return 'nothing-sent';
-    node.does({ type: 'reply', reply: inFlight.reply }, this.nowMs);
+    node.handle({ type: 'reply', reply: inFlight.reply }, this.nowMs);
     if (node.keep?.releases[GROUP]?.epoch !== epoch) return 'not-released';
     node.sendAll(this.nowMs);
     return undefined;
   }
 
-  hearRelease(index: number): Refusal | undefined {
+  receiveRelease(index: number): Refusal | undefined {
     const node = this.node(index);
-    const { release } = node.said;
+    const { release } = node.outbox;
     if (release === undefined) return 'nothing-sent';
-    const { reply } = this.desk.hears(release.what, this.nowMs);
+    const { reply } = this.coordinator.receive(release.what, this.nowMs);
     if (reply.problem !== undefined) return reply.problem.code;
-    if (node.runs) node.does({ type: 'reply', reply }, this.nowMs);
+    if (node.runs) node.handle({ type: 'reply', reply }, this.nowMs);
     this.inform();
     return undefined;
   }

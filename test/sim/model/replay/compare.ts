@@ -96,7 +96,7 @@ function compareHighestEpoch(m: Machine, epochs: readonly number[], index: numbe
 
 function compareCoordinator({ machine: m, walk, code }: Both, same: Same): void {
   const { at } = m;
-  const { desk: coordinator, nowMs } = code;
+  const { coordinator, nowMs } = code;
   const { lease } = coordinator;
   const current = m.get(at.current);
   same('current epoch', walk.names.epochs[current], lease?.epoch);

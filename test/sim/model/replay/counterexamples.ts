@@ -3,11 +3,11 @@ import type { Bounds } from '../bounds.ts';
 import { Explorer } from '../explore.ts';
 import { type GuardName, guardsWithout } from '../guards.ts';
 import { Machine } from '../machine.ts';
-import { words } from '../trace.ts';
+import { stepText } from '../trace.ts';
 import { type Choice, type Step, VERSIONS } from '../walk.ts';
 import { Disagreement, Lockstep, moveName } from './lockstep.ts';
 
-export interface Shown {
+export interface ReplayResult {
   readonly steps: number;
   /** The step at which the code refuses or diverges from the mutant, and why. Undefined: it followed every step. */
   readonly refused: { readonly step: string; readonly why: string } | undefined;
@@ -21,17 +21,21 @@ function find(bounds: Bounds, dropped: readonly GuardName[]): readonly Step[] {
 }
 
 /** Compares texts, because a reduced search may fill in fields that a move does not use. */
-const sameStep = (a: Step) => (b: Step) => words(a) === words(b) && (!VERSIONS.has(a.move) || a.other === b.other);
+const sameStep = (a: Step) => (b: Step) =>
+  stepText(a) === stepText(b) && (!VERSIONS.has(a.move) || a.other === b.other);
 
 /** Moves that only extend a lease happen at once, and are not steps of a reduced trace. */
 const LENGTHENS: ReadonlySet<string> = new Set(['extends by answer', 'extends by promise', 'counts on an abstention']);
 
-export function show(bounds: Bounds, dropped: readonly GuardName[]): Shown {
+export function replayCounterexample(bounds: Bounds, dropped: readonly GuardName[]): ReplayResult {
   const trace = find(bounds, dropped);
   const { eager } = new Machine(bounds, guardsWithout(dropped));
   const both = new Lockstep(bounds, dropped);
   for (const node of both.code.nodes) node.bold = true;
-  const shown = (step: Step, why: string): Shown => ({ steps: trace.length, refused: { step: words(step), why } });
+  const shown = (step: Step, why: string): ReplayResult => ({
+    steps: trace.length,
+    refused: { step: stepText(step), why },
+  });
   const refuses = (choice: Choice): string | undefined => {
     try {
       return both.take(choice);
@@ -40,7 +44,7 @@ export function show(bounds: Bounds, dropped: readonly GuardName[]): Shown {
       return error.message.split('\n')[0] ?? '';
     }
   };
-  let behind: Shown | undefined;
+  let behind: ReplayResult | undefined;
   for (const step of trace) {
     for (let delivered = eager; delivered; ) {
       delivered = false;
@@ -53,7 +57,7 @@ export function show(bounds: Bounds, dropped: readonly GuardName[]): Shown {
     }
     const choice = both.walk.choices().find((offered) => sameStep(step)(offered.step));
     if (choice === undefined && behind !== undefined) return behind;
-    if (choice === undefined) throw new Error(`the model itself does not offer “${words(step)}” again`);
+    if (choice === undefined) throw new Error(`the model itself does not offer “${stepText(step)}” again`);
     const why = refuses(choice);
     if (why !== undefined) return shown(step, why);
   }

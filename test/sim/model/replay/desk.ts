@@ -8,7 +8,7 @@ import { DEFAULT_POLICY } from '../../../../schemas/resources/index.ts';
 import type { Reply } from '../../../../schemas/wire/reply.ts';
 import type { Report } from '../../../../schemas/wire/report.ts';
 import { buildReply, type ClusterState, decide, emptyState, restart } from '../../../../worker/decide/index.ts';
-import { freedom, timingOf } from '../../../../worker/decide/leases/lease.ts';
+import { leaseAvailability, timingOf } from '../../../../worker/decide/leases/lease.ts';
 import { eligibleVoters, newestVoters } from '../../../../worker/decide/leases/voters.ts';
 import type { Lease } from '../../../../worker/decide/model/state.ts';
 import { GROUP } from './guard.ts';
@@ -25,7 +25,7 @@ interface ReportResult {
   readonly reasons: readonly string[];
 }
 
-export class Desk {
+export class ReplayCoordinator {
   state: ClusterState;
   readonly #names: readonly string[];
   #offsetMs = 1_700_000_000_000;
@@ -42,8 +42,8 @@ export class Desk {
       groups: { [GROUP]: { name: GROUP, on: [...names], resources: [address], ...NO_RULES } },
     };
     this.state = emptyState('shop', 'h1', 'i1', this.#wall(nowMs));
-    for (const node of names) this.happens({ type: 'enrol', node, publicKey: `key of ${node}` }, nowMs);
-    this.happens({ type: 'apply', config }, nowMs);
+    for (const node of names) this.handle({ type: 'enrol', node, publicKey: `key of ${node}` }, nowMs);
+    this.handle({ type: 'apply', config }, nowMs);
   }
 
   /** @returns a function that restores the current state. */
@@ -66,7 +66,8 @@ export class Desk {
 
   /** True if the lease may be granted, by the coordinator's clock. */
   free(nowMs: number): boolean {
-    return freedom(this.lease, this.state.volatile.renewals[GROUP], timingOf(this.state), this.#wall(nowMs)).free;
+    return leaseAvailability(this.lease, this.state.volatile.renewals[GROUP], timingOf(this.state), this.#wall(nowMs))
+      .free;
   }
 
   /** The nodes that may be granted the lease. */
@@ -78,7 +79,7 @@ export class Desk {
     return this.lease === null ? undefined : newestVoters(this.lease).version;
   }
 
-  happens(event: Parameters<typeof decide>[1], nowMs: number): ReturnType<typeof decide> {
+  handle(event: Parameters<typeof decide>[1], nowMs: number): ReturnType<typeof decide> {
     const before = this.lease;
     const outcome = decide(this.state, event, this.#wall(nowMs));
     this.state = outcome.state;
@@ -97,9 +98,9 @@ export class Desk {
     this.state = { ...this.state, durable: { ...durable, groups } };
   }
 
-  hears(report: Report, nowMs: number): ReportResult {
+  receive(report: Report, nowMs: number): ReportResult {
     this.state = { ...this.state, volatile: { ...this.state.volatile, lastRefusals: {} } };
-    const { verdicts, effects } = this.happens({ type: 'report', report }, nowMs);
+    const { verdicts, effects } = this.handle({ type: 'report', report }, nowMs);
     const none = { problem: undefined, leases: [], grants: [], refused: [] };
     const reply = buildReply(this.state, report, verdicts ?? none, this.#wall(nowMs));
     const reasons = effects.flatMap((effect) =>
@@ -113,11 +114,11 @@ export class Desk {
   }
 
   /** A claim arrives. Its node is made the only candidate, because placement is not under test. */
-  hearsClaim(report: Report, voters: readonly string[], nowMs: number): ReportResult {
+  receiveClaim(report: Report, voters: readonly string[], nowMs: number): ReportResult {
     const { config } = this.state.durable;
     const epoch = this.lease?.epoch;
     this.#listOnly(report.node);
-    const { reply, reasons } = this.hears(report, nowMs);
+    const { reply, reasons } = this.receive(report, nowMs);
     this.state = { ...this.state, durable: { ...this.state.durable, config } };
     const [grant] = reply.grants;
     if (grant === undefined || grant.epoch === epoch) return { reply, reasons };
@@ -145,7 +146,7 @@ export class Desk {
   }
 
   /** Backdates the node's last report, because `confirm-dead` is refused for a node that has just reported. */
-  hearsNothingOf(node: string, forMs: number): void {
+  backdateLastReport(node: string, forMs: number): void {
     const { volatile } = this.state;
     const live = volatile.nodes[node];
     if (live === undefined) return;
@@ -154,7 +155,7 @@ export class Desk {
   }
 
   confirmDead(node: string, atOnce: boolean, nowMs: number): Refusal | undefined {
-    const outcome = this.happens({ type: 'confirm-dead', node }, nowMs);
+    const outcome = this.handle({ type: 'confirm-dead', node }, nowMs);
     if (outcome.refused !== undefined) return outcome.refused.code;
     if (this.lease?.provenDeadAt === null) return 'not-proven';
     return atOnce && !this.free(nowMs) ? 'waits-longer' : undefined;
@@ -167,6 +168,6 @@ export class Desk {
 
   stepClock(direction: 1 | -1, nowMs: number): void {
     this.#offsetMs += direction * HOUR_MS;
-    this.happens({ type: 'tick' }, nowMs);
+    this.handle({ type: 'tick' }, nowMs);
   }
 }

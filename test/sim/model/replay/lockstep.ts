@@ -8,9 +8,9 @@ import { type GuardName, guardsWithout } from '../guards.ts';
 import { AGENT, GROUP as GROUP_STATES, NONE } from '../layout.ts';
 import { Machine } from '../machine.ts';
 import { MOVES, type MoveName } from '../moves.ts';
-import { words } from '../trace.ts';
+import { stepText } from '../trace.ts';
 import { type Choice, type Step, Walk } from '../walk.ts';
-import { abstention, countOn, hearFree, hearOver, takeBack } from './abstentions.ts';
+import { abstention, countOn, receiveRevocation, reportAbstention, revokeAbstention } from './abstentions.ts';
 import { Code } from './code.ts';
 import { differences } from './compare.ts';
 import type { Refusal } from './desk.ts';
@@ -79,7 +79,7 @@ export class Lockstep {
 
   mustBeStricter(choice: Choice, refusal: Refusal): void {
     if (STRICTER[refusal] === undefined)
-      this.#disagree(`the model lets “${words(choice.step)}” happen, the code refuses: ${refusal}`);
+      this.#disagree(`the model lets “${stepText(choice.step)}” happen, the code refuses: ${refusal}`);
   }
 
   #inOrder<Result>(attempt: () => Result): Result {
@@ -104,7 +104,7 @@ export class Lockstep {
       case 'extends by answer':
         return code.extend(node, epoch, other, extra);
       case 'extends by promise':
-        return code.hearPromise(node, other);
+        return code.receivePromise(node, other);
       case 'promises':
         return code.promise(node, other, epoch);
       case 'abstains':
@@ -112,13 +112,13 @@ export class Lockstep {
       case 'counts on an abstention':
         return countOn(code, node, other);
       case 'takes back an abstention':
-        return takeBack(code, node, other);
+        return revokeAbstention(code, node, other);
       case 'hears that it is free':
-        return hearFree(code, node, other);
+        return receiveRevocation(code, node, other);
       case 'hears of a confirmed epoch':
       case 'hears of a release':
       case 'forgets its abstention':
-        return hearOver(code, node);
+        return reportAbstention(code, node);
       case 'adopts':
         return code.adopt(node, epoch, other, extra);
       case 'decides to start':
@@ -130,7 +130,7 @@ export class Lockstep {
       case 'releases':
         return code.release(node);
       case 'gives back':
-        return code.giveBack(node, epoch);
+        return code.releaseRepeatedGrant(node, epoch);
       case 'renews':
         return code.renew(node, epoch, other, extra);
       case 'renews an old epoch':
@@ -142,7 +142,7 @@ export class Lockstep {
       case 'grants to a dead incarnation':
         return code.grant(node, 'oldClaim', set(other));
       case 'hears the release':
-        return code.hearRelease(node);
+        return code.receiveRelease(node);
       case 'pauses':
         return void code.pause(node);
       case 'resumes':
@@ -165,7 +165,7 @@ export class Lockstep {
       case 'clock back':
         return void code.stepClock(-1);
       case 'changes voters':
-        return code.desk.changeVoters(set(other));
+        return code.coordinator.changeVoters(set(other));
       case 'is proven dead':
         return code.confirmDead(node, extra === 2);
       default:
@@ -176,8 +176,8 @@ export class Lockstep {
   /** The code always reports a release, which changes nothing if the epoch is over. */
   #forget(node: number, epoch: number): Refusal | undefined {
     const { code } = this;
-    if (epoch === code.desk.lease?.epoch && !code.desk.lease.released) return 'says-so';
-    return code.release(node) ?? code.hearRelease(node);
+    if (epoch === code.coordinator.lease?.epoch && !code.coordinator.lease.released) return 'says-so';
+    return code.release(node) ?? code.receiveRelease(node);
   }
 
   /**
@@ -196,7 +196,7 @@ export class Lockstep {
       if (alone && !(runs && node.held?.armed === true)) node.shortened = true;
       // in the model an abstention from a lease that nobody holds any more is over at once
       if (m.abstains && node.runs && m.get(at.abstained + index) === 0 && abstention(node) !== undefined)
-        hearOver(this.code, index);
+        reportAbstention(this.code, index);
       if (!node.shortened) return;
       if (!runs && up && node.group === 'down') this.#alsoTake('fuse fires early', index);
       const gone = holds ? node.active === undefined : node.held === undefined;
@@ -217,7 +217,7 @@ export class Lockstep {
   }
 
   #disagree(problem: string): never {
-    const trace = this.walk.steps.map((step, index) => `${index + 1}. ${words(step)}`);
+    const trace = this.walk.steps.map((step, index) => `${index + 1}. ${stepText(step)}`);
     throw new Disagreement(`${problem}\n${trace.join('\n')}`);
   }
 }

@@ -1,10 +1,10 @@
 /** One node of the replay: its agent, and the newest message of each kind that it has sent. */
 import { compose, composeAsks, type KeepState } from '../../../../node-agent/leases/keeper/keeper.ts';
 import type { Report } from '../../../../schemas/wire/report.ts';
-import type { Told } from './abstentions.ts';
+import type { AbstentionFields } from './abstentions.ts';
 import { Agent, type Ask } from './agent.ts';
 import { GROUP } from './guard.ts';
-import type { PromiseUnderWay } from './post.ts';
+import type { PromiseInFlight } from './post.ts';
 
 /** A message in flight, and when it was sent. */
 export interface Sent<Message> {
@@ -35,16 +35,16 @@ const NOTHING: Outbox = {
 
 export class CodeNode extends Agent {
   #messages = 0;
-  said: Outbox = NOTHING;
+  outbox: Outbox = NOTHING;
   /** The node claims whenever it may; otherwise only on request. */
   wants = false;
 
   override save(): () => void {
     const restore = super.save();
-    const { said: outbox, wants } = this;
+    const { outbox, wants } = this;
     return () => {
       restore();
-      this.said = outbox;
+      this.outbox = outbox;
       this.wants = wants;
     };
   }
@@ -56,7 +56,7 @@ export class CodeNode extends Agent {
 
   override killed(): void {
     super.killed();
-    this.said = { ...this.said, asks: new Map() };
+    this.outbox = { ...this.outbox, asks: new Map() };
   }
 
   /** The host or its guard is lost. */
@@ -65,7 +65,7 @@ export class CodeNode extends Agent {
     this.endAgent(nowMs);
     this.group = 'down';
     this.guard.begin(0);
-    this.said = { ...this.said, claim: undefined, oldClaim: this.said.claim ?? this.said.oldClaim };
+    this.outbox = { ...this.outbox, claim: undefined, oldClaim: this.outbox.claim ?? this.outbox.oldClaim };
   }
 
   /**
@@ -104,12 +104,12 @@ export class CodeNode extends Agent {
     const part = (some: Partial<Report>) => sent({ ...report, leases: [], claims: [], releases: [], ...some });
     const [lease] = report.leases;
     if (lease !== undefined)
-      this.said = {
-        ...this.said,
-        renewals: new Map([...this.said.renewals, [lease.voters ?? 0, part({ leases: report.leases })]]),
+      this.outbox = {
+        ...this.outbox,
+        renewals: new Map([...this.outbox.renewals, [lease.voters ?? 0, part({ leases: report.leases })]]),
       };
-    if (report.claims.length > 0) this.said = { ...this.said, claim: part({ claims: report.claims }) };
-    if (report.releases.length > 0) this.said = { ...this.said, release: part({ releases: report.releases }) };
+    if (report.claims.length > 0) this.outbox = { ...this.outbox, claim: part({ claims: report.claims }) };
+    if (report.releases.length > 0) this.outbox = { ...this.outbox, release: part({ releases: report.releases }) };
     const alone = { ...this.keep, unanswered: 2 };
     const composed = composeAsks(alone, () => `${this.incarnation}.${++this.#messages}`, nowMs);
     this.keep = composed.state;
@@ -119,7 +119,7 @@ export class CodeNode extends Agent {
       this.newestNumber = Math.max(this.newestNumber, question.abstain ?? 0);
       return [to, sent({ ...question, from, incarnation, leases: [...leases] })] as const;
     });
-    this.said = { ...this.said, asks: new Map([...this.said.asks, ...asks]) };
+    this.outbox = { ...this.outbox, asks: new Map([...this.outbox.asks, ...asks]) };
   }
 
   /**
@@ -135,16 +135,16 @@ export class CodeNode extends Agent {
     );
     if (report.claims.length === 0) return;
     const what = { ...report, leases: [], releases: [] };
-    this.said = { ...this.said, claim: { what, atMs: nowMs, process: this.process } };
+    this.outbox = { ...this.outbox, claim: { what, atMs: nowMs, process: this.process } };
   }
 
   /** Delivers a voter's reply again with these abstention fields, as when the owner asks more than once. */
-  hearsAgain({ from, answer, atMs }: PromiseUnderWay, overrides: Told, nowMs: number): void {
+  receiveAgain({ from, answer, atMs }: PromiseInFlight, overrides: AbstentionFields, nowMs: number): void {
     if (this.keep === undefined) return;
     const { id, promised } = answer;
     const { leaseMs, stopMs } = this.timing;
     const ask = { to: from, sentMs: atMs, leaseMs, stopMs, leases: [...promised] };
     this.keep = { ...this.keep, asks: { ...this.keep.asks, [id]: ask } };
-    this.does({ type: 'promised', answer: { id, from, promised, ...overrides } }, nowMs);
+    this.handle({ type: 'promised', answer: { id, from, promised, ...overrides } }, nowMs);
   }
 }

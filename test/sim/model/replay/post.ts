@@ -4,7 +4,7 @@ import type { Reply } from '../../../../schemas/wire/reply.ts';
 import type { Answer } from './agent.ts';
 
 /** A reply of the coordinator. */
-export interface UnderWay {
+export interface ReplyInFlight {
   readonly index: number;
   readonly kind: 'renewal' | 'grant';
   readonly epoch: number;
@@ -15,7 +15,7 @@ export interface UnderWay {
 }
 
 /** A reply of a voter. */
-export interface PromiseUnderWay {
+export interface PromiseInFlight {
   readonly owner: number;
   readonly voter: number;
   /** The voter's name. */
@@ -24,13 +24,13 @@ export interface PromiseUnderWay {
   readonly atMs: number;
 }
 
-type Kind = Pick<UnderWay, 'index' | 'kind' | 'epoch' | 'version'>;
+type Kind = Pick<ReplyInFlight, 'index' | 'kind' | 'epoch' | 'version'>;
 
 export class Post {
-  replies: readonly UnderWay[] = [];
-  promises: readonly PromiseUnderWay[] = [];
+  replies: readonly ReplyInFlight[] = [];
+  promises: readonly PromiseInFlight[] = [];
   /** Replies to dead processes. */
-  #stale: readonly (UnderWay | PromiseUnderWay)[] = [];
+  #stale: readonly (ReplyInFlight | PromiseInFlight)[] = [];
 
   /** @returns a function that restores the current state. */
   save(): () => void {
@@ -43,23 +43,23 @@ export class Post {
     };
   }
 
-  reply({ kind, index, epoch, version }: Kind): UnderWay | undefined {
+  reply({ kind, index, epoch, version }: Kind): ReplyInFlight | undefined {
     return this.replies.find(
       (one) => one.kind === kind && one.index === index && one.epoch === epoch && one.version === version,
     );
   }
 
-  answer(reply: UnderWay): void {
+  answer(reply: ReplyInFlight): void {
     const known = this.reply(reply);
     if (known !== undefined && known.atMs > reply.atMs) return;
     this.replies = [...this.replies.filter((one) => one !== known), reply];
   }
 
-  promise(owner: number, voter: number): PromiseUnderWay | undefined {
+  promise(owner: number, voter: number): PromiseInFlight | undefined {
     return this.promises.find((one) => one.owner === owner && one.voter === voter);
   }
 
-  promised(promise: PromiseUnderWay): void {
+  promised(promise: PromiseInFlight): void {
     const known = this.promise(promise.owner, promise.voter);
     this.promises = [...this.promises.filter((one) => one !== known), promise];
   }
@@ -83,11 +83,11 @@ export class Post {
   }
 }
 
-function isTo(one: UnderWay | PromiseUnderWay, index: number): boolean {
+function isTo(one: ReplyInFlight | PromiseInFlight, index: number): boolean {
   return ('owner' in one ? one.owner : one.index) === index;
 }
 
-export function eventOf(one: UnderWay | PromiseUnderWay): KeepEvent {
+export function eventOf(one: ReplyInFlight | PromiseInFlight): KeepEvent {
   if (!('owner' in one)) return { type: 'reply', reply: one.reply };
   const { id, promised } = one.answer;
   return { type: 'promised', answer: { id, from: one.from, promised } };

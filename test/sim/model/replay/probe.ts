@@ -3,7 +3,7 @@ import { abstainsFrom } from '../abstentions.ts';
 import { NODE_NAMES } from '../bounds.ts';
 import type { MoveName } from '../moves.ts';
 import type { Choice } from '../walk.ts';
-import { countOn, hearOver } from './abstentions.ts';
+import { countOn, reportAbstention } from './abstentions.ts';
 import { remainsOf } from './compare.ts';
 import { GROUP } from './guard.ts';
 import { type Lockstep, moveName } from './lockstep.ts';
@@ -26,11 +26,11 @@ export function forbidden(both: Both, choices: readonly Choice[]): string | unde
   const { nodes } = machine.at;
   for (let node = 0; node < nodes; node++) {
     const name = NODE_NAMES[node] ?? '';
-    const { runs, group, said: outbox } = code.node(node);
+    const { runs, group, outbox } = code.node(node);
     if (succeeds(() => code.grant(node, 'claim', [name])) && !offers(['grants', 'repeats the grant'], node))
       return `the code grants ${name} a lease that the model forbids`;
     if (
-      code.desk.lease?.owner !== name &&
+      code.coordinator.lease?.owner !== name &&
       succeeds(() => code.grant(node, 'oldClaim', [name])) &&
       !offers(['grants to a dead incarnation'], node)
     )
@@ -57,7 +57,7 @@ export function forbidden(both: Both, choices: readonly Choice[]): string | unde
     }
     if (group === 'down' && succeeds(() => code.decideToStart(node)) && !offers(['decides to start'], node))
       return `${name} starts, which the model forbids`;
-    if (abstainsFrom(machine, machine.from, node) !== 0 && succeeds(() => hearOver(code, node)))
+    if (abstainsFrom(machine, machine.from, node) !== 0 && succeeds(() => reportAbstention(code, node)))
       if (!offers(['hears of a release', 'hears of a confirmed epoch'], node))
         return `the coordinator frees ${name} of its abstention, the model does not`;
     const lower = asks(code, node, (code.node(node).keep?.epochs[GROUP] ?? 0) - 1);
@@ -71,7 +71,7 @@ export function forbidden(both: Both, choices: readonly Choice[]): string | unde
       if (succeeds(() => countOn(code, node, other)) && !offers(['counts on an abstention'], node, { other }))
         if (!machine.doesWithout(machine.from, node, other))
           return `${name} does without ${NODE_NAMES[other]}, which the model forbids`;
-      const promised = () => code.hearPromise(node, other);
+      const promised = () => code.receivePromise(node, other);
       if (succeeds(() => longer(both, node, promised)) && !offers(['extends by promise'], node, { other }))
         return `${name} extends its lease by a promise of ${NODE_NAMES[other]}, which the model forbids`;
     }
@@ -88,7 +88,7 @@ function asks(code: Both['code'], node: number, epoch: number): readonly { reado
     leaseMs: LEASE_MS,
     leases: [{ group: GROUP, epoch }],
   };
-  return epoch < 0 ? [] : code.probe(() => code.node(node).asked(ask, code.nowMs)?.promised ?? []);
+  return epoch < 0 ? [] : code.probe(() => code.node(node).receiveAsk(ask, code.nowMs)?.promised ?? []);
 }
 
 /** Succeeds only if the attempt extends the lease beyond its remaining time in the model. */

@@ -1,7 +1,7 @@
 /** The world of the replay: the coordinator, the agents, the messages in flight, the time and the faults. */
 import type { KeepEvent } from '../../../../node-agent/leases/keeper/keeper.ts';
 import { type LeaseTiming, takeoverWaitMs } from '../../../../schemas/limits.ts';
-import { Desk, type Refusal } from './desk.ts';
+import { type Refusal, ReplayCoordinator } from './desk.ts';
 import { OutOfOrder } from './guard.ts';
 import { CodeNode } from './node.ts';
 import { Post } from './post.ts';
@@ -28,12 +28,12 @@ const TIMING: LeaseTiming = {
 
 export class World {
   readonly nodes: readonly CodeNode[];
-  readonly desk: Desk;
+  readonly coordinator: ReplayCoordinator;
   nowMs = 100_000;
   readonly post = new Post();
 
   constructor(names: readonly string[]) {
-    this.desk = new Desk(names, TIMING, this.nowMs);
+    this.coordinator = new ReplayCoordinator(names, TIMING, this.nowMs);
     this.nodes = names.map((name) => new CodeNode(name, names, TIMING, this.nowMs));
     this.inform();
   }
@@ -47,7 +47,7 @@ export class World {
   /** Runs the attempt, then rolls its effects back. */
   probe<Result>(attempt: () => Result): Result {
     const { nowMs } = this;
-    const restores = [this.desk.save(), this.post.save(), ...this.nodes.map((node) => node.save())];
+    const restores = [this.coordinator.save(), this.post.save(), ...this.nodes.map((node) => node.save())];
     const result = attempt();
     for (const restore of restores) restore();
     this.nowMs = nowMs;
@@ -73,8 +73,8 @@ export class World {
     for (let round = 0; round < 2; round++) {
       const report = node.runs ? node.hello(this.nowMs) : undefined;
       if (report === undefined) return;
-      const { reply } = this.desk.hears(report, this.nowMs);
-      node.does({ type: 'reply', reply }, this.nowMs);
+      const { reply } = this.coordinator.receive(report, this.nowMs);
+      node.handle({ type: 'reply', reply }, this.nowMs);
     }
   }
 
@@ -86,7 +86,7 @@ export class World {
       if (node.runs) this.#wake(node);
       this.#fire(node);
     }
-    this.desk.happens({ type: 'tick' }, this.nowMs);
+    this.coordinator.handle({ type: 'tick' }, this.nowMs);
     this.inform();
   }
 
@@ -96,8 +96,8 @@ export class World {
     const over = active !== undefined && this.nowMs >= active.deadlineMs - TIMING.stopMs;
     const arrived = over ? this.post.events(this.nodes.indexOf(node)) : [];
     if ((this.nowMs / TICK_MS) & 1) arrived.reverse();
-    for (const event of arrived) node.does(event, this.nowMs);
-    node.does({ type: 'tick' }, this.nowMs);
+    for (const event of arrived) node.handle(event, this.nowMs);
+    node.handle({ type: 'tick' }, this.nowMs);
   }
 
   #fire(node: CodeNode): void {
@@ -120,19 +120,19 @@ export class World {
   }
 
   restart(): void {
-    this.desk.restart(this.nowMs);
+    this.coordinator.restart(this.nowMs);
     this.inform();
   }
 
   stepClock(direction: 1 | -1): void {
-    this.desk.stepClock(direction, this.nowMs);
+    this.coordinator.stepClock(direction, this.nowMs);
     this.inform();
   }
 
   confirmDead(index: number, atOnce: boolean): Refusal | undefined {
     const { name, runs } = this.node(index);
-    if (!runs) this.desk.hearsNothingOf(name, TICK_MS / 2);
-    const refused = this.desk.confirmDead(name, atOnce, this.nowMs);
+    if (!runs) this.coordinator.backdateLastReport(name, TICK_MS / 2);
+    const refused = this.coordinator.confirmDead(name, atOnce, this.nowMs);
     this.inform();
     return refused;
   }

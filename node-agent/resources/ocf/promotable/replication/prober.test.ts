@@ -6,7 +6,7 @@ import type { Role } from '../../../../../schemas/wire/roles.ts';
 import { silent } from '../../../../system/index.ts';
 import { FakeClock } from '../../../../system/testing/clock.ts';
 import type { Agent } from '../agent.ts';
-import { Memory } from '../memory.ts';
+import { InstanceStore } from '../memory.ts';
 import type { Driver } from './driver.ts';
 import { Prober } from './prober.ts';
 
@@ -25,7 +25,7 @@ function proberOf(role: Role) {
       server.reconnects += 1;
     },
   };
-  const memory = new Memory({ read: () => '', write() {} }, { session: 'session', wasPromoted: false });
+  const memory = new InstanceStore({ read: () => '', write() {} }, { session: 'session', wasPromoted: false });
   memory.change({ role });
   const prober = new Prober({
     node: 'alice',
@@ -36,7 +36,7 @@ function proberOf(role: Role) {
     transition: () => undefined,
     hasProcesses: () => true,
     onChange() {},
-    notifier: { isSettled: true, calledOff: Promise.resolve(), repeatPromotion() {} },
+    notifier: { isSettled: true, cancelled: Promise.resolve(), repeatPromotion() {} },
   });
   /** Delivers a view, and probes with it. */
   function view(primary: string | undefined, stale: string[] = []): Promise<void> {

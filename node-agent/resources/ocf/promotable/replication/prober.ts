@@ -8,7 +8,7 @@ import { MAX_REPLICATION_TEXT, type ReplicationReport, sampleSchema } from '../.
 import type { RoleReport, RoleView, Stamp } from '../../../../../schemas/wire/roles.ts';
 import { type Timer, textOf } from '../../../../system/index.ts';
 import type { InstanceDeps } from '../deps.ts';
-import type { Remembered } from '../memory.ts';
+import type { InstanceRecord } from '../memory.ts';
 import type { Notifier } from '../notifier.ts';
 import type { Reading } from './driver.ts';
 import { type HealthyRun, healthBy, spanMs, withMonitor, withProbe } from './health.ts';
@@ -23,7 +23,7 @@ const FAILURE_GRACE_MS = 2 * REPLICATION_PROBE_MS;
 export type Transition = 'start' | 'promote' | 'demote';
 
 export interface ProberOptions extends Omit<InstanceDeps, 'actions'> {
-  readonly notifier: Pick<Notifier, 'isSettled' | 'calledOff' | 'repeatPromotion'>;
+  readonly notifier: Pick<Notifier, 'isSettled' | 'cancelled' | 'repeatPromotion'>;
   readonly transition: () => Transition | undefined;
   readonly hasProcesses: () => boolean;
 }
@@ -37,7 +37,7 @@ interface Probed extends Reading {
 }
 
 /** A reading is invalid once the instance has been started, stopped, promoted or demoted. */
-const phaseOf = ({ run, role }: Remembered) => `${run} ${role === 'promoting' ? 'unpromoted' : role}`;
+const phaseOf = ({ run, role }: InstanceRecord) => `${run} ${role === 'promoting' ? 'unpromoted' : role}`;
 
 export class Prober {
   readonly #options: ProberOptions;
@@ -188,7 +188,7 @@ export class Prober {
   async #detach(): Promise<boolean> {
     const { memory, notifier, agent, transition, hasProcesses, log } = this.#options;
     const { driver } = agent();
-    await notifier.calledOff;
+    await notifier.cancelled;
     const { role } = memory.now;
     if (role === 'promoted' || transition() !== undefined) return false;
     if (role === 'stopped') return !hasProcesses();
