@@ -9,7 +9,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { follow } from '../node-agent/conditions/index.ts';
-import { probeDeps } from '../node-agent/conditions/testing/surroundings.ts';
+import { probeDeps } from '../node-agent/conditions/testing/deps.ts';
 import { CHECK_PACE } from '../schemas/limits.ts';
 import { benchOptions } from './lib/options.ts';
 import { circumstances, progress, record } from './lib/record.ts';

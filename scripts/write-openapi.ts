@@ -18,7 +18,7 @@ import { documentSchema } from '../schemas/document/config.ts';
 import { eventSchema } from '../schemas/events.ts';
 import { MAX_BODY_BYTES } from '../schemas/limits.ts';
 import { namePattern } from '../schemas/names.ts';
-import { drbdReplicaSchema } from '../schemas/wire/copies.ts';
+import { drbdReplicaSchema } from '../schemas/wire/replicas.ts';
 import { resourceReportSchema } from '../schemas/wire/report.ts';
 
 const openapiPath = resolve(import.meta.dirname, '../worker/openapi.json');

@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import { StateFile } from '../node-agent/state/state-file.ts';
 import { LEASE_PROFILES } from '../schemas/limits.ts';
 import { declare } from '../schemas/resources/index.ts';
-import { SUPPORTS_LINK_GRACE } from '../schemas/wire/abilities.ts';
+import { SUPPORTS_LINK_GRACE } from '../schemas/wire/capabilities.ts';
 import type { NodeConfig } from '../schemas/wire/reply.ts';
 import type { Report } from '../schemas/wire/report.ts';
 import { config, TestCluster } from '../worker/decide/testing/cluster.ts';

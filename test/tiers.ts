@@ -37,7 +37,7 @@ export const SLOW: Tier = {
     'worker/decide/forecast/forecast.test.ts',
     'worker/routes/{bad-input,openapi}.test.ts',
     'scripts/{package,packaging/install}.test.ts',
-    'node-agent/agent/taken-over.test.ts',
+    'node-agent/agent/hostile-coordinator.test.ts',
     'cli/completion/shells.test.ts',
   ],
 };

@@ -8,8 +8,8 @@ import { after, before, test } from 'node:test';
 import { joinCluster, readNodeFile, updateNodeFile } from '../../node-agent/link/identity.ts';
 import { joinRequest } from '../../node-agent/link/testing/join.ts';
 import { identityFiles, StateFile } from '../../node-agent/state/index.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
 import { rawPublicKey } from '../../schemas/wire/session.ts';
-import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
 import { ADMIN_TOKEN, type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
 import { ran } from '../testing/terminal.ts';
 

@@ -6,7 +6,7 @@ import { errnoOf } from '../../node-agent/system/index.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import { count } from '../../schemas/phrases.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
-import type { Adoption } from '../../schemas/wire/spare.ts';
+import type { Adoption } from '../../schemas/wire/recovery-snapshot.ts';
 import { Client } from '../client/client.ts';
 import { connectionFrom, coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '../client/context.ts';
 import { askLocalAgent, switchLocalNode } from '../client/local.ts';

@@ -1,7 +1,7 @@
 import { deepEqual, match } from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { after, it } from 'node:test';
-import { manualReplica } from '../../node-agent/groups/drbd-by-hand.ts';
+import { manualReplica } from '../../node-agent/groups/drbd-manual.ts';
 import { dumpXml, events84, FakeDrbd } from '../../node-agent/resources/testing/drbd.ts';
 import { CliError } from '../exit.ts';
 import { type ResolveOptions, resolveSplitBrain } from '../machine/split-brain.ts';

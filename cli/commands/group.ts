@@ -1,7 +1,7 @@
 /** `move` and `group`: moves, stops, starts, restarts, pauses and cleans up groups. */
 import { formatDuration } from '../../schemas/duration.ts';
 import { namesText } from '../../schemas/phrases.ts';
-import { NEWER_WRITES_RISK } from '../../schemas/wire/copies.ts';
+import { NEWER_WRITES_RISK } from '../../schemas/wire/replicas.ts';
 import { followStarted } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';

@@ -4,7 +4,7 @@ import { type DrbdConfig, parseDrbdConfig } from '../../node-agent/resources/drb
 import { type DrbdFacts, drbdFindings } from '../../node-agent/resources/drbd/diagnose.ts';
 import { dumpXml } from '../../node-agent/resources/testing/drbd.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
-import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import { wanted } from './declared.ts';
 import { replicaFindings } from './drbd.ts';
 import { declaredBy, expectFindings } from './testing/findings.ts';

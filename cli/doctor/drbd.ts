@@ -1,6 +1,6 @@
 /** Compares the DRBD replicas that the nodes report. */
 import { type Finding, findingMaker } from '../../schemas/doctor.ts';
-import { type ConfigPart, type DrbdReplica, differingParts } from '../../schemas/wire/copies.ts';
+import { type ConfigPart, type DrbdReplica, differingParts } from '../../schemas/wire/replicas.ts';
 
 const { warning, error } = findingMaker('drbd');
 

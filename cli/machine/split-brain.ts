@@ -1,7 +1,7 @@
 /** `drbd resolve-split-brain`: shows this node's side of a split brain, and discards it when that is confirmed. */
 import { hostname } from 'node:os';
 import { type LocalReplica, type ManualReplica, manualReplica } from '../../node-agent/groups/index.ts';
-import { wasPrimary } from '../../schemas/wire/copies.ts';
+import { wasPrimary } from '../../schemas/wire/replicas.ts';
 import { askLocalAgent } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
 

@@ -1,7 +1,7 @@
 /** Translates `virtual_routes` and `virtual_rules` into `route:` and `rule:`, or else into a unit that calls `ip`. */
 import ipaddr from 'ipaddr.js';
 import { MAX_ROUTES_OR_RULES } from '../../schemas/limits.ts';
-import { readRoute, readRule, routeText, ruleText } from '../../schemas/resources/ways.ts';
+import { readRoute, readRule, routeText, ruleText } from '../../schemas/resources/routing.ts';
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftResource } from '../draft.ts';
 import { type Address, realInterface } from './addresses.ts';

@@ -3,7 +3,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { successor } from '../../messages/takeover.ts';
-import { EXTENDS_PAUSED_LEASES } from '../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../schemas/wire/capabilities.ts';
 import { replySchema } from '../../schemas/wire/reply.ts';
 import { reportSchema } from '../../schemas/wire/report.ts';
 import { statusOf } from '../../worker/decide/cluster-status.ts';

@@ -20,13 +20,13 @@ import {
 } from '../leases/index.ts';
 import type { CoordinatorLocation } from '../link/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
+import { type AdoptOptions, adoptGuardState } from './adopt.ts';
 import { groupsOutlivingGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
 import { localStatus } from './local-status.ts';
 import { type Guard, type Machine, type MachineOptions, thisMachine } from './machine.ts';
 import { type Loop, type Parts, partsOf, type Start } from './parts.ts';
 import { reportContents } from './report-contents.ts';
 import { isYetToStart, ReplyLatency } from './reporting.ts';
-import { type AdoptOptions, adoptGuardState } from './take-up.ts';
 
 export interface LoopOptions extends MachineOptions {
   /** A supervisor restarts this agent when it exits. */

@@ -35,7 +35,7 @@ import {
   watchdogHolder,
   watchdogRuns,
 } from '../system/index.ts';
-import type { Moves } from './following.ts';
+import type { Moves } from './coordinator-switch.ts';
 import { Notifier, type NotifierOptions } from './notifier.ts';
 
 /** The agent's connection to the guard. */

@@ -22,13 +22,13 @@ import { type Identity, Journal, MovableLink, nodeKeys, updateNodeFile } from '.
 import { Lan } from '../peers/index.ts';
 import { Instances } from '../resources/index.ts';
 import type { Log } from '../system/index.ts';
-import { DrbdHandlers } from './drbd-questions.ts';
+import { CoordinatorSwitch } from './coordinator-switch.ts';
+import { DrbdHandlers } from './drbd-handlers.ts';
 import { Effects } from './effects.ts';
-import { CoordinatorSwitch } from './following.ts';
-import { EndedLeases } from './let-go.ts';
+import { EndedLeases } from './ended-leases.ts';
+import { LocalSnapshot } from './local-snapshot.ts';
 import type { Guard, Machine } from './machine.ts';
 import { Reporting } from './reporting.ts';
-import { LocalSnapshot } from './spare-here.ts';
 import { TaskRunner } from './tasks.ts';
 
 /** The state gathered before the agent acts. */

@@ -2,7 +2,7 @@
 
 import type { Facts } from '../../schemas/wire/report.ts';
 import { type KeepState, mustReportEpochs, withCleanups } from '../leases/index.ts';
-import { holdsLease } from './drbd-questions.ts';
+import { holdsLease } from './drbd-handlers.ts';
 import type { Parts } from './parts.ts';
 import { isYetToStart } from './reporting.ts';
 

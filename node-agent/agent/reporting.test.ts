@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import type { GroupReport } from '../../schemas/wire/report.ts';
 import { replicaFacts } from '../groups/testing/track.ts';
 import { Journal } from '../link/journal.ts';

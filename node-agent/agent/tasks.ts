@@ -11,7 +11,7 @@ import {
 import { type Groups, Preflights } from '../groups/index.ts';
 import { advanceDrill, beginDrill, type Drill, findingsOf, type KeepState } from '../leases/index.ts';
 import type { Clock } from '../system/index.ts';
-import type { CoordinatorSwitch } from './following.ts';
+import type { CoordinatorSwitch } from './coordinator-switch.ts';
 
 interface Handler<Kind extends TaskKind> {
   /**

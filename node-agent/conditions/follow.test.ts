@@ -6,7 +6,7 @@ import type { Activity } from '../system/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
 import { follow, type ProbeDeps } from './index.ts';
 import { readLine } from './ping.ts';
-import { probeDeps } from './testing/surroundings.ts';
+import { probeDeps } from './testing/deps.ts';
 
 const PACE = { everyMs: 5_000, timeoutMs: 2_000, fall: 3, rise: 2 };
 const SCRIPT = { kind: 'script', name: 'x', ...PACE } as const;

@@ -1,9 +1,9 @@
 /** Probes a condition periodically. */
 import type { Condition } from '../../schemas/resources/index.ts';
 import type { Timer } from '../system/index.ts';
-import type { ProbeDeps, ProbeResult } from './look.ts';
-import { proberFor } from './looker.ts';
 import { followPing } from './ping.ts';
+import type { ProbeDeps, ProbeResult } from './probe.ts';
+import { proberFor } from './probers.ts';
 
 /** `sinceMs`: the time of the first probe that counted towards the verdict, by `Clock.bootMs`. */
 export type Verdict =

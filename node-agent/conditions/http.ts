@@ -7,7 +7,7 @@ import { isIP } from 'node:net';
 import { formatDuration } from '../../schemas/duration.ts';
 import type { Condition } from '../../schemas/resources/index.ts';
 import { conditionText } from '../../schemas/resources/index.ts';
-import { fail, PASSED, type ProbeDeps, type Prober } from './look.ts';
+import { fail, PASSED, type ProbeDeps, type Prober } from './probe.ts';
 import { type End, exchange, failureText } from './tcp.ts';
 
 type Http = Extract<Condition, { kind: 'http' }>;

@@ -3,4 +3,4 @@
  * another, for an echo. Callers consult the node's policy first (`Policy.check`, `Policy.checkCondition`).
  */
 export { follow, probeOnce, type Verdict } from './follow.ts';
-export type { ProbeDeps, ProbeResult } from './look.ts';
+export type { ProbeDeps, ProbeResult } from './probe.ts';

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { formatDuration } from '../../schemas/duration.ts';
 import type { Condition } from '../../schemas/resources/index.ts';
 import { type Followed, followLines, run, type Timer } from '../system/index.ts';
-import { fail, PASSED, type ProbeDeps, type ProbeResult, type Prober } from './look.ts';
+import { fail, PASSED, type ProbeDeps, type ProbeResult, type Prober } from './probe.ts';
 
 type Ping = Extract<Condition, { kind: 'ping' }>;
 

@@ -5,7 +5,7 @@ import { connect as connectTls, createSecureContext, type SecureContext } from '
 import { formatDuration } from '../../schemas/duration.ts';
 import { type Condition, conditionText } from '../../schemas/resources/index.ts';
 import { errnoOf } from '../system/index.ts';
-import { fail, PASSED, type ProbeDeps, type Prober } from './look.ts';
+import { fail, PASSED, type ProbeDeps, type Prober } from './probe.ts';
 
 export interface Target {
   /** An IP address, or `localhost`. */

@@ -5,7 +5,7 @@
 
 import { MAX_TIMER_MS } from '../../schemas/limits.ts';
 import { type ExclusiveKeys, isNeeded } from '../../schemas/resources/index.ts';
-import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import type { Restart } from '../../schemas/wire/reply.ts';
 import type { GroupReport, OrphanReport, Release } from '../../schemas/wire/report.ts';
 import { resourcesToStop } from '../../schemas/wire/restarts.ts';
@@ -13,10 +13,10 @@ import type { Broken, OrphanTolerance } from '../leases/index.ts';
 import { AbsentResource, type Holding, type Resource } from '../resources/index.ts';
 import type { Clock, Timer } from '../system/index.ts';
 import { Actions, type ActionsOptions } from './actions.ts';
+import type { Missing, Part } from './blockers.ts';
 import type { Frozen } from './drbd-thaw.ts';
-import type { IdleProbes } from './idle-look.ts';
-import type { Waiting } from './mended.ts';
-import type { Missing, Part } from './obstacles.ts';
+import type { Waiting } from './fix-watcher.ts';
+import type { IdleProbes } from './idle-probe.ts';
 import { resourceStateOf } from './runner/report.ts';
 import {
   allStopped,

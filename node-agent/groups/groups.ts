@@ -6,19 +6,20 @@
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { exclusiveKeysIn } from '../../schemas/resources/index.ts';
 import { truncateReasons } from '../../schemas/wire/conditions.ts';
-import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Disk, Found, HeldKeys, MissingResources, OrphanReport } from '../../schemas/wire/report.ts';
 import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { type LeaseEnd, leaseEndOf, type NodeFencing, type OrphanTolerance } from '../leases/index.ts';
 import type { KeptGroup } from '../state/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
+import { Blockers } from './blockers.ts';
+import type { GroupsDeps } from './deps.ts';
 import { Disks } from './disks.ts';
 import type { Frozen } from './drbd-thaw.ts';
 import { Everywhere } from './everywhere/everywhere.ts';
 import { Group } from './group.ts';
-import { IdleProbes } from './idle-look.ts';
-import { Blockers } from './obstacles.ts';
+import { IdleProbes } from './idle-probe.ts';
 import { type GroupPlan, unitsOf } from './plan.ts';
 import { Planner } from './planner.ts';
 import { Refusals } from './refusals.ts';
@@ -26,7 +27,6 @@ import { type Moves, Regroup } from './regroup.ts';
 import type { GiveUp } from './runner/runner.ts';
 import { SavedConfig } from './saved-config.ts';
 import type { Planned } from './slots.ts';
-import type { GroupsDeps } from './surroundings.ts';
 
 /** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
 const MAX_ORPHAN_REASONS = 6_000;

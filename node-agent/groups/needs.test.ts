@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { needDeclaration } from '../../schemas/resources/conditions.ts';
 import { declare } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
-import { probeDeps } from '../conditions/testing/surroundings.ts';
+import { probeDeps } from '../conditions/testing/deps.ts';
 import { Policy } from '../policy/index.ts';
 import { FakeClock } from '../system/testing/clock.ts';
 import { Needs } from './needs.ts';

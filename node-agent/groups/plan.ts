@@ -12,7 +12,7 @@ import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
 import type { Policy } from '../policy/index.ts';
 import { AbsentResource, type Created, type Resource, resourceType } from '../resources/index.ts';
-import type { PlannedCheck } from './check-up.ts';
+import type { PlannedCheck } from './health-check.ts';
 import type { GroupMachine } from './machine.ts';
 import type { Planned } from './slots.ts';
 

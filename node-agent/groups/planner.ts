@@ -4,11 +4,11 @@ import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { follow as followCondition, probeOnce } from '../conditions/index.ts';
-import type { PlannedCheck } from './check-up.ts';
-import { type PreflightDeps, runPreflight } from './examine.ts';
+import type { GroupsDeps } from './deps.ts';
+import type { PlannedCheck } from './health-check.ts';
 import type { GroupContext, GroupMachine } from './machine.ts';
 import { type GroupPlan, isSourceIn, mayBeProvided, planGroup } from './plan.ts';
-import type { GroupsDeps } from './surroundings.ts';
+import { type PreflightDeps, runPreflight } from './preflight.ts';
 
 /** The group name under which a preflight reads OCF metadata. No real group can have this name. */
 const PREFLIGHT_GROUP = '.examined';

@@ -5,9 +5,9 @@ import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { blocking, type NodeCondition, toCondition, toList, truncateReasons } from '../../schemas/wire/conditions.ts';
 import type { Refusal } from '../../schemas/wire/report.ts';
 import type { OrphanTolerance } from '../leases/index.ts';
+import type { Blockers } from './blockers.ts';
+import type { GroupsDeps } from './deps.ts';
 import type { Group } from './group.ts';
-import type { Blockers } from './obstacles.ts';
-import type { GroupsDeps } from './surroundings.ts';
 
 /** Total characters of the refusals, which must fit into one report beside the leases. */
 const MAX_REASONS = 40_000;

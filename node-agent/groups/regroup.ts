@@ -7,10 +7,10 @@
 import { canChangeGroup, exclusiveKeysIn } from '../../schemas/resources/index.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
+import type { GroupsDeps } from './deps.ts';
 import type { Group, GroupOptions } from './group.ts';
 import type { GroupPlan } from './plan.ts';
 import type { Arrival } from './slots.ts';
-import type { GroupsDeps } from './surroundings.ts';
 
 /** How long a moved resource waits for its new group's lease before it is stopped: lease periods, and bounds. */
 const MOVE = { leases: 4, minMs: 15_000, maxMs: 60_000 } as const;

@@ -1,9 +1,9 @@
 /** A group's per-resource state outside the runner: actions in flight, ownership, watches and checks. */
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
-import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import type { ReplicaMonitor, Resource } from '../resources/index.ts';
-import { HealthCheck, isCheckable, type PlannedCheck } from './check-up.ts';
-import { IdleProbe, type IdleProbes } from './idle-look.ts';
+import { HealthCheck, isCheckable, type PlannedCheck } from './health-check.ts';
+import { IdleProbe, type IdleProbes } from './idle-probe.ts';
 import { resourceStateOf } from './runner/report.ts';
 import type { Declared, RunEvent, RunResource, RunState } from './runner/runner.ts';
 import { isStopped } from './runner/state.ts';

@@ -23,7 +23,7 @@ import {
   RUNS_PREFLIGHT,
   SHORT_LEASES,
   TRANSFERS_RESOURCES,
-} from '../../schemas/wire/abilities.ts';
+} from '../../schemas/wire/capabilities.ts';
 import { type Fencing as FuseReport, fencingProblem, timingWith } from '../../schemas/wire/fencing.ts';
 import { type GuardClient, GuardError, type GuardReset } from '../guard/index.ts';
 import type { Journal } from '../link/index.ts';

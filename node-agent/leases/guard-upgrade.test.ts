@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { OLD_GUARD } from '../../schemas/wire/abilities.ts';
+import { OLD_GUARD } from '../../schemas/wire/capabilities.ts';
 import { type AgentFixture, setUpAgent } from '../agent/testing/loop.ts';
 import { bootMs } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';

@@ -1,9 +1,9 @@
 /** This node's leases: claims, renewals, expiry, and their enforcement by the guard. */
 export { Announcer, type Broken } from './announcements.ts';
-export { initialState, QUARANTINE_NOTE } from './beginning.ts';
 export { capabilitiesWith, NodeFencing, type NodeFencingOptions } from './fencing.ts';
 export { upgradeGuard } from './guard-upgrade.ts';
 export { endOfProcess, GuardedLeases } from './guarded-leases.ts';
+export { initialState, QUARANTINE_NOTE } from './initial-state.ts';
 export { hasEnded, isUnanswered, shouldAbstain, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
 export { advanceDrill, beginDrill, type Drill, findingsOf } from './keeper/drill.ts';
 export { guardFireInstant, livesOnPromises, onAdopted } from './keeper/expiry.ts';
@@ -22,10 +22,10 @@ export {
   untilSuccessor,
 } from './keeper/keeper.ts';
 export { withCleanups } from './keeper/orders.ts';
+export { isOwnedElsewhere, orphanTolerance } from './keeper/orphans.ts';
 export { lastsUntil, pauseExtensionEnd, secondsLeft } from './keeper/paused.ts';
 export { type Question, runningPromise } from './keeper/promises.ts';
 export type { OrphanTolerance } from './keeper/state.ts';
-export { isOwnedElsewhere, orphanTolerance } from './keeper/strays.ts';
 export {
   guardArguments,
   LOAD_SOFTDOG,

@@ -1,11 +1,5 @@
 /** The link to the coordinator: this node's identity, its signed requests, and its queue of unreported events. */
-export {
-  type CoordinatorLocation,
-  type CoordinatorProbe,
-  type Link,
-  MovableLink,
-  probeCoordinator,
-} from './elsewhere.ts';
+
 export {
   type Identity,
   IdentityError,
@@ -21,5 +15,12 @@ export {
 export { Journal, type JournalEntry } from './journal.ts';
 export { joinedSince, membership, removedText } from './membership.ts';
 export { Reader } from './reader.ts';
+export {
+  type CoordinatorLocation,
+  type CoordinatorProbe,
+  type Link,
+  MovableLink,
+  probeCoordinator,
+} from './relocation.ts';
 export { reportOnce } from './report-once.ts';
 export { Transport, type TransportOptions } from './transport.ts';

@@ -33,8 +33,8 @@ import {
   UpgradeRefused,
   unreachableBecause,
 } from '../system/index.ts';
+import { AdaptiveTimeout } from './adaptive-timeout.ts';
 import type { Identity } from './identity.ts';
-import { AdaptiveTimeout } from './patience.ts';
 import { fieldIn, MAX_REPLY_BYTES, NoNonceError, problemText, SignedHttp, type SignedResponse } from './signed-http.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;

@@ -2,7 +2,7 @@
 
 export { PolicyError } from './file.ts';
 export { mayFollowCoordinator, policyInForce } from './in-force.ts';
-export { PolicyKeeper } from './in-use.ts';
+export { PolicyKeeper } from './keeper.ts';
 export { type Notify, notifyPath, readNotify } from './notify-file.ts';
 export { type Allowed, allowCommand, readAllowed } from './option.ts';
 export { type Checked, Policy, type Script } from './policy.ts';

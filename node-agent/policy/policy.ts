@@ -15,9 +15,9 @@ import {
   resourceType,
   valueDanger,
 } from '../resources/index.ts';
-import { conditionPermissions } from './asked.ts';
 import type { AgentEntry, PolicyError, PolicyRules } from './file.ts';
 import { policyInForce } from './in-force.ts';
+import { conditionPermissions } from './probe-targets.ts';
 import { PolicyText } from './text.ts';
 import { LIST_TYPES } from './types.ts';
 

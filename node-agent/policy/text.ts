@@ -10,9 +10,9 @@ import {
   patternProblem,
   resourceType,
 } from '../resources/index.ts';
-import { conditionPermissions } from './asked.ts';
 import { PolicyError, type PolicyRules, parsePolicy } from './file.ts';
 import { type Allowed, parameterWord, readAllowed } from './option.ts';
+import { conditionPermissions } from './probe-targets.ts';
 import { LIST_TYPES, LISTS } from './types.ts';
 
 /** Collects entries for a policy file, in order and without duplicates. */

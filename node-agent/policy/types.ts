@@ -2,7 +2,7 @@
 import { ALL_KINDS } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import { type AllowList, type ListName, ROUTE_LIST, resourceType } from '../resources/index.ts';
-import { CHECK_LIST } from './asked.ts';
+import { CHECK_LIST } from './probe-targets.ts';
 
 const RESOURCE_LISTS = ALL_KINDS.flatMap((type) => {
   const { allowList } = resourceType(type);

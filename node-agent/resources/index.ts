@@ -29,9 +29,9 @@ export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.
 export * from './permission.ts';
 export type * from './resource.ts';
 export { AGENT_UNIT, releaseUnits, unmanageUnits } from './service/drop-in.ts';
-export { unmanageAddress } from './vip/leave.ts';
 export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';
+export { unmanageAddress } from './vip/unmanage.ts';
 
 const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>, PromotionContext> } = {
   vip,

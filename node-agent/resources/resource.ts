@@ -22,7 +22,7 @@
 import type { OperationTimes } from '../../schemas/limits.ts';
 import type { common, DeclaredTimes, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { kindOf } from '../../schemas/resources/index.ts';
-import type { DrbdReplica } from '../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import { type Addresses, type Cgroups, type Log, textOf } from '../system/index.ts';
 import type { Diagnosed, Diagnosis, DiagnosisContext } from './diagnosis.ts';
 import type { AllowList, Permission } from './permission.ts';

@@ -9,7 +9,8 @@ import * as z from 'zod';
 import { MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { declarationSchema, type ResourceDeclaration } from '../../schemas/resources/index.ts';
-import { asKnownBy, knowsType } from '../../schemas/wire/abilities.ts';
+import { asKnownBy, knowsType } from '../../schemas/wire/capabilities.ts';
+import { type RecoverySnapshot, recoverySnapshotSchema } from '../../schemas/wire/recovery-snapshot.ts';
 import {
   type NodeConfig,
   nodeConfigSchema,
@@ -17,7 +18,6 @@ import {
   type Reply,
   replySchema,
 } from '../../schemas/wire/reply.ts';
-import { type RecoverySnapshot, recoverySnapshotSchema } from '../../schemas/wire/spare.ts';
 import { parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
 
 const epochsSchema = z.object({

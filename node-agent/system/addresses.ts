@@ -5,9 +5,9 @@ import { type AddressListener, AddressMonitor, LEASE_METRIC, linkIsUp } from './
 import { IpBatch, type IpOutcome, type Within } from './ip-batch.ts';
 import { readIp } from './ip-read.ts';
 import { type Log, silent } from './log.ts';
+import { Routing } from './routing.ts';
 import { aborted } from './timers.ts';
 import { type Link, linksUp } from './uplinks.ts';
-import { Routing } from './ways.ts';
 
 export interface InterfaceAddress {
   readonly family: 4 | 6;

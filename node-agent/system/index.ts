@@ -61,6 +61,7 @@ export {
 } from './mounts.ts';
 export { type RunResult, run } from './process.ts';
 export { type LivingProcess, livingProcesses, processIdentity } from './processes.ts';
+export type { AddressRouting, RoutingEntry } from './routing.ts';
 export { journalReads, notifyServiceManager } from './service-manager.ts';
 export { SCRIPT_ENVIRONMENT, shellWord } from './shell.ts';
 export { controlGroupOf, type Supervision, Systemd } from './systemd.ts';
@@ -68,5 +69,4 @@ export { aborted, anySignal, type Clock, pause, systemClock, type Timer } from '
 export { agentFor, handshakeWith, PIN_MISMATCH, withSystemAuthorities } from './tls-trust.ts';
 export type { Activity, UnitOrigin, UnitState } from './unit-state.ts';
 export { isValidityError, unreachableBecause } from './unreachable.ts';
-export type { AddressRouting, RoutingEntry } from './ways.ts';
 export { TextWebSocket, UpgradeRefused } from './websocket.ts';

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { eventSchema } from '../events.ts';
 import { MAX_PAUSE_REASON, PAUSE_MAX_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
-import { NEWER_WRITES_RISK } from '../wire/copies.ts';
+import { NEWER_WRITES_RISK } from '../wire/replicas.ts';
 import { deletionSchema } from './backup.ts';
 import { drilledSchema, roundTripSchema } from './drill.ts';
 import { dueSchema, scheduledSchema, trialSchema } from './schedule.ts';

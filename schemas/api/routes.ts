@@ -5,7 +5,7 @@
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
 import { CONFIRM_MAX_MS, CONFIRM_MIN_MS, MAX_EVENTS_PER_PAGE } from '../limits.ts';
-import { adoptionSchema } from '../wire/spare.ts';
+import { adoptionSchema } from '../wire/recovery-snapshot.ts';
 import { setUrlSchema, urlProgressSchema } from '../wire/url-order.ts';
 import * as access from './access.ts';
 import * as api from './api.ts';

@@ -1,9 +1,9 @@
 /** The state of a cluster (`status`), and why a group is where it is (`why`). */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
-import { drbdReplicaSchema } from '../wire/copies.ts';
 import { fencingSchema } from '../wire/fencing.ts';
 import { peerEndpointSchema } from '../wire/peer.ts';
+import { drbdReplicaSchema } from '../wire/replicas.ts';
 import { CONDITIONS, LINKS } from '../wire/replication.ts';
 import { resourceReportSchema, runStates } from '../wire/report.ts';
 import { ROLES } from '../wire/roles.ts';

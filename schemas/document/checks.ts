@@ -21,7 +21,7 @@ import { nearest } from '../spelling.ts';
 import { fencingProblem } from '../wire/fencing.ts';
 import type { Config, GroupConfig } from './config.ts';
 import { acceptedRisks, fenceOf } from './fence.ts';
-import type { Incremental } from './in-parts.ts';
+import type { Incremental } from './incremental.ts';
 import { problem } from './issues.ts';
 import type { Parts, PartsOfGroup, Report, WrittenLease, WrittenOutage } from './parts.ts';
 import { withPromotion } from './promotion.ts';

@@ -7,7 +7,7 @@ import { nameSchema } from '../names.ts';
 import { needSchema } from '../resources/conditions.ts';
 import { check } from './checks.ts';
 import { type Config, documentSchema, groupSchema, labelSchema, resourceSchema } from './config.ts';
-import { type Incremental, runToCompletion } from './in-parts.ts';
+import { type Incremental, runToCompletion } from './incremental.ts';
 import { problemsOf } from './issues.ts';
 import { withPlainStructure } from './lenient-yaml.ts';
 import type { Parts, PartsOfGroup } from './parts.ts';

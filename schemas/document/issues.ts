@@ -9,9 +9,9 @@ import { namesText } from '../phrases.ts';
 import { RESOURCE_KINDS } from '../resources/index.ts';
 import { nearest } from '../spelling.ts';
 import { mistypedPair } from '../text.ts';
-import { equivalentNeed, keepalivedHint } from './keepalived-words.ts';
+import { equivalentNeed, keepalivedHint } from './keepalived-hints.ts';
 import { firstAccepted, firstAcceptedKey, isDuration, knownKeys, schemaAt, spellingsOf } from './keys.ts';
-import { pacemakerHint } from './pacemaker-words.ts';
+import { pacemakerHint } from './pacemaker-hints.ts';
 import { isMapping, type Path, type Position, pathText, type Source } from './source.ts';
 
 type Issue = z.core.$ZodIssue;

@@ -21,7 +21,7 @@ import {
 import type { ProblemError } from '../api/api.ts';
 import { MAX_BODY_BYTES } from '../limits.ts';
 import { mistypedPair } from '../text.ts';
-import type { Incremental } from './in-parts.ts';
+import type { Incremental } from './incremental.ts';
 import { normalizeTree } from './lenient-yaml.ts';
 import { expandAliases, MERGE } from './yaml-aliases.ts';
 

@@ -6,7 +6,7 @@ import { equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { conditionDanger, readNeed } from './conditions.ts';
-import { readRoute, readRule, routeDanger, ruleDanger } from './ways.ts';
+import { readRoute, readRule, routeDanger, ruleDanger } from './routing.ts';
 
 const RUNS = { numRuns: 3_000, seed: 20_261_224 };
 const some = <T>(...all: readonly T[]) => fc.constantFrom(...all);

@@ -23,8 +23,8 @@ export {
 export { FSCK_POLICIES, SHARED_DISK_RISK } from './mount.ts';
 export { isBelow } from './mount-fields.ts';
 export { OCF_REMAINDERS } from './ocf-remainders.ts';
+export { type Route, type Rule, routeDanger, routeText, ruleDanger, ruleText } from './routing.ts';
 export { readScripts, scriptNames } from './script.ts';
-export { type Route, type Rule, routeDanger, routeText, ruleDanger, ruleText } from './ways.ts';
 
 /** The types that are keys of a resource in the document. A new type is added here. */
 const WRITTEN = { vip, drbd, mount, service, ocf, promote };

@@ -12,7 +12,7 @@ import { readVirtualAddress } from './address.ts';
 import { common } from './common.ts';
 import { checkInterface, checkInterfaces, interfaceSchema } from './interfaces.ts';
 import { type Bare, definedFields, durationSchema, type Kind, line, type ProblemAt } from './kind.ts';
-import { type Read, readRoute, readRule, routeDeclaration, ruleDeclaration } from './ways.ts';
+import { type Read, readRoute, readRule, routeDeclaration, ruleDeclaration } from './routing.ts';
 
 const addressLine = line('the address').describe('`address/prefix`');
 const several = z.array(addressLine).min(1, 'name at least one address').max(MAX_RESOURCES_PER_GROUP);

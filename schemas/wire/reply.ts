@@ -20,10 +20,10 @@ import { onNode } from '../resources/index.ts';
 import { durationMs, identifier, text } from './fields.ts';
 import { nodeGroupSchema } from './node-group.ts';
 import { peerSchema } from './peer.ts';
+import { recoverySnapshotSchema } from './recovery-snapshot.ts';
 import { epoch, leaseListSchema, versionSchema, votersSchema } from './report.ts';
 import { roleViewSchema } from './roles.ts';
 import { memberSchema, successorSchema } from './session.ts';
-import { recoverySnapshotSchema } from './spare.ts';
 import { taskInputFields } from './tasks.ts';
 
 /** No time of a lease is longer than twice the longest lease. */

@@ -23,10 +23,10 @@ import {
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { refusalSchema } from './conditions.ts';
-import { drbdReplicaSchema } from './copies.ts';
 import { fencingSchema } from './fencing.ts';
 import { durationMs, identifier, text } from './fields.ts';
 import { peerEndpointSchema } from './peer.ts';
+import { drbdReplicaSchema } from './replicas.ts';
 import { roleReportSchema } from './roles.ts';
 import { taskResultFields } from './tasks.ts';
 

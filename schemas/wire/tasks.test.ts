@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import { RUNS_PREFLIGHT } from './abilities.ts';
+import { RUNS_PREFLIGHT } from './capabilities.ts';
 import { dispatch } from './tasks.ts';
 
 const examine = { id: 'q', groups: [] };

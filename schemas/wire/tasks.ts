@@ -6,7 +6,7 @@
  */
 import * as z from 'zod';
 import { MAX_GROUPS, MAX_PREFLIGHT_REFUSALS, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
-import { DRILLS, RUNS_PREFLIGHT } from './abilities.ts';
+import { DRILLS, RUNS_PREFLIGHT } from './capabilities.ts';
 import { refusalSchema } from './conditions.ts';
 import { drillFindingsSchema, drillOrderSchema } from './drill.ts';
 import { identifier } from './fields.ts';

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Draft } from '../../importer/draft.ts';
 import { group, written } from '../../importer/output/testing/drafts.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import { RUNS_EVERYWHERE } from '../../schemas/wire/abilities.ts';
+import { RUNS_EVERYWHERE } from '../../schemas/wire/capabilities.ts';
 import type { CoordinatorEvent } from '../../worker/decide/index.ts';
 import { ClusterWithAgents, SOON_MS, stateOf } from '../../worker/decide/testing/cluster-with-agents.ts';
 

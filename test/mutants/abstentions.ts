@@ -4,7 +4,7 @@ import { force, keep, remove, set } from './source/edits.ts';
 
 const TEST = 'node-agent/leases/keeper/abstentions.test.ts';
 const COORDINATOR_TEST = 'worker/decide/leases/abstentions.test.ts';
-const LET_GO_TEST = 'node-agent/agent/let-go.test.ts';
+const LET_GO_TEST = 'node-agent/agent/ended-leases.test.ts';
 const KEEPS_OUT = 'stores an abstention before it replies, and then never takes over the group';
 
 export const ABSTENTIONS: readonly Mutant[] = [
@@ -167,7 +167,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     edit: force(false),
     why: 'writes that were acknowledged are lost',
     check: [
-      'worker/decide/leases/copies.test.ts',
+      'worker/decide/leases/replicas.test.ts',
       'has the only replica known to be complete, even when it is confirmed dead',
     ],
   },

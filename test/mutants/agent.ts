@@ -11,7 +11,7 @@ const GROUP_TEST = 'node-agent/groups/group-guards.test.ts';
 const OCF_TEST = 'node-agent/resources/ocf/outside.test.ts';
 
 const TAKEN_OVER: Mutant['check'] = [
-  'node-agent/agent/taken-over.test.ts',
+  'node-agent/agent/hostile-coordinator.test.ts',
   'whatever the coordinator answers, nothing is executed that the policy does not allow, and no epoch goes back',
 ];
 
@@ -42,7 +42,7 @@ export const AGENT: readonly Mutant[] = [
     edit: remove(),
     why: 'whoever controls the coordinator sends arbitrary requests from every node, to local services and other machines',
     check: [
-      'node-agent/policy/asked.test.ts',
+      'node-agent/policy/probe-targets.test.ts',
       'a condition that no document can declare is refused regardless of the list',
     ],
   },
@@ -53,7 +53,7 @@ export const AGENT: readonly Mutant[] = [
     edit: remove(),
     why: 'the text of a route becomes a command line',
     check: [
-      'node-agent/policy/ways.test.ts',
+      'node-agent/policy/routing.test.ts',
       'a route or rule that no document can declare is refused regardless of the list',
     ],
   },

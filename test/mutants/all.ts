@@ -8,24 +8,24 @@ import { DRBD_ROLE } from './drbd.ts';
 import { DURABLE } from './durable.ts';
 import { ENGINE } from './engine.ts';
 import { EVERYWHERE } from './everywhere.ts';
+import { EXCLUSIVE_KEYS } from './exclusive-keys.ts';
 import { GUARD } from './guard.ts';
 import { HANDED_OVER } from './handover.ts';
 import { KEEPER } from './keeper.ts';
 import { LOST_AND_RESTORED } from './lost-and-restored.ts';
 import { guardOf, type Mutant } from './mutant.ts';
 import { NEEDED } from './needs.ts';
+import { UNLEASED } from './orphans.ts';
 import { HOSTS_OWN } from './own.ts';
 import { PAUSED } from './paused.ts';
 import { PEER_MESSAGES } from './peers.ts';
+import { PREFLIGHT } from './preflight.ts';
 import { PROMISES } from './promises.ts';
 import { PROMOTION } from './promotion.ts';
-import { PREFLIGHT } from './questions.ts';
 import { RESET_BY_GUARD } from './reset.ts';
 import { RESTART } from './restart.ts';
 import { BETWEEN_GROUPS } from './rules.ts';
 import { SESSIONS } from './sessions.ts';
-import { UNLEASED } from './strays.ts';
-import { EXCLUSIVE_KEYS } from './things.ts';
 import { TIMING } from './timing.ts';
 
 export const MUTANTS: readonly Mutant[] = [

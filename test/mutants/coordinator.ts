@@ -374,7 +374,7 @@ export const COORDINATOR: readonly Mutant[] = [
     edit: remove(),
     why: 'a second node starts a resource that the first has reported it cannot stop',
     check: [
-      'worker/decide/placement/strays.test.ts',
+      'worker/decide/placement/orphans.test.ts',
       'blocks grants to other nodes while its node reports, and status shows the fix',
     ],
   },

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { endGroup, killOrphans, removeNetworksAndCgroups } from './leftovers.ts';
+import { endGroup, killOrphans, removeNetworksAndCgroups } from './cleanup.ts';
 import { type Check, changesOf, type Mutant } from './mutant.ts';
 import type { Ended } from './reporter.ts';
 import { applyChanges } from './source/changes.ts';

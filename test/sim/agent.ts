@@ -7,7 +7,7 @@ import { GuardError } from '../../node-agent/guard/index.ts';
 import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { CoordinatorLocation, Identity, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, ToolResult } from '../../node-agent/resources/ocf/promotable/calls.ts';
-import { DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/abilities.ts';
+import { DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/capabilities.ts';
 import { nodeConfigSchema, type Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { ProcessDisk } from './disk.ts';

@@ -9,20 +9,20 @@ import type { CopyPage } from '../../schemas/api/copy.ts';
 import { HIBERNATES_AFTER_MS } from '../../schemas/cloudflare.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { BACKSTOP_ALARM_MS, RENEWAL_BATCH_MS } from '../../schemas/limits.ts';
+import type { Adoption } from '../../schemas/wire/recovery-snapshot.ts';
 import type { DownMessage, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import type { Adoption } from '../../schemas/wire/spare.ts';
 import type { Time } from '../../worker/cluster/clock.ts';
 import { planRestore, writeBackup } from '../../worker/cluster/copy/restore.ts';
 import { type Decisions, Engine, type EngineDeps } from '../../worker/cluster/engine.ts';
+import { RecoverySnapshots } from '../../worker/cluster/recovery-snapshots.ts';
 import { done } from '../../worker/cluster/result.ts';
-import { RecoverySnapshots } from '../../worker/cluster/spares.ts';
 import type { Reporter } from '../../worker/cluster/usage/reporter.ts';
 import { adoptsSnapshot, type ClusterState, type CoordinatorEvent, emptyState } from '../../worker/decide/index.ts';
 import { CoordinatorDisk, StorageError, textOf, type Writer } from './coordinator-disk.ts';
+import { operationsOf } from './coverage.ts';
 import { watchedDecisions } from './decisions.ts';
 import { FIRST_PLACE } from './host.ts';
-import { operationsOf } from './played.ts';
 import { Timer, type World } from './world.ts';
 
 /** The retry delay of an alarm that finds no instance. */

@@ -2,7 +2,7 @@
 
 import { generateKeyPairSync } from 'node:crypto';
 import type { Machine } from '../../node-agent/agent/machine.ts';
-import { fail, PASSED } from '../../node-agent/conditions/look.ts';
+import { fail, PASSED } from '../../node-agent/conditions/probe.ts';
 import type { GroupMachine } from '../../node-agent/groups/index.ts';
 import type { GroupContext } from '../../node-agent/groups/machine.ts';
 import type { Identity } from '../../node-agent/link/index.ts';
@@ -11,6 +11,7 @@ import type { Created } from '../../node-agent/resources/index.ts';
 import { StateFile } from '../../node-agent/state/index.ts';
 import type { Condition, Need, ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Agent } from './agent.ts';
+import { watchedKeeper, watchedRunner } from './agent-decisions.ts';
 import { LOOSE } from './clusters.ts';
 import { SimulatedCgroups } from './databases/cgroups.ts';
 import { instanceMachineOf } from './databases/instance-machine.ts';
@@ -22,7 +23,6 @@ import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
 import { RepairableResource, SimulatedResource } from './resource.ts';
-import { watchedKeeper, watchedRunner } from './sights.ts';
 
 const HISTORY = 'history';
 const SUBNET = '192.0.2';

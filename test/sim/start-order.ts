@@ -3,7 +3,7 @@
  * starts nothing until the new group has the volume up.
  */
 import type { RunOutcome, RunState } from '../../node-agent/groups/runner/runner.ts';
-import { DEFERS_STARTS } from '../../schemas/wire/abilities.ts';
+import { DEFERS_STARTS } from '../../schemas/wire/capabilities.ts';
 import { documentRevision } from '../../schemas/wire/revisions.ts';
 import type { Durable, GroupRecord } from '../../worker/decide/index.ts';
 import type { World } from './world.ts';

@@ -1,9 +1,9 @@
 /** A short run of the simulator (`npm run sim`, docs/simulator.md). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { requiredCoverage, staleExemptions } from './coverage.ts';
 import { explain } from './explain.ts';
 import { MUTANTS } from './mutants.ts';
-import { requiredCoverage, staleExemptions } from './played.ts';
 import { Tally } from './report.ts';
 import { type StormOptions, storm } from './storm.ts';
 

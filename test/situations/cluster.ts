@@ -10,7 +10,7 @@ import type { Me } from '../../schemas/api/access.ts';
 import { statusSchema, whySchema } from '../../schemas/api/api.ts';
 import { type Incident, incidentListSchema } from '../../schemas/api/incident.ts';
 import { DEFAULT_WEBHOOK_EVENTS, type Notice } from '../../schemas/api/webhook.ts';
-import * as abilities from '../../schemas/wire/abilities.ts';
+import * as abilities from '../../schemas/wire/capabilities.ts';
 import type { NeedsStatus, Report } from '../../schemas/wire/report.ts';
 import type { Story } from '../../worker/cluster/incidents.ts';
 import { Ledger } from '../../worker/cluster/testing/storage.ts';

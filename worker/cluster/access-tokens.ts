@@ -1,6 +1,6 @@
 /** The API tokens of one cluster. */
 import { type AccessToken, type CreateAccessToken, MAX_ACCESS_TOKENS } from '../../schemas/api/access.ts';
-import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
 import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
 import { matchesHash, type NewSecret, type Presented } from './secrets.ts';

@@ -17,7 +17,7 @@ import { now } from './clock.ts';
 import type { CommitTimes } from './commit-times.ts';
 import { operationId } from './encoding.ts';
 import type { Engine } from './engine.ts';
-import type { AcceptedRisk, PreflightOutcome, Preflights } from './examinations.ts';
+import type { AcceptedRisk, PreflightOutcome, Preflights } from './preflights.ts';
 import type { Records, StoredRevision } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 

@@ -30,8 +30,8 @@ import {
   timingOf,
   type Verdicts,
 } from '../decide/index.ts';
+import { CommitBatching } from './batching.ts';
 import type { Time } from './clock.ts';
-import { CommitBatching } from './gathering.ts';
 import { ALARM_AHEAD_MS, isFar, KEEPS_MEMORY_MS, Sleep, sleepAlarmMs } from './sleep.ts';
 import type { ClusterStorage } from './storage.ts';
 

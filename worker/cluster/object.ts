@@ -11,7 +11,7 @@ import type { Config } from '../../schemas/document/config.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
 import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
-import type { Adoption } from '../../schemas/wire/spare.ts';
+import type { Adoption } from '../../schemas/wire/recovery-snapshot.ts';
 import {
   coordinatorPlace,
   emptyState,
@@ -32,17 +32,17 @@ import { CopySource } from './copy/source.ts';
 import { Documents, type ReadDocument } from './documents.ts';
 import { randomHex } from './encoding.ts';
 import { Engine, type EngineDeps } from './engine.ts';
-import type { AcceptedRisk } from './examinations.ts';
 import { Follower, type Following } from './follower.ts';
 import { Incidents, type Outcome, type PastOutage } from './incident-records.ts';
 import type { Ended } from './incident-spans.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { People } from './people.ts';
+import type { AcceptedRisk } from './preflights.ts';
 import { answerRead } from './reads.ts';
 import { type RecordedEvent, Records, timestamp } from './records.ts';
+import { type Adopted, adopt } from './recovery-snapshots.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
-import { type Adopted, adopt } from './spares.ts';
 import type { Database } from './sql.ts';
 import { ClusterStorage, type NotOpen } from './storage.ts';
 import { MeteredStandbys, meterCalls, metered, reporterOf, type UsageEnv } from './usage/cluster-usage.ts';

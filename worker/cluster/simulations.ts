@@ -3,7 +3,7 @@
 import { doubtText } from '../../messages/warnings.ts';
 import type { Failures, Simulation } from '../../schemas/api/api.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import type { Incremental } from '../../schemas/document/in-parts.ts';
+import type { Incremental } from '../../schemas/document/incremental.ts';
 import {
   basisOfFailures,
   type ClusterState,
@@ -12,10 +12,10 @@ import {
   simulated,
   type WhatIf,
 } from '../decide/index.ts';
-import { Queue } from '../turns.ts';
+import { Queue } from '../time-slices.ts';
 import { now } from './clock.ts';
 import type { Engine } from './engine.ts';
-import type { PreflightOutcome } from './examinations.ts';
+import type { PreflightOutcome } from './preflights.ts';
 import { done, type Result, refuse } from './result.ts';
 import { Waiters } from './waiters.ts';
 

@@ -12,7 +12,7 @@ import {
   MAX_STORED_REVISIONS,
 } from '../../schemas/limits.ts';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
-import type { RecoverySnapshot } from '../../schemas/wire/spare.ts';
+import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
 import {
   type Durable,
   type Effect,

@@ -2,7 +2,7 @@
  * The URL at which nodes are to reach this coordinator. It belongs to the coordinator and not to the cluster's data,
  * so it is stored outside the tables, where neither a standby nor a backup copies it.
  */
-import { termOf } from '../../schemas/wire/spare.ts';
+import { termOf } from '../../schemas/wire/recovery-snapshot.ts';
 import type { NodeMove, UrlOrder, UrlProgress, UrlStatus } from '../../schemas/wire/url-order.ts';
 import type { Durable } from '../decide/index.ts';
 

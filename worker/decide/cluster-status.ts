@@ -5,7 +5,7 @@ import type { NodeState, Part, Status, Why } from '../../schemas/api/api.ts';
 import type { Candidate, Decision } from '../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../schemas/document/config.ts';
 import { addressesOf, keyOf } from '../../schemas/resources/index.ts';
-import { OLD_GUARD } from '../../schemas/wire/abilities.ts';
+import { OLD_GUARD } from '../../schemas/wire/capabilities.ts';
 import { runsEverywhere } from './instances/instances.ts';
 import { missingSinceRestore } from './leases/history.ts';
 import { timingOf } from './leases/lease.ts';

@@ -1,10 +1,10 @@
-import { foldSteps } from '../../schemas/in-turn.ts';
+import { foldSteps } from '../../schemas/fold-steps.ts';
 import { holdRestore } from './documents/role-changes.ts';
 import { updateInstances } from './instances/instances.ts';
+import { updateCoveredKeys } from './leases/exclusive-keys.ts';
 import { endRestore, inDoubt, restoreTimes } from './leases/history.ts';
 import { findLost, livenessTimes, lostSince } from './leases/liveness.ts';
 import { endPauses, pauseTimes } from './leases/maintenance.ts';
-import { updateCoveredKeys } from './leases/things.ts';
 import { updateVoters, voterTimes } from './leases/voters.ts';
 import type { Effect, Outcome } from './model/events.ts';
 import { withDurable } from './model/records.ts';
@@ -16,14 +16,14 @@ import { beginScheduled, dropScheduled, scheduleTimes } from './operations/sched
 import { followTrial, trialTimes } from './operations/trial.ts';
 import { expireFailures, failureTimes } from './placement/failure.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
+import { claimDeadlines, failUnclaimed } from './reconcile/claim-timeout.ts';
 import { emitNeedsEvents, unmetTimes } from './reconcile/conditions.ts';
 import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './reconcile/expiry.ts';
 import { failBack, failBackTimes } from './reconcile/failback.ts';
-import { failOverForNeeds, holdDownTimes } from './reconcile/giving-way.ts';
 import { followDatabases, handoverTimes } from './reconcile/handover.ts';
-import { concernsOthers } from './reconcile/nudges.ts';
-import { claimDeadlines, failUnclaimed } from './reconcile/pass-over.ts';
-import { activateRolloutSlots, assignRolloutSlots, rolloutTimes } from './reconcile/turns.ts';
+import { failOverForNeeds, holdDownTimes } from './reconcile/needs-failover.ts';
+import { activateRolloutSlots, assignRolloutSlots, rolloutTimes } from './reconcile/rollout.ts';
+import { concernsOthers } from './reconcile/wakeups.ts';
 import { updateGroupStates } from './status/group-state.ts';
 
 type DueAt = (state: ClusterState, now: number) => readonly number[];

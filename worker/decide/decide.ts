@@ -1,6 +1,6 @@
 /** The coordinator's core: one function from a state and an event to the next state and its effects. */
 
-import { foldSteps } from '../../schemas/in-turn.ts';
+import { foldSteps } from '../../schemas/fold-steps.ts';
 import { type BrokenInvariant, brokenText, INVARIANT_REPEAT_MS } from '../../schemas/invariants.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { settle } from './controllers.ts';
@@ -19,7 +19,7 @@ import { followDrill } from './operations/drill.ts';
 import { onClock, onLate, shiftTimes, suspectAll } from './reconcile/clock.ts';
 import { findExpired } from './reconcile/expiry.ts';
 import { isPreparingHandover } from './reconcile/handover.ts';
-import { sameCandidate } from './reconcile/nudges.ts';
+import { sameCandidate } from './reconcile/wakeups.ts';
 import { onRelease, onReport } from './report.ts';
 
 export function emptyState(cluster: string, history: string, instance: string, now: number): ClusterState {

@@ -6,14 +6,14 @@
 export { statusOf, whyOf } from './cluster-status.ts';
 export { hasDeadline, hasOnlyDeadlines, nextTick } from './controllers.ts';
 export { decide, emptyState, restart } from './decide.ts';
+export { type PlannedChange, planChange } from './documents/plan.ts';
 export {
   evaluatePreflight,
   type PreflightFindings,
   type PreflightPlan,
   type PreflightResults,
   planPreflight,
-} from './documents/examine.ts';
-export { type PlannedChange, planChange } from './documents/plan.ts';
+} from './documents/preflight.ts';
 export { roleChangeBlocker } from './documents/role-changes.ts';
 export {
   basisOfFailures,

@@ -1,8 +1,8 @@
 /** Checks one coordinator step against the protocol. Only changes are checked, so bad stored data blocks nothing. */
 import type { BrokenInvariant } from '../../schemas/invariants.ts';
 import type { Report } from '../../schemas/wire/report.ts';
+import { coveredElsewhere } from './leases/exclusive-keys.ts';
 import { waitOrigin } from './leases/lease.ts';
-import { coveredElsewhere } from './leases/things.ts';
 import type { CoordinatorEvent, Outcome } from './model/events.ts';
 import { groupOfLease, leaseName } from './model/group-names.ts';
 import type { ClusterState, GroupRecord, Lease } from './model/state.ts';

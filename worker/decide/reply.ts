@@ -9,7 +9,7 @@ import {
   DELAYS_ABSTENTION,
   knowsType,
   PROMOTES,
-} from '../../schemas/wire/abilities.ts';
+} from '../../schemas/wire/capabilities.ts';
 import {
   type NodeConfig,
   type NodeGroup,
@@ -23,12 +23,12 @@ import { documentRevision } from '../../schemas/wire/revisions.ts';
 import { dispatch } from '../../schemas/wire/tasks.ts';
 import { canRunEverywhere } from './instances/instances.ts';
 import { abstentionsOver, leasesAwaited } from './leases/abstentions.ts';
+import { defersStarts, isStillLeased, revisionFor, withheldFrom } from './leases/exclusive-keys.ts';
 import { inDoubt, isAwaitingNodes, mustReportEpochs, unknownMembers } from './leases/history.ts';
 import { isHeldBy, takeoverMs, timingOf, waitOrigin } from './leases/lease.ts';
 import { maintenance, unmanagedReason } from './leases/maintenance.ts';
 import { abstainAfterMs } from './leases/outage-windows.ts';
 import { timingFor } from './leases/short.ts';
-import { defersStarts, isStillLeased, revisionFor, withheldFrom } from './leases/things.ts';
 import { droppedPrimary } from './model/databases.ts';
 import type { Verdicts } from './model/events.ts';
 import { leaseNameOf } from './model/group-names.ts';

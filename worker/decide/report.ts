@@ -6,7 +6,7 @@ import type { GroupReport, HeldLease, Release, Report } from '../../schemas/wire
 import { onInstances, recordStartedInstances } from './instances/instances.ts';
 import { onRoles } from './instances/store.ts';
 import { onAbstained, onLeasesEnded } from './leases/abstentions.ts';
-import { areReplicasStored, onReplicas } from './leases/copies.ts';
+import { onKeysHeld, onKeysReleased, onUnchangedGroups } from './leases/exclusive-keys.ts';
 import { isAwaitingNodes, learnEpochs, recordUnknownOwner } from './leases/history.ts';
 import { countedLeaseMs, isHeldBy, renewalProblem } from './leases/lease.ts';
 import { unmanagedReason } from './leases/maintenance.ts';
@@ -17,8 +17,8 @@ import {
   withoutEndedExtension,
   withPauseExtension,
 } from './leases/paused.ts';
+import { areReplicasStored, onReplicas } from './leases/replicas.ts';
 import { checkLeaseTiming } from './leases/short.ts';
-import { onKeysHeld, onKeysReleased, onUnchangedGroups } from './leases/things.ts';
 import { newestVoters, withReportedVoters } from './leases/voters.ts';
 import { startsOf, withPlannedStops } from './model/durations.ts';
 import type { Effect, Outcome } from './model/events.ts';
@@ -30,12 +30,12 @@ import { replyAwaitingNodes } from './operations/adoption.ts';
 import { restartOrderOf, withRestartReported } from './operations/restart.ts';
 import { clearRepairedFailures, withFailure } from './placement/failure.ts';
 import { needsMoveOf, needsMoveText } from './placement/needs.ts';
-import { onOrphans } from './placement/strays.ts';
+import { onOrphans } from './placement/orphans.ts';
 import { displacedBy } from './placement/yielding.ts';
 import { onClaim } from './reconcile/claims.ts';
 import { onConditions } from './reconcile/conditions.ts';
-import { failOverForNeeds } from './reconcile/giving-way.ts';
 import { identify, isOutOfOrder } from './reconcile/identity.ts';
+import { failOverForNeeds } from './reconcile/needs-failover.ts';
 import { releaseOrder } from './reconcile/release.ts';
 import { explainWait } from './status/group-state.ts';
 import { onLeaseLost } from './status/served.ts';

@@ -4,7 +4,7 @@ import { parseIncrementally } from '../../schemas/document/document.ts';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
 import { type AcceptedRisk, type ReadDocument, type Result, timestamp } from '../cluster/index.ts';
-import { Queue } from '../turns.ts';
+import { Queue } from '../time-slices.ts';
 import { readDocumentText, YAML } from './body.ts';
 import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
 import { difference } from './difference.ts';

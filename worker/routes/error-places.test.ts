@@ -1,7 +1,7 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseDocument } from '../../schemas/document/document.ts';
-import { runToCompletion } from '../../schemas/document/in-parts.ts';
+import { runToCompletion } from '../../schemas/document/incremental.ts';
 import { withPositions } from './error-places.ts';
 
 test('preflight errors of a group get its line number', () => {

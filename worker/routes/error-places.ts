@@ -1,5 +1,5 @@
 import type { ProblemError } from '../../schemas/api/api.ts';
-import type { Incremental } from '../../schemas/document/in-parts.ts';
+import type { Incremental } from '../../schemas/document/incremental.ts';
 import { type Path, pathText, readSource } from '../../schemas/document/source.ts';
 import type { ReadDocument } from '../cluster/index.ts';
 

@@ -14,8 +14,8 @@ import {
 import { type EverywhereOrder, type NodeConfig, problemCodes, type Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { LISTED_NOTE } from './allowed.ts';
-import { checkOf, needOf, routingOf, scripts } from './looked-at.ts';
-import { fuzzerWith, hostile, mostly, optional, rarely } from './spoilt.ts';
+import { checkOf, needOf, routingOf, scripts } from './conditions.ts';
+import { fuzzerWith, hostile, mostly, optional, rarely } from './fuzzer.ts';
 
 export const GROUPS = ['web', 'db', 'mail'];
 /** Of these, the one that may run everywhere, without a lease. */

@@ -8,7 +8,7 @@ import type { Outcome, Probe, Resource } from '../../resources/index.ts';
 import type { KeptGroup } from '../../state/index.ts';
 import { silent } from '../../system/index.ts';
 import { FakeClock } from '../../system/testing/clock.ts';
-import { IdleProbes } from '../idle-look.ts';
+import { IdleProbes } from '../idle-probe.ts';
 import { type GroupPlan, planGroup } from '../plan.ts';
 import type { ResourceEvent } from '../runner/runner.ts';
 import { run } from '../runner/runner.ts';

@@ -9,8 +9,8 @@ import type { EverywhereOrder, NodeGroup } from '../../../schemas/wire/reply.ts'
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import type { KeptGroup } from '../../state/index.ts';
 import type { Clock, Timer } from '../../system/index.ts';
+import type { Waiting } from '../fix-watcher.ts';
 import { Group, type GroupOptions } from '../group.ts';
-import type { Waiting } from '../mended.ts';
 import type { GroupPlan } from '../plan.ts';
 import type { GiveUp, ResourceEvent } from '../runner/runner.ts';
 import { next, type Step } from './next.ts';

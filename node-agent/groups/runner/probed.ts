@@ -3,6 +3,7 @@ import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
 import { orphanText, recovered, resourceEvent } from './events.ts';
 import { FREE_REPAIRS, failed, failedByBlocker, within } from './failure.ts';
+import { forceOrphan, tolerate, unsureOf } from './orphan.ts';
 import {
   healthyNow,
   type LeftAlone,
@@ -14,7 +15,6 @@ import {
   start,
   whyUnmanaged,
 } from './state.ts';
-import { forceOrphan, tolerate, unsureOf } from './stray.ts';
 import { leaveAlone, nextProbeMs } from './unmanaged.ts';
 
 /** Ample even for dozens of repairs at once: a restarting network daemon may flush a whole interface. */

@@ -12,6 +12,7 @@ import { adoptDeclaration } from './declare.ts';
 import { during, type Failure, recovered, resourceEvent } from './events.ts';
 import { backoffMs, failedByBlocker, stopFailed } from './failure.ts';
 import { checked } from './invariants.ts';
+import { onIdleProbed, onTolerance } from './orphan.ts';
 import { onChanged, onProbed } from './probed.ts';
 import { groupStateOf, isLeftFailed } from './report.ts';
 import { onRestart, takeDown, withRestartDone } from './restart.ts';
@@ -33,7 +34,6 @@ import {
   whyUnmanaged,
 } from './state.ts';
 import { bringDown, stopTimeoutMs } from './stop.ts';
-import { onIdleProbed, onTolerance } from './stray.ts';
 import { leaveAlone, onCleanup, onPause } from './unmanaged.ts';
 
 export { groupReport, orphanOf, stopsOf } from './report.ts';

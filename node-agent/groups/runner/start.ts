@@ -1,5 +1,5 @@
 /** Decides the next probes, starts and stops while the group is to run. Pure, as runner.ts. */
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { isUp } from './failure.ts';
 import {
   probe,

@@ -1,5 +1,5 @@
 /** How a group stops: in reverse order under a lease, all at once by force when the lease ends. Pure, as runner.ts. */
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import {
   allStopped,
   isLeaving,

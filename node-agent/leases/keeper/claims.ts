@@ -2,7 +2,7 @@
  * Which groups this node may claim, and when: after the owner's lease has expired on this node's own clock (C2), after
  * its quarantine (P3), and never against its own promise (P4). Pure, as keeper.ts.
  */
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { CLOCK_GRANULARITY_MS, PREPARE_MS } from '../../../schemas/limits.ts';
 import type { Renewals, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim } from '../../../schemas/wire/report.ts';

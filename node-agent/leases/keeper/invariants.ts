@@ -1,6 +1,6 @@
 /** Checks the changes of each keeper step against the protocol, and refuses a step that breaks it. Pure. */
 
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import type { BrokenInvariant } from '../../../schemas/invariants.ts';
 import { lose, loseExpired, stopInstant, withLease } from './expiry.ts';
 import { drain } from './orders.ts';

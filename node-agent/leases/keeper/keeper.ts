@@ -9,7 +9,7 @@
  * that is not extended in time is lost for good: the group is stopped by force, and restarts only with a new epoch.
  */
 
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { activationReserveMs, CLOCK_GRANULARITY_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
 import type { Grant, NodeConfig, Reply } from '../../../schemas/wire/reply.ts';

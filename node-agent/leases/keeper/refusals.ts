@@ -2,7 +2,7 @@
  * Reports that the coordinator has refused as a whole. A refusal ends leases only if it is a revocation from a
  * coordinator instance that is not outdated. Pure, as keeper.ts.
  */
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import { lose } from './expiry.ts';
 import { reportSoon } from './pace.ts';

@@ -2,7 +2,7 @@
  * Host shutdown. The node reports it, and the coordinator orders each group's release in dependency order. If no order
  * arrives in time, the node stops all groups at once, gracefully, while their leases last. Pure, as keeper.ts.
  */
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { SUCCESSOR_LEASE_MS } from '../../../schemas/limits.ts';
 import { drain } from './orders.ts';
 import { reportSoon } from './pace.ts';

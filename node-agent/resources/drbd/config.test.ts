@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dumpXml } from '../testing/drbd.ts';
-import { isOurHandler } from './attend.ts';
 import { addressOf, hostAt, optionOf, parseDrbdConfig } from './config.ts';
+import { isOurHandler } from './monitor.ts';
 
 test('parses resources, hosts and options, with defaults from common', () => {
   const read = parseDrbdConfig(dumpXml({ net: { timeout: '25' }, options: { 'auto-promote': 'no' } }));

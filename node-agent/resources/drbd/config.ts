@@ -1,6 +1,6 @@
 /** Parses the DRBD configuration as `drbdadm dump-xml` prints it: with all included files, and with the defaults of `common` apart. */
 import { createHash } from 'node:crypto';
-import { CONFIG_PARTS, type ConfigPart } from '../../../schemas/wire/copies.ts';
+import { CONFIG_PARTS, type ConfigPart } from '../../../schemas/wire/replicas.ts';
 
 export interface DrbdVolume {
   readonly number: number;

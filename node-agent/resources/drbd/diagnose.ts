@@ -4,11 +4,11 @@ import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { type Finding, findingMaker, orHealthy } from '../../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
-import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
+import type { DrbdReplica } from '../../../schemas/wire/replicas.ts';
 import { aptGet, type DiagnosedOf, type Diagnosis, type DiagnosisContext } from '../diagnosis.ts';
-import { isOurHandler } from './attend.ts';
 import { type ConfigProblem, Drbd } from './command.ts';
 import { type DrbdConfig, optionOf } from './config.ts';
+import { isOurHandler } from './monitor.ts';
 import { replicaFrom } from './state.ts';
 
 export function diagnose(resources: readonly DiagnosedOf<'drbd'>[], { timing }: DiagnosisContext): Diagnosis {

@@ -4,9 +4,9 @@ import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { anySignal, type GroupCgroup, pause, type RunResult } from '../../system/index.ts';
 import type { Holding, Outcome, Probe, ReplicaFacts, ReplicaMonitor, Resource, ResourceContext } from '../resource.ts';
 import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
-import { DrbdMonitor } from './attend.ts';
 import { type CommandLimits, Drbd, explainDrbdError, unfenced } from './command.ts';
 import type { DrbdConfig } from './config.ts';
+import { DrbdMonitor } from './monitor.ts';
 import { type DrbdResourceState, isHalfUp, replicaFrom } from './state.ts';
 
 /** How long to wait for a change before a refused command is repeated. */

@@ -5,7 +5,7 @@
  * reports the addresses in objects of their own (`path`). 8.4 calls its only connection `peer`, and omits it while it is StandAlone. A `change` has
  * only the changed keys, and sometimes none.
  */
-import type { DrbdReplica, ReplicaPeer } from '../../../schemas/wire/copies.ts';
+import type { DrbdReplica, ReplicaPeer } from '../../../schemas/wire/replicas.ts';
 import { addressOf, type DrbdConfig, hostAt } from './config.ts';
 
 interface Device {

@@ -19,9 +19,9 @@ import {
   type StartBlocker,
 } from '../resource.ts';
 import { type Action, type ActionResult, runAction, STATE_DIRECTORY } from './action.ts';
+import { adoptProcesses } from './adopt.ts';
 import { agentFault, findAgent, isParameterName, MetadataCache, OCF_ROOT, type OcfAgent } from './agents.ts';
 import { monitorAfterStop, monitorResult, startOutcome, stopOutcome } from './codes.ts';
-import { adoptProcesses } from './found.ts';
 import { findAction, type OcfMetadata, valueProblem } from './metadata.ts';
 
 export interface OcfOptions {

@@ -24,7 +24,8 @@ import type {
 } from '../resource.ts';
 import { fail, failedProbe, failure, type ProbeOptions, probeError, timesWith } from '../resource.ts';
 import { dropInInForce, dropInText, hasDropIn, sharedSystemd, writeDropIn } from './drop-in.ts';
-import { type Failure, mayHaveLoggedCause, progressOf, whyDown, whyNotActive } from './end.ts';
+import { type Failure, mayHaveLoggedCause, progressOf, whyDown, whyNotActive } from './failure.ts';
+import { causeLineOf, readUnitOutput } from './journal.ts';
 import {
   incompleteStop,
   isDown,
@@ -38,7 +39,6 @@ import {
 } from './state.ts';
 import { ownsSession, runsOutside, UnitCgroups } from './unit-cgroups.ts';
 import { type JobTimeout, jobTimeoutOf, killAll, namesOf, UnitControl, withJobTimeout } from './unit-control.ts';
-import { causeLineOf, readUnitOutput } from './words.ts';
 
 /** If the document sets no timeouts, systemd limits a start and a stop (unit-control.ts). */
 const DEFAULT_TIMES: OperationTimes = {

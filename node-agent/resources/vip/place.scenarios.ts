@@ -21,7 +21,7 @@ import {
   V6,
   vip,
 } from '../testing/vip.ts';
-import { unmanageAddress } from './leave.ts';
+import { unmanageAddress } from './unmanage.ts';
 
 /** Run by vip.scenarios.ts. */
 export const placeScenarios: Readonly<Record<string, () => Promise<void>>> = {

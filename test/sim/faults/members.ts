@@ -3,7 +3,7 @@
 import { abandonmentProblem, abandonmentReport } from '../../../node-agent/agent/abandonment.ts';
 import { notPaused } from '../../../node-agent/agent/leave.ts';
 import { PAUSE_MAX_MS } from '../../../schemas/limits.ts';
-import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Host } from '../host.ts';
 import { join, rekey } from '../membership.ts';

@@ -2,7 +2,7 @@
 
 import { epochsIn } from '../../../node-agent/state/index.ts';
 import type { CopyPage } from '../../../schemas/api/copy.ts';
-import type { Adoption } from '../../../schemas/wire/spare.ts';
+import type { Adoption } from '../../../schemas/wire/recovery-snapshot.ts';
 import { writeCopy } from '../../../worker/cluster/copy/copy-on-disk.ts';
 import { missingSinceRestore } from '../../../worker/decide/leases/history.ts';
 import type { Cluster } from '../cluster.ts';

@@ -1,7 +1,7 @@
 /** A standby's copy of a cluster, and its promotion. */
 import { type CopyPage, rowsIn } from '../../../schemas/api/copy.ts';
 import { MAX_STORED_EVENTS } from '../../../schemas/limits.ts';
-import { isLaterSnapshot, type RecoverySnapshot } from '../../../schemas/wire/spare.ts';
+import { isLaterSnapshot, type RecoverySnapshot } from '../../../schemas/wire/recovery-snapshot.ts';
 import { clusterMigrations, latestVersion } from '../migrations/index.ts';
 import { timestamp } from '../records.ts';
 import { done, type Result, refuse } from '../result.ts';

@@ -2,8 +2,8 @@
 import { successor } from '../../../messages/takeover.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import type { Group, View } from '../view.ts';
+import { blockerTexts } from '../words/blockers.ts';
 import { names } from '../words/format.ts';
-import { blockerTexts } from '../words/objections.ts';
 import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
 import type { DialogContent, Question } from './question.tsx';
 

@@ -10,10 +10,10 @@ import { useResponse } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import type { Group as Shown, View } from '../view.ts';
+import { blockerTexts } from '../words/blockers.ts';
 import { localTimes, seconds, sentence } from '../words/format.ts';
 import { groupHeadline } from '../words/headline.ts';
 import { beganAt } from '../words/incidents.ts';
-import { blockerTexts } from '../words/objections.ts';
 
 export function Group({ view, name }: { view: View; name: string }) {
   const group = view.status.groups[name];

@@ -1,8 +1,8 @@
 /** The cells of the placement map. An owner is solid, a successor dashed, an ineligible node hatched. */
 import { isFailoverSuspended, isServed, serviceOf, successor } from '../../../messages/takeover.ts';
 import type { Group, View } from '../view.ts';
+import { shortReason } from './blockers.ts';
 import { shortSpan } from './format.ts';
-import { shortReason } from './objections.ts';
 
 export interface Cell {
   /** `none`: the node is not a candidate for the group. */

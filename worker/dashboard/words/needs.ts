@@ -10,9 +10,9 @@ import { type Verdict, verdictOf } from '../../../messages/verdict.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
+import { blockerTexts } from './blockers.ts';
 import { are, clock, localTimes, names, sentence, span } from './format.ts';
 import { storyText } from './incidents.ts';
-import { blockerTexts } from './objections.ts';
 
 type Note = Verdict['notes'][number];
 

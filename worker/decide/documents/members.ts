@@ -1,6 +1,6 @@
 /** Which resources of a group its owner stops, starts and restarts for a new document. */
 import { dependenceOf, exclusiveKeyNames, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
-import { RESTARTS_FEWEST } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS_FEWEST } from '../../../schemas/wire/capabilities.ts';
 import { resourcesToStop } from '../../../schemas/wire/restarts.ts';
 
 /** Each list is in the group's order. */

@@ -4,11 +4,11 @@ import { type Config, NO_RULES } from '../../../schemas/document/config.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
-import { REPORTS_NEEDS, RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS, RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import { withDurable } from '../model/records.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled, settled } from '../testing/cluster-with-agents.ts';
-import { clusterRunning, documentOf, renewals, running } from '../testing/things.ts';
+import { clusterRunning, documentOf, renewals, running } from '../testing/exclusive-keys.ts';
 import { planChange } from './plan.ts';
 
 const PACE = { everyMs: 1_000, timeoutMs: 1_000, fall: 1, rise: 2 };

@@ -12,15 +12,15 @@ import {
   onNode,
   type ResourceDeclaration,
 } from '../../../schemas/resources/index.ts';
-import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
+import { declaredKeys } from '../leases/exclusive-keys.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
-import { declaredKeys } from '../leases/things.ts';
 import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
 import { clearFailuresIfChanged } from '../placement/failure.ts';
-import { projectionOf } from '../placement/outlook.ts';
 import { awaitedGroups } from '../placement/prerequisites.ts';
+import { projectionOf } from '../placement/projection.ts';
 import { rank } from '../placement/ranking.ts';
 import { pendingYieldText } from '../placement/yielding.ts';
 import { betterNode } from '../reconcile/failback.ts';
@@ -28,9 +28,9 @@ import { reasonToLeave } from '../reconcile/release.ts';
 import { violationsText } from '../status/group-state.ts';
 import { riskOfNext } from '../status/risks.ts';
 import { uncheckedNodes } from '../status/unchecked.ts';
-import type { PreflightResults } from './examine.ts';
 import { areEqual, changedMembers, changeText, isSame, type MemberChange, memberChange } from './members.ts';
 import { afterText, effectEverywhere } from './plan-everywhere.ts';
+import type { PreflightResults } from './preflight.ts';
 import { carryOverGroups, formerNames } from './successors.ts';
 
 type Effect = Plan['effects'][number];

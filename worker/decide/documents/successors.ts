@@ -1,8 +1,8 @@
 /** Applies a document. A renamed group is recognised by its exclusive keys, and keeps its lease and state. */
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
+import { declaredKeys, recordCoveredKeys } from '../leases/exclusive-keys.ts';
 import { hasOlderConfig, nextRevision } from '../leases/history.ts';
-import { declaredKeys, recordCoveredKeys } from '../leases/things.ts';
 import type { Outcome } from '../model/events.ts';
 import { freeLeaseName, leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, notEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Failures, failuresSchema } from '../../../schemas/api/api.ts';
-import { runToCompletion } from '../../../schemas/document/in-parts.ts';
+import { runToCompletion } from '../../../schemas/document/incremental.ts';
 import { config } from '../testing/cluster.ts';
 import { settledEverywhere } from '../testing/cluster-with-agents.ts';
 import { promised, running, simulate } from '../testing/forecast.ts';

@@ -3,7 +3,7 @@
 import { isServed } from '../../../messages/takeover.ts';
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { Incremental } from '../../../schemas/document/in-parts.ts';
+import type { Incremental } from '../../../schemas/document/incremental.ts';
 import { computedOnce } from '../model/memo.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';

@@ -2,10 +2,10 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Config } from '../../../schemas/document/config.ts';
 import { DEFAULT_POLICY, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
-import { RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
+import { documentOf, renewals, running as runsGroups } from '../testing/exclusive-keys.ts';
 import { db, running, simulate } from '../testing/forecast.ts';
-import { documentOf, renewals, running as runsGroups } from '../testing/things.ts';
 
 describe('a new document', () => {
   const address = { type: 'vip', id: 'ip', address: '192.0.2.10/24', times: {}, policy: DEFAULT_POLICY } as const;

@@ -2,7 +2,7 @@ import { deepEqual, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
-import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/capabilities.ts';
 import type { NeedsStatus } from '../../../schemas/wire/report.ts';
 import { TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';

@@ -1,7 +1,7 @@
 /** O6: forecasts of a paused group, which keeps running on an isolated owner. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { db, running, simulate } from '../testing/forecast.ts';

@@ -3,7 +3,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { Refusal } from '../../../schemas/wire/report.ts';
-import type { PreflightResults } from '../documents/examine.ts';
+import type { PreflightResults } from '../documents/preflight.ts';
 import { config } from '../testing/cluster.ts';
 import { db, running, simulate } from '../testing/forecast.ts';
 

@@ -27,7 +27,7 @@ import { abstentionDelayMs } from '../leases/outage-windows.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { CoordinatorEvent, Effect, Outcome, Verdicts } from '../model/events.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { holdDownTimes } from '../reconcile/giving-way.ts';
+import { holdDownTimes } from '../reconcile/needs-failover.ts';
 import { buildReply } from '../reply.ts';
 import { hasConfirmedPause, outageOf } from '../status/outage.ts';
 import {

@@ -4,12 +4,12 @@
  */
 import { type LeaseTiming, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { exclusiveKeyNames, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
-import { TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { LeaseVerdict, NodeConfig, Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim, GroupReport, HeldLease, Release, Report, Voters } from '../../../schemas/wire/report.ts';
 import { isSame, memberChange } from '../documents/members.ts';
+import { defersStarts } from '../leases/exclusive-keys.ts';
 import { currentOwner, timingOf } from '../leases/lease.ts';
-import { defersStarts } from '../leases/things.ts';
 import type { ClusterState, GroupRun, NodeLive } from '../model/state.ts';
 import type { WhatIf } from './assume.ts';
 import type { ActionTimes, Interruptions } from './interruptions.ts';

@@ -5,8 +5,8 @@
 import type { Config } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { RESOURCE_CAPABILITIES } from '../../../schemas/resources/index.ts';
-import * as abilities from '../../../schemas/wire/abilities.ts';
-import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
+import * as abilities from '../../../schemas/wire/capabilities.ts';
+import type { DrbdReplica } from '../../../schemas/wire/replicas.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { decide, emptyState } from '../decide.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';

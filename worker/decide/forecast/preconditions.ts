@@ -2,7 +2,7 @@
 
 import type { NodeConfig } from '../../../schemas/wire/reply.ts';
 import type { MissingResources, Refusal, Report } from '../../../schemas/wire/report.ts';
-import type { GroupPreflight } from '../documents/examine.ts';
+import type { GroupPreflight } from '../documents/preflight.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { missingResourcesOf } from '../placement/scores.ts';
 

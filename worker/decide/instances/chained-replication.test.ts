@@ -3,7 +3,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterWithDatabase, databaseDocument } from '../testing/database.ts';
 import { assertNeedsOperator } from '../testing/failover.ts';
-import { knownReplica, mayHaveCaughtUp } from './copies.ts';
+import { knownReplica, mayHaveCaughtUp } from './replicas.ts';
 
 /** carol is cut off and follows alice, who follows the primary bob. */
 function withChain(persistence = 'none') {

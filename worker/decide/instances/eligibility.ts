@@ -2,7 +2,7 @@
  * Whether an instance's data and promotion score allow its promotion. Checked when the group is granted, and again just
  * before the promote, when the last primary is certain to be gone.
  */
-import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
+import { PROBES_REPLICATION } from '../../../schemas/wire/capabilities.ts';
 import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
 import {
   canDetach,
@@ -18,8 +18,8 @@ import { attributeOf, type Database, primaryOf, scoreAttribute } from '../model/
 import { supports } from '../model/records.ts';
 import type { DatabaseReplica, Member, Promotion } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { compareReplicas, mayHaveCaughtUp, positionIn, withoutPosition } from './copies.ts';
 import { instanceOn } from './instances.ts';
+import { compareReplicas, mayHaveCaughtUp, positionIn, withoutPosition } from './replicas.ts';
 
 export type PromotionViolation =
   /** `heldFor`: the instance has not started, because these nodes may still follow it. */

@@ -4,7 +4,7 @@ import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { CHANGE_STEADY_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { REPORTS_NEEDS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS, RUNS_EVERYWHERE } from '../../../schemas/wire/capabilities.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import {

@@ -3,7 +3,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import { roleChangeBlocker } from '../documents/role-changes.ts';
-import { declaredKeys } from '../leases/things.ts';
+import { declaredKeys } from '../leases/exclusive-keys.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
 import { withDurable } from '../model/records.ts';

@@ -4,7 +4,7 @@ import type { RoleReport } from '../../../schemas/wire/roles.ts';
 import { primaryOf, withMember } from '../model/databases.ts';
 import { isEqual } from '../model/records.ts';
 import type { DatabaseReplica, Member, MemberProbe, Promotion, Roles } from '../model/role-state.ts';
-import { knownReplica, mayHaveCaughtUp, replicaFromSample, withoutPosition } from './copies.ts';
+import { knownReplica, mayHaveCaughtUp, replicaFromSample, withoutPosition } from './replicas.ts';
 
 /** One instance's report, and what else is known of its node. */
 export interface Reported {

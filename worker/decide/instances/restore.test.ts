@@ -3,7 +3,7 @@ import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { INSTANCE_REPORT_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { RUNS_EVERYWHERE } from '../../../schemas/wire/capabilities.ts';
 import { missingSinceRestore } from '../leases/history.ts';
 import { withDurable } from '../model/records.ts';
 import { SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { PROMOTES, RESTARTS, RUNS_EVERYWHERE, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { PROMOTES, RESTARTS, RUNS_EVERYWHERE, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { AttributeWrite, Role, Stamp } from '../../../schemas/wire/roles.ts';
 import { statusOf } from '../cluster-status.ts';
 import { planChange } from '../documents/plan.ts';

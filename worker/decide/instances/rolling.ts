@@ -6,8 +6,8 @@ import { unmanagedReason } from '../leases/maintenance.ts';
 import { isRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { compareReplicas } from './copies.ts';
 import { promotionViolation } from './eligibility.ts';
+import { compareReplicas } from './replicas.ts';
 
 /** @returns the group that has to leave this node first, because a restart in place would empty its primary. */
 export function promoterInMemory(

@@ -11,8 +11,8 @@ import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } f
 import { computedOnce } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { type PromotionViolation, promotionViolation } from './eligibility.ts';
+import { isLasting, violationText } from './messages.ts';
 import { probedOn } from './standbys.ts';
-import { isLasting, violationText } from './words.ts';
 
 /** More than `prefer` and `on` together, less than being the owner. */
 const HIGHEST_SCORE = 900;

@@ -6,8 +6,8 @@
  * about other nodes, and an instance cannot raise its own score from a view older than the last such write.
  */
 import { promotableOf } from '../../../schemas/document/promotion.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
-import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
+import { PROBES_REPLICATION } from '../../../schemas/wire/capabilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import {
   type AttributeWrite,

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { withGroup } from '../model/records.ts';
 import { ClusterWithDatabase, databaseDocument, PROBING_CAPABILITIES } from '../testing/database.ts';
 import { assertNeedsOperator, FAILOVER_SECONDS, STANDBYS } from '../testing/failover.ts';
-import { compareReplicas, replicaFromSample } from './copies.ts';
+import { compareReplicas, replicaFromSample } from './replicas.ts';
 
 const replicationOf = (cluster: ClusterWithDatabase, node: string) =>
   cluster.status('pg').everywhere?.nodes[node]?.replication?.state;

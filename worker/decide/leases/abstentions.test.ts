@@ -3,7 +3,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
-import { ABSTAINS, RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { withLease } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';

@@ -6,16 +6,16 @@
 import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_GROUPS } from '../../../schemas/limits.ts';
-import { RELEASES_ON_REQUEST } from '../../../schemas/wire/abilities.ts';
+import { RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { groupOfLease, leaseName, leaseNameOf } from '../model/group-names.ts';
 import { computedOnce } from '../model/memo.ts';
 import { isDeclaredDead, isEqual, supports, withGroup, withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
-import { lacksReplicaReport } from './copies.ts';
 import { isHeldBy } from './lease.ts';
 import { liveNode, ownerReports } from './liveness.ts';
+import { lacksReplicaReport } from './replicas.ts';
 
 type Abstained = NonNullable<Report['abstained']>[number];
 

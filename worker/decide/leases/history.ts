@@ -5,12 +5,12 @@
 
 import type { StaleDataEvidence } from '../../../messages/events/cluster.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { INSTANCE_REPORT_TIMEOUT_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
-import { RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { RUNS_EVERYWHERE } from '../../../schemas/wire/capabilities.ts';
+import { compareSnapshots, isLaterSnapshot } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
-import { compareSnapshots, isLaterSnapshot } from '../../../schemas/wire/spare.ts';
 import type { Outcome } from '../model/events.ts';
 import { groupOfLease, leaseNameOf, unknownLease } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';

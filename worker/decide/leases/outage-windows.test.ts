@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { outageWindowsText } from '../../../messages/outage.ts';
 import { parseDocument } from '../../../schemas/document/document.ts';
 import { customTiming } from '../../../schemas/limits.ts';
-import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { drillFor } from '../operations/drill.ts';
 import { config, TestCluster } from '../testing/cluster.ts';

@@ -1,7 +1,7 @@
 /** The two time windows that decide the effect of a node failure around a coordinator outage (A1, C3). */
 import type { OutageWindows } from '../../../schemas/api/status.ts';
 import { ABSTAIN_AFTER_MS, noticesOutageMs, VOTER_LOST_MS } from '../../../schemas/limits.ts';
-import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/capabilities.ts';
 import { supports } from '../model/records.ts';
 import type { ClusterState, Lease } from '../model/state.ts';
 import { timingOf } from './lease.ts';

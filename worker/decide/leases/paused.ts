@@ -6,7 +6,7 @@
 
 import type { Status } from '../../../schemas/api/api.ts';
 import { ABANDONED_MS } from '../../../schemas/limits.ts';
-import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { leaseName } from '../model/group-names.ts';
 import { supports, withGroup } from '../model/records.ts';

@@ -1,6 +1,6 @@
 /** Which instances of a database are reachable, and which nodes have a replica. */
 
-import { PROMOTES } from '../../../schemas/wire/abilities.ts';
+import { PROMOTES } from '../../../schemas/wire/capabilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { isRefusedBy } from '../model/conditions.ts';
 import { type Database, primaryOf } from '../model/databases.ts';

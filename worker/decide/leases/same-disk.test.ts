@@ -4,7 +4,7 @@ import { type Config, NO_RULES } from '../../../schemas/document/config.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { statusOf } from '../cluster-status.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
-import { running } from '../testing/things.ts';
+import { running } from '../testing/exclusive-keys.ts';
 
 type Kind = 'shared' | 'local';
 const group = (name: string, on: readonly string[], device: string, disk: Kind) => ({

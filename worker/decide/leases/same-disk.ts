@@ -7,7 +7,7 @@ import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { isOver } from './things.ts';
+import { isOver } from './exclusive-keys.ts';
 
 interface Mounted {
   readonly group: string;

@@ -2,7 +2,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
-import { SHORT_LEASES } from '../../../schemas/wire/abilities.ts';
+import { SHORT_LEASES } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import { config, TestCluster } from '../testing/cluster.ts';

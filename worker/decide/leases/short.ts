@@ -5,7 +5,7 @@
 import type { ProblemError } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { isShort, LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
-import { SHORT_LEASES } from '../../../schemas/wire/abilities.ts';
+import { SHORT_LEASES } from '../../../schemas/wire/capabilities.ts';
 import { fencingProblem, type HostReset } from '../../../schemas/wire/fencing.ts';
 import { acceptsAgain } from '../model/conditions.ts';
 import type { Outcome } from '../model/events.ts';

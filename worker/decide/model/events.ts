@@ -4,9 +4,9 @@ import type { NewEvent } from '../../../messages/events/index.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
 import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
 import type { Config } from '../../../schemas/document/config.ts';
+import type { Adoption } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Grant, LeaseVerdict, Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import type { Adoption } from '../../../schemas/wire/spare.ts';
 import type { ClusterState, ResourceDuration } from './state.ts';
 
 export type { NewEvent };

@@ -7,9 +7,9 @@
 import type { GroupState, Operation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
-import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
 import type { Fencing } from '../../../schemas/wire/fencing.ts';
 import type { PeerEndpoint } from '../../../schemas/wire/peer.ts';
+import type { DrbdReplica } from '../../../schemas/wire/replicas.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type {
   Facts,

@@ -1,6 +1,6 @@
 /** Dispatches operators' actions, and implements the simple ones. An action is applied or refused atomically. */
 import { isServed } from '../../../messages/takeover.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { restoredConfigBlocker } from '../documents/role-changes.ts';
 import { yetToReport } from '../leases/history.ts';
 import { actionBlockerText, inForce, requiredFirst, unmanagedReason } from '../leases/maintenance.ts';

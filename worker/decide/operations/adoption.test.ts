@@ -2,14 +2,14 @@
 
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ABSTAINS, KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/capabilities.ts';
+import { type Adoption, nextTerm, type RecoverySnapshot, termOf } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { type Adoption, nextTerm, type RecoverySnapshot, termOf } from '../../../schemas/wire/spare.ts';
 import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { emptyState } from '../decide.ts';
-import { coveredElsewhere } from '../leases/things.ts';
+import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { firstVoters } from '../leases/voters.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 

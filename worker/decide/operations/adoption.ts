@@ -6,8 +6,7 @@
 
 import { restoredWaitsFor } from '../../../messages/restored.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import { KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/abilities.ts';
-import type { Report } from '../../../schemas/wire/report.ts';
+import { KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/capabilities.ts';
 import {
   type Adoption,
   isLaterSnapshot,
@@ -15,7 +14,8 @@ import {
   type RecoverySnapshot,
   readVersion,
   termOf,
-} from '../../../schemas/wire/spare.ts';
+} from '../../../schemas/wire/recovery-snapshot.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
 import { namesAfter, withGroupsCarriedOver } from '../documents/successors.ts';
 import { isAwaitingNodes, missingSinceRestore, yetToReport } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';

@@ -1,7 +1,7 @@
 /** A backup is restored over the cluster that it was taken of. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXTENDS_PAUSED_LEASES, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { ClusterState } from '../model/state.ts';
 import { type ClusterWithAgents, ruled, SOON_MS, settled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { restoredFrom } from './backup.ts';

@@ -2,11 +2,11 @@
  * C7 for a backup that an operator restores (decision 0032). The data is known to be old, so no node has to prove that.
  * Nothing is granted until every node has reported.
  */
-import { nextTerm } from '../../../schemas/wire/spare.ts';
+import { nextTerm } from '../../../schemas/wire/recovery-snapshot.ts';
 import { freeName } from '../documents/successors.ts';
+import { recordCoveredKeys } from '../leases/exclusive-keys.ts';
 import { isAwaitingNodes } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { recordCoveredKeys } from '../leases/things.ts';
 import { groupOfLease, leaseName } from '../model/group-names.ts';
 import { memberSince, newGroup, withDurable, withGroup, withNode, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord, Restored } from '../model/state.ts';

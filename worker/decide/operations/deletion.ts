@@ -1,8 +1,8 @@
 /** Guards the deletion of a cluster. Owners outlive their coordinator, so a running group could never be stopped. */
 import { someOf } from '../../../schemas/phrases.ts';
 import { nodesWith } from '../instances/instances.ts';
+import { isOver } from '../leases/exclusive-keys.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
-import { isOver } from '../leases/things.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 
 const NODES_ARE_OFF = 'If every node is off for good: --accept-risk=not-really-off';

@@ -1,9 +1,9 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { ABSTAINS, DRILLS } from '../../../schemas/wire/abilities.ts';
-import type { DrbdReplica } from '../../../schemas/wire/copies.ts';
+import { ABSTAINS, DRILLS } from '../../../schemas/wire/capabilities.ts';
 import type { DrillFindings, DrillOrder } from '../../../schemas/wire/drill.ts';
+import type { DrbdReplica } from '../../../schemas/wire/replicas.ts';
 import { type ClusterWithAgents, settled } from '../testing/cluster-with-agents.ts';
 import { random } from '../testing/random.ts';
 

@@ -10,7 +10,7 @@ import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration, formatElapsed } from '../../../schemas/duration.ts';
 import { noticesOutageMs } from '../../../schemas/limits.ts';
 import { namesText } from '../../../schemas/phrases.ts';
-import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/abilities.ts';
+import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/capabilities.ts';
 import type { DrillOrder } from '../../../schemas/wire/drill.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { currentOwner, isHeldBy, timingOf } from '../leases/lease.ts';

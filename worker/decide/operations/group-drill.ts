@@ -8,7 +8,7 @@ import { isAtWork } from '../../../messages/operations.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation, RoundTrip } from '../../../schemas/api/api.ts';
 import { formatElapsed } from '../../../schemas/duration.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { DRILL_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { because } from '../../../schemas/phrases.ts';
 import { isDataVerified } from '../leases/history.ts';

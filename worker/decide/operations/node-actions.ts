@@ -4,11 +4,11 @@ import { unconfirmedText } from '../../../messages/reasons.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
-import { withWriterReplicas } from '../leases/copies.ts';
 import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { requiredFirst, startBlocker } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
+import { withWriterReplicas } from '../leases/replicas.ts';
 import {
   earlierOwnerNames,
   earlierOwnersOf,

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Operation } from '../../../schemas/api/api.ts';
-import { RESTARTS } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { restart } from '../decide.ts';

@@ -6,7 +6,7 @@
 import { restartScopeText } from '../../../messages/events/groups.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
-import { RESTARTS } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { canRunEverywhere, instanceOn, instanceSentence, runsEverywhere } from '../instances/instances.ts';
@@ -18,7 +18,7 @@ import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { successorProblem } from '../reconcile/handover.ts';
 import { hasRestarted } from '../reconcile/instance-orders.ts';
 import { releaseOrder } from '../reconcile/release.ts';
-import { countedNodes } from '../reconcile/turns.ts';
+import { countedNodes } from '../reconcile/rollout.ts';
 import { rolloutBlockerText } from '../status/instances.ts';
 
 type Action = Extract<CoordinatorEvent, { type: 'group-restart' }>;

@@ -6,7 +6,7 @@
 import { isUpcoming, title } from '../../../messages/operations.ts';
 import type { Operation, Upcoming } from '../../../schemas/api/api.ts';
 import { formatElapsed } from '../../../schemas/duration.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
 import { isDataVerified } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';

@@ -8,7 +8,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { yieldingOn } from '../placement/displacement.ts';
-import { projectionOf } from '../placement/outlook.ts';
+import { projectionOf } from '../placement/projection.ts';
 import { rank } from '../placement/ranking.ts';
 import { leadersOf, relationsOf } from '../placement/relations.ts';
 import { nodeViolations } from '../placement/rules.ts';

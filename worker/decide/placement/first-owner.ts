@@ -9,8 +9,8 @@ import { runsEverywhere } from '../instances/instances.ts';
 import { lostSince } from '../leases/liveness.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitsNeedsReport } from './needs.ts';
-import { isUndecided, projectionOf } from './outlook.ts';
 import { precedenceOf } from './precedence.ts';
+import { isUndecided, projectionOf } from './projection.ts';
 import { adoptionBlocker } from './scores.ts';
 
 /** Blocks the first grant if the group already runs, but only on ineligible nodes. */

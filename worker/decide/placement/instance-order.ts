@@ -7,7 +7,7 @@ import { hasBegun, instanceOn, isServedOn, nodesWith } from '../instances/instan
 import { liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { projectionOf } from './outlook.ts';
+import { projectionOf } from './projection.ts';
 import { isLocalDependency, plannedNodes } from './related.ts';
 import { isAboutToStart, isUp, relationsOf } from './relations.ts';
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { NEEDS_CALM_MS, NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
-import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/capabilities.ts';
 import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
 import { reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';

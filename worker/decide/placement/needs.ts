@@ -6,7 +6,7 @@
 import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
-import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/capabilities.ts';
 import { blocking, type NodeCondition } from '../../../schemas/wire/conditions.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';

@@ -8,14 +8,14 @@ import {
   RESTARTS_FEWEST,
   RUNS_EVERYWHERE,
   TRANSFERS_RESOURCES,
-} from '../../../schemas/wire/abilities.ts';
+} from '../../../schemas/wire/capabilities.ts';
 import { isLaterRevision } from '../../../schemas/wire/revisions.ts';
 import { statusOf } from '../cluster-status.ts';
 import { planChange } from '../documents/plan.ts';
-import { revisionFor } from '../leases/things.ts';
+import { revisionFor } from '../leases/exclusive-keys.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
+import { group, renewals, running, runs } from '../testing/exclusive-keys.ts';
 import { simulate } from '../testing/forecast.ts';
-import { group, renewals, running, runs } from '../testing/things.ts';
 import { awaitedGroups } from './prerequisites.ts';
 
 const volume = declare({ type: 'ocf', id: 'volume', agent: 'heartbeat:Filesystem', params: {} });

@@ -8,15 +8,15 @@ import { isServed } from '../../../messages/takeover.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
 import { comesFirst, waitedFor } from '../../../schemas/document/relations.ts';
 import { dependenceOf, exclusiveKeyNames, isNeeded } from '../../../schemas/resources/index.ts';
-import { DEFERS_STARTS } from '../../../schemas/wire/abilities.ts';
+import { DEFERS_STARTS } from '../../../schemas/wire/capabilities.ts';
 import { runOn } from '../instances/instances.ts';
+import { coveredElsewhere, declaredKeys } from '../leases/exclusive-keys.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
-import { coveredElsewhere, declaredKeys } from '../leases/things.ts';
 import type { Outcome } from '../model/events.ts';
 import { supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { projectionOf } from './outlook.ts';
+import { projectionOf } from './projection.ts';
 import { plannedNodes, relationsOf } from './related.ts';
 
 /** Records the prerequisites that the next document takes out of the group. {@link updatePrerequisites} drops those that need no wait. */

@@ -2,13 +2,13 @@
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { canRunEverywhere, instanceOn, nodesWith, servingNodes } from '../instances/instances.ts';
+import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { isPinnedToOwner, maintenance } from '../leases/maintenance.ts';
-import { coveredElsewhere } from '../leases/things.ts';
 import { isRefusedBy } from '../model/conditions.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { needsMoveOf, needsMoveText } from './needs.ts';
-import { projectionOf } from './outlook.ts';
+import { projectionOf } from './projection.ts';
 import { notReady } from './relations.ts';
 import { placementViolations } from './rules.ts';
 import { rankBy, sum } from './scores.ts';

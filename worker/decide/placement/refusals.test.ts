@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { ANY_START } from '../../../messages/refusals.ts';
 import { REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { ROUTES, RUNS_PREFLIGHT, RUNS_SCRIPTS, SUPPORTS_LINK_GRACE } from '../../../schemas/wire/abilities.ts';
+import { ROUTES, RUNS_PREFLIGHT, RUNS_SCRIPTS, SUPPORTS_LINK_GRACE } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 

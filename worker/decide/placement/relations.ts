@@ -7,7 +7,7 @@ import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
-import { projectionOf } from './outlook.ts';
+import { projectionOf } from './projection.ts';
 import { isLeavingAnyway, isUpAnyway, leadersOf, plannedNodes, relationsOf } from './related.ts';
 import { displacedBy, yetToYield } from './yielding.ts';
 

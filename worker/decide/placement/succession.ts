@@ -2,14 +2,14 @@
 
 import { hasCode } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { positionIn } from '../instances/copies.ts';
+import { positionIn } from '../instances/replicas.ts';
 import { probedOn } from '../instances/standbys.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { isRunning } from '../leases/role-presence.ts';
 import { type Database, databasesOf, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { projectionOf } from './outlook.ts';
+import { projectionOf } from './projection.ts';
 import { placementViolations } from './rules.ts';
 
 /** Switchover candidates: the move's target, or else the other `on` nodes in service (the eligible ones, if any). */

@@ -8,7 +8,7 @@ import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { canYield, claimantOf, missingDependencies, yieldingOn } from './displacement.ts';
 import { initialProbeBlocker, precedenceBlocker } from './first-owner.ts';
-import { isUndecided, projectionOf } from './outlook.ts';
+import { isUndecided, projectionOf } from './projection.ts';
 import { leadersOf, type Projection, plannedNodes, relationsOf } from './related.ts';
 import { nodeViolations } from './rules.ts';
 

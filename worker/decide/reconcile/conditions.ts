@@ -1,9 +1,9 @@
 /** Stores the conditions that nodes report, and emits `node.refuses` and `node.accepts` when they begin and end. */
 
 import { refusalsShown } from '../../../messages/refusals.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { MAX_GROUPS, NEEDS_CALM_MS, NEEDS_STEADY_MS, REFUSAL_FORGET_MS } from '../../../schemas/limits.ts';
-import { RUNS_PREFLIGHT } from '../../../schemas/wire/abilities.ts';
+import { RUNS_PREFLIGHT } from '../../../schemas/wire/capabilities.ts';
 import { type NodeCondition, toCondition } from '../../../schemas/wire/conditions.ts';
 import type { Refusal, Report } from '../../../schemas/wire/report.ts';
 import { lostSince } from '../leases/liveness.ts';

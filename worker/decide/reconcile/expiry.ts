@@ -2,17 +2,17 @@
 import { isServed } from '../../../messages/takeover.ts';
 import { nodesWith } from '../instances/instances.ts';
 import { isTargetIneligible } from '../instances/scores.ts';
+import { isOver } from '../leases/exclusive-keys.ts';
 import { currentOwner, leaseAvailability, takeoverMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
-import { isOver } from '../leases/things.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { withDurable, withGroup, withLease, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import { activeFailure } from '../placement/failure.ts';
-import { projectionOf } from '../placement/outlook.ts';
+import { projectionOf } from '../placement/projection.ts';
 import { constraintViolations } from '../placement/rules.ts';
 
 export function findExpired(before: ClusterState, now: number): Outcome {

@@ -9,12 +9,12 @@ import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { haveSameEntries, withGroup, withOperation, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Volatile } from '../model/state.ts';
-import { projectionOf } from '../placement/outlook.ts';
+import { projectionOf } from '../placement/projection.ts';
 import { preferenceScore, rank } from '../placement/ranking.ts';
 import { plannedNodes } from '../placement/related.ts';
 import { isUp, notReady } from '../placement/relations.ts';
 import { closesNearCycle } from '../placement/rules.ts';
-import { holdDownMs, recentMoves } from './giving-way.ts';
+import { holdDownMs, recentMoves } from './needs-failover.ts';
 import { reasonToLeave } from './release.ts';
 
 /** Moves the groups whose failback delay has elapsed. A restart of the coordinator resets the delay. */

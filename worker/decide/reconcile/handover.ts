@@ -5,11 +5,12 @@
  * rolling change cannot be aborted, so for those the wait restarts.
  */
 import { formatDuration } from '../../../schemas/duration.ts';
-import { foldSteps } from '../../../schemas/in-turn.ts';
+import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { namesText } from '../../../schemas/phrases.ts';
 import { promotionViolation } from '../instances/eligibility.ts';
 import { instanceOn } from '../instances/instances.ts';
+import { causeText, lastReplicaText } from '../instances/messages.ts';
 import { versionSeen, withEnd, withPoll } from '../instances/promotions.ts';
 import { followBootstrap } from '../instances/quorum.ts';
 import {
@@ -20,12 +21,11 @@ import {
   scoreDeadline,
 } from '../instances/rolling.ts';
 import { probedOn } from '../instances/standbys.ts';
-import { causeText, lastReplicaText } from '../instances/words.ts';
+import { isOver } from '../leases/exclusive-keys.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { withRoles } from '../leases/role-lifetime.ts';
 import { isReporting, isRunning } from '../leases/role-presence.ts';
-import { isOver } from '../leases/things.ts';
 import { type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf, promoterOf } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -33,7 +33,7 @@ import { isEqual, withGroup, withNode } from '../model/records.ts';
 import type { Handover } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { catchUpOf, needsHandover, successorsOf } from '../placement/succession.ts';
-import { replacement } from './giving-way.ts';
+import { replacement } from './needs-failover.ts';
 import { leavingFirst, reasonToLeave } from './release.ts';
 
 interface Subject {

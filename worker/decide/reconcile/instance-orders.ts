@@ -1,14 +1,14 @@
 /** The orders for everywhere groups that a node gets with each reply. */
 
-import { RESTARTS } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn, isHealthyOn, runsEverywhere } from '../instances/instances.ts';
+import { revisionFor } from '../leases/exclusive-keys.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
-import { revisionFor } from '../leases/things.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import { leaseNameOf } from '../model/group-names.ts';
 import { supports } from '../model/records.ts';

@@ -1,9 +1,9 @@
 /** When an owner must release a group, and in which order: a group leaves before those in its `after` and `with`. */
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
+import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
-import { coveredElsewhere } from '../leases/things.ts';
 import { memoized } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { isStoppingAnywhere } from '../placement/instance-order.ts';

@@ -1,14 +1,14 @@
 /** The view of instance roles and attributes that a node gets with each reply. */
-import { PROBES_REPLICATION } from '../../../schemas/wire/abilities.ts';
+import { PROBES_REPLICATION } from '../../../schemas/wire/capabilities.ts';
 import { MAX_REPLICATION_TEXT, type ReplicationView } from '../../../schemas/wire/replication.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { InstanceRole, Role, RoleView } from '../../../schemas/wire/roles.ts';
 import { acceptsLoss, followersOf, type PromotionViolation, promotionViolation } from '../instances/eligibility.ts';
+import { causeText } from '../instances/messages.ts';
 import { versionSeen } from '../instances/promotions.ts';
 import { mustRestart } from '../instances/quorum.ts';
 import { probedOn } from '../instances/standbys.ts';
-import { causeText } from '../instances/words.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import {

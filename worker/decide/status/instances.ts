@@ -25,7 +25,7 @@ import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn } from '../placement/instance-order.ts';
 import { canRunInstance, instanceViolations, OUT_OF_SERVICE } from '../placement/rules.ts';
 import { successorProblem } from '../reconcile/handover.ts';
-import { countedNodes } from '../reconcile/turns.ts';
+import { countedNodes } from '../reconcile/rollout.ts';
 
 export interface Shown {
   readonly state: GroupState;

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { serviceOf } from '../../../messages/takeover.ts';
-import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/abilities.ts';
+import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { ClusterWithAgents, ruled, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 

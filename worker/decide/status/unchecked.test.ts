@@ -2,7 +2,7 @@ import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import { CHECK_PACE } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { CHECKS } from '../../../schemas/wire/abilities.ts';
+import { CHECKS } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { planChange } from '../documents/plan.ts';
 import { config, TestCluster } from '../testing/cluster.ts';

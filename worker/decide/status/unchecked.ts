@@ -1,6 +1,6 @@
 /** Agents that are too old for health checks receive and run their resources without the checks. */
 import type { Config } from '../../../schemas/document/config.ts';
-import { CHECKS } from '../../../schemas/wire/abilities.ts';
+import { CHECKS } from '../../../schemas/wire/capabilities.ts';
 import type { ClusterState } from '../model/state.ts';
 
 /** The nodes that have such an agent and a group with checks. */

@@ -1,6 +1,6 @@
 /** For tests of many steps: a cluster whose agents claim, renew and release by themselves. */
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
-import { RESTARTS, RUNS_EVERYWHERE, TRANSFERS_RESOURCES } from '../../../schemas/wire/abilities.ts';
+import { RESTARTS, RUNS_EVERYWHERE, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { GroupReport, Release, Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';

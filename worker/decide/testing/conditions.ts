@@ -2,7 +2,7 @@
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
-import { REPORTS_NEEDS } from '../../../schemas/wire/abilities.ts';
+import { REPORTS_NEEDS } from '../../../schemas/wire/capabilities.ts';
 import type { NeedsStatus } from '../../../schemas/wire/report.ts';
 import { ClusterWithAgents, ruled, SOON_MS } from './cluster-with-agents.ts';
 

@@ -7,7 +7,7 @@ import type { Config } from '../../../schemas/document/config.ts';
 import { promotedBy } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS, STANDBY_LAG_MS } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
-import { PROBES_REPLICATION, PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/abilities.ts';
+import { PROBES_REPLICATION, PROMOTES, RESTARTS, RUNS_EVERYWHERE } from '../../../schemas/wire/capabilities.ts';
 import type { Demotion, Persistence, ReplicationReport, Sample } from '../../../schemas/wire/replication.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';

@@ -12,8 +12,8 @@ import {
   type RoleView,
   withWrite,
 } from '../../../../schemas/wire/roles.ts';
-import type { InstanceRecord, InstanceStore } from './memory.ts';
 import { notifiedAfterReset } from './notices.ts';
+import type { InstanceRecord, InstanceStore } from './store.ts';
 
 export type Key = Pick<Attribute, 'node' | 'name'>;
 export type Write = Omit<AttributeWrite, 'number'>;

@@ -10,8 +10,8 @@ import type { Demotion } from '../../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../../schemas/wire/roles.ts';
 import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
-import type { InstanceRecord } from './memory.ts';
 import { listsOf } from './notices.ts';
+import type { InstanceRecord } from './store.ts';
 import type { Parts } from './transitions.ts';
 
 export class Demoter {

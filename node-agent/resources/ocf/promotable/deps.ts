@@ -2,7 +2,7 @@
 import type { Clock, Log } from '../../../system/index.ts';
 import type { Actions } from './actions.ts';
 import type { Agent } from './agent.ts';
-import type { InstanceStore } from './memory.ts';
+import type { InstanceStore } from './store.ts';
 
 export interface InstanceDeps {
   readonly node: string;

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { type RoleView, roleViewSchema } from '../../../../schemas/wire/roles.ts';
 import { type Log, parseJson, textOf } from '../../../system/index.ts';
 import type { InstanceFiles } from './machine.ts';
-import type { InstanceRecord } from './memory.ts';
+import type { InstanceRecord } from './store.ts';
 import { isAnotherPromoted } from './succession.ts';
 
 const durableSchema = z.object({

@@ -17,14 +17,14 @@ import { Demoter } from './demoter.ts';
 import type { InstanceDeps } from './deps.ts';
 import { DurableState } from './durable.ts';
 import type { InstanceMachine } from './machine.ts';
-import { type InstanceRecord, InstanceStore } from './memory.ts';
 import { listsOf } from './notices.ts';
 import { Notifier } from './notifier.ts';
 import type { Processes } from './processes.ts';
 import { Prober } from './replication/prober.ts';
 import { Runner } from './runner.ts';
+import { type InstanceRecord, InstanceStore } from './store.ts';
 import { isAnotherPromoted, type Wait } from './succession.ts';
-import { ToolHandler } from './tool-answers.ts';
+import { ToolHandler } from './tool-handler.ts';
 import { forceStop, join, type Parts, promoteAlone, start, stop } from './transitions.ts';
 
 const OK: Outcome = { ok: true };

@@ -6,8 +6,8 @@
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
 import { anySignal, type Cgroup, textOf } from '../../../system/index.ts';
 import type { InstanceDeps } from './deps.ts';
-import type { InstanceRecord } from './memory.ts';
 import { beforePromotion, type Notice, noticesBetween, variablesOf, withPromotionDue } from './notices.ts';
+import type { InstanceRecord } from './store.ts';
 
 export class Notifier {
   readonly #options: InstanceDeps;

@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { type Cgroup, livingProcesses, tolerating } from '../../../system/index.ts';
-import type { InstanceStore } from './memory.ts';
+import type { InstanceStore } from './store.ts';
 
 /** The number of scans for processes that were forked while the others were moved. */
 const PASSES = 20;

@@ -9,7 +9,7 @@ import { anySignal } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import type { InstanceDeps } from './deps.ts';
-import type { InstanceRecord, InstanceStore } from './memory.ts';
+import type { InstanceRecord, InstanceStore } from './store.ts';
 
 /** How long a rebooted standby waits for the coordinator before it starts from the stored view. */
 export const FIRST_VIEW_MS = 3_000;

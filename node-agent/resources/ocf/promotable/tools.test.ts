@@ -11,9 +11,9 @@ import { silent, systemClock } from '../../../system/index.ts';
 import { Actions } from './actions.ts';
 import { Attributes } from './attributes.ts';
 import { instanceMachine } from './machine.ts';
-import { InstanceStore } from './memory.ts';
 import { noticesBetween, notifiedAfterReset } from './notices.ts';
-import { ToolHandler } from './tool-answers.ts';
+import { InstanceStore } from './store.ts';
+import { ToolHandler } from './tool-handler.ts';
 import { requestOf } from './tools.ts';
 
 const INSTANCES = [

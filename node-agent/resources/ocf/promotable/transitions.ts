@@ -5,11 +5,11 @@ import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import { startOutcome } from '../codes.ts';
 import type { InstanceDeps } from './deps.ts';
 import type { DurableState } from './durable.ts';
-import type { InstanceRecord } from './memory.ts';
 import { beforePromotion, listsOf } from './notices.ts';
 import type { Notifier } from './notifier.ts';
 import type { Prober } from './replication/prober.ts';
 import type { Runner } from './runner.ts';
+import type { InstanceRecord } from './store.ts';
 import { awaitStart, type Wait, whileJoinable, whileSamePrimary } from './succession.ts';
 
 export interface Parts extends InstanceDeps {

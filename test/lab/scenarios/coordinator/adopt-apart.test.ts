@@ -1,6 +1,6 @@
 /**
  * Two coordinators of one cluster are alive at once, each with nodes of its own.
- * Covers: worker/decide/operations/adoption worker/decide/leases/history node-agent/agent/following node-agent/leases/keeper
+ * Covers: worker/decide/operations/adoption worker/decide/leases/history node-agent/agent/coordinator-switch node-agent/leases/keeper
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { until } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * The coordinator is lost with its disk, and another one takes its place at another address, while everything runs.
- * Covers: worker/cluster/spares worker/decide/operations/adoption node-agent/agent/following node-agent/agent/let-go node-agent/link/elsewhere cli/commands/coordinator
+ * Covers: worker/cluster/recovery-snapshots worker/decide/operations/adoption node-agent/agent/coordinator-switch node-agent/agent/ended-leases node-agent/link/relocation cli/commands/coordinator
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { labUnavailable, until } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Many groups and many nodes: the same guarantees, and how long it takes.
- * Covers: worker/cluster/gathering node-agent/leases/keeper/pace
+ * Covers: worker/cluster/batching node-agent/leases/keeper/pace
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';

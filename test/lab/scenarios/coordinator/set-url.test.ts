@@ -1,6 +1,6 @@
 /**
  * A running cluster goes from plain HTTP to TLS, to another key, to another address, and to a standby with a certificate of its own.
- * Covers: cli/commands/node-set-url node-agent/agent/following worker/cluster/url-orders cli/machine/tls node-agent/system/tls-trust
+ * Covers: cli/commands/node-set-url node-agent/agent/coordinator-switch worker/cluster/url-orders cli/machine/tls node-agent/system/tls-trust
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { type Cluster, labUnavailable, until } from '../../index.ts';

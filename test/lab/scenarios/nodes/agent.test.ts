@@ -1,6 +1,6 @@
 /**
  * Faults of the agent, its guard and its machine: whatever dies, hangs or comes back, one node at most runs the group.
- * Covers: node-agent/guard node-agent/leases/guarded-leases node-agent/leases/beginning node-agent/state/state-file
+ * Covers: node-agent/guard node-agent/leases/guarded-leases node-agent/leases/initial-state node-agent/state/state-file
  */
 import { deepEqual, doesNotMatch, equal, match, notDeepEqual, notEqual, ok } from 'node:assert/strict';
 import { join } from 'node:path';

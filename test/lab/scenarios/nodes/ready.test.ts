@@ -1,6 +1,6 @@
 /**
  * Only a node that can run a group takes it over, and a recovered node is used as soon as it is back.
- * Covers: node-agent/groups/obstacles node-agent/groups/runner node-agent/system/uplinks node-agent/system/address node-agent/resources/vip worker/decide/placement
+ * Covers: node-agent/groups/blockers node-agent/groups/runner node-agent/system/uplinks node-agent/system/address node-agent/resources/vip worker/decide/placement
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { setTimeout } from 'node:timers/promises';

@@ -1,7 +1,7 @@
 /**
  * Groups are renamed, split and merged, and resources move between them while running. A resource that stays on its
  * node keeps its process, mount or address; one that changes nodes never has two owners.
- * Covers: node-agent/groups/regroup node-agent/groups/runner node-agent/guard worker/decide/leases/things worker/decide/documents/successors
+ * Covers: node-agent/groups/regroup node-agent/groups/runner node-agent/guard worker/decide/leases/exclusive-keys worker/decide/documents/successors
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { setTimeout } from 'node:timers/promises';

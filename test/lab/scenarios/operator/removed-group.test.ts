@@ -1,6 +1,6 @@
 /**
  * A release that was lost with its agent is sent again (O5), so a removed group does not stay in the state `stopping`.
- * Covers: node-agent/leases/keeper/releases node-agent/agent/let-go worker/decide/leases/abstentions
+ * Covers: node-agent/leases/keeper/releases node-agent/agent/ended-leases worker/decide/leases/abstentions
  */
 import { deepEqual, doesNotMatch } from 'node:assert/strict';
 import { until } from '../../index.ts';

@@ -1,7 +1,7 @@
 /**
  * The rules that depend on another group's planned placement, on real agents: `givesWay`, `near`, and `after` of a
  * group that runs everywhere.
- * Covers: worker/decide/placement/displacement worker/decide/placement/rules worker/decide/placement/outlook worker/decide/placement/instance-order
+ * Covers: worker/decide/placement/displacement worker/decide/placement/rules worker/decide/placement/projection worker/decide/placement/instance-order
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { type Cluster, everyEvent, until } from '../../index.ts';

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Config } from '../../../../schemas/document/config.ts';
 import { parseDocument } from '../../../../schemas/document/document.ts';
-import { RUNS_EVERYWHERE } from '../../../../schemas/wire/abilities.ts';
+import { RUNS_EVERYWHERE } from '../../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../../../../worker/decide/cluster-status.ts';
 import { awaitedOn } from '../../../../worker/decide/placement/instance-order.ts';
 import { isPlacedBefore } from '../../../../worker/decide/placement/precedence.ts';

@@ -1,6 +1,6 @@
 /**
  * A changeover from Pacemaker with interruptions: the operator turns back, forgets a step, or a node reboots.
- * Covers: docs/pacemaker.md node-agent/agent/leave.ts node-agent/resources/ocf/found.ts node-agent/resources/vip
+ * Covers: docs/pacemaker.md node-agent/agent/leave.ts node-agent/resources/ocf/adopt.ts node-agent/resources/vip
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
  * A Pacemaker cluster changes over to Holdfast and back, by the commands of the page, while clients use it.
- * Covers: docs/pacemaker.md importer node-agent/agent/leave.ts cli/commands/leave.ts node-agent/resources/ocf/found.ts node-agent/resources/vip/leave.ts cli/doctor/managers.ts
+ * Covers: docs/pacemaker.md importer node-agent/agent/leave.ts cli/commands/leave.ts node-agent/resources/ocf/adopt.ts node-agent/resources/vip/unmanage.ts cli/doctor/managers.ts
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

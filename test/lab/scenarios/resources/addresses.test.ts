@@ -1,6 +1,6 @@
 /**
  * Dozens of addresses in one group, with an interface by another name on each node, and a route that belongs to them.
- * Covers: node-agent/resources/vip node-agent/system/ways node-agent/system/ip-batch node-agent/system/ip-read node-agent/groups/runner/start schemas/resources/ways
+ * Covers: node-agent/resources/vip node-agent/system/routing node-agent/system/ip-batch node-agent/system/ip-read node-agent/groups/runner/start schemas/resources/routing
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { monotonicMs, until, VIP } from '../../index.ts';

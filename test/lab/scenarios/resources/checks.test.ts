@@ -1,6 +1,6 @@
 /**
  * The checks of resources, with a real nginx under systemd on two nodes: what a client, `status`, `why` and the events see.
- * Covers: node-agent/conditions node-agent/groups/check-up messages/checks
+ * Covers: node-agent/conditions node-agent/groups/health-check messages/checks
  */
 import { equal, match } from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';

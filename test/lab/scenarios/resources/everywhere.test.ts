@@ -1,6 +1,6 @@
 /**
  * HAProxy on every node, without a lease, and one address where it is served.
- * Covers: node-agent/groups/everywhere worker/decide/instances worker/decide/reconcile/turns worker/decide/reconcile/instance-orders
+ * Covers: node-agent/groups/everywhere worker/decide/instances worker/decide/reconcile/rollout worker/decide/reconcile/instance-orders
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import type { TestContext } from 'node:test';

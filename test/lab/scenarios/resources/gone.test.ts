@@ -1,7 +1,7 @@
 /**
  * Resources without a process, which only a stop command removes. The stop continues after the lease and is not killed;
  * orphans are reported and block other nodes.
- * Covers: node-agent/resources/ocf node-agent/resources/service node-agent/groups node-agent/agent/effects node-agent/leases/guarded-leases node-agent/groups/runner/stop worker/decide/placement/strays
+ * Covers: node-agent/resources/ocf node-agent/resources/service node-agent/groups node-agent/agent/effects node-agent/leases/guarded-leases node-agent/groups/runner/stop worker/decide/placement/orphans
  */
 import { equal, match, notEqual } from 'node:assert/strict';
 import { type Cluster, type Host, until } from '../../index.ts';

@@ -1,7 +1,7 @@
 /**
  * A group of any resource types runs on one node only. Its address, mounts, processes and files are observed from
  * outside while leases are lost, agents hang or exit, groups are renamed and resources change groups.
- * Covers: node-agent/guard node-agent/resources node-agent/agent node-agent/groups node-agent/leases node-agent/link node-agent/peers node-agent/policy node-agent/state worker/decide/leases/things worker/decide/documents/successors
+ * Covers: node-agent/guard node-agent/resources node-agent/agent node-agent/groups node-agent/leases node-agent/link node-agent/peers node-agent/policy node-agent/state worker/decide/leases/exclusive-keys worker/decide/documents/successors
  */
 import { deepEqual } from 'node:assert/strict';
 import { existsSync, globSync } from 'node:fs';

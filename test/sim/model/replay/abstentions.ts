@@ -1,8 +1,8 @@
 /** The steps for abstentions (A1 to A5); code.ts has the other steps. */
 import { abstentionsToReport } from '../../../../node-agent/leases/keeper/abstentions.ts';
-import { ABSTAINS } from '../../../../schemas/wire/abilities.ts';
+import { ABSTAINS } from '../../../../schemas/wire/capabilities.ts';
 import type { Code } from './code.ts';
-import type { Refusal } from './desk.ts';
+import type { Refusal } from './coordinator.ts';
 import { GROUP } from './guard.ts';
 import type { CodeNode } from './node.ts';
 import type { PromiseInFlight } from './post.ts';

@@ -3,7 +3,7 @@
  * voters. Each method attempts one step of the model, and returns the reason if the code refuses it.
  */
 import type { Report } from '../../../../schemas/wire/report.ts';
-import type { Refusal } from './desk.ts';
+import type { Refusal } from './coordinator.ts';
 import { GROUP, OutOfOrder } from './guard.ts';
 import type { CodeNode, Sent } from './node.ts';
 import { eventOf, type ReplyInFlight } from './post.ts';

@@ -13,7 +13,7 @@ import { type Choice, type Step, Walk } from '../walk.ts';
 import { abstention, countOn, receiveRevocation, reportAbstention, revokeAbstention } from './abstentions.ts';
 import { Code } from './code.ts';
 import { differences } from './compare.ts';
-import type { Refusal } from './desk.ts';
+import type { Refusal } from './coordinator.ts';
 import { OutOfOrder } from './guard.ts';
 import { forbidden } from './probe.ts';
 import { NOT_REPLAYED, STRICTER } from './stricter.ts';

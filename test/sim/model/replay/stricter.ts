@@ -1,6 +1,6 @@
 /** Where the product does less than the model allows, by name and with the reason. Whatever is not listed here is a disagreement. */
 import type { MoveName } from '../moves.ts';
-import type { Refusal } from './desk.ts';
+import type { Refusal } from './coordinator.ts';
 
 /** Moves with no counterpart in the code; walks avoid these, and nothing is concluded from them. */
 export const NOT_REPLAYED: Readonly<Partial<Record<MoveName, string>>> = {

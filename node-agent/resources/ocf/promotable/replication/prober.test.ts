@@ -6,7 +6,7 @@ import type { Role } from '../../../../../schemas/wire/roles.ts';
 import { silent } from '../../../../system/index.ts';
 import { FakeClock } from '../../../../system/testing/clock.ts';
 import type { Agent } from '../agent.ts';
-import { InstanceStore } from '../memory.ts';
+import { InstanceStore } from '../store.ts';
 import type { Driver } from './driver.ts';
 import { Prober } from './prober.ts';
 

@@ -8,8 +8,8 @@ import { MAX_REPLICATION_TEXT, type ReplicationReport, sampleSchema } from '../.
 import type { RoleReport, RoleView, Stamp } from '../../../../../schemas/wire/roles.ts';
 import { type Timer, textOf } from '../../../../system/index.ts';
 import type { InstanceDeps } from '../deps.ts';
-import type { InstanceRecord } from '../memory.ts';
 import type { Notifier } from '../notifier.ts';
+import type { InstanceRecord } from '../store.ts';
 import type { Reading } from './driver.ts';
 import { type HealthyRun, healthBy, spanMs, withMonitor, withProbe } from './health.ts';
 

@@ -1,0 +1,42 @@
+/** This node's recovery snapshot (schemas/wire/recovery-snapshot.ts), which `holdfast coordinator adopt` reads from disk. */
+import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
+import type { StateFile } from '../state/index.ts';
+import { type Log, textOf } from '../system/index.ts';
+
+export class LocalSnapshot {
+  readonly #files: Pick<StateFile, 'snapshot' | 'saveSnapshot'>;
+  readonly #log: Log;
+  #version: string | null = null;
+  #saving: string | undefined;
+
+  constructor(files: Pick<StateFile, 'snapshot' | 'saveSnapshot'>, log: Log) {
+    this.#files = files;
+    this.#log = log;
+  }
+
+  /** The version of the snapshot on disk. */
+  get version(): string | null {
+    return this.#version;
+  }
+
+  async load(): Promise<void> {
+    this.#version = (await this.#files.snapshot())?.version ?? null;
+  }
+
+  /** Stores a new snapshot. The coordinator resends it until a report names its version. */
+  learn(snapshot: RecoverySnapshot): void {
+    if (this.#saving === snapshot.version) return;
+    this.#saving = snapshot.version;
+    this.#files
+      .saveSnapshot(snapshot)
+      .then(() => {
+        this.#version = snapshot.version;
+      })
+      .catch((error: unknown) => {
+        this.#log.warn(`the recovery snapshot was not saved: ${textOf(error)}`);
+      })
+      .finally(() => {
+        if (this.#saving === snapshot.version) this.#saving = undefined;
+      });
+  }
+}

@@ -1,0 +1,198 @@
+/** C8: the exclusive keys that a lease covers when a document moves resources or renames groups. */
+import type { Mutant } from './mutant.ts';
+import { force, remove, set } from './source/edits.ts';
+
+const THINGS_TEST = 'worker/decide/leases/exclusive-keys.test.ts';
+const REGROUP_TEST = 'node-agent/groups/regroup.test.ts';
+const NAMES_TEST = 'worker/decide/documents/successors.test.ts';
+const RESTORED_TEST = 'worker/decide/leases/exclusive-keys-restored.test.ts';
+
+export const EXCLUSIVE_KEYS: readonly Mutant[] = [
+  {
+    name: 'things-stay',
+    rule: 'C8',
+    guard: 'a resource that a document removes from a group stays covered by its lease',
+    edit: remove('property lease'),
+    why: 'a resource that goes to another group starts there while its old owner still stops it',
+    check: [THINGS_TEST, 'a new group with a resource of another one is not granted while that one has it'],
+  },
+  {
+    name: 'things-stay/told',
+    rule: 'C8',
+    guard: 'an exclusive key is free only when its owner reports that under the new revision',
+    edit: force(false),
+    why: 'a report from before the new document frees a resource that the owner still runs',
+    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
+  },
+  {
+    name: 'things-stay/withheld',
+    rule: 'C8',
+    guard: 'an owner is not sent a resource that another lease covers',
+    edit: remove('body > operand 1'),
+    why: 'a running group at once starts a resource that another node still runs',
+    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
+  },
+  {
+    name: 'things-stay/disks',
+    rule: 'C8',
+    guard: 'a disk is the same under another name',
+    edit: force(true),
+    why: 'a shared disk is mounted by another of its names while its old owner still writes to it',
+    check: [THINGS_TEST, 'a disk is the same under another name, if nodes report the same ids'],
+  },
+  {
+    name: 'things-stay/same-disk',
+    rule: 'C8',
+    guard: 'two groups that name one shared disk differently do not get it on two nodes',
+    edit: set('operand 2 > operator', '==='),
+    why: 'two nodes mount one disk for good, and the status is fine',
+    check: ['worker/decide/leases/same-disk.test.ts', 'is mounted by one node, and the status says why'],
+  },
+  {
+    name: 'things-stay/overtaken',
+    rule: 'C8',
+    guard: 'a reordered reply does not bring an older configuration back',
+    edit: set('value', 'true'),
+    why: 'a node restarts a resource that it has released, and that another node now runs',
+    check: [
+      'node-agent/leases/keeper/reports.test.ts',
+      'an older configuration in an overtaken reply is not applied again (C8)',
+    ],
+  },
+  {
+    name: 'things-stay/in-force',
+    rule: 'C8',
+    guard: 'an agent claims nothing before the newest configuration is in force there',
+    edit: set('value', 'state.claimable'),
+    why: 'a node reports the new revision, but starts the resources of the old one',
+    check: [
+      'node-agent/leases/keeper/reports.test.ts',
+      'nothing is claimed before a new configuration is in force (C8)',
+    ],
+  },
+  {
+    name: 'old-data/number',
+    rule: 'C8',
+    guard: 'a node’s report under a revision counts only if this coordinator instance has sent it that revision',
+    edit: remove('operand 1'),
+    why: 'a revision of a lost document is mistaken for the newest, which frees resources that the node still runs',
+    check: [
+      RESTORED_TEST,
+      'revision numbers repeat, so a report from before contact with this instance releases no key',
+    ],
+  },
+  {
+    name: 'old-data/own-word',
+    rule: 'C8',
+    guard: 'after a coordinator start, an owner holds the exclusive keys that it reports',
+    edit: set('value', '[]'),
+    why: 'a resource that a lost document had given to another node runs twice',
+    check: [RESTORED_TEST, 'the keys that an owner reports override the stored ones'],
+  },
+  {
+    name: 'old-data/first-word',
+    rule: 'C8',
+    guard: 'only an owner’s first report removes exclusive keys from it',
+    edit: remove('condition > operand 1'),
+    why: 'a node is assumed not to have a resource that it was ordered to start meanwhile',
+    check: [RESTORED_TEST, 'a later report removes no keys, because a configuration may be in flight'],
+  },
+  {
+    name: 'old-data/untold',
+    rule: 'C8',
+    guard: 'a node is sent no configuration before it has reported its exclusive keys',
+    edit: set('value', '$(left) !== undefined'),
+    why: 'a node starts a resource from stale data before the resource’s owner has reported',
+    check: [RESTORED_TEST, 'a node is sent no configuration before it has reported its keys'],
+  },
+  {
+    name: 'old-data/nothing-new',
+    rule: 'C8',
+    guard: 'no resource is added to a group while the data may be stale',
+    edit: set('value', 'false'),
+    why: 'a resource is started whose owner has not reported since the restore',
+    check: [RESTORED_TEST, 'no group gains a key while a node has not reported'],
+  },
+  {
+    name: 'old-data/claims',
+    rule: 'C8',
+    guard: 'no group is taken over before the owners of the other groups have reported',
+    edit: remove(),
+    why: 'a group is taken over with a resource that a lost document had given to another owner',
+    check: [RESTORED_TEST, 'a group whose lease has expired waits for the owners of others'],
+  },
+  {
+    name: 'old-data/passes',
+    rule: 'C8',
+    guard: 'a node passes a resource between groups only under a lease that it has renewed',
+    edit: remove('operand 1'),
+    why: 'a node adopts a resource that another node now runs',
+    check: [RESTORED_TEST, 'a node transfers only keys of a lease that it has renewed'],
+  },
+  {
+    name: 'lease-name',
+    rule: 'C8',
+    guard: 'a lease keeps its name when its group is renamed',
+    edit: force(true),
+    why: 'promises and epochs of the group do not bind under its new name',
+    check: [NAMES_TEST, 'keeps its lease name and the state that operators have set'],
+  },
+  {
+    name: 'lease-name/free',
+    rule: 'C8',
+    guard: 'no two groups share a lease name',
+    edit: force(false),
+    why: 'a node takes the new group for the one that it runs',
+    check: [NAMES_TEST, 'leaves its old name to another group, whose lease has a name of its own'],
+  },
+  {
+    name: 'passes-on/same-node',
+    rule: 'C8',
+    guard: 'only the node that runs a resource adopts it without a restart',
+    edit: remove(),
+    why: 'another node starts the resource at once, as if it already ran there',
+    check: [
+      THINGS_TEST,
+      'is sent a resource at once that moves between its groups, and releases the old key by its report',
+    ],
+  },
+  {
+    name: 'passes-on/guard',
+    rule: 'C8',
+    guard: 'the guard holds a resource for its new group before the old one forgets it',
+    edit: set('receiver > argument 1', 'other.name'),
+    why: 'stopping the old group also stops the resource that has passed to the new one',
+    check: [REGROUP_TEST, 'the guard holds a resource for its new group before the old one forgets it'],
+  },
+  {
+    name: 'passes-on/order',
+    rule: 'C8',
+    guard: 'a new configuration is applied before the stops that it causes',
+    edit: remove(),
+    and: set('', "$() effects.push({ kind: 'configure', config });"),
+    why: 'a resource that a removed group leaves to another group on its node is restarted',
+    check: [
+      'node-agent/leases/keeper/reports.test.ts',
+      'a configuration is applied before its stops, so that another group can take over resources',
+    ],
+  },
+  {
+    name: 'passes-on/waits',
+    rule: 'C8',
+    guard: 'a group waits for a resource that another group on the node is still stopping',
+    edit: force(true),
+    why: 'the new group starts the resource while the old group is still stopping it',
+    check: [
+      REGROUP_TEST,
+      'a resource that its old group has begun to stop is started by the new one, and not before it is down',
+    ],
+  },
+  {
+    name: 'passes-on/owner',
+    rule: 'C8',
+    guard: 'a group does not stop a resource that another group of the node owns',
+    edit: remove(),
+    why: 'the end of one lease stops a resource that runs under another',
+    check: ['node-agent/groups/ownership.test.ts', 'one group owns a resource'],
+  },
+];
