@@ -1,17 +1,17 @@
-/** Which files of the laboratory concern a change. Imports do not tell: the laboratory runs the built program. */
+/** Selects the laboratory tests that a change affects. Imports do not show that: the tests run the built program. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { UsageError } from '../tiers.ts';
 import { repoRoot } from './tools/paths.ts';
 
-/** In the head of each file: ` * Covers: PATH …`, beginnings of paths what it is there to test. */
+/** In the head of each test file: ` * Covers: PATH …`, the path prefixes that it tests. */
 const COVERS = /^ \* Covers: (.+)$/m;
 
-/** What tests the laboratory itself names it; that does not mean that a change of it concerns nothing else. */
+/** The laboratory's self-test covers this prefix, but a change under it may affect every other test too. */
 const LABORATORY = 'test/lab';
 
-/** Tests of other commands, and their helpers. */
+/** Tests of other tiers, and their helpers. */
 const OTHER_TESTS = [
   /^(?!node-agent\/guard\/).*[./-](test|testing)\.ts$/,
   /^test\/(?!lab\/)/,
@@ -33,45 +33,45 @@ export function coveredBy(file: string): readonly string[] {
 
 /** Paths that differ from the commit, whether committed since, staged or neither, and new files. @throws UsageError. */
 export function changedSince(commit: string): readonly string[] {
-  const told = [
+  const results = [
     ['diff', '--name-only', '--no-renames', '-z', commit, '--'],
     ['ls-files', '--others', '--exclude-standard', '-z'],
   ].map((args) => spawnSync('git', args, { cwd: repoRoot, encoding: 'utf8' }));
-  const failed = told.find(({ status }) => status !== 0);
+  const failed = results.find(({ status }) => status !== 0);
   if (failed !== undefined) throw new UsageError(`${commit}: ${failed.error?.message ?? failed.stderr.trim()}`);
-  return told.flatMap(({ stdout }) => stdout.split('\0')).filter((path) => path !== '');
+  return results.flatMap(({ stdout }) => stdout.split('\0')).filter((path) => path !== '');
 }
 
-export interface Concerned {
-  /** In words: what was chosen, and for which change. */
+export interface Selection {
+  /** A summary of the selection and its reason. */
   readonly because: string;
   readonly chosen: readonly string[];
 }
 
 /**
- * The files that name a changed path. Where several beginnings of it are named the longest counts. A path that nobody names may concern
- * every file, unless nothing of it gets into the laboratory.
+ * The test files that cover a changed path; the longest matching prefix wins. A path that no file covers selects all
+ * files, unless the laboratory does not use it.
  */
 export function concerned(
   changed: readonly string[],
   files: readonly string[],
   covers: (file: string) => readonly string[] = coveredBy,
-): Concerned {
+): Selection {
   const covered = new Map(files.map((file) => [file, covers(file)]));
-  const named = [...new Set([...covered.values()].flat())].filter((start) => start !== LABORATORY);
+  const named = [...new Set([...covered.values()].flat())].filter((prefix) => prefix !== LABORATORY);
   const chosen = new Set<string>();
-  const fits = (path: string, patterns: readonly RegExp[]) => patterns.some((pattern) => pattern.test(path));
+  const matches = (path: string, patterns: readonly RegExp[]) => patterns.some((pattern) => pattern.test(path));
   for (const path of changed) {
-    const [longest] = named.filter((start) => path.startsWith(start)).sort((a, b) => b.length - a.length);
+    const [longest] = named.filter((prefix) => path.startsWith(prefix)).sort((a, b) => b.length - a.length);
     if (files.includes(path)) chosen.add(path);
-    else if (fits(path, OTHER_TESTS)) continue;
+    else if (matches(path, OTHER_TESTS)) continue;
     else if (longest !== undefined) {
-      for (const [file, starts] of covered) if (starts.includes(longest)) chosen.add(file);
-    } else if (!fits(path, NOT_BUILT))
+      for (const [file, prefixes] of covered) if (prefixes.includes(longest)) chosen.add(file);
+    } else if (!matches(path, NOT_BUILT))
       return { because: `all ${files.length} files: ${path} has changed`, chosen: files };
   }
   return {
-    because: `${chosen.size} of ${files.length} files concern what has changed`,
+    because: `${chosen.size} of ${files.length} files cover the changed paths`,
     chosen: files.filter((file) => chosen.has(file)),
   };
 }

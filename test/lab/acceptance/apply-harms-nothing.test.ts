@@ -1,4 +1,4 @@
-/** A document with a typing mistake, applied to a cluster whose service runs: nodes are asked first, and nobody who uses the service notices. */
+/** A document with a typo is applied to a running cluster: the preflight rejects it, and no client notices. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { EXIT } from '../../../cli/exit.ts';
 import { documentOf, resources } from '../index.ts';
@@ -10,14 +10,14 @@ const file = '/srv/next.yaml';
 const withUnit = (unit: string) => documentOf(hosts, [resources.vip, `      - service: ${unit}`]);
 
 clusterTest(
-  'a mistyped unit is refused with the name that was meant, and the service goes on',
+  'a mistyped unit is rejected with a suggestion, and the service keeps running',
   { hosts, init: 'systemd', document: withUnit('nginx'), allow: ['service=nginx.service'], pollMs: 500 },
   async (cluster, t) => {
     const { product, lab } = cluster;
     equal(await cluster.settled('running'), 'alice');
     await cluster.healthy();
     const watch = await Watch.start(cluster);
-    await watch.unnoticed(t, 'a typing mistake', 'alice', async () => {
+    await watch.unnoticed(t, 'a typo', 'alice', async () => {
       await lab.arbiter.writeFile(file, withUnit('ngnix'));
       for (const command of [
         ['apply', file, '--yes'],

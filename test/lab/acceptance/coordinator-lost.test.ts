@@ -1,10 +1,10 @@
-/** The coordinator dies and stays away for longer than a lease: while the nodes see each other, no client notices. */
+/** The coordinator is down for longer than a lease. While the nodes reach each other, no client notices. */
 
 import { backAsBefore, leaseMs, livesOnPromises, safe, served, Watch } from '../scenarios/outage-steps.ts';
 import { clusterTest, lasting, runningOnAlice } from '../scenarios/steps.ts';
 
 clusterTest(
-  'the coordinator is killed, away for three leases, and back: no question of a client unanswered, the same owner in the same epoch',
+  'the coordinator is killed and is down for three leases: no client request fails, and owner and epoch are unchanged',
   { ...served(), pollMs: 500 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);

@@ -37,7 +37,7 @@ test('power loss: address, MariaDB and nginx come up in order on another host an
   const dead = why.lastGrant?.candidates.find((candidate) => candidate.node === 'alice');
   ok(
     dead?.reasons.some((reason) => reason.rule === 'lost'),
-    'the story says why alice was passed over',
+    'the grant records why alice was not chosen',
   );
   notEqual(why.lastGrant?.runningAt, null, 'the outage is measured');
   const kinds = (await cluster.events()).map((event) => event.kind);

@@ -1,10 +1,10 @@
-/** An agent is dead for good, and with it whoever would stop what it runs: its guard does, before another node may start it. */
+/** An agent dies and is not restarted. Its guard fences the group before another node may start it. */
 import { equal, match } from 'node:assert/strict';
 import { addressGaps, clusterTest, nothingLeft, runningOnAlice } from '../scenarios/steps.ts';
 import { monotonicMs } from '../tools/until.ts';
 
 clusterTest(
-  'the agent is killed for good: its guard takes everything away before the next node takes over, and the agent reports that when it is back',
+  'the agent is killed: its guard fences the group before the next node takes over, and a later agent reports the fencing',
   { pollMs: 500 },
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);

@@ -1,4 +1,4 @@
-/** Something that runs without a process of its own, as a container does, is what a guard cannot take away: the node finds it out, and people are told. */
+/** The guard cannot fence a resource without a process of its own, such as a container. The node reports that risk. */
 import { equal, match } from 'node:assert/strict';
 import { clusterTest } from '../scenarios/steps.ts';
 import { until } from '../tools/until.ts';
@@ -23,13 +23,13 @@ clusterTest(
     await cluster.product.apply(document(''));
     await cluster.settled('running', { group: 'app', on: 'alice' });
     const risk = async () => (await cluster.status()).groups.app?.risk;
-    await until(async () => (await risk()) !== undefined, { deadlineMs: 20_000, what: 'the risk to be told' });
+    await until(async () => (await risk()) !== undefined, { deadlineMs: 20_000, what: 'the risk to be reported' });
     match(
       await cluster.product.mustCli(['status']),
       /^! app may run twice: .* outside \(no process of its own runs it/m,
     );
     await cluster.product.apply(document(', acceptRisk: may-run-twice'));
     equal(await risk(), undefined);
-    equal((await cluster.status()).groups.app?.epoch, 1, 'nothing was restarted for it');
+    equal((await cluster.status()).groups.app?.epoch, 1, 'the group was not restarted');
   },
 );

@@ -1,4 +1,4 @@
-/** What a host's file system looks like: the machine's root under the lab's packages under a layer of the host's own. */
+/** A host's file system, from the lowest layer: the machine's root, the laboratory's packages, the host's writes. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises';
@@ -25,11 +25,11 @@ export interface HostFiles {
   hostname: string;
   /** name → addresses, for /etc/hosts. */
   names: ReadonlyMap<string, readonly string[]>;
-  /** What its PID 1 is: a program that only reaps, or systemd. */
+  /** Its PID 1: a program that only reaps, or systemd. */
   init: 'reaper' | 'systemd';
 }
 
-/** Lays out a new host's disk. Called once; a boot changes nothing here, so what a host wrote is still there. */
+/** Creates a new host's disk. Called once, so the host's files survive a reboot. */
 export async function layOut(files: HostFiles): Promise<void> {
   for (const dir of diskDirs) await mkdir(join(files.dir, 'disk', dir), { recursive: true });
   await chmod(join(files.dir, 'disk/var/tmp'), 0o1777);
@@ -60,7 +60,7 @@ export async function layOut(files: HostFiles): Promise<void> {
   if (files.init !== 'systemd') return;
   for (const path of files.image === undefined ? enabledHere() : []) {
     await mkdir(dirname(onUpper(files, path)), { recursive: true });
-    // to an overlay: no such file
+    // an overlayfs whiteout
     await mustRun(['mknod', onUpper(files, path), 'c', '0', '0']);
   }
   const units = files.image === undefined ? systemdFiles(['', files.packagesRoot]) : imageFiles(files.image);
@@ -126,7 +126,7 @@ export function mountPlan(files: HostFiles, devices: readonly Device[]): string 
   return plan.map((fields) => `${fields.join('\t')}\n`).join('');
 }
 
-/** What a host sees although it may lie where the host has a directory of its own: the repository, and a Node from a home. */
+/** Directories that a host's own mounts must not hide: the repository, and a Node installed in a home directory. */
 function seenByHosts(): string[] {
   const node = dirname(process.execPath);
   return node.startsWith('/usr/') || node.startsWith(`${repoRoot}/`) ? [repoRoot] : [repoRoot, node];
@@ -170,7 +170,7 @@ function devicePlan(root: string, devices: readonly Device[]): string[][] {
   ];
 }
 
-/** A new network namespace takes IPv4 settings from the machine as it is; a host begins with the kernel's own. */
+/** A new network namespace inherits the machine's IPv4 settings; a host starts with the kernel's defaults. */
 function sysctlPlan(): string[][] {
   const defaults = {
     promote_secondaries: 0,
@@ -189,7 +189,7 @@ function layerDir(files: HostFiles, mount: string, kind: 'upper' | 'work'): stri
   return join(files.dir, 'layers', mount === '/' ? 'root' : mount.slice(1), kind);
 }
 
-/** Where a path of a host that is off is on the machine. */
+/** Maps a path of a powered-off host to its path on the machine. */
 export function onUpper(files: HostFiles, path: string): string {
   const disk = diskDirs.find((dir) => path === dir || path.startsWith(`${dir}/`));
   if (disk !== undefined) return join(files.dir, 'disk', path);

@@ -1,4 +1,4 @@
-/** A whole cluster for a test, in one call: laboratory, coordinator, joined nodes with running agents, a document in force. */
+/** A whole test cluster in one call: laboratory, coordinator, joined nodes with running agents, and a document. */
 import type { Status, Why } from '../../../schemas/api/api.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import type { Host } from '../hosts/host.ts';
@@ -12,31 +12,31 @@ import { type Front, Product } from './product.ts';
 export const VIP = '192.0.2.10';
 
 export interface ClusterOptions {
-  /** Names of the nodes; alice, bob and carol when left out. */
+  /** Names of the nodes. Default: alice, bob and carol. */
   hosts?: readonly string[];
-  /** More machines in the laboratory, which are no nodes: nothing is installed and nobody has joined. */
+  /** Additional hosts, which have no services installed and have not joined. */
   spare?: readonly string[];
   /**
-   * What is installed and allowed on every node; nginx when left out. `server` is the same nginx by an agent that takes no time: for tests
-   * in which it starts and stops often, and not the agent of nginx is in question.
+   * The services installed and allowed on every node. Default: nginx. `server` is nginx under a fast OCF agent, for
+   * tests that start and stop it often and do not test heartbeat:nginx.
    */
   services?: readonly ('nginx' | 'server' | 'mariadb' | 'test-agents')[];
-  /** Configuration; one group `web` with the address and nginx when left out. `null`: none is applied. */
+  /** The document to apply, or `null` for none. Default: one group `web` with the address and nginx. */
   document?: string | null;
-  /** More of `holdfast join --allow`. */
+  /** Additional rules for `holdfast join --allow`. */
   allow?: readonly string[];
-  /** What runs as PID 1 of the nodes. */
+  /** PID 1 of the nodes. */
   init?: LabOptions['init'];
-  /** Debian packages that the machines have beside the usual ones. */
+  /** Additional Debian packages for the hosts. */
   packages?: readonly string[];
   observe?: ObserverOptions;
-  /** The executable of the product; that of this repository when left out. */
+  /** The `holdfast` executable. Default: this repository's build. */
   binary?: string;
   /** Whether the coordinator opens its test hooks. */
   testHooks?: boolean;
-  /** Sets up what stands in front of the coordinator; nothing when left out. */
+  /** Sets up a proxy in front of the coordinator. */
   front?: (lab: Lab) => Promise<Front>;
-  /** Whether the disks of all machines take long to sync; false when left out. */
+  /** Whether fsync is slow on all hosts. */
   slowDisks?: boolean;
   /** Pause between two runs of the command line during a wait. The default, 10 ms, keeps one core busy. */
   pollMs?: number;
@@ -100,7 +100,7 @@ export class Cluster {
       await product.startCoordinator();
       await product.createCluster();
       const cluster = new Cluster(lab, product, observer, names, options.pollMs ?? 10);
-      for (const name of names) await cluster.#equip(lab.host(name), services, options.allow ?? []);
+      for (const name of names) await cluster.#provision(lab.host(name), services, options.allow ?? []);
       const document =
         options.document === undefined ? documentOf(names, [resources.vip, resources.nginx]) : options.document;
       if (document !== null) await product.apply(document);
@@ -114,7 +114,11 @@ export class Cluster {
     }
   }
 
-  async #equip(host: Host, services: NonNullable<ClusterOptions['services']>, more: readonly string[]): Promise<void> {
+  async #provision(
+    host: Host,
+    services: NonNullable<ClusterOptions['services']>,
+    more: readonly string[],
+  ): Promise<void> {
     const allow = ['vip=192.0.2.0/24', 'vip=2001:db8:10::/64', ...more];
     if (services.includes('nginx')) {
       await installNginx(host);
@@ -162,9 +166,9 @@ export class Cluster {
     try {
       await until(
         async () => {
-          const asked = await this.product.cli(['status', '--json']);
-          if (asked.code !== 0) return false;
-          last = JSON.parse(asked.stdout) as Status;
+          const result = await this.product.cli(['status', '--json']);
+          if (result.code !== 0) return false;
+          last = JSON.parse(result.stdout) as Status;
           const found = last.groups[group];
           return found?.state === state && (options.on === undefined || found.owner === options.on);
         },
@@ -183,37 +187,37 @@ export class Cluster {
     return last?.groups[group]?.owner ?? '';
   }
 
-  /** Waits until every node (those of the start, or `count`) could take the group, so that a fault meets a healthy cluster. */
+  /** Waits until `count` nodes are eligible for the group, so that a fault hits a healthy cluster. */
   async healthy(group = 'web', deadlineMs = 20_000, count = this.names.length): Promise<void> {
     let last: Why | undefined;
-    const able = async () => {
-      const asked = await this.product.cli(['why', group, '--json']);
-      if (asked.code !== 0) return false;
-      last = JSON.parse(asked.stdout) as Why;
-      const able = last.candidates.filter((candidate) => candidate.eligible).length;
-      if (last.state !== 'running' || last.candidates.length !== count || able !== count) return false;
-      // who has just become able to take it may do so when the owner knows of it
+    const allEligible = async () => {
+      const result = await this.product.cli(['why', group, '--json']);
+      if (result.code !== 0) return false;
+      last = JSON.parse(result.stdout) as Why;
+      const eligible = last.candidates.filter((candidate) => candidate.eligible).length;
+      if (last.state !== 'running' || last.candidates.length !== count || eligible !== count) return false;
+      // a newly eligible node may take over only once the owner knows that it is a voter
       return (await this.status()).groups[group]?.outage?.settling !== true;
     };
     try {
-      await until(able, { deadlineMs, everyMs: this.#pollMs, what: `every node to be able to take ${group}` });
+      await until(allEligible, { deadlineMs, everyMs: this.#pollMs, what: `every node to be able to take ${group}` });
     } catch (error) {
-      const unable = last?.candidates.filter(({ eligible }) => !eligible) ?? [];
+      const ineligible = last?.candidates.filter(({ eligible }) => !eligible) ?? [];
       throw new Error(
-        `${error instanceof Error ? error.message : String(error)}; it is ${last?.state}, and who cannot: ${JSON.stringify(unable)}`,
+        `${error instanceof Error ? error.message : String(error)}; it is ${last?.state}, ineligible nodes: ${JSON.stringify(ineligible)}`,
         { cause: error },
       );
     }
   }
 
-  /** Waits until the coordinator has heard of the node after this moment (`monotonicMs`). */
+  /** Waits until the coordinator has received a report from the node after `sinceMs` (`monotonicMs`). */
   async heard(node: string, sinceMs: number, deadlineMs = 20_000): Promise<void> {
-    const heard = async () => {
-      const askedMs = monotonicMs();
+    const reported = async () => {
+      const polledMs = monotonicMs();
       const { nodes } = await this.status();
-      return askedMs - (nodes[node]?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs;
+      return polledMs - (nodes[node]?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs;
     };
-    await until(heard, { deadlineMs, everyMs: this.#pollMs, what: `${node} to have reported` });
+    await until(reported, { deadlineMs, everyMs: this.#pollMs, what: `${node} to have reported` });
   }
 
   /** Waits for an event of this kind; @returns it. */
@@ -225,9 +229,9 @@ export class Cluster {
     let found: ClusterEvent | undefined;
     await until(
       async () => {
-        const asked = await this.product.cli(['events', '--json']);
-        if (asked.code !== 0) return false;
-        const events = asked.stdout
+        const result = await this.product.cli(['events', '--json']);
+        if (result.code !== 0) return false;
+        const events = result.stdout
           .split('\n')
           .filter((line) => line !== '')
           .map((line) => JSON.parse(line) as ClusterEvent);
