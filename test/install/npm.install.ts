@@ -104,7 +104,7 @@ for (const { number, suite } of DEBIANS)
       await world.type('bob', 'npm install -g holdfast; echo "[Unit]" >/etc/systemd/system/holdfast.service');
       const { code, stdout } = await world.attempt('bob', 'holdfast units install');
       equal(code, 1);
-      match(stdout, /would go on using \/etc\/systemd\/system\/holdfast\.service/);
+      match(stdout, /would keep using \/etc\/systemd\/system\/holdfast\.service/);
       await world.type('bob', 'test ! -e /usr/local/lib/holdfast; rm /etc/systemd/system/holdfast.service');
     });
 

@@ -60,12 +60,12 @@ scenario(
       await shown(
         'doctor to report the difference',
         doctor,
-        /^.*not configured alike on alice and bob: something in its `net`.*$/m,
+        /^.*configured differently on alice and bob: a setting in its `net`.*$/m,
       ),
     );
     await untouched(stage, epoch);
     await other.mustExec("sed -i 's/ping-int 9;/ping-int 3;/' /etc/drbd.d/r0.res && drbdadm adjust r0");
-    await until(async () => !(await doctor()).includes('not configured alike'), {
+    await until(async () => !(await doctor()).includes('configured differently'), {
       deadlineMs: 60_000,
       everyMs: 500,
       what: 'doctor to find equal settings',

@@ -1,4 +1,5 @@
 /** The storm's statistics: address holders according to kernel events, failed client requests, and cluster events. */
+import { isDeepStrictEqual } from 'node:util';
 import { eventPageSchema } from '../../../schemas/api/api.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../../schemas/limits.ts';
@@ -166,8 +167,8 @@ export class Tally {
     const owners = new Map<string, string>();
     const inOrder = new Map<string, boolean>();
     const found = { failovers: 0, moves: 0 };
-    for (const { kind, group = '', node = '', detail } of this.#events) {
-      if (kind === 'group.released') inOrder.set(group, detail === 'stopped and released');
+    for (const { kind, group = '', node = '', params } of this.#events) {
+      if (kind === 'group.released') inOrder.set(group, isDeepStrictEqual(params, { how: 'stopped' }));
       if (kind !== 'group.granted') continue;
       const before = owners.get(group);
       if (before !== undefined && before !== node) found[inOrder.get(group) === true ? 'moves' : 'failovers'] += 1;

@@ -101,7 +101,7 @@ clusterTest('a backup is restored over the running cluster', options, async (clu
     await unnoticed(cluster, inner, async () => {
       const { code, stderr } = await restore(cluster, '--confirm', 'lab');
       equal(code, 75, stderr);
-      match(stderr, /the nodes work by revision 2.*holdfast apply FILE.*confirm-history/s);
+      match(stderr, /the nodes use revision 2.*holdfast apply FILE.*confirm-history/s);
       await product.mustCli(['cluster', 'confirm-history']);
       await grantsAgain(cluster);
     });
@@ -227,7 +227,7 @@ clusterTest(
     await product.mustCli(['node', 'token', 'create', '--node', 'bob']);
     await succeeds(restore(cluster, '--confirm', 'lab'));
     await follows('the standby to follow the restore');
-    ok(!(await lab.logs()).includes('put back to an older state'));
+    ok(!(await lab.logs()).includes('rolled back to an older state'));
 
     const remove = ['cluster', 'delete', 'lab', '--confirm', 'lab'];
     match((await product.cli(remove)).stderr, /the standby at .* keeps its copy/);

@@ -3,6 +3,7 @@
  * Covers: worker/cluster/clock worker/decide/reconcile/clock
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { paramsOf } from '../../../../messages/events/index.ts';
 import { LEASE_PROFILES, type LeaseProfile } from '../../../../schemas/limits.ts';
 import {
   assertNeverTwo,
@@ -70,7 +71,9 @@ clusterTest(
     const since = (await everyEvent(cluster)).slice(before.events.length);
     const steps = since.filter((event) => event.kind === 'coordinator.clock-stepped');
     ok(
-      steps.some((event) => /back by (89[89]|900)\d{3} ms/.test(event.detail)),
+      steps
+        .map((event) => paramsOf(event, 'coordinator.clock-stepped/back')?.byMs ?? 0)
+        .some((ms) => ms >= 898_000 && ms < 901_000),
       'the step back of 15 minutes is reported',
     );
     equal(since.filter((event) => event.kind === 'group.granted').length, 0, 'nothing was granted');

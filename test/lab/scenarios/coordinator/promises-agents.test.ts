@@ -195,10 +195,7 @@ clusterTest(
     ok(repeated > recorded.length, 'the replayed datagrams arrived');
     ok(tookMs < LEASE_PROFILES.default.takeoverMs + 2_500, `taken over only after ${tookMs.toFixed(0)} ms`);
     await cluster.settled('running');
-    match(
-      await cluster.lab.logs(),
-      /dropped what \S+ sent to the port for the other nodes: (no newer than what|for another node)/,
-    );
+    match(await cluster.lab.logs(), /dropped a packet from \S+ on the peer port: (not newer than|for another node)/);
     ok(replaying.running);
     replaying.kill('SIGKILL');
   },

@@ -83,7 +83,7 @@ clusterTest(
           await lasting(leaseMs + cutMs - monotonicMs() + 2 * leaseMs, 'three leases since the cut');
           const { web } = (await cluster.status()).groups;
           deepEqual([web?.state, web?.owner, web?.epoch], ['degraded', 'alice', epoch]);
-          match(web?.reason ?? '', /alice does not reach the coordinator.* by the promise of (bob|carol)/);
+          match(web?.reason ?? '', /alice does not reach the coordinator.* on the promise of (bob|carol)/);
           equal((await cluster.status()).nodes.alice?.state, 'lost');
           ok((await reasonsOf(cluster, 'bob')).some(({ rule }) => rule === 'promised'));
           equal((await statusCheck(cluster)).code, 1, 'a warning, nothing critical');

@@ -166,7 +166,7 @@ clusterTest(
         });
         await nobodyStarts(cluster);
         await lasting(takeoverMs, 'more than the wait since the start of the coordinator');
-        match(await product.mustCli(['why', 'web']), /was no voter .*`holdfast confirm-dead`/);
+        match(await product.mustCli(['why', 'web']), /was not a voter .*`holdfast confirm-dead`/);
         match(await textOf(cluster), /web is waiting.*(confirm-dead|voter)/);
         equal((await statusCheck(cluster)).code, 2);
         t.diagnostic(`still nobody ${((monotonicMs() - cutMs) / 1_000).toFixed(0)} s after its power was cut`);

@@ -73,7 +73,7 @@ clusterTest(
           env: { HOLDFAST_URL: product.url, HOLDFAST_CLUSTER: 'lab', HOLDFAST_TOKEN: 'nobody-is-asked-for-it' },
         });
         equal(reported.code, 69, reported.stderr);
-        match(reported.stdout, /web goes on alone, whatever becomes of bob, carol/);
+        match(reported.stdout, /web keeps running even without bob, carol/);
         await lasting(AWAY_MS - ABSTAIN_AFTER_MS, 'the rest of the outage');
         await backAsBefore(cluster, 'alice', 1);
         await cluster.healthy();

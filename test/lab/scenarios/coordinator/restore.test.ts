@@ -66,8 +66,8 @@ async function watchService(cluster: Cluster, owner: string) {
       deepEqual(client.failures.filter(({ sentMs }) => sentMs >= sinceMs).slice(0, 3), [], 'no client noticed');
     },
     async entered() {
-      const { detail } = await cluster.event('coordinator.restored', { group: 'web' });
-      match(detail, new RegExp(`^${owner} runs it in epoch ${epochBefore}, which the coordinator’s data did not know`));
+      const event = await cluster.event('coordinator.restored', { group: 'web' });
+      deepEqual([event.code, event.node, event.epoch], ['coordinator.restored/unknown-owner', owner, epochBefore]);
       equal(await cluster.settled('running'), owner);
       equal(await epoch(cluster), epochBefore);
     },
@@ -146,7 +146,7 @@ clusterTest(
     await cluster.product.apply(newest);
     await cluster.settled('running', { deadlineMs: 30_000 });
     ok((await epoch(cluster)) > highest, `epoch ${await epoch(cluster)} is above ${highest}`);
-    match((await cluster.event('coordinator.history-confirmed')).detail, /every node has reported/);
+    equal((await cluster.event('coordinator.history-confirmed')).code, 'coordinator.history-confirmed/nodes');
     await cluster.healthy();
   },
 );
@@ -174,7 +174,8 @@ clusterTest(
     await cluster.product.mustCli(['cluster', 'confirm-history']);
     await cluster.settled('running', { deadlineMs: 20_000 });
     ok((await epoch(cluster)) > highest, `epoch ${await epoch(cluster)} is above ${highest}`);
-    match((await cluster.event('coordinator.history-confirmed')).detail, /an operator confirmed .*not heard: carol/);
+    const { code, params } = await cluster.event('coordinator.history-confirmed');
+    deepEqual([code, params], ['coordinator.history-confirmed/operator', { unreported: ['carol'] }]);
     await cluster.host('carol').boot();
     await cluster.healthy();
   },

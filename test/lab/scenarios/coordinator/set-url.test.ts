@@ -120,7 +120,7 @@ clusterTest(
     product.url = url;
     equal(done.code, 75, done.stderr);
     match(done.stdout, /^alice reaches the coordinator at https:/);
-    match(done.stderr, /bob has an agent that cannot be told: upgrade it/);
+    match(done.stderr, /bob has an agent that is too old: upgrade it/);
     match(done.stderr, /carol does not report/);
     await lab.host('carol').boot();
     await follows(cluster, 'carol', url);

@@ -144,7 +144,7 @@ clusterTest(
       match(stderr, /not reached/);
       const refused = await product.cli(['webhook', 'create', 'https://127.0.0.1/']);
       equal(refused.code, 1);
-      match(refused.stderr, /url: 127\.0\.0\.1 is no public address \(loopback\)/);
+      match(refused.stderr, /url: 127\.0\.0\.1 is not a public address \(loopback\)/);
     });
 
     await step(t, 'while the coordinator is away the node itself notifies its own receiver', async (inner) => {

@@ -67,8 +67,7 @@ clusterTest(
     const clone = carol.unit('clone', [cluster.product.binary, 'agent', '--state-dir', cloned]);
     const sinceMs = monotonicMs();
     await clone.start();
-    const event = await cluster.event('node.identity-conflict', { node: 'alice' });
-    match(event.detail, /two agents speak as alice/);
+    await cluster.event('node.identity-conflict', { node: 'alice', code: 'node.identity-conflict' });
     // longer than the lease and the clone's own quarantine: it keeps asking and keeps being refused
     await lasting(10_000, 'the clone to have tried for longer than a lease');
     ok(clone.process !== undefined, 'the clone still tries');
@@ -106,7 +105,8 @@ clusterTest(
       await until(
         async () =>
           (await cluster.events()).filter(
-            ({ kind, node, detail }) => kind === 'agent.started' && node === 'alice' && /goes on/.test(detail),
+            ({ kind, node, detail }) =>
+              kind === 'agent.started' && node === 'alice' && /incarnation continues/.test(detail),
           ).length === round,
         { deadlineMs: 15_000, what: `the agent to be back for the ${round}. time` },
       );
@@ -137,7 +137,7 @@ clusterTest(
     equal((await cluster.observer.history(VIP)).length, 1, 'the address never left');
     doesNotMatch(
       await cluster.lab.logs(),
-      /brought no answer/,
+      /no reply on the WebSocket/,
       'startup events do not make the agent abandon its WebSocket',
     );
   },
@@ -190,7 +190,10 @@ clusterTest(
       deadlineMs: 20_000,
       what: 'alice',
     });
-    await cluster.event('agent.started', { node: 'alice', detail: 'the agent was restarted; its incarnation goes on' });
+    await cluster.event('agent.started', {
+      node: 'alice',
+      detail: 'the agent was restarted; its incarnation continues',
+    });
     unit.kill('SIGUSR1');
     const script = join(repoRoot, 'test/lab/services/block-event-loop.ts');
     await until(async () => (await alice.exec([process.execPath, script, '60000'])).code === 0, {
@@ -301,8 +304,7 @@ clusterTest(
     await backAndReady(cluster, 'alice');
     await cluster.healthy();
     notEqual(await incarnation(cluster, 'alice'), before);
-    const event = await cluster.event('node.new-incarnation', { node: 'alice' });
-    match(event.detail, /machine restarted/);
+    await cluster.event('node.new-incarnation', { node: 'alice', code: 'node.new-incarnation' });
     equal((await cluster.status()).groups.web?.owner, 'bob', 'no fail-back');
     equal(
       (await cluster.events()).filter(({ kind }) => kind === 'node.identity-conflict').length,

@@ -75,8 +75,8 @@ test('a join token that is wrong, used, expired or another node’s admits nobod
   };
   const token = await newToken(cluster, 'carol');
   const cut = token.slice(0, -1);
-  await refused(carol, cut, 'carol', /no complete join token/, 77);
-  await refused(carol, 'hfj1_nonsense', 'carol', /no complete join token/, 77);
+  await refused(carol, cut, 'carol', /not a complete join token/, 77);
+  await refused(carol, 'hfj1_nonsense', 'carol', /not a complete join token/, 77);
   await refused(dora, token, 'dora', /is for node carol, not for dora/, 77);
   const unknown = await newToken(cluster, 'dora');
   await cluster.product.shiftClock(JOIN_TOKEN_DEFAULT_TTL_MS + 60_000);
@@ -181,11 +181,11 @@ clusterTest(
     ok(stoppedMs <= LEASE_PROFILES.default.leaseMs + 100, `only after ${stoppedMs} ms`);
     notEqual(await cluster.settled('running', { on: 'bob' }), 'alice');
     const event = await cluster.event('node.removed', { node: 'alice' });
-    match(event.detail, /removed while it ran web/);
+    deepEqual(event.params, { groups: ['web'] });
     const { nodes } = await cluster.status();
     equal(nodes.alice?.state, 'removed');
     const log = product.agent(cluster.host('alice')).logFile ?? '';
-    await until(async () => /no member of this cluster|removed/.test(await readFile(log, 'utf8')), {
+    await until(async () => /not a member of this cluster|removed/.test(await readFile(log, 'utf8')), {
       deadlineMs: 10_000,
       what: 'the agent to log why it is refused',
     });

@@ -171,7 +171,7 @@ async function throughProxy(cluster: Cluster): Promise<HostProcess> {
     cluster.product.agent(host).kill('SIGTERM');
     await cluster.event('agent.started', {
       node: host.name,
-      detail: 'the agent was restarted; its incarnation goes on',
+      detail: 'the agent was restarted; its incarnation continues',
     });
   }
   return proxy;

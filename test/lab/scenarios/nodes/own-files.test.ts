@@ -89,7 +89,7 @@ clusterTest(
     for (const name of names)
       await cluster.host(name).writeFile(policyPath, `${before}  servise: [mariadb.service]\n`, 0o644);
     const reported = await cluster.event('node.refuses', { node: 'alice' });
-    match(reported.detail, /unknown key servise; did you mean service\?.*the last policy that could be read holds/);
+    match(reported.detail, /unknown key servise; did you mean service\?.*the last valid policy applies/);
     const { code, line } = await statusCheck(cluster);
     equal(code, 1, line);
     match(line, /3 of 3 nodes with a policy that has a mistake/);

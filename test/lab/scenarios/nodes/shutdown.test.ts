@@ -49,7 +49,7 @@ const steps = (events: readonly ClusterEvent[], since: number, kinds: readonly C
 
 const quiet = (log: string) => {
   doesNotMatch(log, /by force|lease of epoch .* lost/);
-  match(log, /the agent ends: the host is being shut down, and nothing of it is held here any more/);
+  match(log, /the agent ends: the host is being shut down, and this node holds no more leases/);
 };
 
 /** Both hosts boot systemd, which runs their agents; both groups run on alice, and bob could take them. */

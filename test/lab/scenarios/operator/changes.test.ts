@@ -38,7 +38,7 @@ clusterTest(
       const { revision } = await cluster.status();
       const refused = await cluster.product.cli(['apply', file]);
       equal(refused.code, 1, refused.stderr);
-      match(refused.stderr, /This interrupts web\. Nothing was changed, because nobody could be asked/);
+      match(refused.stderr, /This interrupts web\. Nothing was changed, because there is no terminal to confirm on/);
       match(refused.stderr, /Next: holdfast apply \/srv\/change\.yaml --yes/);
       equal((await cluster.status()).revision, revision, 'nothing was changed');
       await cluster.product.mustCli(['apply', file, '--yes']);

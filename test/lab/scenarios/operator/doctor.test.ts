@@ -130,7 +130,7 @@ clusterTest(
         const report = await runDoctor(cluster, bob, [], true);
         const address = report.findings.find(({ check }) => check === 'addresses');
         equal(address?.level, 'unknown');
-        match(address?.detail ?? '', /cannot be told: the coordinator was not asked/);
+        match(address?.detail ?? '', /is unknown: the coordinator was not asked/);
         ok(!report.findings.some(({ check }) => check === 'nodes'));
       },
     );
@@ -285,7 +285,7 @@ clusterTest(
         const report = await runDoctor(cluster, bob);
         ok(
           report.findings.some(
-            ({ check, level, detail }) => check === 'agent' && level === 'error' && /takes no group/.test(detail),
+            ({ check, level, detail }) => check === 'agent' && level === 'error' && /cannot run any group/.test(detail),
           ),
         );
         await until(
@@ -315,7 +315,8 @@ clusterTest(
           await bob.mustExec(['systemctl', 'start', name]);
           await cluster.event('agent.started', { node: 'bob' });
           await until(
-            async () => !(await runDoctor(cluster, bob)).findings.some(({ detail }) => /takes no group/.test(detail)),
+            async () =>
+              !(await runDoctor(cluster, bob)).findings.some(({ detail }) => /cannot run any group/.test(detail)),
             {
               deadlineMs: 20_000,
               what: 'the agent to answer',
@@ -356,7 +357,7 @@ clusterTest(
         await bob.mustExec(['systemctl', 'daemon-reload']);
         await bob.mustExec(['systemctl', 'enable', 'holdfast.service']);
         deepEqual(shown(await run('holdfast.service', own)), [
-          'agent agent: runs as holdfast.service, and is started again whenever it ends',
+          'agent agent: runs as holdfast.service, and is restarted whenever it exits',
         ]);
         await until(async () => problems(await runDoctor(cluster, bob)).length === 0, {
           deadlineMs: 30_000,

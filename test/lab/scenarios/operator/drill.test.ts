@@ -88,7 +88,7 @@ clusterTest(
     await watch.unnoticed(t, 'a drill while a voter is cut off', 'alice', async () => {
       const { code, operation } = await drill(cluster, async () => {});
       const { verdict, reason } = operation.drill?.groups.web ?? {};
-      deepEqual([code, verdict, reason], [3, 'stops', 'carol did not promise to keep out']);
+      deepEqual([code, verdict, reason], [3, 'stops', 'carol gave no promise']);
       t.diagnostic(operation.progress);
       const shown = await cluster.product.mustCli(['op', 'show', operation.id]);
       match(shown, /STOPS: 1 of 1 group would have stopped: web/);

@@ -54,7 +54,7 @@ const wrong: readonly Wrong[] = [
     5,
     /there is no node `alise`.*did you mean `alice`\?/,
   ],
-  ['a node named twice', withLine('nodes: [alice, bob', 'nodes: [alice, alice, bob'), 2, /`alice` stands twice/],
+  ['a node named twice', withLine('nodes: [alice, bob', 'nodes: [alice, alice, bob'), 2, /`alice` appears twice/],
   [
     'an address without its prefix',
     withLine(`${VIP}/24`, VIP),
@@ -67,25 +67,25 @@ const wrong: readonly Wrong[] = [
     'an address used twice',
     documentOf(names, [resources.vip, resources.vip]),
     8,
-    /192\.0\.2\.10 is already that of groups\.web\.resources\[0\]/,
+    /192\.0\.2\.10 is already used by groups\.web\.resources\[0\]/,
   ],
   [
     'an address of two groups',
     twoGroups('vip: 192.0.2.11/24', 'vip: { address: 192.0.2.11/32, interface: eth0 }'),
     10,
-    /192\.0\.2\.11 is already that of groups\.web\.resources\[0\]/,
+    /192\.0\.2\.11 is already used by groups\.web\.resources\[0\]/,
   ],
   [
     'a device of two groups',
     twoGroups('mount: /dev/sdb1 /srv/one ext4', 'mount: /dev/sdb1 /srv/two ext4'),
     10,
-    /the device \/dev\/sdb1 is already that of groups\.web\.resources\[0\]/,
+    /the device \/dev\/sdb1 is already used by groups\.web\.resources\[0\]/,
   ],
   [
     'a mount point of two groups',
     twoGroups('mount: /dev/sdb1 /srv/one ext4', 'mount: /dev/sdc1 /srv/one ext4'),
     10,
-    /the directory \/srv\/one is already that of groups\.web\.resources\[0\]/,
+    /the directory \/srv\/one is already used by groups\.web\.resources\[0\]/,
   ],
   [
     'a mount point inside that of another group',
@@ -97,7 +97,7 @@ const wrong: readonly Wrong[] = [
     'a unit of two groups',
     twoGroups('service: nginx', 'service: nginx.service'),
     10,
-    /the unit nginx\.service is already that of groups\.web\.resources\[0\]/,
+    /the unit nginx\.service is already used by groups\.web\.resources\[0\]/,
   ],
   [
     'a cycle of `after` rules',
@@ -109,7 +109,7 @@ const wrong: readonly Wrong[] = [
     'two kinds in one resource',
     resource('{ vip: 192.0.2.11/24, ocf: { agent: "a:b" } }'),
     8,
-    /one resource is one thing/,
+    /a resource has one type/,
   ],
   ['a resource without a kind', resource('{ id: empty }'), 8, /the resource has no kind/],
   ['an OCF agent without a provider', resource('ocf: { agent: nginx }'), 8, /provider:type/],
@@ -127,7 +127,7 @@ const wrong: readonly Wrong[] = [
     3,
     /renew 1000 \+ 2 retries × 500 \+ stop 700 = 2700 ms does not fit into ttl 2000 ms.*did you mean `fast`\?/,
   ],
-  ['an invalid name', withLine('  web:', '  Web Shop:'), 4, /“Web Shop” is no name here/],
+  ['an invalid name', withLine('  web:', '  Web Shop:'), 4, /“Web Shop” is not a valid name/],
   ['no nodes at all', withLine('nodes: [alice, bob, carol]', '#'), 1, /the document has no `nodes`, which it needs/],
   [
     'another cluster’s document',
@@ -135,7 +135,7 @@ const wrong: readonly Wrong[] = [
     1,
     /for cluster shop, this is cluster lab.*did you mean `lab`\?/,
   ],
-  ['a duplicate key', withLine('groups:', 'cluster: lab\ngroups:'), 3, /this key stands twice/],
+  ['a duplicate key', withLine('groups:', 'cluster: lab\ngroups:'), 3, /this key appears twice/],
   ['a tab for an indent', withLine('    on:', '\ton:'), 5, /a tab cannot indent YAML/],
   ['a bracket that is not closed', withLine('carol]\ngroups', 'carol\ngroups'), 3, /not YAML/],
   [
@@ -230,7 +230,7 @@ describe('a document that is refused leaves the one in force, and everything tha
     ok(lost.length < commands.length, 'one of them wins');
     for (const { code, stderr } of lost) {
       equal(code, 75, stderr);
-      match(stderr, /Next: look at the new configuration \(`holdfast config get`\) and run the command again/);
+      match(stderr, /Next: review the new configuration \(`holdfast config get`\) and run the command again/);
     }
     equal((await cluster.status()).revision, memory.revision + 1 + commands.length - lost.length);
     await apply(good);

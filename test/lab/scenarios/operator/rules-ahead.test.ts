@@ -4,6 +4,7 @@
  * Covers: worker/decide/placement/displacement worker/decide/placement/rules worker/decide/placement/projection worker/decide/placement/instance-order
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { paramsOf } from '../../../../messages/events/index.ts';
 import { type Cluster, everyEvent, until } from '../../index.ts';
 import { clusterTest, step } from '../steps.ts';
 
@@ -70,7 +71,8 @@ clusterTest(
         reported.filter((one) => expected.includes(one)),
         expected,
       );
-      match(events[reported.indexOf('released batch')]?.detail ?? '', /it gave way to db, which needs bob/);
+      const released = events[reported.indexOf('released batch')];
+      deepEqual([released?.node, paramsOf(released ?? {}, 'group.released')?.preemptedBy], ['bob', 'db']);
       match(await cluster.product.mustCli(['why', 'batch']), /runs db, to which it gives way/);
     });
 

@@ -137,7 +137,7 @@ test('under any rules groups that are kept apart never share a node, all settle,
       if (what === 'power' && cluster.agent(node).alive) cluster.kill(node);
       else if (what === 'power') cluster.reboot(node);
       else if (what === 'move') cluster.handle({ type: 'move', group, to: node, operation });
-      else if (what === 'pause') cluster.handle({ type: 'pause', group, forMs: 3_000, reason: 'a look' });
+      else if (what === 'pause') cluster.handle({ type: 'pause', group, forMs: 3_000, reason: 'an inspection' });
       else if (what === 'fail') cluster.place(group) === '' || cluster.fail(group);
       else if (what === 'stop')
         cluster.handle({

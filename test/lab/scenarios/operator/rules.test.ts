@@ -4,6 +4,7 @@
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
+import { paramsOf } from '../../../../messages/events/index.ts';
 import type { ClusterEvent } from '../../../../schemas/events.ts';
 import { MAX_GROUPS } from '../../../../schemas/limits.ts';
 import { assertNeverTwo, Cluster, everyEvent, labUnavailable, monotonicMs, setFault, until } from '../../index.ts';
@@ -89,7 +90,7 @@ test('groups with `after` wait for the other group and report that, start after 
   notEqual(before.batch, before.db, 'batch is kept apart from db');
 
   const refused = await cluster.product.cli(['move', 'web']);
-  match(refused.stderr, /move db instead, what runs with it follows: `holdfast move db`/);
+  match(refused.stderr, /move db instead, and the groups that run with it follow: `holdfast move db`/);
 
   // everything that belongs to db is on one node, so that the cut takes all of it
   if (before.app !== before.db)
@@ -163,7 +164,7 @@ groups:
   const requested = (await everyEvent(cluster)).find(
     (event) => event.seq > since && event.kind === 'group.move-requested',
   );
-  match(requested?.detail ?? '', /could run it for 3s \(failback\)$/);
+  equal(paramsOf(requested ?? {}, 'group.move-requested/failback')?.afterMs, 3_000);
   match(
     (await cluster.product.mustCli(['why', 'db'])).replaceAll(/ +/g, ' '),
     /carol runs it 1114 .*preferred \(disk=ssd\) \+100/,

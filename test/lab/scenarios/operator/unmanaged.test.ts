@@ -3,6 +3,7 @@
  * Covers: worker/decide/operations/actions worker/decide/leases/maintenance node-agent/groups/runner/unmanaged node-agent/groups/runner cli/commands/pause
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { paramsOf } from '../../../../messages/events/index.ts';
 import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
 import {
   Client,
@@ -83,7 +84,7 @@ clusterTest(
 
     const withoutReason = await product.cli(['group', 'pause', 'web']);
     equal(withoutReason.code, 64);
-    match(withoutReason.stderr, /say why with --reason/);
+    match(withoutReason.stderr, /--reason is required/);
     await product.mustCli(['group', 'pause', 'web', '--reason', 'a new disk', '--for', '10m']);
     equal((await cluster.status()).groups.web?.paused?.reason, 'a new disk');
     const warned = await statusCheck(cluster);
@@ -104,7 +105,7 @@ clusterTest(
     await leftBroken(cluster, alice);
     await restartAgent(cluster, alice);
     await leftBroken(cluster, alice);
-    match(await product.mustCli(['status']), /web is paused .*a new disk.*nobody takes it over meanwhile/);
+    match(await product.mustCli(['status']), /web is paused .*a new disk.*it does not fail over meanwhile/);
     match(await product.mustCli(['status', 'web']), /nginx +(failed|stopped)/);
     const refused = await product.cli(['move', 'web', '--to', 'bob']);
     equal(refused.code !== 0, true);
@@ -119,7 +120,9 @@ clusterTest(
     const { answeredMs } = await client.nextAnswer(20_000);
     const afterMs = answeredMs - pausedMs;
     ok(afterMs >= 8_500 && afterMs < 13_000, `repaired ${afterMs} ms after a pause of 9 s began`);
-    match((await cluster.event('group.resumed', { group: 'web' })).detail, /ended by itself \(short\)/);
+    deepEqual(paramsOf(await cluster.event('group.resumed', { group: 'web' }), 'group.resumed/expired'), {
+      reason: 'short',
+    });
     await repaired(cluster, client);
 
     // all groups at once
@@ -191,7 +194,9 @@ clusterTest(
     await cluster.product.startCoordinator();
     await client.nextAnswer(40_000, backMs);
     await cluster.settled('running', { deadlineMs: 30_000 });
-    match((await cluster.event('group.resumed', { group: 'web' })).detail, /ended by itself \(short\)/);
+    deepEqual(paramsOf(await cluster.event('group.resumed', { group: 'web' }), 'group.resumed/expired'), {
+      reason: 'short',
+    });
     equal((await cluster.status()).groups.web?.paused, undefined);
     equal(cluster.observer.holders(VIP).length, 1);
     await client.stop();
@@ -229,7 +234,7 @@ clusterTest(
       runsOn('the owner has not learned that the pause is over');
       match(
         (await cluster.status()).groups.web?.reason ?? '',
-        /alice is lost and may still run it, as it has not heard that the pause is over/,
+        /alice is lost and may still run it, as it does not know that the pause is over/,
       );
       await alice.mend();
       await cluster.settled('running', { on: 'alice', deadlineMs: 20_000 });
@@ -282,7 +287,9 @@ clusterTest(
     deepEqual([pidsOf(alice, 'nginx'), cluster.observer.holders(VIP)], [[], []], 'the resources are only monitored');
     await cluster.product.startCoordinator();
     t.diagnostic(`answered ${await repaired(cluster, client)} ms after the coordinator was back`);
-    match((await cluster.event('group.resumed', { group: 'web' })).detail, /ended by itself \(short\)/);
+    deepEqual(paramsOf(await cluster.event('group.resumed', { group: 'web' }), 'group.resumed/expired'), {
+      reason: 'short',
+    });
     await cluster.event('agent.lives-on-promises', { node: 'alice', group: 'web' });
     await client.stop();
   },
@@ -308,7 +315,7 @@ clusterTest(
     match(critical.line, /CRITICAL.*not served/);
     const output = await cluster.product.mustCli(['status']);
     match(output, /web is waiting: .*paused until .*careful/);
-    match(output, /nobody takes it over meanwhile -> holdfast group resume web/);
+    match(output, /it does not fail over meanwhile -> holdfast group resume web/);
     ok(monotonicMs() - pausedMs < 15_500, 'the pause still lasted');
     const { answeredMs, text } = await client.nextAnswer(20_000);
     const afterMs = answeredMs - pausedMs;

@@ -32,16 +32,19 @@ test('each step that `upgrade` names is gone when it is done', { skip, timeout: 
 
   await stepsAre('backup', 'coordinator', 'bob', 'carol', 'alice');
   const first = (await cli('upgrade')).stdout;
-  match(first, /too old for `cluster backup`.*cp -a.*web goes on if the new agent starts within 2\.5s/s);
-  match((await cli('cluster', 'backup', '/srv/lab.backup')).stderr, /older than this command, and makes no backups/);
-  match((await cli('doctor', '--cluster-only')).stdout, /WARNING +the coordinator: is too old to tell its version/);
+  match(first, /too old for `cluster backup`.*cp -a.*web keeps running if the new agent starts within 2\.5s/s);
+  match(
+    (await cli('cluster', 'backup', '/srv/lab.backup')).stderr,
+    /older than this command, and does not support backups/,
+  );
+  match((await cli('doctor', '--cluster-only')).stdout, /WARNING +the coordinator: is too old to report its version/);
 
   await product.upgrade(product.coordinator, binary);
   await stepsAre('bob', 'carol', 'alice');
   await cluster.healthy();
   deepEqual((await plan()).waiting.find(({ ability }) => ability === 'checks')?.nodes, names);
 
-  await product.mustCli(['group', 'pause', 'web', '--reason', 'a look']);
+  await product.mustCli(['group', 'pause', 'web', '--reason', 'an inspection']);
   deepEqual(
     (await plan()).obstacles.map(({ fix }) => fix),
     ['holdfast group resume web'],

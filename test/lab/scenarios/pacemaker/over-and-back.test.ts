@@ -36,7 +36,7 @@ shopTest('a Pacemaker cluster changes over and back, and its clients notice neit
     for (const host of [alice, bob])
       match(await host.readFile('/var/log/pacemaker/pacemaker.log'), /Shutdown complete/);
     const events = await product.mustCli(['events']);
-    equal(events.match(/taken over as it is/g)?.length, RESOURCES.length, events);
+    equal(events.match(/adopted without a restart/g)?.length, RESOURCES.length, events);
     match(await product.mustCli(['config', 'get']), /disk: shared/);
     const [database] = pidsOf(bob, 'mariadbd');
     match(readFileSync(`/proc/${database}/cgroup`, 'utf8'), /holdfast-groups/);

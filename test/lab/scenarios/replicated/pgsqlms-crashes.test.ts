@@ -33,7 +33,7 @@ replicatedTest(
     await step(t, 'the standby is drained: the primary is promoted when the two replicas can be compared', async () => {
       await holdfast(cluster, 'node', 'drain', 'bob');
       await crashAndRepair(alice);
-      await waitForOutput(cluster, ['status'], /not shown to have all that the copy on bob has/);
+      await waitForOutput(cluster, ['status'], /may lack writes that the replica on bob has/);
       await holdfast(cluster, 'node', 'ready', 'bob');
       await primaryOn(cluster, 'alice', 2);
       await writer.assertNoneLost(rowsIn(cluster));

@@ -112,11 +112,7 @@ test('scripts of the node’s policy: not named, warming up, flapping, hanging, 
   equal(await main(), before, 'a check that changes each time never fails three times in a row');
 
   await cluster.product.apply(nginxWith(`script: hangs, ${EAGER}, grace: 100ms`));
-  await seen(
-    t,
-    cluster,
-    /degraded.*script hangs did not end within 0\.5s, 3 times in a row; nothing is restarted for it/s,
-  );
+  await seen(t, cluster, /degraded.*script hangs did not end within 0\.5s, 3 times in a row; no restart, because/s);
   equal(await main(), before);
   equal(pidsOf(alice, 'sleep').length <= 1, true, 'each is killed before the next begins');
 

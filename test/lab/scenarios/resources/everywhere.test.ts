@@ -148,7 +148,7 @@ clusterTest(
       equal(await downs(), 1);
       match(
         await cluster.product.mustCli(['why', 'proxy']),
-        /the change waits on .* for .*, which began it at|has been taking up the change since .*: /,
+        /the change waits on .* for .*, which began it at|has been applying the change since .*: /,
       );
       equal(client.missed(sinceMs).unanswered, 0, 'the address was on another node');
     });

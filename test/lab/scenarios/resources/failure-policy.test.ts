@@ -4,6 +4,7 @@
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { paramsOf } from '../../../../messages/events/index.ts';
 import {
   Client,
   type Cluster,
@@ -180,7 +181,7 @@ clusterTest(
       equal(critical.code, 2, critical.line);
       match(
         await cluster.product.mustCli(['status']),
-        /it starts nowhere until a person decides -> holdfast group cleanup web/,
+        /it starts nowhere until an operator decides -> holdfast group cleanup web/,
       );
     };
     await staysDown();
@@ -271,7 +272,7 @@ clusterTest(
     t.diagnostic(
       `web runs ${Math.round(monotonicMs() - cutMs)} ms after the LAN was lost, ${Math.round(monotonicMs() - repairedMs)} ms after it was back`,
     );
-    match((await cluster.event('group.retried', { group: 'db' })).detail, /may try again; it gave it up once/);
+    equal(paramsOf(await cluster.event('group.retried', { group: 'db' }), 'group.retried')?.failures, 1);
     equal((await cluster.events()).filter(({ kind, group }) => kind === 'group.retried' && group === 'web').length, 0);
     equal((await cluster.events()).filter(({ kind }) => kind === 'group.cleaned-up').length, 0);
   },

@@ -5,6 +5,7 @@
  */
 import { deepEqual, doesNotMatch, equal, match, notEqual } from 'node:assert/strict';
 import { test } from 'node:test';
+import { paramsOf } from '../../../../messages/events/index.ts';
 import { Cluster, documentOf, type Host, labUnavailable, monotonicMs, resources, until, VIP } from '../../index.ts';
 
 const skip = labUnavailable() ?? false;
@@ -118,7 +119,10 @@ test('an address that is added by hand is deleted, on the wrong node and beside 
   await until(async () => (await addresses(alice)).length === 1, { deadlineMs: 30_000, what: 'the duplicate to go' });
   deepEqual(await addresses(alice), own, 'the one of the lease stays');
   match(await alice.mustExec(['ip', 'route']), /192\.0\.2\.0\/24 dev eth0/);
-  match((await cluster.event('resource.repaired', { node: 'alice' })).detail, /was added on eth0 for good.*taken away/);
+  match(
+    (await cluster.event('resource.repaired', { node: 'alice' })).detail,
+    /was added on eth0 permanently.*: removed/,
+  );
   equal(await pid(alice, 'nginx.service'), owners);
   equal(await cluster.settled('running'), 'alice');
   doesNotMatch(JSON.stringify(await cluster.events()), /node\.refuses|agent\.lease-lost/);
@@ -146,11 +150,12 @@ test('a service that runs before its group has an owner keeps running there, als
   const spans = (await cluster.observer.holdings(VIP)).filter(({ toMs }) => toMs > addedMs);
   equal(spans.length, 1, `the address was there all the time: ${JSON.stringify(spans)}`);
   equal(await pid(bob, 'nginx.service'), before);
-  match((await cluster.event('resource.adopted', { node: 'bob', resource: 'nginx' })).detail, /ran here before/);
   match(
-    (await cluster.event('group.granted', { node: 'bob' })).detail,
-    /as it is: vip-192\.0\.2\.10, nginx of it runs there already/,
+    (await cluster.event('resource.adopted', { node: 'bob', resource: 'nginx' })).detail,
+    /was already running here/,
   );
+  const granted = paramsOf(await cluster.event('group.granted', { node: 'bob' }), 'group.granted');
+  deepEqual([granted?.cause, granted?.adopted], ['first-start', ['vip-192.0.2.10', 'nginx']]);
   equal(await pid(alice, 'nginx.service'), '0');
   deepEqual(await cluster.observer.processOverlaps('nginx', 0), []);
 

@@ -310,8 +310,8 @@ test('a host that is shut down hands its group over before it is gone, in order 
   await until(() => web.lastAnswer?.text === 'bob', { deadlineMs: 40_000, what: 'bob to answer' });
   const answeredMs = monotonicMs() - downMs;
   const log = await poweredOff(alice);
-  match(log, /the host is being shut down: what runs here is handed over/);
-  match(log, /the agent ends: the host is being shut down, and nothing of it is held here any more/);
+  match(log, /the host is being shut down: handing over all groups/);
+  match(log, /the agent ends: the host is being shut down, and this node holds no more leases/);
   equal((await cluster.why()).lastGrant?.cause, 'released', 'no lease had to expire');
   await cluster.settled('running', { on: 'bob' });
   deepEqual(await cluster.observer.overlaps({ sinceMs: 0 }), []);
@@ -337,7 +337,7 @@ test('a host that is shut down while the coordinator is away stops its group by 
   });
   t.diagnostic(`address gone ${Math.round(monotonicMs() - downMs)} ms after poweroff`);
   const log = await poweredOff(alice);
-  match(log, /the agent ends: the host is being shut down, and nothing of it is held here any more/);
+  match(log, /the agent ends: the host is being shut down, and this node holds no more leases/);
   doesNotMatch(log, /lease of epoch .* lost/, 'gracefully, not by force');
 });
 
@@ -347,13 +347,13 @@ test('at shutdown the agent’s unit is stopped first, and can still stop the un
 }, async () => {
   await using lab = await Lab.create({ hosts: ['alice'], init: 'systemd' });
   const alice = lab.host('alice');
-  const room = (name: string) => JSON.stringify(join(repoRoot, 'node-agent', name));
+  const source = (name: string) => JSON.stringify(join(repoRoot, 'node-agent', name));
   await alice.writeFile(
     '/srv/stop.ts',
     `import { writeFileSync } from 'node:fs';
-import { Addresses, Cgroups, Systemd, silent } from ${room('system/index.ts')};
-import { ServiceResource } from ${room('resources/service/service.ts')};
-import { declare } from ${room('../schemas/resources/index.ts')};
+import { Addresses, Cgroups, Systemd, silent } from ${source('system/index.ts')};
+import { ServiceResource } from ${source('resources/service/service.ts')};
+import { declare } from ${source('../schemas/resources/index.ts')};
 setInterval(() => undefined, 60_000);
 const context = { group: 'g', addresses: new Addresses(silent), cgroups: Cgroups.locate(), lifetimeSeconds: () => 9, log: silent };
 const made = await ServiceResource.create(declare({ type: 'service', unit: 'nginx.service' }), context);
