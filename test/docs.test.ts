@@ -56,7 +56,8 @@ for (const document of documents)
       });
 
 /** As `worker/decide/decide.ts`: a path from the root, in backticks. */
-const SOURCE = /`((?:bench|node-agent|packaging|schemas|scripts|test|worker)\/[\w./-]+)`/g;
+const SOURCE =
+  /`((?:bench|cli|importer|messages|playground|node-agent|packaging|schemas|scripts|test|worker)\/[\w./-]+)`/g;
 
 test('every source that a document names is there', () => {
   const missing = documents.flatMap((document) =>

@@ -92,7 +92,7 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   } else {
     if (reset.kind !== 'none')
       io.note(
-        `${resetFile(stateDir)} says that this machine is reset (--reset=${reset.kind}) if a resource cannot be stopped`,
+        `${resetFile(stateDir)} says that this machine is reset (--reset=${reset.kind}) if the guard cannot fence a group`,
       );
     io.note(
       result.policy === 'written'

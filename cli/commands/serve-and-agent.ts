@@ -73,7 +73,7 @@ async function standbyFrom(standbyOf: string | undefined, tokenFile: string | un
 /** Shared by `agent` and `join`. */
 export const RESET_OPTION = [
   '--reset <how>',
-  'how this machine fences itself if a resource cannot be stopped: none; watchdog, also if agent, guard or kernel hang; sysrq, by the guard',
+  'how this machine fences itself if the guard cannot fence a group: none; watchdog, also if agent, guard or kernel hang; sysrq, by the guard',
 ] as const;
 export const WATCHDOG_OPTION = [
   '--watchdog <device>',

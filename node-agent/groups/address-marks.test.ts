@@ -1,7 +1,7 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { GuardGroup } from '../guard/index.ts';
-import { type AddedAddress, bootMs, type InterfaceAddress, silent } from '../system/index.ts';
+import { bootMs, type InterfaceAddress, silent } from '../system/index.ts';
 import { markAddresses } from './address-marks.ts';
 
 test('only unmarked addresses that the guard holds under a valid lease are marked', async () => {
@@ -34,7 +34,7 @@ test('only unmarked addresses that the guard holds under a valid lease are marke
     ['db', group('fired', '192.0.2.14/32')],
     ['expired', { ...group('armed', '192.0.2.15/32'), deadlineMs: bootMs() - 1 }],
   ]);
-  const marked: AddedAddress[] = [];
+  const marked = [];
   await markAddresses(
     { incarnation: 'alice-1', notes: new Map(), promises: new Map(), groups },
     {

@@ -161,7 +161,7 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
   exclusive: () => 'an address',
   teardowns: [
     {
-      proof: 'no interface has the address, unless the host configures it statically',
+      proof: 'no interface has the address, except as the host’s own',
       by: 'the guard; without one the address expires with the lease',
       needs: 'a running kernel',
       stuck: 'reset the machine',

@@ -15,7 +15,7 @@ const FIRST = [
   'grant: declared-dead',
 ];
 const FAULT = 'fault: ';
-/** Only `--json` lists these (played.ts). */
+/** Only `--json` lists these (coverage.ts). */
 const COVERAGE = ['key: ', 'operation: '];
 
 export class Tally {

@@ -116,7 +116,7 @@ test('every operation of the API and every key of the document is covered, or ex
   const missing = () => wanted.filter((counter) => total.count(counter) === 0);
   for (let seed = SEEDS + 1; seed <= SHORT_STORMS.seeds && missing().length > 0; seed++)
     await runStorm(total, { seed, stormMs: SHORT_STORMS.stormMs });
-  assert.deepEqual(missing(), [], 'cover these in test/sim, or exempt them in played.ts');
+  assert.deepEqual(missing(), [], 'cover these in test/sim, or exempt them in coverage.ts');
   assert.deepEqual(staleExemptions(), []);
 });
 

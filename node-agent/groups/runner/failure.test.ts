@@ -1,6 +1,5 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { OnFail } from '../../../schemas/resources/index.ts';
 import { bad, ended, gone, healthy, monitored, shownOf, soft, up } from '../testing/failing.ts';
 import { type Described, Track } from '../testing/track.ts';
 import { FREE_REPAIRS } from './failure.ts';
@@ -70,7 +69,7 @@ describe('fall and rise', () => {
 });
 
 describe('failure handling', () => {
-  const table: [OnFail, string[], string][] = [
+  const table = [
     ['restart', ['resource.failed web', 'resource.restarting web', 'stop log'], 'starting'],
     ['move', ['resource.failed web', 'stop log'], 'stopping'],
     ['stop', ['resource.failed web', 'stop log'], 'stopping'],

@@ -116,7 +116,7 @@ function lostText(
   const advice =
     there.length === 0
       ? 'Check the machine: its power, its network, its agent.'
-      : `${names(there)} ${there.length === 1 ? 'keeps' : 'keep'} running there, as its peers still reach it. Check its connection to the coordinator.`;
+      : `${names(there)} ${there.length === 1 ? 'keeps' : 'keep'} running there, as the node’s peers still reach it. Check its connection to the coordinator.`;
   const lines = [
     ...(isNew ? [`${storyText(last)}, out for ${span(last.outageMs ?? 0)} at most.`] : []),
     why === undefined ? advice : `${sentence(text, status)}.`,

@@ -366,7 +366,7 @@ function fenceText(
       ? ''
       : resetAlways === true
         ? '; from now on its node is reset whenever its lease ends without an orderly stop'
-        : '; from now on its node is reset only if a resource fails to stop';
+        : '; from now on its node is reset only if the guard cannot fence it';
   if (before.fence === fence) return always;
   if (fence === 'guard') return '; from now on it demands no watchdog';
   const lacks = owner !== undefined && durable.nodes[owner]?.fuse?.kind !== 'watchdog';

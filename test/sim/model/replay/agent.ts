@@ -1,4 +1,4 @@
-/** One agent process with its disk and guard. It drives the lease keeper as loop.ts and beginning.ts do. */
+/** One agent process with its disk and guard. It drives the lease keeper as loop.ts and initial-state.ts do. */
 import { leasesInGuard } from '../../../../node-agent/leases/guarded-leases.ts';
 import {
   type KeepEffect,
@@ -86,7 +86,7 @@ export class Agent {
     return promised !== undefined && nowMs < promised.untilMs ? promised : undefined;
   }
 
-  /** Recovers leases and promises from the guard, as beginning.ts does. */
+  /** Recovers leases and promises from the guard, as initial-state.ts does. */
   startAgent(nowMs: number): void {
     const { history, epochs, promiseMs, coordinator, frees, abstentions } = this.guard.disk;
     const found = this.guard.state(this.incarnation, nowMs);

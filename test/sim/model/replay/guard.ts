@@ -99,7 +99,7 @@ export class Guard {
     if (this.lease !== undefined) this.lease = { ...this.lease, fired: true };
   }
 
-  /** P3: another incarnation, as beginning.ts begins it. */
+  /** P3: another incarnation, as initial-state.ts begins it. */
   begin(quarantineEndMs: number): void {
     this.lease = undefined;
     this.promised = undefined;
