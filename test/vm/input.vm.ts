@@ -39,9 +39,9 @@ scenario(
     const local = await shown(
       'doctor on the node to report the disconnect',
       () => doctorOn(other),
-      /^.*r0 is not connected.*$/m,
+      /^.*r0 (is not connected|has no peer).*$/m,
     );
-    match(local, /StandAlone|does not try/);
+    match(local, /StandAlone|is not trying to connect/);
     await untouched(stage, epoch);
     match(await doctorOn(other), /drbdadm connect r0/);
     await other.mustExec('drbdadm connect r0');
