@@ -176,17 +176,16 @@ export class CoordinatorSwitch {
   }
 
   #toSuccessor(to: CoordinatorLocation, why: string): Move {
-    const objection = (found: Found) => {
-      if (termOf(found.generation) <= this.#term())
-        return 'it is not newer than the coordinator that this node knows, and may have been replaced itself';
-      return undefined;
-    };
-    return { to, why, verify: objection };
+    const verify = ({ generation }: Found) =>
+      termOf(generation) <= this.#term()
+        ? 'it is not newer than the coordinator that this node knows, and may have been replaced itself'
+        : undefined;
+    return { to, why, verify };
   }
 
   /** Accepts only the current coordinator instance or, during an outage, a later instance with the same data. */
   #toSame(url: string, why: string): Move {
-    const objection = ({ instance, generation }: Found) => {
+    const verify = ({ instance, generation }: Found) => {
       const current = this.#options.keep().coordinator;
       if (instance !== undefined && instance === current?.instance) return undefined;
       if (!this.#isOutage())
@@ -194,7 +193,7 @@ export class CoordinatorSwitch {
       const isLater = termOf(generation) === this.#term() && generation >= (current?.generation ?? 0);
       return isLater ? undefined : 'the coordinator there has different data from the one that this node knows';
     };
-    return { to: { url }, why, verify: objection };
+    return { to: { url }, why, verify };
   }
 
   /** Switches at the request of a peer or the coordinator, if the policy allows it. */
@@ -221,11 +220,11 @@ export class CoordinatorSwitch {
     }
   }
 
-  async #move({ to, why, urlOrder = this.#urlOrder, verify: objection }: Move): Promise<string | undefined> {
+  async #move({ to, why, urlOrder = this.#urlOrder, verify }: Move): Promise<string | undefined> {
     const { moves, link, journal, log } = this.#options;
     const found = await moves.find(to);
     if ('problem' in found) return found.problem;
-    const problem = objection(found);
+    const problem = verify(found);
     if (problem !== undefined) return problem;
     const place = { url: to.url, clusterKey: found.identity.clusterKey };
     await moves.save({ ...place, ...(urlOrder === 0 ? {} : { urlOrder }) });

@@ -46,12 +46,8 @@ export class DrbdHandlers {
     const { clock } = this.#options;
     const { promise: timedOut, resolve } = Promise.withResolvers<FenceVerdict>();
     const onTimeout = () => resolve(this.#pendingByLastReport(resource, `the verdict on ${resource} has timed out`));
-    const timer = clock.setTimeout(onTimeout, ANSWER_TIMEOUT_MS).unref();
-    try {
-      return await Promise.race([this.#thaw.handler(resource), timedOut]);
-    } finally {
-      clock.clear(timer);
-    }
+    using _timer = clock.setTimeout(onTimeout, ANSWER_TIMEOUT_MS).unref();
+    return await Promise.race([this.#thaw.handler(resource), timedOut]);
   }
 
   /** Probes a DRBD resource now, so that a change is reported without delay. @returns false if the probe failed. */
@@ -77,7 +73,7 @@ export class DrbdHandlers {
   }
 
   async #verdictOn(resource: string): Promise<FenceVerdict> {
-    const { groups, keep, reportReplicas: reportCopies } = this.#options;
+    const { groups, keep, reportReplicas } = this.#options;
     const name = groups.groupOfDrbd(resource);
     if (name === undefined)
       return { verdict: 'none', why: `no group that may run here has the DRBD resource ${resource}` };
@@ -93,7 +89,7 @@ export class DrbdHandlers {
     // the lease may have expired during the probe
     if (holdsLease(keep(), name) && this.#lostPeersAbstain(name, replica)) return { verdict: 'outdated' };
     const answer = this.#fences.wait(name, keep().lastRequest);
-    reportCopies();
+    reportReplicas();
     const isStored = await answer;
     if (!holdsLease(keep(), name)) return { verdict: 'none', why: `the lease of ${name} has ended` };
     if (isStored) return { verdict: 'outdated' };

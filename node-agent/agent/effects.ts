@@ -43,7 +43,7 @@ export class Effects {
   }
 
   execute(effects: readonly KeepEffect[]): void {
-    const { groups, guardedLeases, seen, announcer: telling, clock } = this.#deps;
+    const { groups, guardedLeases, seen, announcer, clock } = this.#deps;
     const promised: Promise<void>[] = [];
     for (const effect of effects) {
       switch (effect.kind) {
@@ -87,16 +87,16 @@ export class Effects {
           groups.configure(effect.config);
           break;
         case 'lost':
-          telling.announce(effect);
+          announcer.announce(effect);
           guardedLeases.lost(effect.group, effect.epoch);
           break;
         case 'on-promises':
         case 'refused':
         case 'reconnected':
-          telling.announce(effect);
+          announcer.announce(effect);
           break;
         case 'invariant-broken':
-          telling.broken(effect, clock.bootMs());
+          announcer.broken(effect, clock.bootMs());
           break;
         default:
           effect satisfies never;

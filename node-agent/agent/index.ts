@@ -48,8 +48,8 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
   }
   try {
     // true only for the process that systemd started directly (systemd.exec(5)); the unit has Restart=always
-    const startedAgain = process.env.SYSTEMD_EXEC_PID === String(process.pid);
-    loop = await AgentLoop.start({ ...options, isSupervised: startedAgain, identity, log, version: VERSION });
+    const isSupervised = process.env.SYSTEMD_EXEC_PID === String(process.pid);
+    loop = await AgentLoop.start({ ...options, isSupervised, identity, log, version: VERSION });
   } catch (error) {
     // an open socket would keep this process alive, and make it pass for a running agent
     socket.close();

@@ -15,7 +15,7 @@ import {
   bootMs,
   cgroupAt,
   controlGroupOf,
-  errnoOf,
+  ignoring,
   leaveRunning,
   Systemd,
   syncDirectory,
@@ -139,10 +139,7 @@ async function reportAbandonment(stateDir: string, state: GuardState): Promise<s
 
 /** @returns undefined where no guard runs. */
 async function withGuard<T>(stateDir: string, work: (guard: GuardClient) => Promise<T>): Promise<T | undefined> {
-  const guard = await GuardClient.connect(stateDir).catch((error: unknown) => {
-    if (error instanceof GuardError && error.code === 'start') return undefined;
-    throw error;
-  });
+  const guard = await GuardClient.connect(stateDir).catch(ignoring(['start']));
   try {
     return guard === undefined ? undefined : await work(guard);
   } finally {
@@ -163,8 +160,6 @@ async function leaveProcesses(units: ReadonlySet<string>): Promise<void> {
 }
 
 async function setAside(stateDir: string, path: string): Promise<void> {
-  await rename(path, `${path}.left`).catch((error: unknown) => {
-    if (errnoOf(error) !== 'ENOENT') throw error;
-  });
+  await rename(path, `${path}.left`).catch(ignoring(['ENOENT']));
   await syncDirectory(stateDir);
 }

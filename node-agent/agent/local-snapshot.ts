@@ -24,19 +24,16 @@ export class LocalSnapshot {
   }
 
   /** Stores a new snapshot. The coordinator resends it until a report names its version. */
-  learn(snapshot: RecoverySnapshot): void {
+  async learn(snapshot: RecoverySnapshot): Promise<void> {
     if (this.#saving === snapshot.version) return;
     this.#saving = snapshot.version;
-    this.#files
-      .saveSnapshot(snapshot)
-      .then(() => {
-        this.#version = snapshot.version;
-      })
-      .catch((error: unknown) => {
-        this.#log.warn(`the recovery snapshot was not saved: ${textOf(error)}`);
-      })
-      .finally(() => {
-        if (this.#saving === snapshot.version) this.#saving = undefined;
-      });
+    try {
+      await this.#files.saveSnapshot(snapshot);
+      this.#version = snapshot.version;
+    } catch (error) {
+      this.#log.warn(`the recovery snapshot was not saved: ${textOf(error)}`);
+    } finally {
+      if (this.#saving === snapshot.version) this.#saving = undefined;
+    }
   }
 }

@@ -68,16 +68,11 @@ async function respond(socket: Socket, line: string, handle: LocalHandler): Prom
   }
 }
 
-function isListening(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    const done = (result: boolean) => {
-      clearTimeout(timer);
-      socket.destroy();
-      resolve(result);
-    };
-    const timer = setTimeout(() => done(true), CONNECT_MS);
-    socket.on('connect', () => done(true));
-    socket.on('error', () => done(false));
-  });
+async function isListening(path: string): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const socket = connect(path);
+  using _timer = setTimeout(() => resolve(true), CONNECT_MS);
+  socket.on('connect', () => resolve(true));
+  socket.on('error', () => resolve(false));
+  return await promise.finally(() => socket.destroy());
 }

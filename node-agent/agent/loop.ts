@@ -83,7 +83,6 @@ export class AgentLoop {
   readonly #ended = Promise.withResolvers<AgentEnd>();
 
   private constructor(options: LoopOptions, machine: Machine, start: Start) {
-    const { stateDir, identity, log, reset } = options;
     this.#options = options;
     this.#machine = machine;
     this.#clock = machine.clock;
@@ -102,12 +101,7 @@ export class AgentLoop {
       },
       exitIfRejoined: () => this.#exitIfRejoined(),
     };
-    this.#parts = partsOf(
-      { stateDir, identity, log, requestedReset: reset?.kind ?? 'none' },
-      machine,
-      start,
-      this.#loop,
-    );
+    this.#parts = partsOf(options, machine, start, this.#loop);
   }
 
   /**
@@ -187,7 +181,7 @@ export class AgentLoop {
     this.#parts.following.close();
     this.#parts.lan.close();
     this.#parts.groups.dispose();
-    this.#parts.mended.end();
+    this.#parts.fixWatcher.end();
     this.#parts.needs.end();
     this.#parts.fencing.dispose();
     this.#parts.drbd.dispose();
@@ -257,7 +251,7 @@ export class AgentLoop {
   }
 
   async #begin(known: Pick<AdoptOptions, 'found' | 'config' | 'everywhere' | 'adopted'>): Promise<void> {
-    const { groups, lan, fencing, link, snapshot: spare, following } = this.#parts;
+    const { groups, lan, fencing, link, snapshot, following } = this.#parts;
     const { config } = known;
     if (config !== undefined) this.#keep = { ...this.#keep, revision: config.revision };
     this.#upgradeLater =
@@ -269,7 +263,7 @@ export class AgentLoop {
     this.#begun = true;
     // renewals do not wait for the remaining startup
     if (!this.#holdsNothing()) this.#tick();
-    await spare.load();
+    await snapshot.load();
     await lan.start();
     following.start();
     // the first tick's requests were not sent, as the socket was not open; a lease may depend on the first reply
@@ -402,7 +396,7 @@ export class AgentLoop {
     // an overtaken reply may describe members that have been replaced since
     const isNewest = request !== undefined && request.number >= this.#keep.lastAnswered;
     if (reply.peers !== undefined && isNewest) void this.#parts.lan.learn(reply.peers);
-    if (reply.spare !== undefined && isNewest) this.#parts.snapshot.learn(reply.spare);
+    if (reply.spare !== undefined && isNewest) void this.#parts.snapshot.learn(reply.spare);
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
     this.#parts.tasks.receive(reply, request?.number);
@@ -451,11 +445,11 @@ export class AgentLoop {
       if (groups.everywhere.mustReportGone(name)) this.#decide({ type: 'news' });
       return;
     }
-    void this.#parts.mended.waiting(name, group.waiting, (key) => group.tryAgain(key));
+    void this.#parts.fixWatcher.waiting(name, group.waiting, (key) => group.tryAgain(key));
     const report = group.report();
     if (report === undefined || (this.#keep.leases[name] !== undefined && isYetToStart(report))) return;
     this.#logState(report);
-    if (report.state === 'running') this.#parts.mended.forget(name);
+    if (report.state === 'running') this.#parts.fixWatcher.forget(name);
     if (this.#parts.reporting.isUrgent(report)) this.#decide({ type: 'news' });
   }
 

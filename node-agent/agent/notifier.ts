@@ -2,11 +2,13 @@
  * Sends this node's own webhook the events that the coordinator has not acknowledged for a while, such as an outage, a
  * lost lease or a fired guard. They also reach the cluster's event log once the coordinator is back.
  */
+
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { type NodeNotice, WEBHOOK_TIMEOUT_MS } from '../../schemas/api/webhook.ts';
 import { signedHeaders } from '../../schemas/api/webhook-signature.ts';
 import type { EventKind } from '../../schemas/events.ts';
+import { definedFields } from '../../schemas/resources/kind.ts';
 import type { Waiting } from '../leases/index.ts';
 import type { Journal, JournalEntry } from '../link/index.ts';
 import { type Notify, readNotify } from '../policy/index.ts';
@@ -101,8 +103,8 @@ export class Notifier {
   }
 
   #notice({ kind, severity, detail, group: lease, resource, epoch }: Entry, agoMs: number): NodeNotice {
-    const { cluster, node, displayName: called } = this.#options;
-    const group = lease === undefined ? undefined : called(lease);
+    const { cluster, node, displayName } = this.#options;
+    const group = lease === undefined ? undefined : displayName(lease);
     const subject = [group, resource].filter((part) => part !== undefined).join('/');
     return {
       schema: 'holdfast/node-notice/v1',
@@ -113,9 +115,7 @@ export class Notifier {
       summary: `${cluster}: ${kind} ${subject === '' ? '' : `${subject} `}on ${node}: ${detail} (not yet reported to the coordinator)`,
       detail,
       at: new Date(Date.now() - agoMs).toISOString(),
-      ...(group === undefined ? {} : { group }),
-      ...(resource === undefined ? {} : { resource }),
-      ...(epoch === undefined ? {} : { epoch }),
+      ...definedFields({ group, resource, epoch }),
     };
   }
 

@@ -18,16 +18,15 @@ import {
   secondsLeft,
   waitingForOwner,
 } from '../leases/index.ts';
-import { type Identity, Journal, MovableLink, nodeKeys, updateNodeFile } from '../link/index.ts';
+import { Journal, MovableLink, nodeKeys, updateNodeFile } from '../link/index.ts';
 import { Lan } from '../peers/index.ts';
 import { Instances } from '../resources/index.ts';
-import type { Log } from '../system/index.ts';
 import { CoordinatorSwitch } from './coordinator-switch.ts';
 import { DrbdHandlers } from './drbd-handlers.ts';
 import { Effects } from './effects.ts';
 import { EndedLeases } from './ended-leases.ts';
 import { LocalSnapshot } from './local-snapshot.ts';
-import type { Guard, Machine } from './machine.ts';
+import type { Guard, Machine, MachineOptions } from './machine.ts';
 import { Reporting } from './reporting.ts';
 import { TaskRunner } from './tasks.ts';
 
@@ -49,7 +48,7 @@ export interface Loop {
   keep(): KeepState;
   decide(event: KeepEvent): void;
   onReply(reply: Reply): void;
-  onResourceEvent(group: string, reportNow: ResourceEvent): void;
+  onResourceEvent(group: string, event: ResourceEvent): void;
   /** A group's report may have changed. */
   onGroupChange(group: string): void;
   /** The claimable groups or the node's facts may have changed. */
@@ -62,29 +61,21 @@ export interface Loop {
 
 export type Parts = Readonly<ReturnType<typeof partsOf>>;
 
-export interface PartsOptions {
-  readonly stateDir: string;
-  readonly identity: Identity;
-  /** The kind of reset that the administrator requested with `--reset`. */
-  readonly requestedReset: string;
-  readonly log: Log;
-}
-
-export function partsOf(options: PartsOptions, machine: Machine, start: Start, loop: Loop) {
-  const { stateDir, identity, requestedReset: asked, log } = options;
+export function partsOf(options: MachineOptions, machine: Machine, start: Start, loop: Loop) {
+  const { stateDir, identity, reset, log } = options;
   const { node, cluster } = identity;
   const { clock, addresses, cgroups, files, saveHistory } = machine;
   const { guard, hello, peerKey, state, adopted, oldGuard } = start;
   const { incarnation } = state;
   const reportNow = () => loop.decide({ type: 'news' });
-  const called = (group: string) => groups.labelOf(group);
+  const displayName = (group: string) => groups.labelOf(group);
   const journal = new Journal(clock.bootMs);
-  const telling = new Announcer(journal, log, called);
+  const announcer = new Announcer(journal, log, displayName);
   const reporting = new Reporting(journal);
   const seen = new SeenEpochs({ stateDir, identity, files, saveHistory, journal, log });
   // only a watchdog guarantees a reset; without one the guard sweeps
   const wanted = (group: string) => (hello.reset.kind === 'watchdog' ? groups.leaseEnd(group) : 'sweep');
-  const leaseEnds = new LeaseEnds({ guard, log, displayName: called, wanted, known: hello.resets });
+  const leaseEnds = new LeaseEnds({ guard, log, displayName, wanted, known: hello.resets });
   const guardedLeases = new GuardedLeases({
     guard,
     cgroups,
@@ -96,7 +87,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
   });
   const fencing = new NodeFencing({
     guard,
-    requestedReset: asked,
+    requestedReset: reset?.kind ?? 'none',
     log,
     journal,
     clock,
@@ -106,7 +97,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onChange: () => queueMicrotask(() => loop.reconsider()),
   });
   fencing.follow(state.timing);
-  const mended = new FixWatcher({ log, clock, files: machine.fileChanges, onChange: reportNow });
+  const fixWatcher = new FixWatcher({ log, clock, files: machine.fileChanges, onChange: reportNow });
   const groupMachine = machine.groups(guard);
   const needs = new Needs({ deps: { ...groupMachine.probes, clock, log }, onChange: reportNow });
   const instances = new Instances({ node, machine: machine.instances, log, onChange: reportNow });
@@ -125,7 +116,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     lifetimeSeconds: (group) => secondsLeft(loop.keep().leases[group], clock.bootMs()),
     onEvent: loop.onResourceEvent,
     onDown: (group, failure) => {
-      if (failure !== undefined) void mended.failed(group, failure);
+      if (failure !== undefined) void fixWatcher.failed(group, failure);
       void effects.onDown(group, failure);
     },
     onStuck: (group) => effects.onStuck(group),
@@ -133,7 +124,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     onChange: loop.onGroupChange,
     onReconsider: loop.reconsider,
     onStorageChange: reportNow,
-    onBroken: (broken) => telling.broken(broken, clock.bootMs()),
+    onBroken: (broken) => announcer.broken(broken, clock.bootMs()),
     onStateNotWritable: (error) => seen.notWritable(error),
   });
   const drbd = new DrbdHandlers({
@@ -156,7 +147,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       loop.decide({ type: 'refused', problem });
       void loop.exitIfRejoined();
     },
-    onWake: () => loop.decide({ type: 'news' }),
+    onWake: reportNow,
     onTransportChange: () => loop.decide({ type: 'transport-changed' }),
     onLost: (id) => loop.decide({ type: 'lost-report', id }),
     onRenewals: (renewals) => loop.decide({ type: 'renewals', renewals }),
@@ -205,7 +196,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     log,
     clock,
     stuck: new Stuck(guard),
-    announcer: telling,
+    announcer,
     keep: loop.keep,
     decide: loop.decide,
     onSettled: loop.onSettled,
@@ -215,7 +206,7 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
     reporting,
     guardedLeases,
     fencing,
-    mended,
+    fixWatcher,
     needs,
     instances,
     groups,
@@ -239,10 +230,10 @@ export function partsOf(options: PartsOptions, machine: Machine, start: Start, l
       cluster,
       journal,
       log,
-      displayName: called,
+      displayName,
       waiting: () => waitingForOwner(loop.keep(), clock.bootMs()),
     }),
     oldGuard,
-    abilities: capabilitiesWith(hello, oldGuard !== undefined),
+    capabilities: capabilitiesWith(hello, oldGuard !== undefined),
   };
 }

@@ -8,7 +8,7 @@ import { isYetToStart } from './reporting.ts';
 
 /** Call once per report: contents that need an acknowledgement are recorded under this id. */
 export function reportContents(parts: Parts, keep: KeepState, id: string, answersMs: number | undefined) {
-  const { groups, reporting, link, lan, fencing, abilities, mended, needs } = parts;
+  const { groups, reporting, link, lan, fencing, capabilities, fixWatcher, needs } = parts;
   const running = groups.all().filter((group) => keep.leases[group.name] !== undefined);
   const reports = [
     ...running
@@ -25,7 +25,7 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     standings: needs.statuses,
     leftovers: groups.orphanReports((group) => holdsLease(keep, group)),
     found: groups.found(),
-    mended: mended.cleared,
+    mended: fixWatcher.cleared,
     copies: groups.replicas(),
     disks: groups.disks,
     roles: parts.instances.reports(),
@@ -33,7 +33,7 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     peers: lan.version,
     fuse: fencing.report(),
     spare: parts.snapshot.version,
-    abilities,
+    abilities: capabilities,
     machine,
     coordinatorAddress,
     answersMs,

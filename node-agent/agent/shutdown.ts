@@ -46,7 +46,7 @@ async function askSystemd(
   if (!existsSync(SYSTEMD_BOOTED)) return false;
   const systemd = new Systemd({ log });
   const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(new Error(`no answer within ${QUERY_TIMEOUT_MS} ms`)), QUERY_TIMEOUT_MS);
+  using _timer = setTimeout(() => reject(new Error(`no answer within ${QUERY_TIMEOUT_MS} ms`)), QUERY_TIMEOUT_MS);
   const asked = ask(systemd);
   // the query may still reject after the timeout
   asked.catch(() => undefined);
@@ -56,7 +56,6 @@ async function askSystemd(
     log.warn(`could not ask systemd ${question} (${textOf(error)}); ${consequence}`);
     return false;
   } finally {
-    clearTimeout(timer);
     systemd.close();
   }
 }

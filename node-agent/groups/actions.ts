@@ -85,7 +85,9 @@ export class Actions {
         this.#act(slot, limitMs, async (resource, signal) => {
           // mutant: passes-on/owner
           if (!this.#own(slot)) return { type: 'stopped', key, method, outcome: { ok: true } };
-          const release = () => this.#releaseHoldings(resource);
+          const release = async () => {
+            if (await this.holdings.release(resource)) this.#options.onHoldingsReleased();
+          };
           const outcome = await (method === 'stop'
             ? resource.stop(signal, release, why)
             : resource.forceStop(signal, release));
@@ -201,10 +203,6 @@ export class Actions {
     }
     return probe;
   }
-
-  async #releaseHoldings(resource: Resource): Promise<void> {
-    if (await this.holdings.release(resource)) this.#options.onHoldingsReleased();
-  }
 }
 
 /** Adds the blocker, if a cause outside the resource is known to have made the action fail. */
@@ -217,6 +215,6 @@ async function withBlocker(
 }
 
 async function blockerOf(resource: Resource): Promise<{ readonly obstacle?: string }> {
-  const obstacle = await resource.blocker?.().catch(() => undefined);
-  return obstacle === undefined ? {} : { obstacle: obstacle.reason };
+  const blocker = await resource.blocker?.().catch(() => undefined);
+  return blocker === undefined ? {} : { obstacle: blocker.reason };
 }

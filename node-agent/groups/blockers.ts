@@ -238,10 +238,8 @@ export class Blockers {
   /** Undefined if the probe fails or times out. */
   async #limited<T>(probe: Promise<T>): Promise<T | undefined> {
     const { promise: late, resolve } = Promise.withResolvers<undefined>();
-    const timer = this.#clock.setTimeout(() => resolve(undefined), PROBE_TIMEOUT_MS).unref();
-    const found = await Promise.race([probe.catch(() => undefined), late]);
-    this.#clock.clear(timer);
-    return found;
+    using _timer = this.#clock.setTimeout(() => resolve(undefined), PROBE_TIMEOUT_MS).unref();
+    return await Promise.race([probe.catch(() => undefined), late]);
   }
 }
 

@@ -36,18 +36,16 @@ export class Fences {
   /**
    * Waits for the reply to a later report. The replica's state must be ready to report before the call.
    * @param after the number of the last request to the coordinator.
-   * @returns whether the reply came within `FENCE_ANSWER_MS`.
+   * @returns whether the reply came within `FENCE_REPLY_MS`.
    */
   async wait(group: string, after: number): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const request: FenceRequest = { group, after, answered: () => resolve(true) };
     this.#open.add(request);
-    const timer = this.#clock.setTimeout(() => resolve(false), FENCE_REPLY_MS);
-    timer.unref();
+    using _timer = this.#clock.setTimeout(() => resolve(false), FENCE_REPLY_MS).unref();
     try {
       return await promise;
     } finally {
-      this.#clock.clear(timer);
       this.#open.delete(request);
     }
   }

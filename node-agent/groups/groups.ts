@@ -230,9 +230,9 @@ export class Groups {
 
   /** Reconsiders after each reply from the coordinator whether orphans are tolerated. */
   onReply(): void {
-    const { epochOf: heldEpoch, observes } = this.#deps;
+    const { epochOf, observes } = this.#deps;
     for (const group of this.#groups.values())
-      if (heldEpoch(group.name) === undefined && observes(group.name)) group.tolerate(this.#tolerance(group.name));
+      if (epochOf(group.name) === undefined && observes(group.name)) group.tolerate(this.#tolerance(group.name));
   }
 
   /** The running resources of each probed group that never had an owner. */

@@ -22,6 +22,7 @@ import { aborted, anySignal, findDevice, textOf } from '../system/index.ts';
 import { whyNeedForbidden } from './needs.ts';
 
 type Refused = PreflightResult['refusals'][number];
+type RunPreflight = (request: PreflightRequest, signal: AbortSignal) => Promise<PreflightResult>;
 
 /** The number of groups that are checked concurrently, sharing their reads of the machine's state. */
 const CONCURRENCY = 8;
@@ -127,14 +128,8 @@ async function failingChecks(group: NodeGroup, policy: Policy, { probe }: Prefli
       const { id, check } = declared;
       if (check === undefined || !policy.checkWhole(declared, group.resources).allowed) return undefined;
       const result = await probe(check, policy, limit);
-      if (result.ok || limit.aborted) return undefined;
-      return {
-        group: group.name,
-        resource: id,
-        check: conditionText(check).slice(0, 300),
-        reason: result.reason,
-        passes: true,
-      };
+      const about = { group: group.name, resource: id, check: conditionText(check).slice(0, 300) };
+      return result.ok || limit.aborted ? undefined : { ...about, reason: result.reason, passes: true };
     }),
   );
   return found.filter((one) => one !== undefined);
@@ -187,16 +182,14 @@ async function suggestName(
   const found = await alternatives(declared).catch(() => undefined);
   if (found === undefined || found.names.some(({ word }) => word === found.word)) return undefined;
   const allowed = found.names.filter((one) => policy.check(one.declared).allowed); // mutant: examine/tells
-  const word = nearest(
-    found.word,
-    allowed.map((one) => one.word),
-  );
+  const words = allowed.map(({ word }) => word);
+  const word = nearest(found.word, words);
   return allowed.find((one) => one.word === word)?.name;
 }
 
 /** Runs the coordinator's newest preflight request, and keeps the result for the reports. */
 export class Preflights {
-  readonly #preflight: (request: PreflightRequest, signal: AbortSignal) => Promise<PreflightResult>;
+  readonly #preflight: RunPreflight;
   readonly #onResult: () => void;
   /** The id of the request in the coordinator's last reply. */
   #requestedId: string | undefined;
@@ -205,11 +198,8 @@ export class Preflights {
   #result: PreflightResult | undefined;
 
   /** @param onResult called when a result is ready to report. */
-  constructor(
-    examine: (request: PreflightRequest, signal: AbortSignal) => Promise<PreflightResult>,
-    onResult: () => void,
-  ) {
-    this.#preflight = examine;
+  constructor(preflight: RunPreflight, onResult: () => void) {
+    this.#preflight = preflight;
     this.#onResult = onResult;
   }
 

@@ -30,14 +30,14 @@ export interface Slot {
   /** Settles when the last action queued for this resource has ended. */
   queue: Promise<void>;
   actionAbort: AbortController;
-  unwatch: (() => void) | undefined;
+  unwatch?: (() => void) | undefined;
   /** Set while the group is not to run here. */
-  idle: IdleProbe | undefined;
+  idle?: IdleProbe | undefined;
   /** Aborts the idle probe in flight. */
-  idleAbort: AbortController | undefined;
+  idleAbort?: AbortController;
   /** Monitors the replica for the lifetime of the slot. */
-  monitor: ReplicaMonitor | undefined;
-  replica: DrbdReplica | undefined;
+  monitor?: ReplicaMonitor | undefined;
+  replica?: DrbdReplica;
   readonly healthCheck: HealthCheck;
 }
 
@@ -79,8 +79,8 @@ export class Slots extends Map<string, Slot> {
       const known = this.get(key);
       if (known !== undefined) known.declaration = planned.declaration;
       else {
-        const checkUp = new HealthCheck((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
-        const slot = newSlot(planned, checkUp);
+        const healthCheck = new HealthCheck((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
+        const slot = newSlot(planned, healthCheck);
         this.set(key, slot);
         slot.monitor = slot.resource.monitorReplica?.((facts) => {
           const replica = { group: name, resource: slot.id, ...facts };
@@ -163,7 +163,7 @@ export class Slots extends Map<string, Slot> {
   }
 }
 
-function newSlot({ declared, declaration, resource, exclusiveKeys = [] }: Planned, checkUp: HealthCheck): Slot {
+function newSlot({ declared, declaration, resource, exclusiveKeys = [] }: Planned, healthCheck: HealthCheck): Slot {
   return {
     id: declared.id,
     declaration,
@@ -173,12 +173,7 @@ function newSlot({ declared, declaration, resource, exclusiveKeys = [] }: Planne
     isEnded: false,
     queue: Promise.resolve(),
     actionAbort: new AbortController(),
-    unwatch: undefined,
-    idle: undefined,
-    idleAbort: undefined,
-    monitor: undefined,
-    replica: undefined,
-    healthCheck: checkUp,
+    healthCheck,
   };
 }
 

@@ -4,8 +4,8 @@ import { on } from 'node:events';
 import { existsSync, watch } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Holding } from '../resources/index.ts';
-import { escapeOctal } from '../system/index.ts';
+import type { AddressProbeResult, Holding } from '../resources/index.ts';
+import { escapeOctal, ignoring } from '../system/index.ts';
 import { type ResetReport, resetOf, resetReport } from './reset-report.ts';
 import { type GuardPromise, type GuardState, type GuardVoters, parseGuardState, textOfVoters } from './state.ts';
 
@@ -46,11 +46,9 @@ export interface GuardLease {
   readonly epoch: number;
   /** The lease's expiry. */
   readonly deadlineMs: number;
-  /** When the guard fires and addresses expire; at most the deadline (`fuseInstant` in schemas/limits.ts). */
+  /** When the guard fires and addresses expire; at most the deadline (`fireInstant` in schemas/limits.ts). */
   readonly fireAtMs: number;
 }
-
-export type AddressProbeResult = { readonly taken: false } | { readonly taken: true; readonly mac: string };
 
 export interface GuardOptions {
   /** The executable to start if no guard is running. Without it, a missing guard is an error. */
@@ -62,6 +60,8 @@ export interface GuardOptions {
   /** Called once if the connection ends without `close()`. If the guard has died, no lease is armed any more. */
   readonly onLost?: (reason: GuardError) => void;
 }
+
+type LeaseTimes = Pick<GuardLease, 'deadlineMs' | 'fireAtMs'>;
 
 interface Pending {
   readonly multiline: string[] | undefined;
@@ -134,7 +134,12 @@ export class GuardClient {
   close(): void {
     this.#ended ??= new GuardError('lost', 'the connection to the guard was closed here');
     this.#socket.destroy();
-    this.#rejectAll(this.#ended);
+    for (const { timer, reject } of this.#pending.splice(0)) {
+      clearTimeout(timer);
+      reject(this.#ended);
+    }
+    for (const { reject } of this.#probes.values()) reject(this.#ended);
+    this.#probes.clear();
   }
 
   /**
@@ -162,12 +167,7 @@ export class GuardClient {
    * @returns undefined for a guard that does not know this request.
    */
   async build(): Promise<string | undefined> {
-    try {
-      return (await this.#request('build'))[0];
-    } catch (error) {
-      if (error instanceof GuardError && error.code === 'syntax') return undefined;
-      throw error;
-    }
+    return (await this.#request('build').catch(ignoring(['syntax'])))?.[0];
   }
 
   /**
@@ -206,7 +206,7 @@ export class GuardClient {
    * @returns the effective times.
    * @throws GuardError `epoch`, `late`, `range`, `fired`, `full`, `watchdog`.
    */
-  arm(lease: GuardLease, voters: GuardVoters): Promise<{ deadlineMs: number; fireAtMs: number }> {
+  arm(lease: GuardLease, voters: GuardVoters): Promise<LeaseTimes> {
     return this.#lease('arm', lease, ` ${textOfVoters(voters)}`);
   }
 
@@ -225,7 +225,7 @@ export class GuardClient {
    * @returns the effective times.
    * @throws GuardError `unknown`, `epoch`, `late`, `range`, `fired`.
    */
-  pet(lease: GuardLease): Promise<{ deadlineMs: number; fireAtMs: number }> {
+  pet(lease: GuardLease): Promise<LeaseTimes> {
     return this.#lease('pet', lease, '');
   }
 
@@ -313,11 +313,7 @@ export class GuardClient {
     }
   }
 
-  async #lease(
-    verb: 'arm' | 'pet' | 'rest',
-    lease: GuardLease,
-    suffix: string,
-  ): Promise<{ deadlineMs: number; fireAtMs: number }> {
+  async #lease(verb: 'arm' | 'pet' | 'rest', lease: GuardLease, suffix: string): Promise<LeaseTimes> {
     const times = `${Math.floor(lease.deadlineMs)} ${Math.floor(lease.fireAtMs)}`;
     const [deadlineMs, fireAtMs] = await this.#request(`${verb} ${lease.group} ${lease.epoch} ${times}${suffix}`);
     return { deadlineMs: Number(deadlineMs), fireAtMs: Number(fireAtMs) };
@@ -394,18 +390,8 @@ export class GuardClient {
   #end(reason: GuardError): void {
     if (this.#ended !== undefined) return;
     this.#ended = reason;
-    this.#socket.destroy();
-    this.#rejectAll(reason);
+    this.close();
     this.#onLost?.(reason);
-  }
-
-  #rejectAll(reason: GuardError): void {
-    for (const { timer, reject } of this.#pending.splice(0)) {
-      clearTimeout(timer);
-      reject(reason);
-    }
-    for (const { reject } of this.#probes.values()) reject(reason);
-    this.#probes.clear();
   }
 }
 

@@ -32,7 +32,7 @@ export function resetOf(text: string | undefined): GuardReset {
   return { kind: 'watchdog', device, leastS: seconds(min), mostS: seconds(max), noWayOut: stop === 'nowayout' };
 }
 
-/** @param fields of the answer to `reset`, without its `ok`. */
+/** Parses the fields of the reply to `reset`, without its `ok`. */
 export function resetReport([reset, state, timeoutS, latencyMs, pettedAtMs]: readonly string[]): ResetReport {
   return {
     reset: resetOf(reset),

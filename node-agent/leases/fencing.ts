@@ -27,7 +27,7 @@ import {
 import { type Fencing as FuseReport, fencingProblem, timingWith } from '../../schemas/wire/fencing.ts';
 import { type GuardClient, GuardError, type GuardReset } from '../guard/index.ts';
 import type { Journal } from '../link/index.ts';
-import { type Clock, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
+import { type Clock, ignoring, type Log, systemClock, type Timer, textOf } from '../system/index.ts';
 
 /** The optional capabilities that an agent with this guard reports. */
 export function capabilitiesWith(
@@ -100,15 +100,15 @@ export class NodeFencing {
   constructor(options: NodeFencingOptions) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
-    const { reset, requestedReset: asked, log, seen } = options;
+    const { reset, requestedReset, log, seen } = options;
     const flaw = reset.kind === 'watchdog' ? seen.flaw(reset.device) : undefined;
     if (reset.kind === 'watchdog' && flaw !== undefined) {
       this.#flaw = `${reset.device} is not suitable for fencing: ${flaw}`;
       log.warn(`nothing is started here: ${this.#flaw}`);
     }
-    if (asked !== reset.kind)
+    if (requestedReset !== reset.kind)
       log.warn(
-        `the guard that runs has --reset=${reset.kind}, and this agent --reset=${asked}: the guard’s setting applies until the guard is replaced (docs/operations.md, Watchdog)`,
+        `the guard that runs has --reset=${reset.kind}, and this agent --reset=${requestedReset}: the guard’s setting applies until the guard is replaced (docs/operations.md, Watchdog)`,
       );
     if (reset.kind === 'watchdog' && reset.noWayOut)
       log.warn(
@@ -123,16 +123,10 @@ export class NodeFencing {
     const { reset, guard, isIdle, seen, onChange } = this.#options;
     if (reset.kind !== 'watchdog') return;
     const { device } = reset;
-    let isOpen: boolean;
-    try {
-      isOpen = (await guard.resetReport()).open;
-    } catch (error) {
-      // the loop handles a lost guard
-      if (error instanceof GuardError) return;
-      throw error;
-    }
+    const report = await guard.resetReport().catch(ignoring(GuardError));
+    if (report === undefined) return; // the loop handles a lost guard
     // The guard was asked first, so a device it just closed has stopped. With a lease it may open it at any time.
-    const isTaken = !isOpen && seen.runs(device) && isIdle();
+    const isTaken = !report.open && seen.runs(device) && isIdle();
     if (isTaken === (this.#taken !== undefined)) return;
     if (isTaken) this.#onTaken(`${device} is in use by ${seen.holder(device) ?? 'an unknown process'}`);
     else this.#onFree(device);

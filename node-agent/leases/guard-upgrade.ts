@@ -3,19 +3,24 @@
  * state (guard/handover.c), in the same unit or else as a child of this agent. If that is not possible now, the old
  * guard keeps running, and the reason is reported.
  */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { GuardClient, GuardError } from '../guard/index.ts';
-import { bootMs, type Log, run, Systemd, textAt, textOf, unitOf } from '../system/index.ts';
+import { bootMs, ignoring, type Log, run, Systemd, textAt, textOf, unitOf } from '../system/index.ts';
 import { guardArguments, type ResetChoice } from './reset-choice.ts';
 
 /** Far longer than a replacement takes; no lease may expire meanwhile. */
 const REPLACE_MS = 5_000;
+const TIMED_OUT = `not finished within ${REPLACE_MS} ms`;
 
-export interface GuardPlace {
+interface GuardUpgrade {
   readonly stateDir: string;
   /** The guard that is installed. */
   readonly guardPath: string;
+  readonly reset: ResetChoice;
+  readonly log: Log;
 }
 
 /**
@@ -31,7 +36,7 @@ async function buildOf(guardPath: string): Promise<string | undefined> {
 const RETRY_TIMEOUT_MS = 1_000;
 
 /** True if a running guard is known to differ from the installed one. @throws {GuardError} if it hangs. */
-async function isGuardOld({ stateDir, guardPath }: GuardPlace): Promise<boolean> {
+async function isGuardOld({ stateDir, guardPath }: GuardUpgrade): Promise<boolean> {
   const installed = await buildOf(guardPath);
   try {
     const running = await runningBuild(stateDir).catch((error: unknown) => {
@@ -51,13 +56,8 @@ async function runningBuild(
   stateDir: string,
   options: { readonly answerMs?: number } = {},
 ): Promise<{ readonly build: string | undefined } | undefined> {
-  let guard: GuardClient;
-  try {
-    guard = await GuardClient.connect(stateDir, options);
-  } catch (error) {
-    if (error instanceof GuardError) return undefined;
-    throw error;
-  }
+  const guard = await GuardClient.connect(stateDir, options).catch(ignoring(GuardError));
+  if (guard === undefined) return undefined;
   try {
     return { build: await guard.build() };
   } finally {
@@ -81,9 +81,7 @@ function killHungGuard(stateDir: string, { message }: GuardError): GuardError {
 }
 
 /** @returns why an older guard keeps running; undefined if the installed guard runs, or none. */
-export async function upgradeGuard(
-  options: GuardPlace & { reset: ResetChoice; log: Log },
-): Promise<string | undefined> {
+export async function upgradeGuard(options: GuardUpgrade): Promise<string | undefined> {
   const { stateDir, log } = options;
   if (!(await isGuardOld(options))) return undefined;
   const beganMs = bootMs();
@@ -103,7 +101,7 @@ async function replaceInUnit(unit: string): Promise<string | undefined> {
   const systemd = new Systemd();
   try {
     const { ended } = await systemd.enqueue('ReloadUnit', unit);
-    const result = await Promise.race([ended, timeout()]);
+    const result = await Promise.race([ended, sleep(REPLACE_MS, TIMED_OUT, { ref: false })]);
     if (result === 'done') return undefined;
     const { statusText } = await systemd.unit(unit);
     return statusText || `systemctl reload ${unit}: ${result}; journalctl -u ${unit} has more`;
@@ -114,19 +112,10 @@ async function replaceInUnit(unit: string): Promise<string | undefined> {
   }
 }
 
-function timeout(): Promise<string> {
-  return new Promise((resolve) =>
-    setTimeout(() => resolve(`not finished within ${REPLACE_MS} ms`), REPLACE_MS).unref(),
-  );
-}
-
 /** @returns the reason for a failure. */
-async function replaceHere(options: GuardPlace & { reset: ResetChoice }): Promise<string | undefined> {
-  const { stateDir, guardPath, reset } = options;
+async function replaceHere({ stateDir, guardPath, reset }: GuardUpgrade): Promise<string | undefined> {
   const args = ['--state-dir', stateDir, '--replace', ...guardArguments(reset)];
   const done = await run([guardPath, ...args], { env: {}, timeoutMs: REPLACE_MS });
   if (done.code === 0) return undefined;
-  return (
-    done.notStarted ?? (done.output.trim().replace(/^holdfast-guard: /, '') || `not finished within ${REPLACE_MS} ms`)
-  );
+  return done.notStarted ?? (done.output.trim().replace(/^holdfast-guard: /, '') || TIMED_OUT);
 }

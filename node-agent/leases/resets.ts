@@ -41,7 +41,7 @@ export class LeaseEnds {
 
   /** Sends the guard the fencing mode of an armed lease, if that has changed. @throws GuardError. */
   async sync(group: string, epoch: number): Promise<void> {
-    const { guard, known, displayName: called, log } = this.#options;
+    const { guard, known, displayName, log } = this.#options;
     const how = this.#endOf(group);
     const last = this.#sent.get(group);
     if (last?.epoch === epoch && last.how === how) return;
@@ -49,7 +49,7 @@ export class LeaseEnds {
     this.#sent.set(group, { epoch, how });
     if (!known && how === 'reset')
       log.warn(
-        `${called(group)}: the guard is older than this agent and would not reset the machine for a resource that it cannot fence; replace it while the node is empty (docs/operations.md, Upgrade)`,
+        `${displayName(group)}: the guard is older than this agent and would not reset the machine for a resource that it cannot fence; replace it while the node is empty (docs/operations.md, Upgrade)`,
         { group },
       );
   }
@@ -67,10 +67,10 @@ export class LeaseEnds {
 
   /** The lease has ended without a graceful stop. With `always` this fires the guard, which kills this process. */
   lost(group: string, epoch: number): void {
-    const { guard, known, wanted, displayName: called, log } = this.#options;
+    const { guard, known, wanted, displayName, log } = this.#options;
     if (!known || wanted(group) !== 'always') return;
     log.warn(
-      `${called(group)}: the machine is reset, because its lease ended without an orderly stop (fence: always)`,
+      `${displayName(group)}: the machine is reset, because its lease ended without an orderly stop (fence: always)`,
       { group },
     );
     // without a guard nobody pets the watchdog

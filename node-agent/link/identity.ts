@@ -24,7 +24,7 @@ import {
   signText,
 } from '../../schemas/wire/session.ts';
 import { identityFiles, resetFile, StateFile } from '../state/index.ts';
-import { parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
+import { ignoring, parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
 
 const nodeFileSchema = z.object({
   /** Base URL of the coordinator's API, ending in a slash, with an optional certificate pin (schemas/wire/pin.ts). */
@@ -264,7 +264,7 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
 /** @returns undefined if the identity is unusable or revoked, and may be replaced. @throws {IdentityError} */
 async function validIdentity(request: JoinRequest, existing: NodeFile): Promise<Identity | undefined> {
   const { stateDir, url, cluster, node } = request;
-  const identity = await usable(loadIdentity(stateDir));
+  const identity = await loadIdentity(stateDir).catch(ignoring(IdentityError));
   // an identity without its key is useless
   if (identity === undefined) return undefined;
   // a script that repeats the join may still name the URL from before `node set-url`
@@ -290,18 +290,8 @@ async function validIdentity(request: JoinRequest, existing: NodeFile): Promise<
   );
 }
 
-/** @returns undefined if the files cannot be used. */
-async function usable<T>(read: Promise<T>): Promise<T | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (error instanceof IdentityError) return undefined;
-    throw error;
-  }
-}
-
 /** The key of an unfinished join, so that it can be repeated; otherwise a new one. */
 async function enrollingKey(path: string): Promise<string> {
-  const key = (await usable(readKey(path))) ?? generateKeyPairSync('ed25519').privateKey;
+  const key = (await readKey(path).catch(ignoring(IdentityError))) ?? generateKeyPairSync('ed25519').privateKey;
   return key.export({ type: 'pkcs8', format: 'pem' }).toString();
 }

@@ -14,10 +14,7 @@ const TIMEOUT_MS = 10_000;
 
 /** The coordinator refused the new key; the node keeps the old one. */
 export class RekeyRefused extends Error {
-  constructor(why: string) {
-    super(why);
-    this.name = 'RekeyRefused';
-  }
+  override name = 'RekeyRefused';
 }
 
 /**

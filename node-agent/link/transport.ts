@@ -5,9 +5,11 @@
  * The transport makes no decisions: it authenticates (schemas/wire/session.ts) and validates each message, and passes
  * it to the lease keeper.
  */
+
 import type { KeyObject } from 'node:crypto';
 import { waitedSchema } from '../../schemas/api/api.ts';
 import { LONG_POLL_MS, MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
+import { definedFields } from '../../schemas/resources/kind.ts';
 import { downMessageSchema, type Renewals, type Reply, replySchema } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import {
@@ -129,10 +131,7 @@ export class Transport {
 
   /** This machine's id and the last WebSocket's remote address, which show if the coordinator runs on a node. */
   place(): Pick<Report, 'machine' | 'coordinatorAddress'> {
-    return {
-      ...(this.#machine === undefined ? {} : { machine: this.#machine }),
-      ...(this.#address === undefined ? {} : { coordinatorAddress: this.#address }),
-    };
+    return definedFields({ machine: this.#machine, coordinatorAddress: this.#address });
   }
 
   /** The last known reason why reports get no reply; undefined while they do. */
@@ -287,7 +286,7 @@ export class Transport {
     const limits = { timeoutMs, maxBytes: MAX_REPLY_BYTES + SEAL_LENGTH };
     const agent = agentFor(new URL(this.#http.identity.url));
     const socket = await TextWebSocket.open(url, { headers, agent, ...limits }, handlers);
-    const tooLate = setTimeout(() => reject(new Error(`no session within ${timeoutMs} ms`)), timeoutMs);
+    using _tooLate = setTimeout(() => reject(new Error(`no session within ${timeoutMs} ms`)), timeoutMs);
     try {
       const begin = sessionSchema.safeParse(parseJson(await first));
       if (!begin.success) throw new Error('it does not begin with a session');
@@ -300,8 +299,6 @@ export class Transport {
     } catch (error) {
       socket.close(1000, 'no session');
       throw error;
-    } finally {
-      clearTimeout(tooLate);
     }
   }
 

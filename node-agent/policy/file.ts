@@ -148,6 +148,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   const listOf = (node: unknown): Entry[] => (isSeq(node) ? node.items.map(entryOf) : [entryOf(node)]);
   const mapOf = (node: unknown, what: string): YAMLMap =>
     isMap(node) ? node : fail(isAlias(node) ? NO_ALIAS : `${what} must be a map of names to values`, node);
+  const pairsOf = (node: unknown, what: string) => (isEmptyNode(node) ? [] : mapOf(node, what).items);
   const knownKey = (pair: Pair, known: readonly string[]): string => {
     const key = plainValue(textOf(pair.key));
     if (known.includes(key)) return key;
@@ -164,7 +165,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
     const key = `${name.provider}:${name.type}`;
     if (agents.has(key)) fail(`${key} is listed twice`, pair.key);
     const params = new Map<string, { line: number; values: readonly Entry[] }>();
-    for (const parameter of isEmptyNode(pair.value) ? [] : mapOf(pair.value, key).items) {
+    for (const parameter of pairsOf(pair.value, key)) {
       const parameterName = textOf(parameter.key);
       if (!isParameterName(parameterName))
         fail(`${JSON.stringify(parameterName)} cannot be the name of a parameter`, parameter.key);
@@ -180,10 +181,9 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   };
 
   const scripts = new Map<string, Entry>();
-  if (isEmptyNode(document.contents)) return { hasAllowKey: false, lists, agents, scripts };
-  let isSaid = false;
+  let hasAllowKey = false;
   let followsCoordinator = true;
-  for (const top of mapOf(document.contents, 'the policy').items) {
+  for (const top of pairsOf(document.contents, 'the policy')) {
     const key = knownKey(top, ['allow', 'scripts', 'followCoordinator']);
     if (key === 'followCoordinator') {
       const value = plainValue(textOf(top.value));
@@ -192,7 +192,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       continue;
     }
     if (key === 'scripts') {
-      for (const { key, value } of isEmptyNode(top.value) ? [] : mapOf(top.value, 'scripts').items) {
+      for (const { key, value } of pairsOf(top.value, 'scripts')) {
         const name = textOf(key);
         const entry = isEmptyNode(value) ? fail(`${name} has no command`, key) : entryOf(value);
         const problem = scriptProblem(name, entry.value);
@@ -201,14 +201,12 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       }
       continue;
     }
-    isSaid = true;
-    if (isEmptyNode(top.value)) continue;
-    for (const pair of mapOf(top.value, 'allow').items) {
+    hasAllowKey = true;
+    for (const pair of pairsOf(top.value, 'allow')) {
       const key = knownKey(pair, [...LISTS, 'ocf']);
       const list = LISTS.find((name) => name === key);
       if (list === undefined) {
-        if (isEmptyNode(pair.value)) continue;
-        for (const agent of mapOf(pair.value, 'ocf').items) readAgent(agent);
+        for (const agent of pairsOf(pair.value, 'ocf')) readAgent(agent);
         continue;
       }
       if (isEmptyNode(pair.value))
@@ -221,7 +219,7 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       lists[list] = entries;
     }
   }
-  return { hasAllowKey: isSaid, lists, agents, scripts, ...(followsCoordinator ? {} : { followsCoordinator }) };
+  return { hasAllowKey, lists, agents, scripts, ...(followsCoordinator ? {} : { followsCoordinator }) };
 }
 
 /** @returns why the name or the command is invalid. */

@@ -5,7 +5,7 @@
 import { unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { identityFiles } from '../state/index.ts';
-import { writeFileDurably } from '../system/index.ts';
+import { ignoring, writeFileDurably } from '../system/index.ts';
 import { PolicyError, type PolicyRules, parsePolicy, readPolicyFile, rulesIn } from './file.ts';
 
 export interface PolicyInForce {
@@ -45,12 +45,8 @@ export async function policyInForce(path: string, remembered?: string): Promise<
 
 /** True if peers may redirect this node to another coordinator. False without a usable policy. */
 export async function mayFollowCoordinator(stateDir: string): Promise<boolean> {
-  try {
-    return (await policyInForce(identityFiles(stateDir).policy)).rules.followsCoordinator !== false;
-  } catch (error) {
-    if (error instanceof PolicyError) return false;
-    throw error;
-  }
+  const policy = await policyInForce(identityFiles(stateDir).policy).catch(ignoring(PolicyError));
+  return policy !== undefined && policy.rules.followsCoordinator !== false;
 }
 
 /** Writes the copy. If that fails the old copy is deleted, because it may allow more. */
@@ -78,14 +74,8 @@ function suspectedDamage(text: string | undefined, rules: PolicyRules, before: s
 }
 
 async function readCopy(path: string) {
-  try {
-    const text = await readPolicyFile(copyOf(path));
-    return text === undefined ? undefined : parsed(text, copyOf(path));
-  } catch (error) {
-    // the copy cannot be trusted
-    if (error instanceof PolicyError) return undefined;
-    throw error;
-  }
+  const text = await readPolicyFile(copyOf(path)).catch(ignoring(PolicyError)); // a refused copy cannot be trusted
+  return text === undefined ? undefined : parsed(text, copyOf(path));
 }
 
 function parsed(text: string, path: string) {

@@ -79,12 +79,12 @@ export class AbsentResource implements Resource {
     return this.#present?.start(signal) ?? fail(this.#problem, 'hard');
   }
 
-  async stop(signal: AbortSignal, letGo?: ReleaseHoldings): Promise<Outcome> {
-    return this.#present?.stop(signal, letGo) ?? this.#killOrphans();
+  async stop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
+    return this.#present?.stop(signal, release) ?? this.#killOrphans();
   }
 
-  async forceStop(signal: AbortSignal, letGo?: ReleaseHoldings): Promise<Outcome> {
-    return this.#present?.forceStop(signal, letGo) ?? this.#killOrphans();
+  async forceStop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
+    return this.#present?.forceStop(signal, release) ?? this.#killOrphans();
   }
 
   watch(changed: (what: string) => void, should?: 'run' | 'be down'): () => void {

@@ -105,12 +105,10 @@ export interface Announcer {
   /** Announces the address (gratuitous ARP request and reply, or an unsolicited neighbour advertisement). @param address without prefix. */
   announce(interfaceName: string, address: string): Promise<void>;
   /** Sends a conflict probe for the address, and waits `timeoutMs` for a reply. */
-  probe(
-    interfaceName: string,
-    address: string,
-    timeoutMs: number,
-  ): Promise<{ readonly taken: false } | { readonly taken: true; readonly mac: string }>;
+  probe(interfaceName: string, address: string, timeoutMs: number): Promise<AddressProbeResult>;
 }
+
+export type AddressProbeResult = { readonly taken: false } | { readonly taken: true; readonly mac: string };
 
 /** A kernel object that only one node may hold at a time. The guard releases it when the lease ends. */
 export type Holding =

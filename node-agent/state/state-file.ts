@@ -226,8 +226,8 @@ export class StateFile {
     return parseFile(recoverySnapshotSchema, await this.#read('spare.json'));
   }
 
-  async saveSnapshot(spare: RecoverySnapshot): Promise<void> {
-    await this.#write('spare.json', spare);
+  async saveSnapshot(snapshot: RecoverySnapshot): Promise<void> {
+    await this.#write('spare.json', snapshot);
   }
 
   /** @returns none if the file is damaged. Running groups are then adopted according to the configuration. */

@@ -254,11 +254,16 @@ export function subnetsOf(interfaces: readonly NetworkInterface[]): string[] {
     for (const { address, prefixLength, family } of link.addresses) {
       const range = ipaddr.parse(address).range();
       if (prefixLength >= (family === 4 ? 32 : 128) || prefixLength === 0 || range === 'linkLocal') continue;
-      const network = family === 4 ? ipaddr.IPv4 : ipaddr.IPv6;
-      found.add(`${network.networkAddressFromCIDR(`${address}/${prefixLength}`)}/${prefixLength}`);
+      found.add(networkOf(address, prefixLength));
     }
   }
   return [...found];
+}
+
+/** The network that an address with a prefix length is in: `192.0.2.10/24` is in `192.0.2.0/24`. */
+export function networkOf(address: string, prefixLength: number): string {
+  const family = address.includes(':') ? ipaddr.IPv6 : ipaddr.IPv4;
+  return `${family.networkAddressFromCIDR(`${address}/${prefixLength}`)}/${prefixLength}`;
 }
 
 /** By interface, the number of running deletions for which `promote_secondaries` was enabled. */

@@ -13,6 +13,15 @@ export function tolerating<T, U>(codes: readonly string[], act: () => T, otherwi
   }
 }
 
+/** A `catch` handler that turns errors of this class, or with one of these codes, into undefined. */
+export function ignoring(expected: readonly string[] | (new (...args: never[]) => Error)) {
+  return (error: unknown): undefined => {
+    const isExpected =
+      typeof expected === 'function' ? error instanceof expected : expected.includes(errnoOf(error) ?? '');
+    if (!isExpected) throw error;
+  };
+}
+
 /** The message of an error, or else its code: the AggregateError of a failed connect has no message. */
 export function textOf(error: unknown): string {
   return error instanceof Error ? error.message || (errnoOf(error) ?? error.name) : String(error);

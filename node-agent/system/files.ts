@@ -1,7 +1,7 @@
 import { constants, watch } from 'node:fs';
 import { access, type FileHandle, open, readFile, rename, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { errnoOf, textOf } from './errors.ts';
+import { errnoOf, ignoring, textOf } from './errors.ts';
 
 /** Editors write a file in several steps. */
 const SETTLE_MS = 200;
@@ -37,12 +37,7 @@ const explain = (code: string, cause: unknown) => WRITE_ERRORS[code] ?? textOf(c
 
 /** @returns undefined if there is no such file. */
 export async function readIfThere(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return await readFile(path, 'utf8').catch(ignoring(['ENOENT']));
 }
 
 const pending = new Map<string, Promise<void>>();

@@ -9,19 +9,20 @@ export {
   isLinkLocal,
   linkNamed,
   type NetworkInterface,
+  networkOf,
   subnetsOf,
 } from './addresses.ts';
 export { Cgroup, Cgroups, cgroupAt, type GroupCgroup, LEFT_RUNNING, leaveRunning } from './cgroup.ts';
 export { bootMs } from './clock.ts';
 export { DbusError } from './dbus.ts';
 export { diskIds } from './disk-identity.ts';
-export { errnoOf, textOf, tolerating } from './errors.ts';
+export { errnoOf, ignoring, textOf, tolerating } from './errors.ts';
 export { FileWriteError, readIfThere, syncDirectory, watchForFile, whyUnwritable, writeFileDurably } from './files.ts';
 export { type Followed, followLines } from './follow.ts';
 export { connectInTime, readAnswer } from './http.ts';
 export { journalLog } from './journal-log.ts';
 export { parseJson } from './json.ts';
-export { type Log, type LogFields, logLine, silent, withLogFields } from './log.ts';
+export { type Log, logLine, silent, withLogFields } from './log.ts';
 export {
   containerKind,
   knownFileSystems,

@@ -55,11 +55,7 @@ export class IpBatch {
   async #work(key: string, cgroup: GroupCgroup | undefined): Promise<void> {
     // wait one event loop iteration, to batch the commands that one event causes
     await new Promise(setImmediate);
-    for (
-      let queued = this.#waiting.get(key);
-      queued !== undefined && queued.length > 0;
-      queued = this.#waiting.get(key)
-    ) {
+    for (let queued = this.#waiting.get(key); queued?.length; queued = this.#waiting.get(key)) {
       this.#waiting.set(key, []);
       await this.#runBatch(queued, cgroup);
     }

@@ -23,10 +23,10 @@ function passedSocket(env: NodeJS.ProcessEnv): number | undefined {
   return at === -1 ? undefined : FIRST_PASSED + at;
 }
 
-/** Every entry names the node and the cluster. @param called returns a group's display name. */
+/** Every entry names the node and the cluster. @param displayName returns a group's display name. */
 export function journalLog(
   { node, cluster }: { readonly node: string; readonly cluster: string },
-  called: (group: string) => string,
+  displayName: (group: string) => string,
   env: NodeJS.ProcessEnv = process.env,
 ): Log {
   const isRead = journalReads(env);
@@ -34,7 +34,7 @@ export function journalLog(
   const socket = isRead ? passed : undefined;
   const write = (priority: Priority, message: string, about: LogFields = {}) => {
     const line = logLine(message);
-    const group = about.group === undefined ? undefined : called(about.group);
+    const group = about.group === undefined ? undefined : displayName(about.group);
     if (socket !== undefined && trySend(socket, entryOf(priority, line, { node, cluster, ...about, group }))) return;
     const prefix = isRead ? `<${priority}>` : priority === 4 ? 'warning: ' : '';
     process.stderr.write(`${prefix}${line}\n`);

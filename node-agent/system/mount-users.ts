@@ -4,7 +4,7 @@
  */
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { errnoOf, tolerating } from './errors.ts';
+import { errnoOf, ignoring, tolerating } from './errors.ts';
 import { deviceNumber, liesOn, readMounts } from './mounts.ts';
 import { GONE, listed, processes, statOf } from './processes.ts';
 
@@ -185,9 +185,5 @@ async function bounded(reading: Promise<string>): Promise<string | undefined> {
     void Promise.allSettled([reading]).then(() => hungReads--);
     resolve(undefined);
   }, MAPS_MS);
-  const whole = reading.catch((error: unknown) => {
-    if (GONE.includes(errnoOf(error) ?? '')) return undefined;
-    throw error;
-  });
-  return await Promise.race([whole, late]);
+  return await Promise.race([reading.catch(ignoring(GONE)), late]);
 }

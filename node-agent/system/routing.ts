@@ -94,32 +94,33 @@ export class AddressRouting {
    * @returns for each entry, whether it was missing.
    */
   async put(
-    ways: readonly RoutingEntry[],
+    entries: readonly RoutingEntry[],
     known: boolean,
     within: Within,
   ): Promise<(IpOutcome & { added?: boolean })[]> {
     return await Promise.all(
-      ways.map(async (way) => {
-        const added = await this.#changes.run(commandOf(known && way.kind === 'route' ? 'append' : 'add', way), within);
+      entries.map(async (entry) => {
+        const verb = known && entry.kind === 'route' ? 'append' : 'add';
+        const added = await this.#changes.run(commandOf(verb, entry), within);
         if (added.ok || !/File exists/.test(added.reason)) return { ...added, added: added.ok };
-        if (known || way.kind === 'rule') return { ok: true };
-        const ours = await this.#routesTo(way, 'proto', PROTOCOL);
+        if (known || entry.kind === 'rule') return { ok: true };
+        const ours = await this.#routesTo(entry, 'proto', PROTOCOL);
         if (ours.length === 0) return { ok: false, reason: 'the host has such a route of its own' };
         // the existing route belongs to another address, or to an earlier start
-        const beside = await this.#changes.run(commandOf('append', way), within);
+        const beside = await this.#changes.run(commandOf('append', entry), within);
         return beside.ok || /File exists/.test(beside.reason) ? { ok: true } : beside;
       }),
     );
   }
 
   /** @returns the first error; undefined if all entries are gone. */
-  async remove(ways: readonly RoutingEntry[], signal: AbortSignal): Promise<string | undefined> {
-    const outcomes = await Promise.all(ways.map((way) => this.#changes.run(commandOf('delete', way), { signal })));
+  async remove(entries: readonly RoutingEntry[], signal: AbortSignal): Promise<string | undefined> {
+    const outcomes = await Promise.all(entries.map((one) => this.#changes.run(commandOf('delete', one), { signal })));
     return outcomes.flatMap((one) => (one.ok || NOT_THERE.test(one.reason) ? [] : [one.reason]))[0];
   }
 
   /** Deletes the orphaned routes and rules that an earlier document declared for this source address. */
-  async removeOrphans(ways: readonly RoutingEntry[], signal: AbortSignal): Promise<void> {
+  async removeOrphans(entries: readonly RoutingEntry[], signal: AbortSignal): Promise<void> {
     const rules = await this.#read(['rule', 'show']);
     const routes = await this.#read(['route', 'show', 'table', 'all', 'proto', PROTOCOL]);
     const numbers = numbersOfTables();
@@ -129,7 +130,7 @@ export class AddressRouting {
       // the document may give the table's number while `ip` prints its name, or the reverse
       return [kind, to, numbers.get(table) ?? table, wordAfter(words, 'via') ?? ''].join(' ');
     };
-    const known = new Set(ways.map(keyOf));
+    const known = new Set(entries.map(keyOf));
     const left = [
       ...rules
         .filter(({ protocol, src }) => protocol === PROTOCOL && src === this.#address)
@@ -142,30 +143,31 @@ export class AddressRouting {
           const via = gateway === undefined ? [] : ['via', `${gateway}`];
           return { kind: 'route', words: [`${dst}`, ...via, 'src', this.#address, 'table', `${table}`] };
         }),
-    ].filter((way) => !known.has(keyOf(way)));
+    ].filter((entry) => !known.has(keyOf(entry)));
     if (left.length > 0) await this.remove(left, signal);
   }
 
   /** @returns the first entry that `put` could not add now, and why. */
   async firstConflict<Kind extends RoutingEntry>(
-    ways: readonly Kind[],
-  ): Promise<{ readonly way: Kind; readonly why: string } | undefined> {
-    for (const way of ways) {
-      const why = await this.#conflict(way);
-      if (why !== undefined) return { way, why };
+    entries: readonly Kind[],
+  ): Promise<{ readonly entry: Kind; readonly why: string } | undefined> {
+    for (const entry of entries) {
+      const why = await this.#conflict(entry);
+      if (why !== undefined) return { entry, why };
     }
     return undefined;
   }
 
-  async #conflict(way: RoutingEntry): Promise<string | undefined> {
-    const table = wordAfter(way.words, 'table') ?? 'main';
-    if (way.kind === 'rule' && /^\d+$/.test(table)) return undefined;
+  async #conflict(entry: RoutingEntry): Promise<string | undefined> {
+    const table = wordAfter(entry.words, 'table') ?? 'main';
+    const isRoute = entry.kind === 'route';
+    if (!isRoute && /^\d+$/.test(table)) return undefined;
     try {
-      const there = await (way.kind === 'route' ? this.#routesTo(way) : this.#read(['rule', 'show', 'table', table]));
+      const there = await (isRoute ? this.#routesTo(entry) : this.#read(['rule', 'show', 'table', table]));
       const usual = this.#family === '-6' ? 1024 : 0;
-      const metric = Number(wordAfter(way.words, 'metric') ?? usual);
+      const metric = Number(wordAfter(entry.words, 'metric') ?? usual);
       const isTaken = there.some((one) => one.protocol !== PROTOCOL && (one.metric ?? 0) === metric);
-      return way.kind === 'route' && isTaken ? 'the host has such a route of its own' : undefined;
+      return isRoute && isTaken ? 'the host has such a route of its own' : undefined;
     } catch (error) {
       // `ip` also fails for an empty table, which is usable
       const isUnknown = NO_TABLE.test(textOf(error));

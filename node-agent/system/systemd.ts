@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DbusConnection, DbusError } from './dbus.ts';
 import type { DbusCall, DbusMessage, DbusValue } from './dbus-message.ts';
-import { textOf } from './errors.ts';
+import { ignoring, textOf } from './errors.ts';
 import { type Log, silent } from './log.ts';
 import {
   type Activity,
@@ -389,9 +389,7 @@ export class Systemd {
 const isUnanswered = (error: unknown) => error instanceof DbusError && UNANSWERED.test(error.code);
 
 /** Ignores this error of systemd, and throws every other. */
-const unless = (code: string) => (error: unknown) => {
-  if (!(error instanceof DbusError) || error.code !== `org.freedesktop.systemd1.${code}`) throw error;
-};
+const unless = (code: string) => ignoring([`org.freedesktop.systemd1.${code}`]);
 
 /** The object of a unit: everything but letters and digits is written as `_` and its code. */
 export function objectPath(unit: string): string {

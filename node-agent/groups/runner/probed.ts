@@ -27,7 +27,7 @@ type Unhealthy = Exclude<Probe, { state: 'running' }>;
 export function onProbed(
   state: RunState,
   resource: RunResource,
-  { probe, obstacle }: { readonly probe: Probe; readonly obstacle?: string },
+  { probe, obstacle: blocker }: { readonly probe: Probe; readonly obstacle?: string },
   nowMs: number,
 ): RunOutcome {
   switch (resource.state.is) {
@@ -36,7 +36,7 @@ export function onProbed(
     case 'checking':
       return probe.state === 'running'
         ? onHealthy(state, resource, resource.state, probe, nowMs)
-        : onUnhealthy(state, resource, resource.state, probe, obstacle, nowMs);
+        : onUnhealthy(state, resource, resource.state, probe, blocker, nowMs);
     default:
       return { state, effects: [] };
   }
@@ -110,7 +110,7 @@ function onUnhealthy(
   resource: RunResource,
   { was, reprobe }: Checking,
   probe: Unhealthy,
-  obstacle: string | undefined,
+  blocker: string | undefined,
   nowMs: number,
 ): RunOutcome {
   const { key, policy } = resource;
@@ -120,7 +120,7 @@ function onUnhealthy(
   const failure =
     probe.state === 'failed' ? probe : ({ severity: 'soft', reason: 'it does not run any more' } as const);
   const ended = probe.state === 'stopped' || probe.ended === true;
-  const isAwaited = resource.blocked !== undefined && obstacle !== undefined;
+  const isAwaited = resource.blocked !== undefined && blocker !== undefined;
   if (!ended && !isAwaited && failedProbes < policy.fall && (was === undefined || was === 'below-fall')) {
     const reason = `monitor failed, ${failedProbes} of ${policy.fall} that count as a failure: ${failure.reason}`;
     return { state: set(state, key, { state: nextCheck(resource, nowMs, 'below-fall'), reason }), effects: [] };
@@ -129,7 +129,7 @@ function onUnhealthy(
     return { state: set(state, key, { state: nextCheck(resource, nowMs, was), reason: failure.reason }), effects: [] };
   if (probe.state === 'stopped' && resource.repairable && whyUnmanaged(state) === undefined)
     return repair(state, resource, failure.reason, nowMs);
-  return failedByBlocker(state, resource, failure, obstacle, nowMs);
+  return failedByBlocker(state, resource, failure, blocker, nowMs);
 }
 
 /** The resource may have stopped: repairs it at once if it can be repaired, and probes it otherwise. */

@@ -55,11 +55,7 @@ export function optionOf(
   name: string,
   ...sections: readonly string[]
 ): string | undefined {
-  for (const section of sections) {
-    const value = options[section]?.[name];
-    if (value !== undefined) return value;
-  }
-  return undefined;
+  return sections.map((section) => options[section]?.[name]).find((value) => value !== undefined);
 }
 
 /** Finds a connection's peer by address or name, which DRBD 9 reports. 8.4 reports neither, but has only one peer. */

@@ -2,7 +2,9 @@
  * Monitors a DRBD replica on every node: brings it up, reports each change of state, and never promotes it. Completes a
  * failed or interrupted `drbdadm up`. After a split brain or a manual disconnect the replica stays StandAlone.
  */
+
 import { REPLICA_POLL_MS } from '../../../schemas/limits.ts';
+import { definedFields } from '../../../schemas/resources/kind.ts';
 import type { Log, RunResult } from '../../system/index.ts';
 import { textOf } from '../../system/index.ts';
 import type { ReplicaFacts, ReplicaMonitor } from '../resource.ts';
@@ -171,9 +173,7 @@ export class DrbdMonitor implements ReplicaMonitor {
       ...copy,
       role: copy.role === 'Secondary' && (wasPromoting || promoting()) ? 'Promoting' : copy.role,
       guarded: guarded && resource !== undefined,
-      ...(config === undefined ? {} : { config: config.digest }),
-      ...(generation === undefined ? {} : { generation }),
-      ...(problem === undefined ? {} : { problem: problem.slice(0, 400) }),
+      ...definedFields({ config: config?.digest, generation, problem: problem?.slice(0, 400) }),
     });
     return 'state' in seen;
   }

@@ -196,8 +196,8 @@ export function lastLine(result: RunResult): string {
   const last = result.output
     .trim()
     .split('\n')
-    .filter((line) => !/^\s*dmesg\(1\)/.test(line))
-    .at(-1)
+    .findLast((line) => !/^\s*dmesg\(1\)/.test(line))
+
     ?.trim();
   return last || `it ended with ${result.signal ?? `exit code ${result.code}`}`;
 }

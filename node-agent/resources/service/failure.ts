@@ -49,7 +49,7 @@ export function whyDown(
     case 'timeout':
       return soft(`systemd gave up waiting for it (a time-out of the unit); ${log}`);
     case 'exit-code': {
-      const command = state.starts.find(({ began, succeeded: well, exitCode = 0 }) => began && !well && exitCode !== 0);
+      const command = state.starts.find(({ began, succeeded, exitCode = 0 }) => began && !succeeded && exitCode !== 0);
       const code = command?.exitCode ?? (state.exit.how === 'exited' ? state.exit.status : 0);
       const spawn = spawnFailure(unit, code, command?.path);
       if (spawn !== undefined)

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf, DeclaredTimes } from '../../../schemas/resources/index.ts';
+import { definedFields } from '../../../schemas/resources/kind.ts';
 import {
   type Activity,
   aborted,
@@ -73,7 +74,7 @@ export class ServiceResource implements Resource {
   readonly #control: UnitControl;
   readonly #cgroups: UnitCgroups;
   readonly #timeouts: Readonly<Record<'start' | 'stop', JobTimeout>>;
-  #progress = '';
+  progress = '';
   /** The last probe that systemd answered, or the result of a start since. A stop clears it. */
   #lastProbe: Probe | undefined;
   /** RemainAfterExit= and ExecStop=: the unit may be active with an empty cgroup. */
@@ -174,12 +175,11 @@ export class ServiceResource implements Resource {
     if (known !== undefined && isUp(known.active)) return { ...(await this.#probeCgroups()), ...instanceIdOf(known) };
     const state = await this.#systemd.unit(this.#unit);
     const { active, sub } = state;
-    if (isUp(active))
-      return {
-        ...(await this.#probeCgroups()),
-        ...instanceIdOf(state),
-        ...(recurring ? {} : await this.#startedBy(state)),
-      };
+    if (isUp(active)) {
+      const probe = await this.#probeCgroups();
+      const startedBy = recurring ? undefined : await probableStarter(this.#unit, state, this.#systemd);
+      return { ...probe, ...instanceIdOf(state), ...definedFields({ startedBy }) };
+    }
     if (recurring && isEndingByItself(state)) return { state: 'failed', ...(await this.#whyDown(state)), ended: true };
     // a unit between two states counts as running: without a lease it has to be stopped
     if (!isDown(active)) {
@@ -194,19 +194,10 @@ export class ServiceResource implements Resource {
     return recurring ? { state: 'failed', ...(await this.#whyDown(state)), ended: true } : { state: 'stopped' };
   }
 
-  async #startedBy(state: UnitState): Promise<{ readonly startedBy?: string }> {
-    const startedBy = await probableStarter(this.#unit, state, this.#systemd);
-    return startedBy === undefined ? {} : { startedBy };
-  }
-
   /** Explains why the unit is down, from its own output if that gives the cause. */
   async #whyDown(state: UnitState, starting = false): Promise<Failure> {
     const printed = mayHaveLoggedCause(state) ? await readUnitOutput(state.invocation, state.result) : [];
     return whyDown(this.#unit, state, { starting, causeLine: causeLineOf(printed, starting) });
-  }
-
-  get progress(): string {
-    return this.#progress;
   }
 
   /** Runs a start or stop for as long as the document or systemd allows, and keeps `progress` up to date. */
@@ -218,7 +209,7 @@ export class ServiceResource implements Resource {
     this.#lastProbe = undefined;
     const poll = async () => {
       const state = await this.#systemd.unit(this.#unit);
-      this.#progress = progressOf(what, state);
+      this.progress = progressOf(what, state);
       return state;
     };
     try {
@@ -226,7 +217,7 @@ export class ServiceResource implements Resource {
     } catch (error) {
       return failure(error);
     } finally {
-      this.#progress = '';
+      this.progress = '';
     }
   }
 
@@ -242,14 +233,14 @@ export class ServiceResource implements Resource {
     this.outside = runsOutside(this.#cgroups.known);
     if (this.#cgroups.populatedOutsideSessions()) return { state: 'running' };
     const state = await this.#systemd.unit(this.#unit);
-    const stray = this.#cgroups.escaped(state);
-    if (stray === undefined) return { state: 'running' };
-    if (!(await ownsSession(stray.path, state.mainPid)))
+    const escaped = this.#cgroups.escaped(state);
+    if (escaped === undefined) return { state: 'running' };
+    if (!(await ownsSession(escaped.path, state.mainPid)))
       return {
         state: 'running',
-        note: `it runs in ${stray.path}, which may contain other processes: the guard cannot kill it; use User= in the unit instead of su`,
+        note: `it runs in ${escaped.path}, which may contain other processes: the guard cannot kill it; use User= in the unit instead of su`,
       };
-    this.#cgroups.addSession(stray);
+    this.#cgroups.addSession(escaped);
     this.outside = false;
     return { state: 'running', holdsMore: true };
   }

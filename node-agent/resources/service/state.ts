@@ -23,7 +23,7 @@ export function persistsWithoutProcesses(state: UnitState, processes: boolean): 
 export function incompleteStop(unit: string, state: UnitState): string | undefined {
   const { active, stops } = state;
   // mutant: gone/by-stop-commands
-  if (active !== 'failed' || !stops.some(({ began }) => began) || stops.every(({ succeeded: well }) => well))
+  if (active !== 'failed' || !stops.some(({ began }) => began) || stops.every(({ succeeded }) => succeeded))
     return undefined;
   return `its stop commands (ExecStop=) failed (journalctl -u ${unit}), so what it has set up may still be there; make sure that it is gone, then: systemctl reset-failed ${shellWord(unit)}`;
 }

@@ -5,6 +5,7 @@ import {
   LEASE_METRIC,
   linkNamed,
   type NetworkInterface,
+  networkOf,
 } from '../../system/index.ts';
 import type { Severity } from '../resource.ts';
 
@@ -49,10 +50,6 @@ export function parseVipAddress(text: string): VipAddress | { readonly problem: 
   if (!moveable.includes(range)) return refuse(`${match[1]} is a ${range} address`);
   if (six && match[1].includes('.')) return refuse('write an IPv6 address without an IPv4 part');
   return { address: address.toString(), prefixLength };
-}
-
-function subnetOf({ address, prefixLength }: VipAddress): string {
-  return `${ipaddr.IPv4.networkAddressFromCIDR(`${address}/${prefixLength}`)}/${prefixLength}`;
 }
 
 function contains(network: string, prefixLength: number, address: string): boolean {
@@ -247,7 +244,9 @@ export function choosePlace(
     );
     if (isSource && full === 32 && first !== undefined) return { ...single, prefixLength: first.prefixLength };
     if (link.loopback || vip.prefixLength === full || covers(own) || inside(own)) return single;
-    return full === 32 ? { ...single, subnet: subnetOf(vip) } : { ...single, prefixLength: vip.prefixLength };
+    return full === 32
+      ? { ...single, subnet: networkOf(vip.address, vip.prefixLength) }
+      : { ...single, prefixLength: vip.prefixLength };
   };
 
   if (wanted !== undefined) {

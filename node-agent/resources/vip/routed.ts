@@ -153,7 +153,7 @@ export class RoutedVip implements Resource {
     if (before !== undefined) return before;
     const found = await this.#routing.firstConflict(this.#entries());
     if (found !== undefined)
-      return { reason: `the ${found.way.kind} “${found.way.text}” cannot be added: ${found.why}` };
+      return { reason: `the ${found.entry.kind} “${found.entry.text}” cannot be added: ${found.why}` };
     return this.#context.mayBeProvided?.(this.id) === true ? undefined : this.#unreachableRoute();
   }
 

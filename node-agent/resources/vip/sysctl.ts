@@ -48,7 +48,7 @@ export type Placed = { readonly wanted: DiagnosedOf<'vip'>; readonly place: Plac
 
 const report = findingMaker('network-settings');
 
-/** @param places where each address would be put; an address without a place is left out. */
+/** @param places where each address would be put; an address without a place is omitted. */
 export function networkSettingFindings(places: readonly Placed[], read = readSetting): Finding[] {
   const found = places.flatMap(({ wanted, place }) => {
     const [address = ''] = wanted.resource.address.split('/');

@@ -9,7 +9,7 @@ import {
   ruleDanger,
   ruleText,
 } from '../../../schemas/resources/index.ts';
-import { Addresses, subnetsOf } from '../../system/index.ts';
+import { Addresses, networkOf, subnetsOf } from '../../system/index.ts';
 import { type AllowList, fixedDefaults, type ListPermission, listPermission } from '../permission.ts';
 import type { ResourceType } from '../resource.ts';
 import { diagnose } from './diagnose.ts';
@@ -64,17 +64,11 @@ function parseNetwork(text: string): Network | { readonly problem: string } {
   return { text, address, length };
 }
 
-/** The network that an address with a prefix length is in: `192.0.2.10/24` is in `192.0.2.0/24`. */
-function networkOf(network: Network): string {
-  const family = network.address instanceof ipaddr.IPv6 ? ipaddr.IPv6 : ipaddr.IPv4;
-  return `${family.networkAddressFromCIDR(`${network.address}/${network.length}`)}/${network.length}`;
-}
-
 function addressPermission(address: string): ListPermission {
   const network = parseNetwork(address);
   return {
     list: 'vip',
-    entry: 'problem' in network ? address : networkOf(network),
+    entry: 'problem' in network ? address : networkOf(`${network.address}`, network.length),
     find(entries, { vip: subnets = [] }) {
       const found = findNetwork(address, entries, subnets);
       return 'by' in found ? found : { problem: `vip: ${found.problem}` };

@@ -1,8 +1,20 @@
 import { LINK_GRACE_MS, PREPARE_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { linkNamed, type NetworkInterface } from '../../system/index.ts';
-import type { Holding, Outcome, Probe, Resource, ResourceContext, StartBlocker } from '../resource.ts';
-import { BaseResource, fail, failedProbe, failure, type ProbeOptions } from '../resource.ts';
+import {
+  BaseResource,
+  fail,
+  failedProbe,
+  failure,
+  type Holding,
+  type Outcome,
+  type Probe,
+  type ProbeOptions,
+  type Refused,
+  type Resource,
+  type ResourceContext,
+  type StartBlocker,
+} from '../resource.ts';
 import { type AddressEvent, AddressEvents } from './events.ts';
 import { Neighbours } from './neighbours.ts';
 import {
@@ -81,10 +93,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
    * @returns the resource, or why this node cannot run it. An address that is here without a lease is the node's own; as a virtual one it would be
    * deleted wherever the group does not run.
    */
-  static async create(
-    declaration: DeclarationOf<'vip'>,
-    context: ResourceContext,
-  ): Promise<VipResource | { readonly problem: string }> {
+  static async create(declaration: DeclarationOf<'vip'>, context: ResourceContext): Promise<VipResource | Refused> {
     const vip = parseVipAddress(declaration.address);
     if ('problem' in vip) return vip;
     if (declaration.interface !== undefined && !/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,126}$/.test(declaration.interface))

@@ -51,28 +51,19 @@ export class Actions {
 
   /** Runs an action whose tool calls wait for the coordinator until the action ends. */
   async run<T>(action: () => Promise<T>): Promise<T> {
-    return (await this.#call(action, [], false)).result;
+    return (await this.runInterruptible([], false, action)).result;
   }
 
   /**
    * Runs an action and kills it on any of `causes`, so that it neither times out nor assumes its write was stored.
    * @param action its signal fires when it is to be killed.
    */
-  runInterruptible<T>(
+  async runInterruptible<T>(
     causes: readonly Interruption[],
     isMonitor: boolean,
     action: (signal: AbortSignal) => Promise<T>,
     timeoutMs = WRITE_TIMEOUT_MS,
   ): Promise<{ readonly result: T; readonly cut: Interruption | undefined }> {
-    return this.#call(action, causes, isMonitor, Math.min(timeoutMs, WRITE_TIMEOUT_MS));
-  }
-
-  async #call<T>(
-    action: (signal: AbortSignal) => Promise<T>,
-    causes: readonly Interruption[],
-    isMonitor: boolean,
-    timeoutMs = WRITE_TIMEOUT_MS,
-  ) {
     const [ended, killed] = [new AbortController(), new AbortController()];
     let cut: Interruption | undefined;
     const interrupt = (cause: Interruption) => {
@@ -85,7 +76,7 @@ export class Actions {
       isMonitor,
       onRefused: () => interrupt('refused'),
       waitFor: (reply) => {
-        const timer = this.#clock.setTimeout(() => interrupt('unheard'), timeoutMs);
+        const timer = this.#clock.setTimeout(() => interrupt('unheard'), Math.min(timeoutMs, WRITE_TIMEOUT_MS));
         return reply.finally(() => this.#clock.clear(timer));
       },
     };

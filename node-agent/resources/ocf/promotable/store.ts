@@ -1,4 +1,5 @@
 /** The instance state that survives agent restarts. The file is below /run, so a reboot begins a new session. */
+import { addAbortListener } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import { demotionSchema, sampleSchema } from '../../../../schemas/wire/replication.ts';
@@ -6,7 +7,7 @@ import { attributeWriteSchema, instanceRoleSchema, ROLES, roleViewSchema } from 
 import { parseJson } from '../../../system/index.ts';
 import type { InstanceFiles } from './machine.ts';
 
-const rememberedSchema = z.object({
+const recordSchema = z.object({
   session: z.string(),
   /** The number of the last write. */
   written: z.int(),
@@ -37,7 +38,7 @@ const rememberedSchema = z.object({
   /** Private attributes of this node that are too long for the coordinator, by name. */
   local: z.record(z.string(), z.string()).default({}),
 });
-export type InstanceRecord = Readonly<z.infer<typeof rememberedSchema>>;
+export type InstanceRecord = Readonly<z.infer<typeof recordSchema>>;
 
 export class InstanceStore {
   readonly #file: InstanceFiles['runtime'];
@@ -48,8 +49,8 @@ export class InstanceStore {
   constructor(file: InstanceFiles['runtime'], first: Pick<InstanceRecord, 'session' | 'wasPromoted'>) {
     this.#file = file;
     this.#now =
-      rememberedSchema.safeParse(parseJson(file.read())).data ??
-      rememberedSchema.parse({
+      recordSchema.safeParse(parseJson(file.read())).data ??
+      recordSchema.parse({
         ...first,
         written: 0,
         pending: [],
@@ -88,14 +89,12 @@ export class InstanceStore {
   async until(isTrue: (now: InstanceRecord) => boolean, signal: AbortSignal): Promise<boolean> {
     if (isTrue(this.#now) || signal.aborted) return isTrue(this.#now);
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const giveUp = () => resolve(false);
     const unwatch = this.watch(() => isTrue(this.#now) && resolve(true));
-    signal.addEventListener('abort', giveUp);
+    using _abort = addAbortListener(signal, () => resolve(false));
     try {
       return await promise;
     } finally {
       unwatch();
-      signal.removeEventListener('abort', giveUp);
     }
   }
 }
