@@ -17,7 +17,7 @@ const paused = { since: healthy.at, until: '2026-11-22T10:00:00.000Z', reason: '
 const withOutage = (differs: Partial<typeof outage>) => clusterWith({ outage: { ...outage, ...differs } });
 const stopped = { ...db, state: 'stopped', owner: null } as const;
 const unsafe = { survives: false, reason: 'bob does not listen for peers' };
-const strayOf = (resource: string) => ({
+const orphanOf = (resource: string) => ({
   leftovers: [{ group: 'db', resource, reason: 'its stop has not ended yet' }],
 });
 const twice = {
@@ -203,12 +203,12 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
       resetAlways: true,
       candidates: db.candidates.map((one) => ({
         ...one,
-        reasons: [{ rule: 'refuses', resource: 'fence', detail: 'its agent does not know `fence: always`' }],
+        reasons: [{ rule: 'refuses', resource: 'fence', detail: 'its agent does not support `fence: always`' }],
       })),
     }),
     {
       notes: [
-        /^db runs on alice WITHOUT the reset that it demands -> its agent does not know/,
+        /^db runs on alice WITHOUT the reset that it demands -> its agent does not support/,
         /^db does not start on bob, which lacks the reset/,
       ],
     },
@@ -260,18 +260,18 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
     },
   ],
   'a stray runs beside the owner’s': [
-    clusterWith({}, { bob: strayOf('pool') }),
+    clusterWith({}, { bob: orphanOf('pool') }),
     {
       level: 'DEGRADED',
       notes: [/^bob still has pool of db without a lease, alice RUNS IT AS WELL: .*confirm-dead bob$/],
     },
   ],
   'a stray of the owner itself: its lease is running out': [
-    clusterWith({}, { alice: strayOf('pool') }),
+    clusterWith({}, { alice: orphanOf('pool') }),
     { level: 'DEGRADED', notes: [/^alice still has pool .*which blocks the group on every node/] },
   ],
   'a stray while the owner is still starting': [
-    clusterWith({ state: 'starting' }, { bob: strayOf('nginx') }),
+    clusterWith({ state: 'starting' }, { bob: orphanOf('nginx') }),
     { notes: [/^bob still has nginx of db without a lease, alice may run it as well/] },
   ],
   'a paused group that is no longer configured stops when the pause ends': [

@@ -59,7 +59,7 @@ async function ask(program: string, args: readonly string[], input = ''): Promis
 }
 
 /** The webhook was tried, the outage is over, and web has a successor: each in its own time. */
-const TOLD_LAST = [
+const LATEST_METRICS = [
   /^holdfast_webhook_last_attempt_ok\{.*\} 1$/m,
   /^holdfast_group_last_outage_end_timestamp_seconds\{.*\} 1/m,
   /^holdfast_group_successor_info\{.*node="alice"\} 1$/m,
@@ -67,7 +67,7 @@ const TOLD_LAST = [
 ];
 
 /** What a coordinator says of a cluster in which alice lost `web` to bob, she would take it over again, and carol has not joined. */
-async function told(): Promise<string> {
+async function scrapeMetrics(): Promise<string> {
   const [receiver, shop] = await Promise.all([
     Receiver.start(),
     startPlayground({ document: documentOf('shop', ['alice', 'bob']) }),
@@ -88,12 +88,12 @@ async function told(): Promise<string> {
     const made = await shop.call('POST', 'tokens', { name: 'prometheus', role: 'viewer' });
     const { secret } = (await made.json()) as { secret: string };
     let text = '';
-    const isTold = async () => {
+    const isComplete = async () => {
       const asked = { authorization: `Bearer ${secret}` };
       text = await (await fetch(`${shop.url}/v1/clusters/shop/metrics`, { headers: asked })).text();
-      return TOLD_LAST.every((line) => line.test(text));
+      return LATEST_METRICS.every((line) => line.test(text));
     };
-    await until(isTold, { deadlineMs: 60_000, what: `the metrics to have ${TOLD_LAST.join(', ')}` });
+    await until(isComplete, { deadlineMs: 60_000, what: `the metrics to have ${LATEST_METRICS.join(', ')}` });
     return text;
   } finally {
     await Promise.all([receiver.close(), shop.close()]);
@@ -174,7 +174,7 @@ test('each probed database instance has a replication state, and a position and 
 describe('monitoring', () => {
   let metrics = '';
   before(async () => {
-    metrics = await told();
+    metrics = await scrapeMetrics();
   });
 
   test('the coordinator says who runs a group, who would take it over, and how long its last outage was', () => {

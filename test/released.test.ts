@@ -31,12 +31,12 @@ function newest(): TestCluster {
   return new TestCluster({ ...plain, groups: { db: { ...db, resources, resetAlways: true } } });
 }
 
-function told(cluster: TestCluster, abilities?: readonly string[]): NodeConfig {
+function configSent(cluster: TestCluster, capabilities?: readonly string[]): NodeConfig {
   const reply = cluster.report('bob', {
     revision: 0,
-    ...(abilities === undefined ? {} : { abilities: [...abilities] }),
+    ...(capabilities === undefined ? {} : { abilities: [...capabilities] }),
   });
-  if (reply.config === undefined) throw new Error('bob was not told the configuration');
+  if (reply.config === undefined) throw new Error('bob was not sent the configuration');
   return reply.config;
 }
 
@@ -50,7 +50,7 @@ test('an agent of the first release reads a document with keys that it does not 
   );
 });
 
-test('an agent of the first release is told a timing that it accepts, where the others have shorter leases', {
+test('an agent of the first release is sent a timing that it accepts, where the others have shorter leases', {
   skip,
 }, async () => {
   const { wire } = await released();
@@ -65,7 +65,7 @@ test('an agent that goes back to the first release knows its groups by the files
   const { stateFile } = await released();
   const dir = mkdtempSync(join(tmpdir(), 'holdfast-back-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  const written = told(newest(), [SUPPORTS_LINK_GRACE]);
+  const written = configSent(newest(), [SUPPORTS_LINK_GRACE]);
   equal(written.groups[0]?.resources[0]?.type === 'vip' && written.groups[0].resources[0].patienceMs, 5_000);
   const files = new StateFile(dir);
   await files.saveConfig(written);

@@ -17,7 +17,7 @@ function shownIn(source: string): readonly string[] {
 }
 
 /** @returns what is wrong with a command; undefined: nothing. */
-function mistakeIn(shown: string): string | undefined {
+function errorIn(shown: string): string | undefined {
   const words = shown
     .split(/\s+/)
     .slice(1)
@@ -44,10 +44,10 @@ test('every command that the coordinator and its page show exists', () => {
   const shown = files.flatMap((file) => shownIn(readFileSync(join(repoRoot, file), 'utf8')));
   ok(shown.length > 50);
   deepEqual(
-    shown.flatMap((one) => mistakeIn(one) ?? []),
+    shown.flatMap((one) => errorIn(one) ?? []),
     [],
   );
-  deepEqual(['holdfast grouip stop', 'holdfast move X --into X'].map(mistakeIn), [
+  deepEqual(['holdfast grouip stop', 'holdfast move X --into X'].map(errorIn), [
     'holdfast grouip stop: no command grouip',
     'holdfast move X --into X: no option --into',
   ]);

@@ -131,11 +131,11 @@ test('a need may name an interface per node, and each node is sent its own', () 
     );
   const read = withNeed('{ interface: { alice: eth1, bob: enp2s0 } }');
   ok(read.ok, JSON.stringify(read));
-  const told = ['alice', 'bob'].map((node) => {
+  const perNode = ['alice', 'bob'].map((node) => {
     const [need] = nodeGroups(read.config, node)[0]?.needs ?? [];
     return need?.kind === 'interface' && [need.name, 'names' in need];
   });
-  deepEqual(told, [
+  deepEqual(perNode, [
     ['eth1', false],
     ['enp2s0', false],
   ]);

@@ -189,11 +189,11 @@ describe('keepalived keywords', () => {
     '    track_script: [chk_haproxy]\n': /`needs: \[\{ service: haproxy }]`/,
     '    track_interface: [eth1]\n': /`needs: \[\{ interface: eth1 }]`/,
   };
-  for (const [written, says] of Object.entries(words))
+  for (const [written, expectedDetail] of Object.entries(words))
     test(`${written.trim()}: the hint gives a valid equivalent`, () => {
       const result = parseDocument(after(written + address));
       const detail = result.ok ? '' : (result.errors[0]?.detail ?? '');
-      match(detail, says);
+      match(detail, expectedDetail);
       const right = [...detail.matchAll(/`(\w+: [^`]+)`/g)].map(([, pair]) => `    ${pair}\n`);
       configOf(after(right.join('') + address));
     });
@@ -271,11 +271,11 @@ describe('Pacemaker keywords', () => {
     'op: monitor interval=10s': /`timeouts: {/,
     'meta: { migration-threshold: 3 }': /`failures: { count: 3, window: 10m }`/,
   };
-  for (const [written, says] of Object.entries(words))
+  for (const [written, expectedDetail] of Object.entries(words))
     test(`${written}: the hint gives a valid equivalent`, () => {
       const result = parseDocument(withResource(`ocf: { agent: heartbeat:nginx }\n${written}`));
       const detail = result.ok ? '' : (result.errors[0]?.detail ?? '');
-      match(detail, says);
+      match(detail, expectedDetail);
       const right = [...detail.matchAll(/`(\w+: [^`]+)`/g)].map(([, pair]) => pair);
       configOf(withResource(['ocf: { agent: heartbeat:nginx }', ...right].join('\n')));
     });

@@ -183,9 +183,9 @@ const inOneGroup = (first: string, second: string) =>
   withResource(`mount: ${first} ext4`).concat(`      - mount: ${second} ext4\n`);
 const inTwoGroups = (first: string, second: string) =>
   withResource(`mount: ${first} ext4`).concat(`  web: { resources: [{ mount: ${second} ext4 }] }\n`);
-const twice = (first: string, second: string, says: RegExp): Mistakes => ({
-  [`${first} and ${second} in one group`]: [inOneGroup(first, second), '7', says],
-  [`${first} and ${second} in two groups`]: [inTwoGroups(first, second), '7', says],
+const twice = (first: string, second: string, expectedDetail: RegExp): Mistakes => ({
+  [`${first} and ${second} in one group`]: [inOneGroup(first, second), '7', expectedDetail],
+  [`${first} and ${second} in two groups`]: [inTwoGroups(first, second), '7', expectedDetail],
 });
 testRefusals('mounts', {
   ...inside(withResource, {

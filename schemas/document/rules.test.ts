@@ -258,10 +258,10 @@ describe('rules between groups', () => {
         ),
       );
     assert.ok(parseDocument(chain('')).ok);
-    const circle = parseDocument(chain('after: g199'));
-    assert.ok(!circle.ok);
-    assert.equal(circle.errors.length, 1);
-    assert.match(circle.errors[0]?.detail ?? '', /^these wait for each other for ever: g1 after g0 after g199 after/);
+    const cyclic = parseDocument(chain('after: g199'));
+    assert.ok(!cyclic.ok);
+    assert.equal(cyclic.errors.length, 1);
+    assert.match(cyclic.errors[0]?.detail ?? '', /^these wait for each other for ever: g1 after g0 after g199 after/);
   });
 
   it('a mistyped name hides no other error in the rules', () => {

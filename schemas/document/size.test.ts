@@ -32,14 +32,14 @@ const cases: readonly (readonly [what: string, document: string, line: number | 
   ],
   ['a key that appears twice', `${head}cluster: shop\n`, 3, /this key appears twice/],
 ];
-for (const [what, document, line, says] of cases)
+for (const [what, document, line, expectedDetail] of cases)
   test(`${what}: refused at once`, () => {
     let result = parseDocument('');
     const took = cpuMs(() => {
       result = parseDocument(document);
     });
     ok(!result.ok);
-    match(result.errors[0]?.detail ?? '', says);
+    match(result.errors[0]?.detail ?? '', expectedDetail);
     equal(result.errors[0]?.line, line);
     ok(took < 5_000, `${took} ms`);
   });

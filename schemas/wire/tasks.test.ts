@@ -3,13 +3,13 @@ import { test } from 'node:test';
 import { RUNS_PREFLIGHT } from './capabilities.ts';
 import { dispatch } from './tasks.ts';
 
-const examine = { id: 'q', groups: [] };
+const preflight = { id: 'q', groups: [] };
 const urlOrder = { number: 1, url: 'https://coordinator.example/' };
 
 test('an agent receives only the tasks that it supports', () => {
-  const sources = { examine: () => examine, urlOrder: () => urlOrder };
+  const sources = { examine: () => preflight, urlOrder: () => urlOrder };
   deepEqual(dispatch({}, sources), {});
-  deepEqual(dispatch({ abilities: [RUNS_PREFLIGHT] }, sources), { examine });
+  deepEqual(dispatch({ abilities: [RUNS_PREFLIGHT] }, sources), { examine: preflight });
   deepEqual(dispatch({ urlOrder: { done: 0 } }, sources), { urlOrder });
 });
 

@@ -1,4 +1,4 @@
-/** The dashboard as somebody uses it who is woken: in a real browser, of a real coordinator, while machines fail. */
+/** The dashboard as an on-call operator uses it: in a real browser, with a real coordinator, while machines fail. */
 import { deepEqual, doesNotMatch, equal } from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -39,7 +39,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
   test('asks for a token, and says what is wrong with one', async () => {
     equal(await page.getByLabel('Cluster').inputValue(), 'shop');
     await logIn('hfa1_none');
-    await page.getByText(/no token of a cluster shop/).waitFor();
+    await page.getByText(/not valid for cluster shop/).waitFor();
     await logIn(shop.token);
     await heading('Everything is served');
     await page.getByText(/^If any one node fails, or the coordinator, everything/).waitFor();
@@ -58,12 +58,12 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await page.getByRole('link', { name: 'Now' }).click();
     shop.machines.alice?.powerOn();
     await heading('Everything is served');
-    // for the first seconds of its life it takes nothing
+    // a node takes no group in the first seconds after its start
     const web = page.getByRole('row').filter({ hasText: 'web' });
     await web.getByRole('cell').first().getByText('is next').waitFor();
   });
 
-  test('drains a node after it has said what that interrupts', async () => {
+  test('drains a node after showing the interruptions', async () => {
     await press('bob');
     await press('Drain it …');
     const dialog = page.getByRole('dialog', { name: 'Drain bob?' });
@@ -78,7 +78,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await shop.until(({ nodes }) => nodes.bob?.state === 'ready', 'bob to be ready');
   });
 
-  test('applies a document after it has said what that does, and goes back to the one before', async () => {
+  test('applies a document after showing its plan, and rolls it back', async () => {
     await page.getByRole('link', { name: 'Config' }).click();
     await heading('Revision 1 is in force');
     const field = page.getByLabel('The document');
@@ -95,7 +95,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await press('Apply');
     await heading('Revision 2 is in force');
     await shop.runs({ cache: 'alice' });
-    await press('See what going back would do');
+    await press('Plan a rollback');
     await heading('This would remove cache');
     await press('Apply, and remove cache');
     await heading('Revision 3 is in force');
@@ -103,7 +103,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await shop.until(({ groups }) => groups.cache === undefined, 'cache to be gone');
   });
 
-  test('says of a text that somebody else applied another one meanwhile', async () => {
+  test('warns if another revision was applied during an edit', async () => {
     const field = page.getByLabel('The document');
     const document = await field.inputValue();
     await field.fill(`${document}# mine\n`);
@@ -115,7 +115,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await press('See what it would do');
     await page.getByText(/you began with revision 3/).waitFor();
     await page.getByText('-# theirs').waitFor();
-    await press('Throw it away');
+    await press('Discard');
     await heading('Revision 4 is in force');
     equal(await field.inputValue(), `${document}# theirs\n`);
   });
@@ -134,37 +134,37 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await page.waitForFunction((wanted) => scrollY === wanted, left);
   });
 
-  test('tells of a move where it was asked for', async () => {
+  test('reports the result of a move on the page that requested it', async () => {
     await page.goto(`${shop.url}/#/shop/groups/reports`);
     await press(/^Move/);
     await press('Move it');
     await page.getByText('The move of reports is done.').waitFor();
   });
 
-  test('adds a receiver of alerts, tells whether it answers, and removes it', async () => {
-    const told: string[] = [];
+  test('adds a receiver of alerts, tests it, and removes it', async () => {
+    const received: string[] = [];
     const receiver = createServer((request, response) => {
-      told.push(request.url ?? '');
+      received.push(request.url ?? '');
       request.resume().on('end', () => response.end());
     }).listen(0, '127.0.0.1');
     await once(receiver, 'listening');
     const { port } = receiver.address() as AddressInfo;
     await page.getByRole('link', { name: 'Alerts' }).click();
-    await heading('Nobody is told when something fails');
+    await heading('Nobody is notified of failures');
     await press(/^Add a receiver/);
-    await page.getByLabel('Its address').fill(`http://127.0.0.1:${port}/alerts`);
+    await page.getByLabel('URL').fill(`http://127.0.0.1:${port}/alerts`);
     await press('Add it');
     await page.getByText(/use https, or --allow-private/).waitFor();
     await page.getByLabel('It is in a private network (--allow-private)').check();
     await press('Add it');
     await press('Close');
-    await page.getByText('Nothing was to be told yet.').waitFor();
+    await page.getByText('No alert was sent yet.').waitFor();
     await page.getByRole('button', { name: /^Test/ }).dblclick();
     await page.getByText('Test: answered 200').waitFor();
-    deepEqual(told, ['/alerts']);
+    deepEqual(received, ['/alerts']);
     await press(/^Remove …/);
     await press('Remove it');
-    await heading('Nobody is told when something fails');
+    await heading('Nobody is notified of failures');
     receiver.close();
   });
 
@@ -184,7 +184,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     }
   });
 
-  test('shows no button to who may only look', async () => {
+  test('shows no action buttons to a viewer', async () => {
     const made = await shop.call('POST', 'tokens', { name: 'tom', role: 'viewer' });
     const { secret } = await made.json();
     const other = await chromium.open(`${shop.url}/#/shop/groups/web`);
@@ -245,7 +245,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await other.page.close();
   });
 
-  test('says that it is old when nobody answers', async () => {
+  test('marks its data as stale when the coordinator does not respond', async () => {
     // the browser's own words about a token and a document that were refused
     deepEqual(
       phone.complaints.map((text) => /status of (\d+)/.exec(text)?.[1] ?? text),

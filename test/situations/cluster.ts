@@ -10,7 +10,7 @@ import type { Me } from '../../schemas/api/access.ts';
 import { statusSchema, whySchema } from '../../schemas/api/api.ts';
 import { type Incident, incidentListSchema } from '../../schemas/api/incident.ts';
 import { DEFAULT_WEBHOOK_EVENTS, type Notice } from '../../schemas/api/webhook.ts';
-import * as abilities from '../../schemas/wire/capabilities.ts';
+import * as capabilities from '../../schemas/wire/capabilities.ts';
 import type { NeedsStatus, Report } from '../../schemas/wire/report.ts';
 import type { Story } from '../../worker/cluster/incidents.ts';
 import { Ledger } from '../../worker/cluster/testing/storage.ts';
@@ -26,7 +26,7 @@ import { failoverNotice, noticeOf } from '../../worker/webhooks/notice.ts';
 export const plain = { paint: (_: unknown, text: string) => text };
 
 /** How a situation is described, by each command and by webhooks. */
-export interface Said {
+export interface Descriptions {
   /** The first line of `status`, from its verdict on. */
   readonly status: string;
   /** The exit code of `status --check`, and its line without the performance data. */
@@ -45,43 +45,46 @@ export interface Said {
   readonly next: string | undefined;
 }
 
-/** Who looks at the dashboard. */
+/** The dashboard's user. */
 const ANYONE = {} as Me;
 
 /** Of a node: those of its `needs` that it does not meet, and since when. */
 type Unmet = Pick<NeedsStatus, 'unmet' | 'sinceMs'>;
 
-/** Today's agents can all of it. */
-const { OLD_GUARD: _, asKnownBy: _known, knowsType: _knows, ...ABLE } = abilities;
+/** Current agents have every capability. */
+const { OLD_GUARD: _, asKnownBy: _known, knowsType: _knows, ...CAPABILITIES } = capabilities;
 
 export class Cluster extends ClusterWithAgents {
   // the situation begins when the constructors above are done
   declare ledger: Ledger | undefined;
   readonly #unmet = new Map<string, Unmet>();
   readonly #begun: number;
-  /** Of which `why` is asked. */
+  /** The group passed to `why`. */
   asked = 'db';
-  /** That the coordinator runs on. */
+  /** The coordinator's machine. */
   machine: string | undefined;
 
   /** alice runs `db`, bob could. */
   constructor(groups: Parameters<typeof ruled>[0] = { db: { on: ['alice', 'bob'] } }) {
     super(ruled(groups));
     this.ledger = new Ledger(this.state.durable, this.now);
-    for (const agent of this.agents.values()) agent.reportFields = { abilities: Object.values(ABLE) };
+    for (const agent of this.agents.values()) agent.reportFields = { abilities: Object.values(CAPABILITIES) };
     this.runFor(10_000);
     equal(this.place('db'), 'alice');
     this.#begun = this.ledger.records.newestEvent();
   }
 
-  /** Every node tells whether it meets the needs of the groups, by a clock that is that of the coordinator. */
+  /** Every node reports whether it meets the needs of the groups, by the coordinator's clock. */
   override round(ms?: number): void {
     const { config, revision } = this.state.durable;
     const needy = Object.values(config?.groups ?? {}).filter(({ needs = [] }) => needs.length > 0);
     if (needy.length > 0)
       for (const node of this.agents.keys()) {
-        const told = this.#unmet.get(node) ?? { unmet: [], sinceMs: 0 };
-        this.says(node, { sentMs: this.now, standings: needy.map(({ name }) => ({ group: name, revision, ...told })) });
+        const unmet = this.#unmet.get(node) ?? { unmet: [], sinceMs: 0 };
+        this.keepReporting(node, {
+          sentMs: this.now,
+          standings: needy.map(({ name }) => ({ group: name, revision, ...unmet })),
+        });
       }
     super.round(ms);
   }
@@ -112,14 +115,14 @@ export class Cluster extends ClusterWithAgents {
     return this.#stored.incidents.story(id, this.now);
   }
 
-  /** What people are told of an incident when it is over; undefined: it is not, or nobody has to hear of it. */
+  /** The notification of a closed incident; undefined if the incident is open or needs none. */
   failover(opening: string): Notice | undefined {
     const outcome = this.#stored.incidents.outcome(Number(opening.slice('inc_'.length)), this.now);
     if (outcome.kind !== 'over' || outcome.incident === null) return undefined;
     return failoverNotice('shop', { ...outcome, incident: outcome.incident }, '');
   }
 
-  /** What the API answers. */
+  /** The API's responses. */
   get answers() {
     const { state, now } = this;
     return {
@@ -132,7 +135,7 @@ export class Cluster extends ClusterWithAgents {
     };
   }
 
-  /** The same of one incident. */
+  /** The API's response for one incident. */
   answerOn(id: string): object {
     return { schema: 'holdfast/incident/v1', alerts: [], ...this.incident(id) };
   }
@@ -143,7 +146,7 @@ export class Cluster extends ClusterWithAgents {
     return { status, incidents: this.incidents, operations: [], failures: undefined, me: ANYONE };
   }
 
-  get said(): Said {
+  get descriptions(): Descriptions {
     const ledger = this.#stored;
     const status = statusSchema.parse(this.answers.status);
     const why = whySchema.parse(this.answers.why);
@@ -159,7 +162,7 @@ export class Cluster extends ClusterWithAgents {
       status: statusText(status, plain).split('\n')[0]?.replace('shop  ', '') ?? '',
       check: `${exit} ${line.split(' | ')[0]}`,
       why: whyText(why, undefined, plain),
-      webhook: notices.map((told) => noticeOf('shop', told, '').summary),
+      webhook: notices.map((entry) => noticeOf('shop', entry, '').summary),
       doctor: findings
         .filter(({ check, level }) => level !== 'ok' && ['coordinator', 'nodes', 'groups'].includes(check))
         // these agents do not vote, which no situation is about
@@ -180,12 +183,12 @@ export class Cluster extends ClusterWithAgents {
   override reboot(node: string): void {
     super.reboot(node);
     const epochs = Object.values(this.state.durable.groups).map(({ name, lease }) => [name, lease?.epoch ?? 0]);
-    this.says(node, { epochs: Object.fromEntries(epochs) });
+    this.keepReporting(node, { epochs: Object.fromEntries(epochs) });
   }
 
-  /** With every report from now on. */
-  says(node: string, told: Partial<Report>): void {
+  /** Adds these fields to every later report of the node. */
+  keepReporting(node: string, fields: Partial<Report>): void {
     const agent = this.agent(node);
-    agent.reportFields = { ...agent.reportFields, ...told };
+    agent.reportFields = { ...agent.reportFields, ...fields };
   }
 }

@@ -56,20 +56,20 @@ test('of several groups, those that are served again are told apart from those t
   const [open] = cluster.incidents;
   deepEqual([open?.groups?.toSorted(), open?.unserved], [['db', 'web'], ['db']]);
   equal(open && storyText(open), 'db is not served; web is again');
-  match(cluster.said.incident[0] ?? '', /^db, web {2}open: db {2}/);
+  match(cluster.descriptions.incident[0] ?? '', /^db, web {2}open: db {2}/);
   equal(cluster.failover(open?.id ?? ''), undefined);
 
   cluster.reboot('alice');
   cluster.runFor(30_000);
-  const told = cluster.failover(open?.id ?? '');
+  const notice = cluster.failover(open?.id ?? '');
   match(
-    told?.summary ?? '',
+    notice?.summary ?? '',
     /^shop: failover of db, web: db runs again on alice; web from alice to carol: alice stopped answering; outage 1m 00s at most$/,
   );
-  deepEqual([told?.to, told && titleOf(told)], [undefined, 'shop: db, web run again']);
+  deepEqual([notice?.to, notice && titleOf(notice)], [undefined, 'shop: db, web run again']);
 });
 
-test('what happens shortly after on another node is another incident', () => {
+test('a failure shortly afterwards on another node is another incident', () => {
   const on = ['alice', 'bob'];
   const cluster = new Cluster({ db: { on }, mail: { on } });
   cluster.failingStarts.add('db/bob');
@@ -85,14 +85,14 @@ test('what happens shortly after on another node is another incident', () => {
   );
 });
 
-test('who served the group is `from`, also where others tried in vain meanwhile', () => {
+test('`from` is the last node that served the group, even after failed starts on others', () => {
   const cluster = new Cluster({ db: { on: ['alice', 'bob', 'carol'] } });
   cluster.failingStarts.add('db/bob');
   cluster.kill('alice');
   cluster.runFor(20_000);
   const [incident, ...others] = cluster.incidents;
   deepEqual([others, incident?.from, incident?.to], [[], 'alice', 'carol']);
-  match(cluster.said.why, /alice -> carol, epoch 3/);
+  match(cluster.descriptions.why, /alice -> carol, epoch 3/);
 });
 
 test('a document that stopped a group is the cause of the incident', () => {
@@ -117,9 +117,9 @@ test('status says since when a group is not served: as its incident, through eve
 
   const failsAt = cluster.now + 100;
   const failed = { id: 'e1', kind: 'resource.failed', severity: 'warning', detail: 'ip: gone', group: 'db' } as const;
-  cluster.says('alice', { events: [{ ...failed, agoMs: 0 }] });
+  cluster.keepReporting('alice', { events: [{ ...failed, agoMs: 0 }] });
   cluster.round();
-  cluster.says('alice', { events: [] });
+  cluster.keepReporting('alice', { events: [] });
   for (const node of ['alice', 'bob', 'carol']) cluster.failingStarts.add(`db/${node}`);
   cluster.runFor(1_000);
   cluster.fail('db');
@@ -151,7 +151,7 @@ test('in a planned move, too, status says since when a group is not served', () 
   equal(cluster.answers.status.groups.db?.unservedSince, undefined);
 });
 
-test('what its clients did not notice is none: a move, an owner that was cut off in a pause and came back', () => {
+test('no incident opens for a move, or for an owner that was cut off in a pause and came back', () => {
   const cluster = new Cluster();
   cluster.handle({ type: 'pause', group: 'db', forMs: HOUR_MS, reason: 'a new switch' });
   cluster.runFor(5_000);
@@ -162,22 +162,22 @@ test('what its clients did not notice is none: a move, an owner that was cut off
   deepEqual([cluster.place('db'), cluster.incidents], ['alice', []]);
 });
 
-test('an owner that was thought to go on by a promise, and did not, is one', () => {
+test('an incident opens if an owner was assumed to keep running on a promise, and did not', () => {
   const cluster = new Cluster();
   const servedAt = cluster.now;
   cluster.kill('alice');
   cluster.runFor(4_100);
-  cluster.says('bob', { promised: [{ group: 'db', epoch: 1 }] });
+  cluster.keepReporting('bob', { promised: [{ group: 'db', epoch: 1 }] });
   cluster.runFor(4_000);
-  deepEqual([cluster.said.status.split(':')[0], cluster.incidents], ['DEGRADED', []]);
-  cluster.says('bob', { promised: [] });
+  deepEqual([cluster.descriptions.status.split(':')[0], cluster.incidents], ['DEGRADED', []]);
+  cluster.keepReporting('bob', { promised: [] });
   cluster.runFor(5_000);
   const [incident, ...others] = cluster.incidents;
   deepEqual([others, incident?.from, incident?.to, incident?.state], [[], 'alice', 'bob', 'over']);
   equal(incident?.lastServedAt, new Date(servedAt).toISOString());
 });
 
-test('what was stopped after its owner had died, and is started later, is no second one', () => {
+test('a group that is stopped after its owner died, and started later, opens no second incident', () => {
   const cluster = new Cluster();
   for (const node of ['alice', 'bob']) cluster.kill(node);
   cluster.runFor(10_000);
@@ -190,7 +190,7 @@ test('what was stopped after its owner had died, and is started later, is no sec
   deepEqual([cluster.place('db'), others, incident?.outageMs], ['bob', [], 10_000]);
 });
 
-test('a group that is down in a pause is one, until it is served again', () => {
+test('a group that is down in a pause has an incident until it is served again', () => {
   const cluster = new Cluster();
   cluster.handle({ type: 'pause', group: 'db', forMs: HOUR_MS, reason: 'a new disk' });
   cluster.runFor(5_000);
@@ -212,16 +212,16 @@ test('an owner that lost its lease while the coordinator was away counts from th
   equal(incident?.lastServedAt, new Date(lostAt).toISOString());
   const seconds = ((incident?.outageMs ?? 0) / 1_000).toFixed(2);
   equal((incident?.outageMs ?? 0) > 28_000, true);
-  match(cluster.said.why, new RegExp(`outage +${seconds} s at most`));
+  match(cluster.descriptions.why, new RegExp(`outage +${seconds} s at most`));
 });
 
 test('without that event it counts from when it last held the lease, as far as is known', () => {
   const { cluster } = lostMeanwhile({ tells: false });
-  const [, seconds] = /outage +(\S+) s at most/.exec(cluster.said.why) ?? [];
-  equal(Number(seconds) > 28, true, cluster.said.why);
+  const [, seconds] = /outage +(\S+) s at most/.exec(cluster.descriptions.why) ?? [];
+  equal(Number(seconds) > 28, true, cluster.descriptions.why);
 });
 
-/** The coordinator is away for 30 s; after 2 s of them alice stops db, as nobody promises her to keep out. */
+/** The coordinator is away for 30 s; after 2 s of them alice stops db, as no voter gives a promise. */
 function lostMeanwhile({ tells }: { tells: boolean }): { cluster: Cluster; lostAt: number } {
   const cluster = new Cluster();
   const alice = cluster.agent('alice');
@@ -233,9 +233,9 @@ function lostMeanwhile({ tells }: { tells: boolean }): { cluster: Cluster; lostA
   alice.releases.push({ ...lost, forced: true });
   const event = { id: 'e1', kind: 'agent.lease-lost', severity: 'error', detail: 'no promises', ...lost } as const;
   // it is sent 100 ms later
-  if (tells) cluster.says('alice', { events: [{ ...event, agoMs: 28_100 }] });
+  if (tells) cluster.keepReporting('alice', { events: [{ ...event, agoMs: 28_100 }] });
   cluster.round();
-  cluster.says('alice', { events: [] });
+  cluster.keepReporting('alice', { events: [] });
   cluster.runFor(20_000);
   return { cluster, lostAt };
 }

@@ -1,22 +1,22 @@
-/** What the dashboard says of each node that is lost. */
+/** How the dashboard describes lost nodes. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { headlineOf } from '../../worker/dashboard/words/headline.ts';
 import { needsOf } from '../../worker/dashboard/words/needs.ts';
 import { Cluster } from './cluster.ts';
 
-test('a node that only the coordinator does not hear runs its groups on, and that is told once', () => {
+test('a node cut off only from the coordinator keeps running its groups, and is listed once', () => {
   const cluster = new Cluster({ db: { on: ['alice', 'bob'] }, web: { on: ['alice', 'bob'] } });
   cluster.kill('alice');
   cluster.runFor(4_100);
-  cluster.says('bob', { promised: ['db', 'web'].map((group) => ({ group, epoch: 1 })) });
+  cluster.keepReporting('bob', { promised: ['db', 'web'].map((group) => ({ group, epoch: 1 })) });
   cluster.runFor(20_000);
   const needs = needsOf(cluster.view);
   deepEqual(
     needs.map(({ note }) => note.kind),
     ['lost'],
   );
-  match(needs[0]?.lines[0] ?? '', /^db and web run on there, .* Look at its way to the coordinator\.$/);
+  match(needs[0]?.lines[0] ?? '', /^db and web keep running there, .* Check its connection to the coordinator\.$/);
 });
 
 test('a group that somebody has stopped is not called served', () => {
@@ -28,13 +28,13 @@ test('a group that somebody has stopped is not called served', () => {
   cluster.kill('bob');
   cluster.runFor(20_000);
   equal(headlineOf(cluster.view).title, 'Everything else is served, but bob is silent');
-  match(cluster.said.why, /^db is stopped and runs nowhere\n.*`holdfast group start db` starts it$/m);
+  match(cluster.descriptions.why, /^db is stopped and runs nowhere\n.*`holdfast group start db` starts it$/m);
   cluster.kill('alice');
   cluster.runFor(20_000);
   match(headlineOf(cluster.view).text, /db is stopped on purpose\.$/);
 });
 
-test('what a lost node leaves without another one is told beside that node, and what it never ran beside others', () => {
+test('a group without a failover target is listed under the lost node that could run it', () => {
   const cluster = new Cluster({ db: { on: ['alice', 'carol'] }, mail: { on: ['bob', 'carol'] } });
   cluster.kill('alice');
   cluster.runFor(30_000);

@@ -23,7 +23,7 @@ const NO_ANSWER = 'no answer within 2s from http://127.0.0.1/healthz';
 const UNTRIED = `${NO_ANSWER}, 3 times in a row; nothing is restarted for it, as this check was changed and has not passed since`;
 const vip = declare({ type: 'vip', id: 'ip', address: '192.0.2.77/24' });
 const site = { ...ON, resources: [vip, nginx] };
-/** What the node says of nginx from now on. */
+/** The state of nginx that the node reports from now on. */
 const fares = (
   cluster: Cluster,
   node: string,
@@ -99,7 +99,7 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
       'warning: web runs degraded: bob is lost, last seen …',
     ],
   },
-  'a change of what runs everywhere fails on the first node': {
+  'a change of an everywhere group fails on the first node': {
     groups: { db: ON, web: proxy },
     asked: 'web',
     happens: (cluster) => {
@@ -110,11 +110,11 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
     afterMs: 20_000,
     status: 'DEGRADED: 1 of 2 groups degraded (web), every group is served…',
     check: '1 …; web runs degraded: it failed on alice; a change waits for that',
-    why: 'web is degraded: it runs on 1 of 2 nodes…\n! the change waits on bob for alice, which began it at …: it failed on alice; mend that, or apply a document that does: alice gets it first',
+    why: 'web is degraded: it runs on 1 of 2 nodes…\n! the change waits on bob for alice, which began it at …: it failed on alice; fix that, or apply a document that does: alice gets it first',
     webhook: ['shop: group.degraded web: it failed on alice; a change waits for that'],
     doctor: ['warning: web runs degraded: it failed on alice; a change waits for that'],
   },
-  'a node falls silent while it takes up a change of what runs everywhere': {
+  'a node falls silent while it applies a change of an everywhere group': {
     groups: { db: ON, web: proxy },
     asked: 'web',
     happens: (cluster) => {
@@ -127,10 +127,10 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
     status:
       'DEGRADED: 1 of 2 groups degraded (web), 1 of 3 nodes lost (alice), 1 of 2 groups without a second node (db), every group is served…',
     check: '1 …; web runs degraded: alice is lost, last seen …; a change waits for that',
-    why: 'web is degraded: it runs on 1 of 2 nodes…\n! the change waits on bob for alice, which began it at …: alice is lost, last seen …; it goes on when alice is back; or, if that is switched off, after `holdfast confirm-dead alice`',
+    why: 'web is degraded: it runs on 1 of 2 nodes…\n! the change waits on bob for alice, which began it at …: alice is lost, last seen …; it continues when alice is back; or, if that is switched off, after `holdfast confirm-dead alice`',
     webhook: [
       'shop: node.lost alice: no report for 4100 ms',
-      'shop: group.waiting db: alice is lost; when its lease has run out, bob takes over',
+      'shop: group.waiting db: alice is lost; when its lease has expired, bob takes over',
       'shop: group.degraded web: alice is lost, last seen …; a change waits for that',
       'shop: group.granted db on bob (from alice): bob takes it over from alice, whose lease …',
     ],
@@ -139,14 +139,14 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
       'warning: db only bob could run it, so there is no takeover: alice is lost, last seen …',
       'warning: web runs degraded: alice is lost, last seen …; a change waits for that',
     ],
-    incident: ['db  over  4.3s  alice -> bob  group.waiting: alice is lost; when its lease has run out, …'],
+    incident: ['db  over  4.3s  alice -> bob  group.waiting: alice is lost; when its lease has expired, …'],
   },
-  'a node refuses what runs everywhere': {
+  'a node refuses an everywhere group': {
     groups: { db: ON, web: proxy },
     asked: 'web',
     happens: (cluster) => {
       cluster.agent('bob').instances.refusing.add('web');
-      cluster.says('bob', { refusals: [{ group: 'web', resource: 'nginx', reason: FORBIDDEN }] });
+      cluster.keepReporting('bob', { refusals: [{ group: 'web', resource: 'nginx', reason: FORBIDDEN }] });
     },
     afterMs: 20_000,
     status: 'DEGRADED: 1 of 2 groups degraded (web), every group is served…',
@@ -162,16 +162,16 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
       'warning: web runs degraded: bob refuses nginx: /etc/holdfast/policy.yaml does not list …',
     ],
   },
-  'an operator restarts what runs everywhere': {
+  'an operator restarts an everywhere group': {
     groups: { db: ON, web: proxy },
     asked: 'web',
     happens: (cluster) => cluster.handle({ type: 'group-restart', group: 'web', operation: 'restart' }),
     afterMs: 200,
     status: 'OK: 2 groups run…',
     check: '0 …',
-    why: 'web is running on 2 of 2 nodes…\n! alice has been taking up the change since …; bob follows',
+    why: 'web is running on 2 of 2 nodes…\n! alice has been applying the change since …; bob follows',
   },
-  'what runs everywhere does not answer its check on one node, and the address leaves it': {
+  'an everywhere group does not answer its check on one node, and the address leaves it': {
     groups: { web: proxy, db: { ...ON, with: ['web'], resources: [vip] } },
     happens: (cluster) => {
       cluster.runFor(5_000);
@@ -188,7 +188,7 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
       'warning: db only bob could run it, so there is no takeover: alice does not meet `with: …',
     ],
   },
-  'what runs everywhere answers its check nowhere, and the address stays': {
+  'an everywhere group answers its check nowhere, and the address stays': {
     groups: { web: proxy, db: { ...ON, with: ['web'], resources: [vip] } },
     happens: (cluster) => {
       cluster.runFor(5_000);
@@ -265,7 +265,8 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
   },
   'the policy of the other node does not name the script of a check': {
     groups: { db: site },
-    happens: (cluster) => cluster.says('bob', { refusals: [{ group: 'db', resource: 'nginx', reason: NO_SCRIPT }] }),
+    happens: (cluster) =>
+      cluster.keepReporting('bob', { refusals: [{ group: 'db', resource: 'nginx', reason: NO_SCRIPT }] }),
     status: 'DEGRADED: 1 of 1 group without a second node (db), every group is served…',
     check: '1 …; bob refuses db/nginx: there is no script ready on this node: its policy names none',
     why: 'db is running on alice, epoch 1…',
@@ -377,13 +378,13 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
     webhook: [
       'shop: node.refuses db on bob: does not meet `service haproxy`: haproxy.service is inactive',
       'shop: node.lost alice: …',
-      'shop: group.waiting db: alice is lost; when its lease has run out, no other node can take it (…',
+      'shop: group.waiting db: alice is lost; when its lease has expired, no other node can take it (…',
       'shop: group.lease-expired db on alice: …',
     ],
     doctor: ['error: alice has not reported …', 'error: db is waiting: alice is lost, …; bob does not meet …'],
     incident: ['db  open  -  alice  group.waiting: alice is lost; …'],
   },
-  'the owner does not meet the needs, and nobody knows of the other node': {
+  'the owner does not meet the needs, and the other node has not reported on them': {
     groups: { db: entry },
     happens: (cluster) => {
       cluster.kill('bob');
@@ -424,13 +425,13 @@ export const SERVICES: Readonly<Record<string, Situation>> = {
     happens: (cluster) => {
       cluster.handle({ type: 'apply', config: { ...ruled({ db: ON }), timing: LEASE_PROFILES.lan } });
       cluster.runFor(1_000);
-      cluster.says('bob', { answersMs: 240 });
+      cluster.keepReporting('bob', { answersMs: 240 });
     },
     status: 'DEGRADED: 1 of 3 nodes that cannot keep the lease (bob), every group is served…',
     check:
-      '1 …; bob cannot keep the lease of the document: the coordinator’s answers usually take 240 ms, and a renewal is repeated after 60 ms',
+      '1 …; bob cannot keep the lease of the document: the coordinator’s replies usually take 240 ms, and a renewal is repeated after 60 ms',
     why: 'db is running on alice, epoch 1…',
-    webhook: ['shop: node.refuses bob: cannot keep leases of 700 ms: the coordinator’s answers usually …'],
-    doctor: ['warning: bob cannot keep the lease of the document: the coordinator’s answers usually …'],
+    webhook: ['shop: node.refuses bob: cannot keep leases of 700 ms: the coordinator’s replies usually …'],
+    doctor: ['warning: bob cannot keep the lease of the document: the coordinator’s replies usually …'],
   },
 };

@@ -1,12 +1,12 @@
 /** A row of the table of situations. */
-import type { Cluster, Said } from './cluster.ts';
+import type { Cluster, Descriptions } from './cluster.ts';
 
-export interface Situation extends Partial<Said> {
+export interface Situation extends Partial<Descriptions> {
   readonly groups?: ConstructorParameters<typeof Cluster>[0];
-  /** Of which `why` is asked; `db` when left out. */
+  /** The group passed to `why`; `db` by default. */
   readonly asked?: string;
   readonly happens: (cluster: Cluster) => void;
-  /** How long after that it is described; 5 s when left out. */
+  /** How long after that it is described; 5 s by default. */
   readonly afterMs?: number;
   readonly status: string;
   readonly check: string;
@@ -16,6 +16,6 @@ export interface Situation extends Partial<Said> {
 export const ON = { on: ['alice', 'bob'] };
 
 export const refuses = (cluster: Cluster, node: string, reason: string) => {
-  cluster.says(node, { refusals: [{ group: 'db', resource: 'ip', reason }] });
+  cluster.keepReporting(node, { refusals: [{ group: 'db', resource: 'ip', reason }] });
   cluster.runFor(5_000);
 };

@@ -11,7 +11,7 @@ import type { Service } from '../../messages/takeover.ts';
 import { ruled } from '../../worker/decide/testing/cluster-with-agents.ts';
 import { RELEASES, releaseUnavailable } from '../lab/product/released.ts';
 import { released, sent } from '../released.ts';
-import { Cluster, plain, type Said } from './cluster.ts';
+import { Cluster, type Descriptions, plain } from './cluster.ts';
 import { SERVICES } from './services.ts';
 import { ON, refuses, type Situation } from './situation.ts';
 
@@ -19,7 +19,7 @@ const HOUR_MS = 3_600_000;
 const CABLE = 'the link of eth0 is down';
 const FULL = 'nothing can be written in /var/lib/holdfast: no space left on the device';
 const NO_UNIT = 'there is no unit metrics.service';
-const GOES_ON = 'db goes on there, and once stopped could not start there again';
+const KEEPS_RUNNING = 'db keeps running there, and once stopped could not start there again';
 const STARTED =
   'runs here without a lease, started by something other than Holdfast (most likely cron.service): it is being stopped';
 const NGINX = 'nginx: [emerg] unknown directive "lisen"';
@@ -30,19 +30,19 @@ const pause = (cluster: Cluster) => {
 };
 /** It could take the group over without one of its resources. */
 const lacks = (cluster: Cluster, node: string) => {
-  cluster.says(node, { lacks: [{ group: 'db', parts: [{ resource: 'ip', reason: NO_UNIT }] }] });
+  cluster.keepReporting(node, { lacks: [{ group: 'db', parts: [{ resource: 'ip', reason: NO_UNIT }] }] });
   cluster.runFor(5_000);
 };
 /** It could start nothing, and reports that for each group as well. */
 const full = (cluster: Cluster, node: string, idle: readonly string[]) => {
   const refusals = [ANY_START, ...idle.map((group) => ({ group, resource: group }))];
-  cluster.says(node, { refusals: refusals.map((of) => ({ ...of, reason: FULL, ofNode: true })) });
+  cluster.keepReporting(node, { refusals: refusals.map((of) => ({ ...of, reason: FULL, ofNode: true })) });
   cluster.runFor(5_000);
 };
 /** Pulls the cable of each of them, or plugs it in. */
 const carrier = (cluster: Cluster, isThere: boolean) => {
   for (const node of ON.on) {
-    cluster.says(node, { refusals: isThere ? [] : [{ group: 'db', resource: 'ip', reason: CABLE }] });
+    cluster.keepReporting(node, { refusals: isThere ? [] : [{ group: 'db', resource: 'ip', reason: CABLE }] });
     cluster.failures.set(`db/${node}`, { resource: 'ip', severity: 'hard', reason: CABLE, obstacle: true });
   }
   if (!isThere) cluster.fail('db');
@@ -50,7 +50,7 @@ const carrier = (cluster: Cluster, isThere: boolean) => {
 };
 
 const SITUATIONS: Record<string, Situation> = {
-  'all is well': {
+  'the cluster is healthy': {
     happens: () => undefined,
     status: 'OK: 1 group runs…',
     check: '0 HOLDFAST OK - shop: 1 group runs',
@@ -83,7 +83,7 @@ const SITUATIONS: Record<string, Situation> = {
       'warning: mail only alice could run it, …',
     ],
   },
-  'the other node lacks a part that the group can do without': {
+  'the other node lacks a non-critical resource': {
     happens: (cluster) => lacks(cluster, 'bob'),
     status: 'DEGRADED: 1 of 1 group that a takeover would degrade (…), every group is served…',
     check: `1 …; db would run on bob without ip: ${NO_UNIT}`,
@@ -91,10 +91,10 @@ const SITUATIONS: Record<string, Situation> = {
     webhook: [`shop: node.refuses db/ip on bob: db would run there without it: ${NO_UNIT}`],
     doctor: [`warning: db would run on bob without ip: ${NO_UNIT}`],
   },
-  'the other node has that part again': {
+  'the other node has that resource again': {
     happens: (cluster) => {
       lacks(cluster, 'bob');
-      cluster.says('bob', { lacks: [{ group: 'db', parts: [] }] });
+      cluster.keepReporting('bob', { lacks: [{ group: 'db', parts: [] }] });
     },
     afterMs: 1_000,
     status: 'OK: 1 group runs…',
@@ -105,7 +105,7 @@ const SITUATIONS: Record<string, Situation> = {
   'the other node has room again': {
     happens: (cluster) => {
       full(cluster, 'bob', ['db']);
-      cluster.says('bob', { refusals: [] });
+      cluster.keepReporting('bob', { refusals: [] });
     },
     afterMs: 1_000,
     status: 'OK: 1 group runs…',
@@ -116,10 +116,10 @@ const SITUATIONS: Record<string, Situation> = {
   'the owner has no room for its own state': {
     happens: (cluster) => full(cluster, 'alice', []),
     status: 'DEGRADED: 1 of 3 nodes that could start nothing (…), every group is served…',
-    check: `1 …; alice could start nothing: ${FULL}; ${GOES_ON}`,
+    check: `1 …; alice could start nothing: ${FULL}; ${KEEPS_RUNNING}`,
     why: 'db is running on alice…',
-    webhook: [`shop: node.refuses alice: could start nothing: ${FULL}; ${GOES_ON}`],
-    doctor: [`error: alice could start nothing: ${FULL}; ${GOES_ON}`],
+    webhook: [`shop: node.refuses alice: could start nothing: ${FULL}; ${KEEPS_RUNNING}`],
+    doctor: [`error: alice could start nothing: ${FULL}; ${KEEPS_RUNNING}`],
   },
   'the owner dies, and the other node has no cable': {
     happens: (cluster) => {
@@ -133,7 +133,7 @@ const SITUATIONS: Record<string, Situation> = {
     webhook: [
       'shop: node.refuses db/ip on bob: …',
       'shop: node.lost alice: …',
-      'shop: group.waiting db: alice is lost; when its lease has run out, no other node can take it (…bob refuses ip: …)',
+      'shop: group.waiting db: alice is lost; when its lease has expired, no other node can take it (…bob refuses ip: …)',
       'shop: group.lease-expired db on alice: …',
     ],
     doctor: ['error: alice has not reported for 20 s', 'error: bob refuses db/ip: …', 'error: db is waiting: …'],
@@ -156,7 +156,7 @@ const SITUATIONS: Record<string, Situation> = {
     page: ['db is not served', 'No node can run db', 'alice has been silent for …'],
     next: 'holdfast node ready bob',
   },
-  'the owner died while the coordinator started anew': {
+  'the owner died while the coordinator restarted': {
     happens: (cluster) => {
       cluster.kill('alice');
       cluster.restart();
@@ -164,20 +164,23 @@ const SITUATIONS: Record<string, Situation> = {
     afterMs: 2_000,
     status: 'DEGRADED: alice has not answered since the coordinator started, 1 of 1 group not heard of (…)…',
     check: '1 …; nobody knows whether db still runs on alice; if that lasts, bob takes it over',
-    why: 'db ran on alice, epoch 1, when alice was last heard of, which has not answered for 2.0s; if that lasts, …',
-    doctor: ['warning: alice has not answered since the coordinator started', 'warning: db ran on alice when …'],
+    why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 2.0s; if that lasts, …',
+    doctor: [
+      'warning: alice has not answered since the coordinator started',
+      'warning: db ran on alice at the last contact …',
+    ],
   },
   'the coordinator runs on the owner': {
     happens: (cluster) => {
       cluster.machine = 'm1';
-      cluster.says('alice', { machine: 'm1' });
+      cluster.keepReporting('alice', { machine: 'm1' });
     },
     afterMs: 2_000,
     status: 'DEGRADED: the coordinator is a part of the cluster, every group is served…',
     check: '1 …; THE COORDINATOR RUNS ON alice: when that machine dies, NOTHING FAILS OVER, …',
     why: 'db is running on alice…',
     doctor: ['error: shop THE COORDINATOR RUNS ON alice: when that machine dies, NOTHING FAILS OVER, …'],
-    page: ['Everything is served, but 1 thing needs a look', 'The coordinator runs on alice'],
+    page: ['Everything is served, but 1 finding needs attention', 'The coordinator runs on alice'],
   },
   'the other node was removed': {
     happens: (cluster) => cluster.handle({ type: 'node-remove', node: 'bob', force: false }),
@@ -219,7 +222,7 @@ const SITUATIONS: Record<string, Situation> = {
     happens: (cluster) => {
       const event = { kind: 'resource.stopped-without-lease', severity: 'warning', group: 'db', epoch: 0 } as const;
       const events = [{ ...event, id: 'bob-1', agoMs: 0, resource: 'ip', detail: STARTED }];
-      cluster.says('bob', { events, leftovers: [{ group: 'db', resource: 'ip', reason: STARTED }] });
+      cluster.keepReporting('bob', { events, leftovers: [{ group: 'db', resource: 'ip', reason: STARTED }] });
     },
     status:
       'DEGRADED: 1 of 3 nodes with something that it has no lease of (…), 1 of 1 group without a second node (…), …',
@@ -231,7 +234,7 @@ const SITUATIONS: Record<string, Situation> = {
     doctor: [`warning: db only alice could run it, …: bob still has ip of db without a lease (${STARTED}); …`],
   },
 
-  // patience
+  // grace periods
   'a switch is off, and no node has a carrier': {
     happens: (cluster) => carrier(cluster, false),
     status: 'DOWN: 1 of 1 group not served (…)…',
@@ -276,7 +279,7 @@ const SITUATIONS: Record<string, Situation> = {
     why: 'db is starting on bob, epoch 2\n  because ip: recovering, 40 %\n…',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …', 'shop: group.granted db on bob (from alice): …'],
     doctor: ['error: alice has not reported …', 'warning: db is starting, and not served yet: ip: recovering, 40 %'],
-    incident: ['db  open  -  alice  group.waiting: alice is lost; when its lease has run out, bob takes over'],
+    incident: ['db  open  -  alice  group.waiting: alice is lost; when its lease has expired, bob takes over'],
   },
   'the configuration of the service is wrong on one node': {
     happens: (cluster) => {
@@ -292,28 +295,31 @@ const SITUATIONS: Record<string, Situation> = {
     incident: [`db  over  0.1s  alice -> bob  group.failed-on-node on alice: ${NGINX}`],
   },
 
-  // words that are true
+  // uncertain and unmanaged states
   'the owner lost its power two seconds ago': {
     happens: (cluster) => cluster.kill('alice'),
     afterMs: 2_000,
     status: 'DEGRADED: alice has not answered for 2.0s, 1 of 1 group not heard of (…)…',
     check: '1 …; nobody knows whether db still runs on alice; if that lasts, bob takes it over',
-    why: 'db ran on alice, epoch 1, when alice was last heard of, which has not answered for 2.0s; if that lasts, bob takes it over\n…',
-    doctor: ['warning: alice has not answered for 2.0 s', 'warning: db ran on alice when that was last heard of, …'],
+    why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 2.0s; if that lasts, bob takes it over\n…',
+    doctor: [
+      'warning: alice has not answered for 2.0 s',
+      'warning: db ran on alice at the last contact with that node, …',
+    ],
     page: ['alice has not answered for 2.0 s'],
   },
   'the owner is lost, and its lease still runs': {
     happens: (cluster) => cluster.kill('alice'),
     afterMs: 4_100,
     status: 'DOWN: 1 of 1 group not served (…), 1 of 3 nodes lost (…)…',
-    check: '2 …; db is waiting: alice is lost; when its lease has run out, bob takes over',
-    why: 'db is waiting on alice, epoch 1\n  because alice is lost; when its lease has run out, bob takes over\n…',
+    check: '2 …; db is waiting: alice is lost; when its lease has expired, bob takes over',
+    why: 'db is waiting on alice, epoch 1\n  because alice is lost; when its lease has expired, bob takes over\n…',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: alice is lost; …'],
     doctor: ['error: alice has not reported for 4 s', 'error: db is waiting: alice is lost; …'],
     incident: ['db  open  -  alice  group.waiting: alice is lost; …'],
     page: ['db is not served', 'alice has been silent for …'],
   },
-  'the owner is lost, and others have what it had': {
+  'the owner is lost, and other nodes have its groups': {
     groups: { db: ON, mail: ON, web: ON },
     happens: (cluster) => cluster.kill('alice'),
     afterMs: 20_000,
@@ -339,8 +345,8 @@ const SITUATIONS: Record<string, Situation> = {
       cluster.agent('alice').groupReports.set('db', { state: 'degraded', resources: [...resources] });
     },
     status: 'DOWN: 1 of 1 group not served (…), 1 of 1 group paused (…)…',
-    check: '2 …; db is not served: ip does not run on alice, and nobody starts it meanwhile',
-    why: 'db is not served on alice, epoch 1: ip does not run, and nobody starts it meanwhile\n  paused until …',
+    check: '2 …; db is not served: ip does not run on alice, and is not restarted while unmanaged',
+    why: 'db is not served on alice, epoch 1: ip does not run, and is not restarted meanwhile\n  paused until …',
     webhook: ['shop: group.degraded db on alice: not served: ip does not run, …'],
     doctor: ['warning: db is paused until …', 'error: db is not served: ip does not run on alice, …'],
     incident: ['db  open  -  alice  group.degraded on alice: not served: ip does not run, …'],
@@ -352,12 +358,12 @@ const SITUATIONS: Record<string, Situation> = {
     },
     afterMs: 60_000,
     status: 'DEGRADED: 1 of 1 group not heard of (…), 1 of 1 group paused (…), 1 of 3 nodes lost (…)…',
-    check: '1 …; db was left alone on alice, of which nothing has been heard for 1m 00s: it may run there still, …',
-    why: 'db ran on alice, epoch 1, when alice was last heard of, which has not answered for 1m 00s, and may run there still\n  paused until …',
+    check: '1 …; db was left unmanaged on alice, which has not reported for 1m 00s: it may run there still, …',
+    why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 1m 00s, and may run there still\n  paused until …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …may still run it; …'],
     doctor: ['error: alice has not reported …', 'warning: db is paused …', 'warning: db ran on alice …'],
     incident: ['db  open  -  alice  group.waiting: alice is lost and may still run it; …'],
-    page: ['Nobody knows whether db is served', 'db is paused until …', 'alice has been silent for …'],
+    page: ['It is unknown whether db is served', 'db is paused until …', 'alice has been silent for …'],
   },
   'a node in maintenance is cut off': {
     happens: (cluster) => {
@@ -367,13 +373,13 @@ const SITUATIONS: Record<string, Situation> = {
     },
     afterMs: 60_000,
     status: 'DEGRADED: 1 of 1 group not heard of (…), 1 of 3 nodes in maintenance (…), 1 of 3 nodes lost (…)…',
-    check: '1 …; db was left alone on alice, …: it may run there still, and is not touched until … (a new disk)',
+    check: '1 …; db was left unmanaged on alice, …: it may run there still, and is not touched until … (a new disk)',
     why: 'db ran on alice, …, and may run there still\n  alice is in maintenance until … (a new disk): …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …'],
     doctor: ['warning: alice is in maintenance …', 'error: alice has not reported …', 'warning: db ran on alice …'],
     incident: ['db  open  -  alice  group.waiting: alice is lost and may still run it; …'],
   },
-  'the owner of a group that is paused has started anew': {
+  'the owner of a group that is paused has restarted': {
     happens: (cluster) => {
       pause(cluster);
       cluster.kill('alice');
@@ -419,7 +425,7 @@ const pattern = (words: string) =>
       .join('[^]*')}$`,
   );
 
-function said(name: string, found: readonly string[], wanted: readonly string[] = []): void {
+function matchAll(name: string, found: readonly string[], wanted: readonly string[] = []): void {
   if (found.length !== wanted.length) deepEqual(found, wanted, name);
   for (const [index, words] of wanted.entries()) match(found[index] ?? '', pattern(words), name);
 }
@@ -435,10 +441,10 @@ function clusterIn({ groups, asked = 'db', happens, afterMs = 5_000 }: Situation
 for (const [name, wanted] of Object.entries(SITUATIONS))
   test(name, () => {
     const cluster = clusterIn(wanted);
-    const found = cluster.said;
-    for (const way of ['status', 'check', 'why'] as const) match(found[way], pattern(wanted[way]), way);
-    for (const way of ['webhook', 'doctor', 'incident'] as const) said(way, found[way], wanted[way]);
-    if (wanted.page !== undefined) said('page', found.page, wanted.page);
+    const found = cluster.descriptions;
+    for (const output of ['status', 'check', 'why'] as const) match(found[output], pattern(wanted[output]), output);
+    for (const output of ['webhook', 'doctor', 'incident'] as const) matchAll(output, found[output], wanted[output]);
+    if (wanted.page !== undefined) matchAll('page', found.page, wanted.page);
     if (wanted.next !== undefined) equal(found.next, wanted.next);
     agree(cluster, found);
   });
@@ -470,10 +476,13 @@ for (const [name, situation] of Object.entries(SITUATIONS)) {
     });
 }
 
-const SERVED_NOT: readonly Service[] = ['unheard', 'down', 'changing'];
+const NOT_SERVED: readonly Service[] = ['unheard', 'down', 'changing'];
 
 /** All commands must agree. */
-function agree({ service }: Cluster, { status, check, doctor, incident, page: [heading = '', ...needs] }: Said): void {
+function agree(
+  { service }: Cluster,
+  { status, check, doctor, incident, page: [heading = '', ...needs] }: Descriptions,
+): void {
   const level = status.split(':')[0];
   equal(check[0], { OK: '0', DEGRADED: '1', DOWN: '2' }[level ?? ''], 'the exit code is the verdict');
   equal(doctor.length === 0, level === 'OK', 'doctor finds something wrong where status does');
@@ -485,10 +494,10 @@ function agree({ service }: Cluster, { status, check, doctor, incident, page: [h
     );
     ok(isOpen, 'an outage is an incident');
   }
-  equal(heading.startsWith('Everything is served'), !service.some((is) => SERVED_NOT.includes(is)), heading);
+  equal(heading.startsWith('Everything is served'), !service.some((is) => NOT_SERVED.includes(is)), heading);
   equal(heading === 'Everything is served', level === 'OK', heading);
   equal(/(?:is|are) not served$/.test(heading), level === 'DOWN', heading);
   if (level === 'OK') deepEqual(needs, []);
-  else ok(needs.length > 0 || service.some((is) => is !== 'served'), 'the page lists what needs a look');
-  if (service.every((is) => is === 'served')) equal(isOpen, false, 'what is served has no incident that goes on');
+  else ok(needs.length > 0 || service.some((is) => is !== 'served'), 'the page lists the findings');
+  if (service.every((is) => is === 'served')) equal(isOpen, false, 'a served group has no open incident');
 }

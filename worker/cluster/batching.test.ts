@@ -9,10 +9,10 @@ import { CommitBatching } from './batching.ts';
 const { renewMs } = LEASE_PROFILES.default;
 
 /** alice, bob and carol, who have all reported. @returns how long the commit of a report of one of them may wait. */
-function gathered(): { reports: (node: string, told?: Partial<Report>) => number; cluster: TestCluster } {
+function gathered(): { reports: (node: string, fields?: Partial<Report>) => number; cluster: TestCluster } {
   const cluster = new TestCluster();
   const gathering = new CommitBatching();
-  const reports = (node: string, told: Partial<Report> = {}) => {
+  const reports = (node: string, fields: Partial<Report> = {}) => {
     const report: Report = {
       type: 'report',
       version: [1, 0],
@@ -29,7 +29,7 @@ function gathered(): { reports: (node: string, told?: Partial<Report>) => number
       claims: [],
       releases: [],
       epochs: {},
-      ...told,
+      ...fields,
     };
     const outcome = decide(cluster.state, { type: 'report', report }, cluster.now);
     cluster.state = outcome.state;

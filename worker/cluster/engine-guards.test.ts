@@ -67,7 +67,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
   const disk = { full: false, writeMs: 0 };
   const time = new TestTime();
   const state = emptyState('shop', 'h1', 'i1', time.now());
-  const around: EngineDeps = {
+  const deps: EngineDeps = {
     time,
     storage: {
       transaction: (write) => {
@@ -87,14 +87,14 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
     setAlarm: () => undefined,
     abandon: () => log.push('abandoned'),
   };
-  const engine = Engine.create(around, state);
+  const engine = Engine.create(deps, state);
   const groups = { web: { name: 'web', on: nodes, resources: [address], ...NO_RULES } };
   const config = { cluster: 'shop', nodes, labels: {}, timing: LEASE_PROFILES.default, groups };
   for (const node of nodes) engine.perform({ type: 'enrol', node, publicKey });
   engine.perform({ type: 'apply', config });
   let reports = 0;
   const answers: Reply[] = [];
-  const hears = (changes: Partial<Report>) => {
+  const receive = (changes: Partial<Report>) => {
     const { report } = reportOf(`r${++reports}`, changes);
     engine.report(report, (reply) => {
       log.push('answered');
@@ -102,7 +102,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
     });
   };
   log.length = 0;
-  return { engine, time, log, disk, hears, answers };
+  return { engine, time, log, disk, receive, answers };
 }
 
 function reportOf(id: string, changes: Partial<Report> = {}): { readonly report: Report } {
@@ -134,37 +134,37 @@ const GATHERED_MS = 100;
 
 describe('a reply', () => {
   test('that grants leaves after the write that it depends on', () => {
-    const { log, hears, answers } = desk();
-    hears(claim);
+    const { log, receive, answers } = desk();
+    receive(claim);
     equal(answers[0]?.grants[0]?.epoch, 1);
     ok(log.indexOf('answered') > log.findIndex((line) => line.startsWith('written')), log.join());
   });
 
   test('does not leave when the write fails, and the instance ends', () => {
-    const { log, disk, hears } = desk();
+    const { log, disk, receive } = desk();
     disk.full = true;
-    throws(() => hears(claim), /disk full/);
+    throws(() => receive(claim), /disk full/);
     deepEqual(log, ['abandoned']);
   });
 
   test('to a renewal that changes nothing durable depends on a write too', () => {
-    const { time, log, hears } = desk();
-    hears(claim);
-    hears(renewal);
+    const { time, log, receive } = desk();
+    receive(claim);
+    receive(renewal);
     time.passes(GATHERED_MS);
     log.length = 0;
-    hears(renewal);
+    receive(renewal);
     time.passes(GATHERED_MS);
     deepEqual(log, ['written, a tick', 'answered']);
   });
 });
 
 test('reports that come together are answered after one write', () => {
-  const { time, log, hears } = desk(undefined, ['alice', 'bob']);
+  const { time, log, receive } = desk(undefined, ['alice', 'bob']);
   const together = () => {
     log.length = 0;
-    hears({});
-    hears({ node: 'bob', incarnation: 'bob-1' });
+    receive({});
+    receive({ node: 'bob', incarnation: 'bob-1' });
     time.passes(GATHERED_MS);
   };
   together();
@@ -173,11 +173,11 @@ test('reports that come together are answered after one write', () => {
 });
 
 test('a late tick is decided before any other event', () => {
-  const { time, log, hears } = desk();
-  hears(claim);
+  const { time, log, receive } = desk();
+  receive(claim);
   log.length = 0;
   time.stands(60_000);
-  hears(renewal);
+  receive(renewal);
   ok(log.includes('coordinator.clock-stepped'), log.join());
 });
 
@@ -227,11 +227,11 @@ describe('a request of an agent', () => {
   };
   const problemOf = (asked: SignedRequest) => {
     const verified = authentication.verify(asked);
-    return verified.ok ? 'heard' : verified.problem.code;
+    return verified.ok ? 'accepted' : verified.problem.code;
   };
 
   test('is accepted with its signature, and refused if any part was changed', () => {
-    equal(problemOf(request()), 'heard');
+    equal(problemOf(request()), 'accepted');
     for (const changes of [
       { path: '/v1/wait' },
       { incarnation: 'alice-2' },
@@ -246,7 +246,7 @@ describe('a request of an agent', () => {
     const once = request();
     deepEqual(
       [1, 2].map(() => problemOf(once)),
-      ['heard', 'nonce-stale'],
+      ['accepted', 'nonce-stale'],
     );
   });
 
@@ -263,9 +263,9 @@ describe('a request of an agent', () => {
 });
 
 const BEFORE_THE_TIMER: Readonly<Record<string, (at: ReturnType<typeof desk>) => void>> = {
-  'a routine report': ({ time, hears }) => {
+  'a routine report': ({ time, receive }) => {
     time.stands(200);
-    hears({});
+    receive({});
   },
   'a refused command': ({ time, engine }) => {
     time.stands(200);
@@ -281,13 +281,13 @@ const BEFORE_THE_TIMER: Readonly<Record<string, (at: ReturnType<typeof desk>) =>
 for (const [what, happen] of Object.entries(BEFORE_THE_TIMER))
   test(`${what} does not cancel the tick that ends a trial`, () => {
     const at = desk();
-    const { engine, time, hears } = at;
-    hears({});
+    const { engine, time, receive } = at;
+    receive({});
     time.passes(100);
     const config = { ...engine.state.durable.config, labels: { alice: { fast: 'yes' } } };
     engine.perform({ type: 'apply', config, trial: { forMs: 10_000, operation: 'op' } });
     for (let step = 0; step < 10; step++) {
-      hears({});
+      receive({});
       time.passes(990);
     }
     happen(at);

@@ -59,9 +59,9 @@ class Agent {
     return agent;
   }
 
-  async #report(told: { readonly examined?: PreflightResult }): Promise<void> {
-    const abilities = this.#judge === undefined ? [] : [RUNS_PREFLIGHT];
-    const reply = await this.#socket.ask(this.#node.report({ abilities, ...told }));
+  async #report(fields: { readonly examined?: PreflightResult }): Promise<void> {
+    const capabilities = this.#judge === undefined ? [] : [RUNS_PREFLIGHT];
+    const reply = await this.#socket.ask(this.#node.report({ abilities: capabilities, ...fields }));
     this.replies.push(reply);
     const { examine } = reply;
     if (examine === undefined || this.#judge === undefined) return;
@@ -70,15 +70,15 @@ class Agent {
   }
 
   async #attend(): Promise<void> {
-    let heard = 0;
+    let handledWakes = 0;
     let nextMs = performance.now() + REPORT_EVERY_MS;
     while (!this.#stopped) {
-      const nudges = this.#socket.messages.filter(({ type }) => type === 'nudge').length;
-      if (nudges > heard || performance.now() >= nextMs) {
+      const wakes = this.#socket.messages.filter(({ type }) => type === 'nudge').length;
+      if (wakes > handledWakes || performance.now() >= nextMs) {
         nextMs = performance.now() + REPORT_EVERY_MS;
         await this.#report({});
       }
-      heard = nudges;
+      handledWakes = wakes;
       await sleep(10);
     }
   }

@@ -6,7 +6,7 @@ import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
 import { type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
 import { TestNode } from '../../test/coordinator/node.ts';
 
-const abilities = [KEEPS_RECOVERY_SNAPSHOT];
+const capabilities = [KEEPS_RECOVERY_SNAPSHOT];
 
 describe('the recovery snapshot', () => {
   let coordinator: Coordinator;
@@ -19,7 +19,7 @@ describe('the recovery snapshot', () => {
   async function given(
     node: TestNode,
     version: string | null,
-    able = abilities,
+    able = capabilities,
   ): Promise<RecoverySnapshot | undefined> {
     const { body } = await node.signedPost('report', node.report({ abilities: able, spare: version }));
     return body.spare;
@@ -28,22 +28,22 @@ describe('the recovery snapshot', () => {
   async function clusterWithAlice(name: string) {
     await coordinator.createCluster(name, documentOf(name, ['alice']));
     const alice = await coordinator.join(name, 'alice');
-    const spare = await given(alice, null);
-    ok(spare);
-    return { alice, spare };
+    const snapshot = await given(alice, null);
+    ok(snapshot);
+    return { alice, snapshot };
   }
 
   test('has the document, the nodes and the tokens, and is sent again when one of them changes', async () => {
-    const { alice, spare } = await clusterWithAlice('kept');
-    match(spare.document, /^cluster: kept/);
+    const { alice, snapshot } = await clusterWithAlice('kept');
+    match(snapshot.document, /^cluster: kept/);
     deepEqual(
-      spare.nodes.map(({ name, publicKey }) => [name, publicKey]),
+      snapshot.nodes.map(({ name, publicKey }) => [name, publicKey]),
       [['alice', alice.publicKey]],
     );
-    equal(await given(alice, spare.version), undefined);
+    equal(await given(alice, snapshot.version), undefined);
     equal(await given(alice, null, []), undefined, 'an agent of an earlier version would drop the whole answer');
     await coordinator.admin('POST', '/v1/clusters/kept/tokens', { name: 'ann', role: 'viewer' });
-    const next = await given(alice, spare.version);
+    const next = await given(alice, snapshot.version);
     deepEqual(
       next?.tokens.map(({ name }) => name),
       ['ann'],
@@ -52,14 +52,14 @@ describe('the recovery snapshot', () => {
   });
 
   test('recreates the cluster elsewhere with its tokens, and no lease is renewed before every node has reported', async () => {
-    const { spare } = await clusterWithAlice('lost');
+    const { snapshot } = await clusterWithAlice('lost');
     const token = await coordinator.admin('POST', '/v1/clusters/lost/tokens', { name: 'ann', role: 'viewer' });
     const { tokens = [] } = (await given(await coordinator.join('lost', 'bob'), null)) ?? {};
     // the same machine, under the name that the cluster has there
     const alice = await TestNode.make(coordinator.origin, 'found', 'alice');
     const adoption = {
       spare: {
-        ...spare,
+        ...snapshot,
         tokens,
         cluster: 'found',
         document: documentOf('found', ['alice']),
@@ -78,14 +78,19 @@ describe('the recovery snapshot', () => {
     equal(read.status, 200, 'the token of the lost cluster');
 
     alice.clusterKey = adopted.body.clusterKey;
-    const owns = { abilities, leases: [{ group: 'web', epoch: 3, voters: 1 }], epochs: { web: 3 }, newestOnly: true };
-    const history = spare.history;
+    const owns = {
+      abilities: capabilities,
+      leases: [{ group: 'web', epoch: 3, voters: 1 }],
+      epochs: { web: 3 },
+      newestOnly: true,
+    };
+    const history = snapshot.history;
     const first = await alice.signedPost('report', alice.report({ ...owns, history }));
     equal(first.body.problem.code, 'gathering');
     const { generation, instance } = first.body;
-    const heard = alice.report({ ...owns, history, coordinator: { generation, instance } });
-    equal((await alice.signedPost('report', heard)).body.problem.code, 'gathering');
-    const renewed = await alice.signedPost('report', { ...heard, id: 'later' });
+    const report = alice.report({ ...owns, history, coordinator: { generation, instance } });
+    equal((await alice.signedPost('report', report)).body.problem.code, 'gathering');
+    const renewed = await alice.signedPost('report', { ...report, id: 'later' });
     deepEqual(
       renewed.body.leases.map(({ verdict }: { verdict: string }) => verdict),
       ['renewed'],
@@ -100,10 +105,10 @@ describe('the recovery snapshot', () => {
   });
 
   test('is refused under another name, and where another cluster exists', async () => {
-    const { spare } = await clusterWithAlice('other');
-    const adoption = { spare, epochs: {}, coordinator: null };
+    const { snapshot } = await clusterWithAlice('other');
+    const adoption = { spare: snapshot, epochs: {}, coordinator: null };
     equal((await coordinator.admin('POST', '/v1/clusters/elsewhere/adopt', adoption)).status, 422);
-    const foreign = { ...adoption, spare: { ...spare, history: 'another' } };
+    const foreign = { ...adoption, spare: { ...snapshot, history: 'another' } };
     const refused = await coordinator.admin('POST', '/v1/clusters/other/adopt', foreign);
     deepEqual([refused.status, refused.body.code], [409, 'cluster-exists']);
     const { status } = await fetch(`${coordinator.origin}/v1/clusters/other/adopt`, { method: 'POST' });

@@ -233,14 +233,14 @@ describe('the key of the cluster', () => {
   });
 
   test('of another cluster, or of a restored one, is reported by one event', async () => {
-    const told = async () => (await events()).filter(({ kind }) => kind === 'node.trusts-another-key');
-    const before_ = (await told()).length;
+    const keyEvents = async () => (await events()).filter(({ kind }) => kind === 'node.trusts-another-key');
+    const before_ = (await keyEvents()).length;
     const { clusterKey } = alice;
     alice.clusterKey = newSessionKey().publicKey;
     for (let i = 0; i < 2; i++) equal((await alice.signedPost('report', alice.report())).body.code, 'key-unknown');
     alice.clusterKey = clusterKey;
     deepEqual(
-      (await told()).slice(before_).map(({ node }) => node),
+      (await keyEvents()).slice(before_).map(({ node }) => node),
       ['alice'],
     );
   });

@@ -62,20 +62,20 @@ describe('a group with `fence: always`', () => {
   test('is granted only to nodes that list the capability in each report', () => {
     const cluster = always();
     cluster.report('alice', { fuse: watchdog });
-    match(refusal(cluster, 'alice') ?? '', /^its agent does not know `fence: always`; upgrade it$/);
+    match(refusal(cluster, 'alice') ?? '', /^its agent does not support `fence: always`; upgrade it$/);
     cluster.report('alice', { fuse: watchdog, abilities: ['what the future brings'] });
     match(refusal(cluster, 'alice') ?? '', /^its guard is older than its agent/);
     cluster.report('alice', { abilities: ['resets-always', 'what the future brings'] });
     equal(refusal(cluster, 'alice'), '');
     equal(cluster.claim('alice', {}, { abilities: ['resets-always'] }).grants[0]?.group, 'db');
     cluster.report('alice');
-    match(refusal(cluster, 'alice') ?? '', /^its agent does not know/, 'an agent of an older version is back');
+    match(refusal(cluster, 'alice') ?? '', /^its agent does not support/, 'an agent of an older version is back');
   });
 
   test('appears as `watchdog` to older agents and command lines', () => {
     const cluster = always();
-    const [told] = cluster.report('bob', { revision: 0 }).config?.groups ?? [];
-    deepEqual([told?.fence, told?.resetAlways], ['watchdog', true]);
+    const [sentGroup] = cluster.report('bob', { revision: 0 }).config?.groups ?? [];
+    deepEqual([sentGroup?.fence, sentGroup?.resetAlways], ['watchdog', true]);
     const { db } = statusOf(cluster.state, cluster.now).groups;
     deepEqual([db?.fence, db?.resetAlways], ['watchdog', true]);
   });

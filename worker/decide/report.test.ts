@@ -17,12 +17,12 @@ describe('the identity of a reporting node', () => {
     ['a node of another history', 'alice', { history: 'h0' }, 'history-mismatch'],
     ['a second incarnation beside the living one', 'alice', { incarnation: 'x' }, 'identity-conflict'],
   ];
-  for (const [who, node, told, code, before] of strangers)
+  for (const [who, node, fields, code, before] of strangers)
     test(`${who} is refused whole (${code}), and its renewal and claim are ignored`, () => {
       const cluster = new TestCluster();
       if (before !== undefined) cluster.handle(before);
       const reply = cluster.report(node, {
-        ...told,
+        ...fields,
         leases: [{ group: 'db', epoch: 1 }],
         claims: [{ group: 'db', renewal: null, seenForMs: 0 }],
       });

@@ -219,7 +219,7 @@ const documents: readonly (readonly [what: string, document: string, says: RegEx
 ];
 
 describe('a document with', () => {
-  for (const [what, document, says] of documents)
+  for (const [what, document, expectedDetail] of documents)
     test(`${what} is refused with the reason, at once`, async () => {
       ok(Buffer.byteLength(document) < MAX_BODY_BYTES, `${Buffer.byteLength(document)} bytes`);
       for (const [method, path] of [
@@ -228,7 +228,7 @@ describe('a document with', () => {
       ] as const) {
         const answer = await coordinator.admin(method, path, document, yaml);
         isProblem(answer, 422, 'invalid-configuration');
-        match(JSON.stringify(answer.body.errors), says);
+        match(JSON.stringify(answer.body.errors), expectedDetail);
         ok(JSON.stringify(answer.body).length < 128 * 1024, 'the answer is short');
       }
     });

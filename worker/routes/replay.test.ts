@@ -94,7 +94,7 @@ test('every request of a recorded run, sent again byte for byte, is refused or a
       status < 400 ? { code: headers['idempotency-replayed'] === 'true' ? 'as before' : '' } : JSON.parse(text);
     answers.set(what, (answers.get(what) ?? new Set()).add(`${status} ${code}`.trim()));
   }
-  t.diagnostic([...answers].map(([what, said]) => `${what}: ${[...said].join(', ')}`).join('; '));
+  t.diagnostic([...answers].map(([what, outcomes]) => `${what}: ${[...outcomes].join(', ')}`).join('; '));
   const expected: Record<string, RegExp> = {
     // same key and name: the replay grants no access that the key does not already have
     'POST /agent/enrol': /^200$/,
@@ -103,8 +103,8 @@ test('every request of a recorded run, sent again byte for byte, is refused or a
     'GET /agent/socket': /^401 nonce-stale$/,
     'PUT /config': /^412 revision-mismatch$/,
   };
-  for (const [what, said] of answers)
-    for (const one of said) ok((expected[what] ?? /^20[02] as before$/).test(one), `${what}: ${one}`);
+  for (const [what, outcomes] of answers)
+    for (const one of outcomes) ok((expected[what] ?? /^20[02] as before$/).test(one), `${what}: ${one}`);
   for (const what of Object.keys(expected)) ok(answers.has(what), `${what} was not recorded`);
   equal(answers.size, Object.keys(expected).length + 5);
 

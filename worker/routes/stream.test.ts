@@ -11,14 +11,19 @@ const [coordinator, receiver] = await Promise.all([startCoordinator({ PRIVATE_RE
 after(() => Promise.all([coordinator.close(), receiver.close()]));
 await coordinator.createCluster('shop', documentOf('shop', ['alice', 'bob']));
 
-interface Told {
+interface StreamMessage {
   readonly id: string;
   readonly event: string;
   readonly data: ClusterEvent;
 }
 
 /** Follows the events until `count` have come. */
-async function follow(count: number, headers: Record<string, string>, query = '', opened = () => {}): Promise<Told[]> {
+async function follow(
+  count: number,
+  headers: Record<string, string>,
+  query = '',
+  opened = () => {},
+): Promise<StreamMessage[]> {
   const stopped = new AbortController();
   const response = await fetch(`${coordinator.origin}${shop}/events${query}`, {
     headers: { authorization: 'Bearer an-administrator-of-tests', accept: 'text/event-stream', ...headers },
@@ -27,7 +32,7 @@ async function follow(count: number, headers: Record<string, string>, query = ''
   equal(response.status, 200);
   match(response.headers.get('content-type') ?? '', /^text\/event-stream/);
   equal(response.headers.get('cache-control'), 'no-store');
-  const received: Told[] = [];
+  const received: StreamMessage[] = [];
   let text = '';
   ok(response.body !== null);
   for await (const chunk of response.body.pipeThrough(new TextDecoderStream())) {

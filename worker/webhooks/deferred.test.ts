@@ -209,7 +209,7 @@ test('an owner cut off from the coordinator alerts once, after five minutes, nam
   const cluster = new Followed();
   cluster.kill('alice');
   cluster.runFor(4_100);
-  cluster.says('bob', { promised: ['db', 'web'].map((group) => ({ group, epoch: 1 })) });
+  cluster.keepReporting('bob', { promised: ['db', 'web'].map((group) => ({ group, epoch: 1 })) });
   await cluster.advance(4 * MINUTE_MS);
   deepEqual([cluster.sent, cluster.alarms.size], [[], 0]);
   await cluster.advance(2 * MINUTE_MS);
@@ -236,10 +236,10 @@ test('a node that refuses ten groups for one reason is one message', async () =>
   const names = ['db', ...Array.from({ length: 9 }, (_, index) => `web${index}`)];
   const cluster = new Followed(Object.fromEntries(names.map((name) => [name, ON])));
   const reason = 'the link of eth0 is down';
-  cluster.says('bob', { refusals: names.map((group) => ({ group, resource: 'ip', reason })) });
+  cluster.keepReporting('bob', { refusals: names.map((group) => ({ group, resource: 'ip', reason })) });
   await cluster.advance(5 * MINUTE_MS);
   matchAll(cluster.sent, `shop: bob could not take over db, …and 2 more: ${reason}`);
-  cluster.says('bob', { refusals: [] });
+  cluster.keepReporting('bob', { refusals: [] });
   await cluster.advance(MINUTE_MS);
   matchAll(cluster.sent.slice(1), 'shop: bob could take over again');
   deepEqual([...cluster.alarms], []);
@@ -249,12 +249,12 @@ test('a full disk alerts once, and its alarm ends when there is room', async () 
   const cluster = new Followed({ db: ON });
   const reason = 'nothing can be written in /var/lib/holdfast: no space left on the device';
   const event = { kind: 'agent.state-not-writable', severity: 'error', detail: reason } as const;
-  cluster.says('bob', { refusals: [{ ...ANY_START, reason, ofNode: true }] });
+  cluster.keepReporting('bob', { refusals: [{ ...ANY_START, reason, ofNode: true }] });
   await cluster.advance(50_000);
-  cluster.says('bob', { events: [{ ...event, id: 'bob-1', agoMs: 0 }] });
+  cluster.keepReporting('bob', { events: [{ ...event, id: 'bob-1', agoMs: 0 }] });
   await cluster.advance(5 * MINUTE_MS);
   matchAll(cluster.sent, `shop: bob could start nothing: ${reason}`);
-  cluster.says('bob', { refusals: [], events: [] });
+  cluster.keepReporting('bob', { refusals: [], events: [] });
   await cluster.advance(MINUTE_MS);
   matchAll(cluster.sent.slice(1), 'shop: bob could take over again');
   deepEqual([...cluster.alarms], []);

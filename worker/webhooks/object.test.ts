@@ -116,13 +116,13 @@ test('a receiver that is down for an hour is retried with backoff, and then gets
     return (await shown('hour', webhook.id)).pending === 0;
   };
   await until(empty, { deadlineMs: 60_000, what: 'everything to be delivered', everyMs: 200 });
-  const heard = receiver.received.map(({ json }) => json.data.seq as number);
+  const delivered = receiver.received.map(({ json }) => json.data.seq as number);
   const { body } = await coordinator.admin('GET', '/v1/clusters/hour/events');
-  const told = (body.events as { seq: number }[])
+  const recorded = (body.events as { seq: number }[])
     .map(({ seq }) => seq)
-    .filter((seq) => seq >= (heard[0] ?? 0) && seq <= (heard.at(-1) ?? 0));
-  deepEqual(heard, told, 'every event since it went down, in order, each once');
-  ok(told.length > pauses.length);
+    .filter((seq) => seq >= (delivered[0] ?? 0) && seq <= (delivered.at(-1) ?? 0));
+  deepEqual(delivered, recorded, 'every event since it went down, in order, each once');
+  ok(recorded.length > pauses.length);
 });
 
 test('a receiver that was down gets every event later, in order, each under the id of its first attempt', async (t) => {
@@ -168,8 +168,8 @@ test('a webhook whose receiver is gone is disabled, with an event; enabled again
   equal(disabled.state, 'disabled');
   match(disabled.reason, /410/);
   const inStatus = async () => (await coordinator.admin('GET', '/v1/clusters/gone/status')).body.disabledWebhooks;
-  const [told] = await until(inStatus, { deadlineMs: 60_000, what: 'status to say so' });
-  deepEqual(told, { id: webhook.id, host: new URL(receiver.url).host, reason: disabled.reason });
+  const [reported] = await until(inStatus, { deadlineMs: 60_000, what: 'status to say so' });
+  deepEqual(reported, { id: webhook.id, host: new URL(receiver.url).host, reason: disabled.reason });
   const replay = `${webhooksOf('gone')}/${webhook.id}/replay`;
   const first = { id: receiver.received[0]?.headers['webhook-id'] };
   equal((await coordinator.admin('POST', replay, first)).body.code, 'not-possible');
@@ -273,11 +273,11 @@ test('newer formats appear as `standard` to older releases, and are delivered as
   for (const [format, url, key, path, authorization] of cases) {
     const { webhook, secret } = await subscribe('later', receiver, { url, format, key });
     equal(secret, null);
-    const told = await shown('later', webhook.id);
-    deepEqual([told.format, told.sendsAs], ['standard', format]);
+    const details = await shown('later', webhook.id);
+    deepEqual([details.format, details.sendsAs], ['standard', format]);
     const stored = await coordinator.sql('later', `SELECT format FROM webhook WHERE id = '${webhook.id}'`, 'WEBHOOKS');
     deepEqual(stored, [{ format: 'standard' }], 'an older coordinator that opens it knows no other');
-    equal(told.url, format === 'alertmanager' ? url : `${origin}/…`, 'who knows the others may send');
+    equal(details.url, format === 'alertmanager' ? url : `${origin}/…`, 'who knows the others may send');
     receiver.received.length = 0;
     equal((await coordinator.admin('POST', `${webhooksOf('later')}/${webhook.id}/test`)).body.ok, true);
     const sent = receiver.received.find((one) => one.path === path);
@@ -365,18 +365,18 @@ test('events after a restore of the cluster are sent, although their numbers wer
     deadlineMs: 60_000,
     what: 'both revisions to be told',
   });
-  const told = Math.max(...receiver.received.map(({ json }) => json.data.seq));
+  const lastDelivered = Math.max(...receiver.received.map(({ json }) => json.data.seq));
   // Simulate a restore from a snapshot that lacks the newest event.
-  await coordinator.sql('older', `DELETE FROM event WHERE seq = ${told}`);
+  await coordinator.sql('older', `DELETE FROM event WHERE seq = ${lastDelivered}`);
   await coordinator.evict('older', 'close');
   receiver.received.length = 0;
   await coordinator.apply('older', documentOf('older', ['alice', 'bob']));
   await coordinator.apply('older', documentOf('older', ['alice'], '192.0.2.12/24'));
   // Expect the reused sequence number of the lost event, and the next one.
-  const heard = () => receiver.received.map(({ json }) => json.data.seq);
-  await until(() => heard().includes(told) && heard().includes(told + 1), {
+  const delivered = () => receiver.received.map(({ json }) => json.data.seq);
+  await until(() => delivered().includes(lastDelivered) && delivered().includes(lastDelivered + 1), {
     deadlineMs: 60_000,
-    what: `events ${told} and ${told + 1} to be told`,
+    what: `events ${lastDelivered} and ${lastDelivered + 1} to be delivered`,
   });
 });
 

@@ -324,10 +324,10 @@ test('only dependent resources restart; an older agent restarts all from the fir
   };
   const of = (...names: (keyof typeof members)[]) =>
     with_({ resources: names.map((name) => members[name]) } as unknown as Partial<typeof db>);
-  const planned = (before: Config, next: Config, abilities: string[]) => {
+  const planned = (before: Config, next: Config, capabilities: string[]) => {
     const cluster = new TestCluster(before);
     running(cluster, 'alice', ['db']);
-    cluster.report('alice', { abilities, leases: renewals(['db']) });
+    cluster.report('alice', { abilities: capabilities, leases: renewals(['db']) });
     return planChange(cluster.state, 'a', 'b', next).effects.map(({ effect, detail, interrupts }) => [
       effect,
       detail,

@@ -38,8 +38,8 @@ function cluster(able: readonly string[] = NODES): TestCluster {
 }
 
 /** db is served by alice. */
-function served(made: TestCluster, abilities = [RUNS_PREFLIGHT]): TestCluster {
-  made.renew('alice', made.runOn('alice'), { abilities });
+function served(made: TestCluster, capabilities = [RUNS_PREFLIGHT]): TestCluster {
+  made.renew('alice', made.runOn('alice'), { abilities: capabilities });
   return made;
 }
 
@@ -226,9 +226,9 @@ describe('a document is refused', () => {
   test('if a served group would have to move and all its new nodes are absent', () => {
     const made = served(cluster());
     const toDave = { ...shop({ on: ['dave'] }), nodes: [...NODES, 'dave'] };
-    const [mistake] = judge(made, toDave, {}).refused;
+    const [refusal] = judge(made, toDave, {}).refused;
     deepEqual(
-      [mistake?.path, mistake?.detail],
+      [refusal?.path, refusal?.detail],
       ['groups.db.on', 'it would stop on alice and start nowhere; dave was not asked: it has not joined'],
     );
     deepEqual(judge(made, { ...toDave, ...shop({ on: ['dave', 'bob'] }) }, {}).refused, [], 'bob is there');
@@ -252,13 +252,13 @@ describe('a document is refused', () => {
 });
 
 describe('a transient blocker', () => {
-  const hindered = (declared: { readonly id: string }): PreflightResult => ({
+  const blocked = (declared: { readonly id: string }): PreflightResult => ({
     ...sound,
     refusals: [{ group: 'db', resource: declared.id, reason: 'the link of eth0 is down', passes: true }],
   });
 
   test('on one node does not refuse a document that may end an outage', () => {
-    const answers = { alice: refusing(NGNIX), bob: hindered(NGNIX), carol: refusing(NGNIX) };
+    const answers = { alice: refusing(NGNIX), bob: blocked(NGNIX), carol: refusing(NGNIX) };
     const { refused, doubts } = judge(cluster(), having(NGNIX), answers);
     deepEqual(refused, []);
     equal(
@@ -268,7 +268,7 @@ describe('a transient blocker', () => {
         NGNIX.id,
       ),
     );
-    const both = { ...sound, refusals: [...hindered(NGINX).refusals, ...refusing(NGNIX).refusals] };
+    const both = { ...sound, refusals: [...blocked(NGINX).refusals, ...refusing(NGNIX).refusals] };
     const next = having(NGINX, NGNIX);
     deepEqual(
       judge(cluster(), next, { alice: both, bob: both, carol: both }).refused.map(({ path }) => path),
@@ -278,9 +278,13 @@ describe('a transient blocker', () => {
   });
 
   test('of a non-critical resource causes a warning, and rules out no node', () => {
-    const spare = declare({ type: 'service', unit: 'ngnix.service', policy: { ...DEFAULT_POLICY, critical: false } });
-    const all = { alice: hindered(spare), bob: hindered(spare), carol: sound };
-    const { refused, doubts } = judge(served(cluster()), having(NGINX, spare), all);
+    const nonCritical = declare({
+      type: 'service',
+      unit: 'ngnix.service',
+      policy: { ...DEFAULT_POLICY, critical: false },
+    });
+    const all = { alice: blocked(nonCritical), bob: blocked(nonCritical), carol: sound };
+    const { refused, doubts } = judge(served(cluster()), having(NGINX, nonCritical), all);
     deepEqual([refused, doubts.db?.can], [[], NODES]);
     match(
       doubtText(doubts.db ?? { cannot: [], can: [], unknown: [] }),
@@ -289,11 +293,15 @@ describe('a transient blocker', () => {
   });
 
   test('differs from a missing non-critical resource, which is refused only if no node has it', () => {
-    const spare = declare({ type: 'service', unit: 'ngnix.service', policy: { ...DEFAULT_POLICY, critical: false } });
-    const lacking = { ...sound, refusals: refusing(spare).refusals.map((one) => ({ ...one, absent: true })) };
-    const some = judge(cluster(), having(NGINX, spare), { alice: lacking, bob: lacking, carol: sound });
+    const nonCritical = declare({
+      type: 'service',
+      unit: 'ngnix.service',
+      policy: { ...DEFAULT_POLICY, critical: false },
+    });
+    const lacking = { ...sound, refusals: refusing(nonCritical).refusals.map((one) => ({ ...one, absent: true })) };
+    const some = judge(cluster(), having(NGINX, nonCritical), { alice: lacking, bob: lacking, carol: sound });
     deepEqual([some.refused, some.doubts.db?.can], [[], NODES]);
-    const none = judge(cluster(), having(NGINX, spare), { alice: lacking, bob: lacking, carol: lacking });
+    const none = judge(cluster(), having(NGINX, nonCritical), { alice: lacking, bob: lacking, carol: lacking });
     deepEqual(
       none.refused.map(({ path }) => path),
       ['groups.db.resources[2]'],
@@ -302,10 +310,10 @@ describe('a transient blocker', () => {
 
   test('on every node refuses a document that would stop a served group', () => {
     const made = served(cluster());
-    const all = { alice: hindered(NGNIX), bob: hindered(NGNIX), carol: hindered(NGNIX) };
-    const [mistake] = judge(made, having(NGNIX), all).refused;
-    equal(mistake?.detail, 'alice, bob and carol cannot start it now: the link of eth0 is down');
-    equal(mistake?.acceptRisk, 'may-not-start');
+    const all = { alice: blocked(NGNIX), bob: blocked(NGNIX), carol: blocked(NGNIX) };
+    const [refusal] = judge(made, having(NGNIX), all).refused;
+    equal(refusal?.detail, 'alice, bob and carol cannot start it now: the link of eth0 is down');
+    equal(refusal?.acceptRisk, 'may-not-start');
     deepEqual(judge(made, having(NGNIX), { ...all, bob: sound }).refused, []);
   });
 });

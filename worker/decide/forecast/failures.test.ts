@@ -55,8 +55,8 @@ test('dependents of the failed node’s groups are simulated too', () => {
   const found = new Set<string>();
   for (const node of ['alice', 'bob', 'carol']) {
     const groups = Object.entries(groupsOf(of(cluster), node) ?? {});
-    const said = groups.map(([name, { how, to }]) => [name, how, to]);
-    deepEqual(said, whole(node), node);
+    const outcomes = groups.map(([name, { how, to }]) => [name, how, to]);
+    deepEqual(outcomes, whole(node), node);
     for (const [name] of groups) found.add(name);
   }
   deepEqual([...found].toSorted(), ['mail', 'other', 'shop', 'web']);

@@ -16,15 +16,15 @@ const wanted = ruled({ db: { needs } });
 /** db runs on alice, and bob does not meet its needs. */
 function withNeeds(): TestCluster {
   const cluster = new TestCluster(wanted);
-  const told = (of: NeedsStatus['unmet'] = []) => ({
+  const needsReport = (of: NeedsStatus['unmet'] = []) => ({
     abilities: [REPORTS_NEEDS],
     standings: [{ group: 'db', revision: 1, sinceMs: 0, unmet: of }],
   });
-  cluster.report('bob', told(unmet));
-  cluster.report('carol', told());
-  const epoch = cluster.claim('alice', {}, told()).grants[0]?.epoch ?? 0;
+  cluster.report('bob', needsReport(unmet));
+  cluster.report('carol', needsReport());
+  const epoch = cluster.claim('alice', {}, needsReport()).grants[0]?.epoch ?? 0;
   const groups = [{ group: 'db', epoch, state: 'running', forMs: 0, resources: measured } as const];
-  cluster.renew('alice', epoch, { ...told(), groups });
+  cluster.renew('alice', epoch, { ...needsReport(), groups });
   return cluster;
 }
 
@@ -57,7 +57,7 @@ test('a document that adds needs is forecast from the nodes’ preflight results
     ['bob', judged(unmet)],
     ['carol', judged([])],
   ]);
-  deepEqual(db(simulate(cluster, { config: wanted, preflight: preflight })).after, {
+  deepEqual(db(simulate(cluster, { config: wanted, preflight })).after, {
     state: 'running',
     owner: 'carol',
   });

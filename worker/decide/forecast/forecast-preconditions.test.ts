@@ -13,10 +13,10 @@ const MISSING: Refusal = { group: 'db', resource: nginx.id, reason: 'there is no
 
 describe('a failed precondition on a node', () => {
   test('excludes the node from a failover, whether it is stored or still transient', () => {
-    for (const told of [{ hindered: [CABLE] }, { refusals: [CABLE] }]) {
+    for (const fields of [{ hindered: [CABLE] }, { refusals: [CABLE] }]) {
       const cluster = running();
-      cluster.report('bob', told);
-      deepEqual([db(simulate(cluster, { down: ['alice'] })).after?.owner], ['carol'], JSON.stringify(told));
+      cluster.report('bob', fields);
+      deepEqual([db(simulate(cluster, { down: ['alice'] })).after?.owner], ['carol'], JSON.stringify(fields));
     }
   });
 
@@ -49,14 +49,14 @@ describe('the preflight of a new document', () => {
   const group = all.groups.db;
   ok(group !== undefined);
   const next = { ...all, groups: { db: { ...group, resources: [...group.resources, nginx] } } };
-  const said = (answers: Readonly<Record<string, readonly Refusal[]>>): PreflightResults =>
+  const resultsOf = (answers: Readonly<Record<string, readonly Refusal[]>>): PreflightResults =>
     new Map(Object.entries(answers).map(([node, refusals]) => [node, new Map([['db', { refusals, lacks: [] }]])]));
 
   test('excludes exactly the nodes that cannot run the group', () => {
     const cluster = running();
-    const preflight = said({ alice: [], bob: [MISSING], carol: [] });
-    equal(db(simulate(cluster, { config: next, preflight: preflight, down: ['alice'] })).after?.owner, 'carol');
-    const silent = said({ alice: [], carol: [] });
+    const preflight = resultsOf({ alice: [], bob: [MISSING], carol: [] });
+    equal(db(simulate(cluster, { config: next, preflight, down: ['alice'] })).after?.owner, 'carol');
+    const silent = resultsOf({ alice: [], carol: [] });
     equal(
       db(simulate(cluster, { config: next, preflight: silent, down: ['alice'] })).after?.owner,
       'bob',
@@ -65,21 +65,21 @@ describe('the preflight of a new document', () => {
   });
 
   test('makes an owner that can no longer run the group release it', () => {
-    const preflight = said({ alice: [MISSING], bob: [MISSING], carol: [] });
-    const { how, after } = db(simulate(running(), { config: next, preflight: preflight }));
+    const preflight = resultsOf({ alice: [MISSING], bob: [MISSING], carol: [] });
+    const { how, after } = db(simulate(running(), { config: next, preflight }));
     deepEqual([how, after?.owner], ['moves', 'carol']);
   });
 
   test('warns if the owner would be the last eligible node', () => {
-    const preflight = said({ alice: [], bob: [MISSING], carol: [MISSING] });
-    const { warnings } = simulate(running(), { config: next, preflight: preflight });
+    const preflight = resultsOf({ alice: [], bob: [MISSING], carol: [MISSING] });
+    const { warnings } = simulate(running(), { config: next, preflight });
     deepEqual(warnings, ['alice would be the last node for db: no takeover left']);
   });
 
   test('reports the resources that the group would run without', () => {
     const lacks = [{ resource: nginx.id, reason: 'there is no such unit' }];
     const preflight = new Map([['bob', new Map([['db', { refusals: [], lacks }]])]]);
-    const { how, after } = db(simulate(running(), { config: next, preflight: preflight, down: ['alice'] }));
+    const { how, after } = db(simulate(running(), { config: next, preflight, down: ['alice'] }));
     deepEqual(
       [how, after],
       ['fails-over', { state: 'degraded', owner: 'bob', reason: 'nginx: there is no such unit' }],
@@ -91,7 +91,7 @@ describe('the preflight of a new document', () => {
     cluster.report('bob', { refusals: [CABLE], hindered: [CABLE] });
     const down = ['alice', 'carol'];
     equal(db(simulate(cluster, { config: next, down })).how, 'down', 'nobody was asked');
-    const { how, after } = db(simulate(cluster, { config: next, preflight: said({ bob: [] }), down }));
+    const { how, after } = db(simulate(cluster, { config: next, preflight: resultsOf({ bob: [] }), down }));
     deepEqual([how, after?.owner], ['fails-over', 'bob']);
   });
 });

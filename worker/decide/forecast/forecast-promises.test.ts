@@ -127,7 +127,7 @@ describe('the coordinator goes away', () => {
 
 describe('an owner that does not reach the coordinator', () => {
   /** alice has lost contact with the coordinator; bob has promised to keep out of her epoch. */
-  const unheard = () => {
+  const ownerWithoutContact = () => {
     const cluster = promised(true, config({ db: ['alice', 'bob'] }));
     const keeps = { promised: [{ group: 'db', epoch: cluster.lease().epoch }] };
     for (let second = 0; second < 8; second++) {
@@ -138,20 +138,20 @@ describe('an owner that does not reach the coordinator', () => {
   };
 
   test('keeps the group, whose lease never counts as free', () => {
-    const simulation = simulate(unheard(), { down: ['carol'] });
+    const simulation = simulate(ownerWithoutContact(), { down: ['carol'] });
     const { before, after, how } = db(simulation);
     deepEqual([before, how], [{ state: 'degraded', owner: 'alice' }, 'stays']);
     match(after?.reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);
   });
 
   test('and fails is replaced by a voter once the last promise expires', () => {
-    const { how, after } = db(simulate(unheard(), { down: ['alice'] }));
+    const { how, after } = db(simulate(ownerWithoutContact(), { down: ['alice'] }));
     deepEqual([how, after?.owner], ['fails-over', 'bob']);
   });
 
   test('keeps running in a full coordinator outage, until its voter is lost', () => {
-    deepEqual(simulate(unheard(), { coordinatorDown: true }).down, []);
-    const simulation = simulate(unheard(), { coordinatorDown: true, down: ['bob'] });
+    deepEqual(simulate(ownerWithoutContact(), { coordinatorDown: true }).down, []);
+    const simulation = simulate(ownerWithoutContact(), { coordinatorDown: true, down: ['bob'] });
     deepEqual(simulation.down, ['db']);
   });
 });
@@ -196,13 +196,13 @@ describe('a node that is not a voter', () => {
 });
 
 describe('where all agents can abstain', () => {
-  const abilities = [ABSTAINS, DELAYS_ABSTENTION];
+  const capabilities = [ABSTAINS, DELAYS_ABSTENTION];
   const able = () => {
     const cluster = promised(true, config({ db: ['alice', 'bob'] }));
     for (const node of ['alice', 'bob']) {
       const { epoch } = cluster.lease();
       const leases = node === 'alice' ? [{ group: 'db', epoch, voters: 1, backed: true }] : [];
-      cluster.report(node, { abilities, leases, endpoint });
+      cluster.report(node, { abilities: capabilities, leases, endpoint });
     }
     return cluster;
   };

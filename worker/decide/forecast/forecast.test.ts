@@ -233,10 +233,10 @@ test('the largest cluster that a document can name is decided well within a seco
     const mine = groups.filter((_, group) => group % MAX_NODES === index).map(([group]) => String(group));
     const { grants } = cluster.report(node, { claims: mine.map((group) => ({ group, renewal: null, seenForMs: 0 })) });
     leases[node] = grants.map(({ group, epoch }) => ({ group, epoch }));
-    const told = { state: 'running', forMs: 0, resources: measured } as const;
+    const reported = { state: 'running', forMs: 0, resources: measured } as const;
     cluster.report(node, {
       leases: leases[node],
-      groups: (leases[node] ?? []).map((lease) => ({ ...lease, ...told })),
+      groups: (leases[node] ?? []).map((lease) => ({ ...lease, ...reported })),
     });
   }
   const times: string[] = [];

@@ -8,7 +8,7 @@ import { missingSinceRestore } from '../leases/history.ts';
 import { withDurable } from '../model/records.ts';
 import { SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 
-const abilities = [RUNS_EVERYWHERE];
+const capabilities = [RUNS_EVERYWHERE];
 const running = { group: 'web', epoch: 0, state: 'running', forMs: 0, resources: [] };
 
 function afterEpochsOf(nodes) {
@@ -21,7 +21,7 @@ function afterEpochsOf(nodes) {
   cluster.restart();
   cluster.now += TAKEOVERS_MS;
   cluster.handle({ type: 'tick' });
-  for (const node of nodes) cluster.report(node, { abilities });
+  for (const node of nodes) cluster.report(node, { abilities: capabilities });
   return cluster;
 }
 
@@ -33,17 +33,20 @@ const NODES = ['alice', 'bob', 'carol'];
 for (const state of ['running', 'starting'])
   test(`the restore waits for a report of each instance, and enters one that is ${state}`, () => {
     const cluster = afterEpochsOf(NODES);
-    for (const node of NODES) cluster.reportWithoutEpochs(node, { abilities });
+    for (const node of NODES) cluster.reportWithoutEpochs(node, { abilities: capabilities });
     deepEqual(missingSinceRestore(cluster.state).waitingFor, NODES);
     for (const node of NODES)
-      cluster.reportWithoutEpochs(node, { abilities, groups: [node === 'carol' ? { ...running, state } : stopped] });
+      cluster.reportWithoutEpochs(node, {
+        abilities: capabilities,
+        groups: [node === 'carol' ? { ...running, state } : stopped],
+      });
     deepEqual(outcome(cluster), [null, 'started']);
   });
 
 test('confirm-history vouches only for the nodes that do not report', () => {
   const cluster = afterEpochsOf(['alice']);
   cluster.handle({ type: 'confirm-history' });
-  cluster.reportWithoutEpochs('alice', { abilities, groups: [running] });
+  cluster.reportWithoutEpochs('alice', { abilities: capabilities, groups: [running] });
   deepEqual(outcome(cluster), [null, 'started']);
 });
 
@@ -53,10 +56,10 @@ test('the wait for instances begins when the coordinator no longer awaits its no
   cluster.state = withDurable(cluster.state, { restored });
   for (let ms = 0; ms <= INSTANCE_REPORT_TIMEOUT_MS; ms += 1_000) {
     cluster.now += 1_000;
-    cluster.report('alice', { abilities });
+    cluster.report('alice', { abilities: capabilities });
   }
   cluster.handle({ type: 'confirm-history' });
-  cluster.reportWithoutEpochs('alice', { abilities, groups: [running] });
+  cluster.reportWithoutEpochs('alice', { abilities: capabilities, groups: [running] });
   deepEqual(outcome(cluster), [null, 'started']);
 });
 
@@ -66,7 +69,7 @@ const RELEASES = {
   'never reports its instance': (cluster) => {
     for (let ms = 0; ms < INSTANCE_REPORT_TIMEOUT_MS; ms += 1_000) {
       cluster.now += 1_000;
-      for (const node of NODES) cluster.reportWithoutEpochs(node, { abilities });
+      for (const node of NODES) cluster.reportWithoutEpochs(node, { abilities: capabilities });
     }
   },
 };
@@ -74,7 +77,8 @@ const RELEASES = {
 for (const [what, happen] of Object.entries(RELEASES))
   test(`a node that ${what} after its epochs does not hold the restore`, () => {
     const cluster = afterEpochsOf(NODES);
-    for (const node of ['alice', 'bob']) cluster.reportWithoutEpochs(node, { abilities, groups: [stopped] });
+    for (const node of ['alice', 'bob'])
+      cluster.reportWithoutEpochs(node, { abilities: capabilities, groups: [stopped] });
     deepEqual(missingSinceRestore(cluster.state).waitingFor, ['carol']);
     happen(cluster);
     deepEqual(outcome(cluster), [null, 'stopped']);

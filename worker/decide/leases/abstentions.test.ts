@@ -9,7 +9,7 @@ import { withLease } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { promised } from '../testing/forecast.ts';
 
-const abilities = [ABSTAINS];
+const capabilities = [ABSTAINS];
 
 /** After a coordinator outage, the owner alice no longer reports, and bob has recorded an abstention. */
 function afterOutage(on = ['alice', 'bob']) {
@@ -19,9 +19,9 @@ function afterOutage(on = ['alice', 'bob']) {
   cluster.restart();
   for (let second = 0; second < 6; second++) {
     cluster.wait(1_000, []);
-    cluster.report('bob', { abilities, abstained });
+    cluster.report('bob', { abilities: capabilities, abstained });
   }
-  return { cluster, abstained, told: () => cluster.report('bob', { abilities, abstained }) };
+  return { cluster, abstained, told: () => cluster.report('bob', { abilities: capabilities, abstained }) };
 }
 
 describe('a node that abstains from the lease of a lost owner', () => {
@@ -38,7 +38,7 @@ describe('a node that abstains from the lease of a lost owner', () => {
       reason ?? '',
       /bob abstains, as alice may be running it alone.*boot alice, or, if it is off, `holdfast confirm-dead alice`/,
     );
-    equal(cluster.report('bob', { abilities, abstained }).observed[0]?.claim, 'never');
+    equal(cluster.report('bob', { abilities: capabilities, abstained }).observed[0]?.claim, 'never');
   });
 
   test('is free when an operator confirms that the owner is dead', () => {
@@ -114,9 +114,9 @@ describe('a node that abstains from the lease of a lost owner', () => {
     cluster.state = { ...cluster.state, durable: { ...cluster.state.durable, config: named, groups } };
     const leftovers = [{ group: 'db', resource: 'ip', reason: 'its stop has not ended yet' }];
     cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, leftovers });
-    equal(cluster.report('bob', { abilities, abstained }).over, undefined);
+    equal(cluster.report('bob', { abilities: capabilities, abstained }).over, undefined);
     cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, leftovers: [] });
-    equal(cluster.report('bob', { abilities, abstained }).over?.length, 1);
+    equal(cluster.report('bob', { abilities: capabilities, abstained }).over?.length, 1);
   });
 
   test('is free when the owner has released it', () => {
@@ -130,12 +130,12 @@ describe('a node that abstains from the lease of a lost owner', () => {
     const { cluster, abstained, told: fields } = afterOutage();
     const lease = { group: 'db', epoch: abstained[0].epoch };
     const leases = [{ ...lease, voters: 1 }];
-    equal(cluster.report('alice', { abilities, leases }).awaited, undefined);
+    equal(cluster.report('alice', { abilities: capabilities, leases }).awaited, undefined);
     equal(cluster.report('alice').awaited, undefined, 'an agent that cannot answer');
-    deepEqual(cluster.report('alice', { abilities }).awaited, [lease]);
+    deepEqual(cluster.report('alice', { abilities: capabilities }).awaited, [lease]);
     equal(fields().over, undefined, 'a report without the lease may be older than its grant');
-    equal(cluster.report('alice', { abilities, letGo: [lease] }).awaited, undefined);
-    cluster.report('alice', { abilities });
+    equal(cluster.report('alice', { abilities: capabilities, letGo: [lease] }).awaited, undefined);
+    cluster.report('alice', { abilities: capabilities });
     equal(fields().over?.length, 1);
   });
 
@@ -143,11 +143,11 @@ describe('a node that abstains from the lease of a lost owner', () => {
     const { cluster, abstained, told: fields } = afterOutage();
     const [{ epoch }] = abstained;
     const later = abstained.map((one) => ({ ...one, epoch: epoch + 1 }));
-    cluster.report('carol', { abilities, letGo: [{ group: 'db', epoch }] });
-    cluster.report('alice', { abilities, letGo: [{ group: 'web', epoch }] });
+    cluster.report('carol', { abilities: capabilities, letGo: [{ group: 'db', epoch }] });
+    cluster.report('alice', { abilities: capabilities, letGo: [{ group: 'web', epoch }] });
     equal(fields().over, undefined);
-    cluster.report('alice', { abilities, letGo: [{ group: 'db', epoch }] });
-    equal(cluster.report('bob', { abilities, abstained: later }).over, undefined);
+    cluster.report('alice', { abilities: capabilities, letGo: [{ group: 'db', epoch }] });
+    equal(cluster.report('bob', { abilities: capabilities, abstained: later }).over, undefined);
   });
 
   test('is freed by the owner when the group was removed and added again meanwhile', () => {
@@ -157,7 +157,10 @@ describe('a node that abstains from the lease of a lost owner', () => {
     cluster.handle({ type: 'apply', config: config({}) });
     cluster.handle({ type: 'apply', config: config({ db: ['alice', 'bob'] }) });
     equal(cluster.group().lease, null);
-    cluster.report('alice', { abilities, letGo: cluster.report('alice', { abilities }).awaited });
+    cluster.report('alice', {
+      abilities: capabilities,
+      letGo: cluster.report('alice', { abilities: capabilities }).awaited,
+    });
     equal(fields().over?.length, 1);
   });
 });
@@ -170,7 +173,8 @@ describe('a node that still abstains although the owner reports', () => {
     const second = (nodes: readonly string[]) => {
       cluster.wait(1_000, []);
       cluster.renew('alice', epoch, { leases: [{ group: 'db', epoch, voters: voters.version, backed: true }] });
-      for (const node of ['bob', 'carol']) cluster.report(node, nodes.includes(node) ? { abilities, abstained } : {});
+      for (const node of ['bob', 'carol'])
+        cluster.report(node, nodes.includes(node) ? { abilities: capabilities, abstained } : {});
       return statusOf(cluster.state, cluster.now).groups.db?.outage;
     };
     for (let passed = 1; passed < seconds; passed++) second(abstaining);
@@ -213,7 +217,7 @@ describe('an abstention from a lease that the data does not know', () => {
     cluster.restart();
     const alice = () => cluster.report('alice', { incarnation: 'alice-2', epochs });
     alice();
-    return { cluster, alice, over: () => cluster.report('bob', { abilities, abstained }).over };
+    return { cluster, alice, over: () => cluster.report('bob', { abilities: capabilities, abstained }).over };
   }
 
   test('ends when the machine that has the epoch on its disk has restarted', () => {
@@ -249,7 +253,7 @@ describe('an expired lease whose owner reports without it', () => {
   });
 
   test('of an older agent is not asked about, and status does not call that node lost', () => {
-    const { awaited, reason } = removedWhileCutOff({ abilities });
+    const { awaited, reason } = removedWhileCutOff({ abilities: capabilities });
     equal(awaited, undefined);
     match(reason, /alice has not released it, and its agent is too old to be asked/);
   });

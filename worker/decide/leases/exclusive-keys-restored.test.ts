@@ -99,13 +99,18 @@ describe('C7, C8: data that may be older than what the nodes run', () => {
   });
 
   test('a node transfers only keys of a lease that it has renewed', () => {
-    const abilities = [TRANSFERS_RESOURCES];
+    const capabilities = [TRANSFERS_RESOURCES];
     const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql', web: 'alice: nginx' }));
-    cluster.report('alice', { abilities });
+    cluster.report('alice', { abilities: capabilities });
     running(cluster, 'alice', ['db', 'web']);
     cluster.restart();
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', web: 'alice: nginx mysql' }) });
-    const fields = { ...acknowledged(cluster), abilities, leases: renewals(['web']), ...heldKeys('web', ['nginx']) };
+    const fields = {
+      ...acknowledged(cluster),
+      abilities: capabilities,
+      leases: renewals(['web']),
+      ...heldKeys('web', ['nginx']),
+    };
     deepEqual(unitsOf(cluster.report('alice', fields), 'web'), ['nginx'], 'db may be elsewhere by now');
     const both = cluster.report('alice', {
       ...fields,

@@ -154,16 +154,20 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
   });
 
   describe('a node that can transfer resources', () => {
-    const abilities = [TRANSFERS_RESOURCES];
+    const capabilities = [TRANSFERS_RESOURCES];
 
     test('is sent a resource at once that moves between its groups, and releases the old key by its report', () => {
       const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql', web: 'alice bob: nginx' }));
-      for (const node of ['alice', 'bob']) cluster.report(node, { abilities });
+      for (const node of ['alice', 'bob']) cluster.report(node, { abilities: capabilities });
       running(cluster, 'alice', ['db', 'web']);
       const before = cluster.state.durable.revision;
       const next = { db: 'alice: disk', web: 'alice bob: nginx mysql' } as const;
       cluster.handle({ type: 'apply', config: documentOf(next) });
-      const reply = cluster.report('alice', { abilities, revision: before, leases: renewals(['db', 'web']) });
+      const reply = cluster.report('alice', {
+        abilities: capabilities,
+        revision: before,
+        leases: renewals(['db', 'web']),
+      });
       deepEqual(unitsOf(reply, 'web'), ['nginx', 'mysql']);
       deepEqual(unitsOf(reply, 'db'), ['disk']);
       deepEqual(
@@ -172,19 +176,23 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
         'nobody else may have it yet',
       );
       const reports = ['db', 'web'].map((name) => runs(cluster, 'alice', name));
-      cluster.reportWithoutEpochs('alice', { abilities, leases: renewals(['db', 'web']), groups: reports });
+      cluster.reportWithoutEpochs('alice', {
+        abilities: capabilities,
+        leases: renewals(['db', 'web']),
+        groups: reports,
+      });
       deepEqual(coveredElsewhere(cluster.state, cluster.group('web'), cluster.now, 'bob'), []);
     });
 
     test('is the first owner of a group that is split off from one of its own', () => {
       const cluster = new TestCluster(documentOf({ db: 'alice: disk mysql' }));
-      cluster.report('alice', { abilities });
+      cluster.report('alice', { abilities: capabilities });
       running(cluster, 'alice', ['db']);
       const next = { db: 'alice: disk', sql: 'bob alice: mysql' } as const;
       cluster.handle({ type: 'apply', config: documentOf(next) });
       const claims = [{ group: 'sql', renewal: null, seenForMs: TAKEOVER_MS }];
       deepEqual(cluster.report('bob', { claims }).grants, []);
-      equal(cluster.report('alice', { abilities, claims, leases: renewals(['db']) }).grants.length, 1);
+      equal(cluster.report('alice', { abilities: capabilities, claims, leases: renewals(['db']) }).grants.length, 1);
     });
   });
 

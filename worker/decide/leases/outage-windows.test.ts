@@ -21,9 +21,9 @@ function clusterWith(agents, abstainAfter) {
   const { abstainAfterMs } = parsed(abstainAfter ? `outage: { abstainAfter: ${abstainAfter} }` : '').config;
   const cluster = TestCluster.running('alice', { ...config({ db: Object.keys(agents) }), abstainAfterMs });
   const leases = (node) => (node === 'alice' ? [{ group: 'db', epoch: 1, voters: 1, backed: true }] : []);
-  const replies = Object.entries(agents).map(([node, abilities]) => [
+  const replies = Object.entries(agents).map(([node, capabilities]) => [
     node,
-    cluster.report(node, { abilities, leases: leases(node) }),
+    cluster.report(node, { abilities: capabilities, leases: leases(node) }),
   ]);
   return { cluster, replies: Object.fromEntries(replies), ...statusOf(cluster.state, cluster.now).groups.db.outage };
 }
@@ -31,7 +31,7 @@ function clusterWith(agents, abstainAfter) {
 test('the delay is sent only to agents that support it', () => {
   const { replies } = clusterWith({ alice: NEW, bob: SECOND, carol: FIRST });
   deepEqual(
-    Object.values(replies).map(({ frees, config: told }) => [frees, told.abstainAfterMs]),
+    Object.values(replies).map(({ frees, config: sentConfig }) => [frees, sentConfig.abstainAfterMs]),
     [
       [true, 30_000],
       [true, undefined],

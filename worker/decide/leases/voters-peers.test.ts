@@ -64,7 +64,7 @@ describe('C3: the voters of a lease', () => {
     const cluster = TestCluster.running('alice', wanted);
     const { cluster: name, history, generation, revision } = cluster.state.durable;
     cluster.now += 60_000;
-    const spare = {
+    const snapshot = {
       version: `${generation + 1}.${cluster.now}.0123456789abcdef`,
       cluster: name,
       history,
@@ -77,7 +77,7 @@ describe('C3: the voters of a lease', () => {
       groups: [{ name: 'db', desired: 'started' }],
     };
     const coordinator = { generation: generation + 1, instance: 'lost' };
-    cluster.handle({ type: 'adopt', adoption: { spare, epochs: {}, coordinator }, config: wanted });
+    cluster.handle({ type: 'adopt', adoption: { spare: snapshot, epochs: {}, coordinator }, config: wanted });
     deepEqual(eligibleVoters(cluster.lease()), ['alice']);
   });
 

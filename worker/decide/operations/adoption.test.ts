@@ -16,7 +16,7 @@ import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 const NODES = ['alice', 'bob', 'carol'];
 const DOCUMENT = config({ db: NODES, web: NODES });
 
-const spareOf = (change: Partial<RecoverySnapshot> = {}): RecoverySnapshot => ({
+const snapshotOf = (change: Partial<RecoverySnapshot> = {}): RecoverySnapshot => ({
   version: '7.1700000000000.0123456789abcdef',
   cluster: 'shop',
   history: 'h1',
@@ -30,7 +30,7 @@ const spareOf = (change: Partial<RecoverySnapshot> = {}): RecoverySnapshot => ({
 });
 
 const adoptionOf = (change: Partial<Adoption> = {}): Adoption => ({
-  spare: spareOf(),
+  spare: snapshotOf(),
   epochs: { db: 5 },
   coordinator: { generation: 9, instance: 'lost' },
   ...change,
@@ -167,7 +167,7 @@ describe('a coordinator that replaces a lost one', () => {
   });
 
   describe('and a node that abstains from a lease which it never knew', () => {
-    const abilities = [KEEPS_RECOVERY_SNAPSHOT, ABSTAINS];
+    const capabilities = [KEEPS_RECOVERY_SNAPSHOT, ABSTAINS];
     const abstained = [{ group: 'db', owner: 'alice', incarnation: 'alice-1', epoch: 5 }];
 
     /** bob and carol report for a minute. @returns true if bob's abstention was ended. */
@@ -175,7 +175,7 @@ describe('a coordinator that replaces a lost one', () => {
       const replies = Array.from({ length: 60 }, () => {
         cluster.tickAfter(1_000);
         switches(cluster, 'carol');
-        return switches(cluster, 'bob', { abilities, abstained });
+        return switches(cluster, 'bob', { abilities: capabilities, abstained });
       });
       return replies.some(({ over }) => over !== undefined);
     }
@@ -184,9 +184,9 @@ describe('a coordinator that replaces a lost one', () => {
       const cluster = adopted();
       switches(cluster, 'alice');
       equal(isFreed(cluster), false);
-      const { awaited } = switches(cluster, 'alice', { abilities });
+      const { awaited } = switches(cluster, 'alice', { abilities: capabilities });
       deepEqual(awaited, [{ group: 'db', epoch: 5 }]);
-      switches(cluster, 'alice', { abilities, letGo: awaited });
+      switches(cluster, 'alice', { abilities: capabilities, letGo: awaited });
       equal(isFreed(cluster), true);
     });
 
@@ -215,12 +215,12 @@ describe('a coordinator that replaces a lost one', () => {
       cluster.handle({ type: 'confirm-history' });
       isFreed(cluster);
       switches(cluster, 'carol', { abstained: [{ group: 'db', owner: 'dave', incarnation: 'dave-1', epoch: 6 }] });
-      switches(cluster, 'alice', { abilities, letGo: [{ group: 'db', epoch: 5 }] });
+      switches(cluster, 'alice', { abilities: capabilities, letGo: [{ group: 'db', epoch: 5 }] });
       match(cluster.claim('alice').refused[0]?.reason ?? '', /dave may be running it alone/);
     });
 
     test('frees it by confirm-dead also of an owner that the lost coordinator had removed', () => {
-      const cluster = adopted({ spare: spareOf({ nodes: spareOf().nodes.slice(1) }) });
+      const cluster = adopted({ spare: snapshotOf({ nodes: snapshotOf().nodes.slice(1) }) });
       equal(isFreed(cluster), false);
       equal(cluster.handle({ type: 'confirm-dead', node: 'alise' }).refused?.code, 'node-unknown');
       equal(cluster.handle({ type: 'confirm-dead', node: 'alice' }).refused, undefined);
@@ -262,7 +262,7 @@ describe('a coordinator that replaces a lost one', () => {
 
   test('refuses a cluster with another history', () => {
     const cluster = TestCluster.running('alice');
-    const adoption = adoptionOf({ spare: spareOf({ history: 'h2' }) });
+    const adoption = adoptionOf({ spare: snapshotOf({ history: 'h2' }) });
     equal(cluster.handle({ type: 'adopt', adoption, config: DOCUMENT }).refused?.code, 'cluster-exists');
     equal(cluster.lease().owner, 'alice');
   });
@@ -279,10 +279,10 @@ describe('a coordinator that replaces a lost one', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'op_1' });
     const { revision, generation } = cluster.state.durable;
-    const spare = spareOf({ revision, version: `${generation}.1700000000000.0123456789abcdef` });
+    const snapshot = snapshotOf({ revision, version: `${generation}.1700000000000.0123456789abcdef` });
     // alice has used another coordinator meanwhile.
     const coordinator = { generation: nextTerm(generation), instance: 'other' };
-    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare, coordinator }), config: DOCUMENT });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot, coordinator }), config: DOCUMENT });
     equal(cluster.group().desired, 'stopped');
     ok(termOf(cluster.state.durable.generation) > termOf(coordinator.generation));
     for (const node of NODES) switches(cluster, node, node === 'alice' ? owns(1) : {});
@@ -295,8 +295,8 @@ describe('a coordinator that replaces a lost one', () => {
     for (const node of NODES) switches(cluster, node, node === 'bob' ? { spare: later } : {});
     deepEqual(statusOf(cluster.state, cluster.now).restored?.gathers, { later: 'bob' });
     equal(switches(cluster, 'alice', owns(5)).problem?.code, 'gathering');
-    const spare = spareOf({ version: later, groups: [{ name: 'db', desired: 'stopped' }] });
-    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
+    const snapshot = snapshotOf({ version: later, groups: [{ name: 'db', desired: 'stopped' }] });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot }), config: DOCUMENT });
     equal(cluster.state.durable.groups.db?.desired, 'stopped');
     equal(switches(cluster, 'alice', owns(5)).problem, undefined);
   });
@@ -305,8 +305,8 @@ describe('a coordinator that replaces a lost one', () => {
     const cluster = adopted();
     switches(cluster, 'alice', owns(5));
     const groups = [{ name: 'db', lease: 'web', desired: 'started' } as const];
-    const spare = spareOf({ version: '7.1700000000999.fedcba9876543210', revision: 5, groups });
-    const adoption = adoptionOf({ spare, epochs: {} });
+    const snapshot = snapshotOf({ version: '7.1700000000999.fedcba9876543210', revision: 5, groups });
+    const adoption = adoptionOf({ spare: snapshot, epochs: {} });
     equal(cluster.handle({ type: 'adopt', adoption, config: config({ db: NODES }) }).refused, undefined);
     const records = Object.values(cluster.state.durable.groups).map(({ name, id, lease }) => [name, id, lease?.epoch]);
     deepEqual(records.sort(), [
@@ -325,7 +325,7 @@ describe('a coordinator that replaces a lost one', () => {
   test('does not wait for a snapshot superseded by a later one with the adopted contents', () => {
     const cluster = adopted();
     const spares = {
-      alice: spareOf().version,
+      alice: snapshotOf().version,
       bob: '7.1700000000500.fedcba9876543210',
       carol: '7.1700000000999.0123456789abcdef',
     };
@@ -338,7 +338,11 @@ describe('a coordinator that replaces a lost one', () => {
     const cluster = adopted();
     const spares = { alice: between, bob: newest, carol: newest };
     for (const node of NODES) switches(cluster, node, { spare: spares[node] });
-    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: spareOf({ version: between }) }), config: DOCUMENT });
+    cluster.handle({
+      type: 'adopt',
+      adoption: adoptionOf({ spare: snapshotOf({ version: between }) }),
+      config: DOCUMENT,
+    });
     cluster.handle({ type: 'node-remove', node: 'bob', force: true });
     deepEqual(statusOf(cluster.state, cluster.now).restored?.gathers, { later: 'carol' });
   });
@@ -348,8 +352,8 @@ describe('a coordinator that replaces a lost one', () => {
     switches(cluster, 'alice', owns(5));
     const { db, web } = DOCUMENT.groups;
     const groups = { db: { ...db, resources: web.resources }, web: { ...web, resources: db.resources } };
-    const spare = spareOf({ version: '7.1700000000999.fedcba9876543210', revision: 5 });
-    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: { ...DOCUMENT, groups } });
+    const snapshot = snapshotOf({ version: '7.1700000000999.fedcba9876543210', revision: 5 });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot }), config: { ...DOCUMENT, groups } });
     const covered = coveredElsewhere(cluster.state, cluster.group('web'), cluster.now, 'bob');
     deepEqual(
       covered.map(({ group, owner }) => [group, owner]),
@@ -358,25 +362,25 @@ describe('a coordinator that replaces a lost one', () => {
   });
 
   test('keeps a readmitted node when it adopts a snapshot from before that node joined', () => {
-    const nodes = spareOf().nodes.slice(0, 2);
-    const cluster = adopted({ spare: spareOf({ nodes }) });
+    const nodes = snapshotOf().nodes.slice(0, 2);
+    const cluster = adopted({ spare: snapshotOf({ nodes }) });
     const carol = { type: 'recall', node: 'carol', publicKey: 'key of carol', since: 1_700_000_005_000 } as const;
     cluster.handle(carol);
-    const spare = spareOf({ nodes, version: '7.1700000000999.fedcba9876543210' });
-    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
+    const snapshot = snapshotOf({ nodes, version: '7.1700000000999.fedcba9876543210' });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot }), config: DOCUMENT });
     equal(switches(cluster, 'carol', owns(5)).problem?.code, 'gathering');
   });
 
   test('keeps pauses, stops and maintenance', () => {
     const rest = { since: 0, until: 2_000_000_000_000, reason: 'work' };
-    const spare = spareOf({
+    const snapshot = snapshotOf({
       groups: [
         { name: 'db', desired: 'started', pause: rest },
         { name: 'web', desired: 'stopped' },
       ],
       nodes: NODES.map((name) => ({ name, publicKey: `key of ${name}`, mode: 'ready', maintenance: rest })),
     });
-    const cluster = adopted({ spare });
+    const cluster = adopted({ spare: snapshot });
     switches(cluster, 'alice', owns(5));
     const { groups, nodes } = cluster.state.durable;
     deepEqual([groups.db?.pause, groups.web?.desired, nodes.alice?.maintenance], [rest, 'stopped', rest]);
@@ -384,7 +388,7 @@ describe('a coordinator that replaces a lost one', () => {
 });
 
 test('the scheduled operations of a lost coordinator are reported as lost', () => {
-  const { events } = adopted({ spare: spareOf({ timed: [{ operation: 'op_1', what: 'the drain of alice' }] }) });
+  const { events } = adopted({ spare: snapshotOf({ timed: [{ operation: 'op_1', what: 'the drain of alice' }] }) });
   const event = events.find(({ kind }) => kind === 'operation.finished');
   deepEqual(
     [event?.severity, event?.code, event?.params?.title],

@@ -11,10 +11,10 @@ const MINUTE_MS = 60_000;
 const SECOND_MS = 1_000;
 
 /** alice runs db, bob runs web. */
-function cluster(abilities: Readonly<Record<string, readonly string[]>> = {}): ClusterWithAgents {
+function cluster(capabilities: Readonly<Record<string, readonly string[]>> = {}): ClusterWithAgents {
   const all = settled({ db: { on: ['alice', 'bob'] }, web: { on: ['bob', 'alice'] } });
   for (const [node, agent] of all.agents)
-    agent.reportFields = { abilities: [...(abilities[node] ?? [DRILLS, ABSTAINS])] };
+    agent.reportFields = { abilities: [...(capabilities[node] ?? [DRILLS, ABSTAINS])] };
   all.runFor(SECOND_MS);
   return all;
 }
@@ -189,12 +189,12 @@ describe('a DRBD peer that is lost meanwhile freezes the writes', () => {
     guarded: true,
     peers: [{ host: peer, connection, role: 'Secondary', disk: 'UpToDate' }],
   });
-  for (const [what, abilities, verdict] of [
+  for (const [what, capabilities, verdict] of [
     ['unless it would have abstained by then', [DRILLS, ABSTAINS], 'goes-on'],
     ['if its agent cannot abstain', [DRILLS], 'stops'],
   ] as const)
     test(what, () => {
-      const all = cluster({ bob: abilities });
+      const all = cluster({ bob: capabilities });
       const has = (node: string, copies: DrbdReplica[]) => {
         all.agent(node).reportFields = { ...all.agent(node).reportFields, copies };
       };
@@ -227,9 +227,9 @@ describe('a real failure aborts the drill', () => {
         all.now += 100;
         for (const node of ['bob', 'carol', 'alice'])
           if (ended === undefined && all.agent(node).alive) {
-            const { releases, reportFields: told } = all.agent(node);
+            const { releases, reportFields } = all.agent(node);
             const leases = [...all.agent(node).groups].map(([group, { epoch }]) => ({ group, epoch }));
-            all.report(node, { ...told, leases, releases });
+            all.report(node, { ...reportFields, leases, releases });
             ended = endOf(all);
           }
         if (ended === undefined) all.handle({ type: 'tick' });
@@ -260,10 +260,10 @@ describe('refused', () => {
 });
 
 /** The replies and placements of a random scenario. */
-function story(seed: number, withDrill: boolean): { told: unknown[]; drills: number } {
+function story(seed: number, withDrill: boolean): { trace: unknown[]; drills: number } {
   const chance = random(seed);
   const all = cluster();
-  const told: unknown[] = [];
+  const trace: unknown[] = [];
   let drills = 0;
   const pick = <T>(list: readonly T[]): T => {
     const one = list[Math.floor(chance() * list.length)];
@@ -286,16 +286,16 @@ function story(seed: number, withDrill: boolean): { told: unknown[]; drills: num
     all.runFor(SECOND_MS);
     const { durable, volatile } = all.state;
     const { operations: _operations, ...rest } = durable;
-    told.push(structuredClone({ places: all.places, log: [...all.log], rest, volatile }));
+    trace.push(structuredClone({ places: all.places, log: [...all.log], rest, volatile }));
   }
-  return { told, drills };
+  return { trace, drills };
 }
 
 test('a drill changes no grant, renewal or stop in random scenarios', () => {
   let drills = 0;
   for (let seed = 1; seed <= 5; seed++) {
     const drilled = story(seed, true);
-    deepEqual(drilled.told, story(seed, false).told, `seed ${seed}`);
+    deepEqual(drilled.trace, story(seed, false).trace, `seed ${seed}`);
     drills += drilled.drills;
   }
   ok(drills > 5, `only ${drills} drills began`);

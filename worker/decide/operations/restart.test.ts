@@ -18,12 +18,12 @@ const groupsOf = (state: GroupReport['state'], restarts?: number, epoch = 1): Gr
   { group: 'db', epoch, state, forMs: 0, resources: [], ...(restarts === undefined ? {} : { restarts }) },
 ];
 
-const renew = (cluster: TestCluster, groups?: GroupReport[], abilities = [RESTARTS]) =>
-  cluster.renew('alice', 1, { abilities, ...(groups === undefined ? {} : { groups }) });
+const renew = (cluster: TestCluster, groups?: GroupReport[], capabilities = [RESTARTS]) =>
+  cluster.renew('alice', 1, { abilities: capabilities, ...(groups === undefined ? {} : { groups }) });
 
-function running(abilities?: string[]): TestCluster {
+function running(capabilities?: string[]): TestCluster {
   const cluster = TestCluster.running('alice');
-  renew(cluster, groupsOf('running'), abilities);
+  renew(cluster, groupsOf('running'), capabilities);
   return cluster;
 }
 

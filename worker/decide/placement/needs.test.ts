@@ -64,12 +64,12 @@ describe('needs of a group', () => {
     const { cluster } = Conditions.steady();
     equal(cluster.place('db'), 'alice');
     const { epoch } = cluster.lease();
-    const told = {
+    const fields = {
       ...cluster.agent('alice').reportFields,
       sentMs: cluster.now,
       standings: [{ group: 'db', revision: 1, sinceMs: cluster.now, unmet }],
     };
-    const answer = cluster.renew('alice', epoch, told).leases[0];
+    const answer = cluster.renew('alice', epoch, fields).leases[0];
     equal(answer?.verdict === 'renewed' && answer.order, 'release');
     equal(stateOf(cluster, 'db'), 'moving');
     match(reasonOf(cluster, 'db'), /^alice does not meet `service haproxy`: it is inactive; bob does$/);
@@ -253,8 +253,8 @@ describe('needs of a group', () => {
   test('a status reported for an earlier document is ignored: the needs may have differed', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
-    for (const { reportFields: told } of cluster.agents.values())
-      Object.defineProperty(told, 'standings', { value: told.standings, enumerable: true });
+    for (const { reportFields } of cluster.agents.values())
+      Object.defineProperty(reportFields, 'standings', { value: reportFields.standings, enumerable: true });
     const { config } = cluster.state.durable;
     if (config === null) throw new Error('no document');
     cluster.handle({ type: 'apply', config });

@@ -31,22 +31,22 @@ const JOINED = documentOf({ ...db, resources: [volume, ...db.resources] }, data)
 const moved = (rules: Partial<GroupConfig> = { after: ['data'] }, ...more: GroupConfig[]) =>
   documentOf({ ...db, ...rules }, { ...data, resources: [...data.resources, volume] }, ...more);
 
-function clusterWith(abilities = CURRENT): TestCluster {
+function clusterWith(capabilities = CURRENT): TestCluster {
   const cluster = new TestCluster(JOINED);
   running(cluster, 'alice', ['db']);
   running(cluster, 'bob', ['data']);
-  cluster.report('alice', { abilities, leases: renewals(['db']) });
+  cluster.report('alice', { abilities: capabilities, leases: renewals(['db']) });
   return cluster;
 }
 
-function isDeferred(cluster: TestCluster, abilities = CURRENT): boolean {
-  const reply = cluster.report('alice', { abilities, revision: 0, leases: renewals(['db']) });
+function isDeferred(cluster: TestCluster, capabilities = CURRENT): boolean {
+  const reply = cluster.report('alice', { abilities: capabilities, revision: 0, leases: renewals(['db']) });
   return reply.config?.groups.find(({ name }) => name === 'db')?.startsDeferred === true;
 }
 
-function aliceStopsVolume(cluster: TestCluster, abilities = CURRENT): void {
+function aliceStopsVolume(cluster: TestCluster, capabilities = CURRENT): void {
   const groups = [{ ...runs(cluster, 'alice', 'db'), state: 'starting' as const }];
-  cluster.reportWithoutEpochs('alice', { abilities, leases: renewals(['db']), groups });
+  cluster.reportWithoutEpochs('alice', { abilities: capabilities, leases: renewals(['db']), groups });
 }
 
 const bobStartsVolume = (cluster: TestCluster) =>
@@ -105,13 +105,16 @@ test('an optional order does not keep the group from its next owner while the le
 
 test('for an everywhere group the instance on the owner counts, or any instance once the owner is dead', () => {
   const everywhere: GroupConfig = { ...group('all', ['alice', 'carol'], []), resources: [volume], everywhere: true };
-  const abilities = [...CURRENT, RUNS_EVERYWHERE];
-  const cluster = clusterWith(abilities);
-  cluster.report('carol', { abilities });
+  const capabilities = [...CURRENT, RUNS_EVERYWHERE];
+  const cluster = clusterWith(capabilities);
+  cluster.report('carol', { abilities: capabilities });
   cluster.handle({ type: 'apply', config: documentOf({ ...db, after: ['all'] }, data, everywhere) });
-  aliceStopsVolume(cluster, abilities);
+  aliceStopsVolume(cluster, capabilities);
   const carolRuns = () =>
-    cluster.reportWithoutEpochs('carol', { abilities, groups: [{ ...runs(cluster, 'carol', 'all'), epoch: 0 }] });
+    cluster.reportWithoutEpochs('carol', {
+      abilities: capabilities,
+      groups: [{ ...runs(cluster, 'carol', 'all'), epoch: 0 }],
+    });
   carolRuns();
   deepEqual(awaitedGroups(cluster.state, cluster.group(), cluster.now), ['all']);
   cluster.tickAfter(60_000);

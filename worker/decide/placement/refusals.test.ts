@@ -50,7 +50,7 @@ test('a node-wide refusal is emitted and shown once, and applies to every group'
 
 describe('non-critical resources that are missing on a node', () => {
   const reason = 'there is no such unit';
-  const abilities = [RUNS_PREFLIGHT];
+  const capabilities = [RUNS_PREFLIGHT];
   const lacks = (...ids: string[]) => ({
     lacks: [{ group: 'db', parts: ids.map((resource) => ({ resource, reason })) }],
   });
@@ -87,17 +87,17 @@ describe('non-critical resources that are missing on a node', () => {
     deepEqual([cluster.eventKinds, shown(cluster)], [[], []]);
     cluster.report('bob', lacks('ip'));
     cluster.handle({ type: 'apply', config: config({ db: ['alice', 'carol'] }) });
-    cluster.report('bob', { abilities });
+    cluster.report('bob', { abilities: capabilities });
     deepEqual(cluster.eventKinds, ['node.accepts']);
   });
 
   test('are cleared when they run on the node', () => {
     const cluster = new TestCluster();
     cluster.report('alice', lacks('ip'));
-    const epoch = cluster.claim('alice', {}, { abilities }).grants[0]?.epoch ?? 0;
+    const epoch = cluster.claim('alice', {}, { abilities: capabilities }).grants[0]?.epoch ?? 0;
     const runs = (state: 'failed' | 'running') =>
       cluster.renew('alice', epoch, {
-        abilities,
+        abilities: capabilities,
         groups: [{ group: 'db', epoch, state: 'degraded', forMs: 0, resources: [{ id: 'ip', state }] }],
       });
     runs('failed');
@@ -108,8 +108,8 @@ describe('non-critical resources that are missing on a node', () => {
 
   test('are cleared when the agent is downgraded to a version that does not report them', () => {
     const cluster = new TestCluster();
-    cluster.report('bob', { ...lacks('ip'), abilities });
-    cluster.report('bob', { abilities });
+    cluster.report('bob', { ...lacks('ip'), abilities: capabilities });
+    cluster.report('bob', { abilities: capabilities });
     deepEqual(shown(cluster), [['bob', true]]);
     cluster.report('bob');
     deepEqual([cluster.eventKinds, shown(cluster)], [['node.accepts'], []]);

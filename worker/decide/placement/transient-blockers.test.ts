@@ -39,8 +39,10 @@ test('a group released over a transient blocker may return as soon as that clear
 test('the grace period of an address is sent only to agents that support it', () => {
   const resources = [declare({ type: 'vip', id: 'ip', address: '192.0.2.10/24', patienceMs: 5_000 })];
   const cluster = new TestCluster(ruled({ db: { resources } }));
-  const sent = (abilities?: string[]) =>
-    cluster.report('bob', { revision: 0, abilities }).config?.groups[0]?.resources.map((one) => 'patienceMs' in one);
+  const sent = (capabilities?: string[]) =>
+    cluster
+      .report('bob', { revision: 0, abilities: capabilities })
+      .config?.groups[0]?.resources.map((one) => 'patienceMs' in one);
   deepEqual(sent(), [false]);
   deepEqual(sent([SUPPORTS_LINK_GRACE]), [true]);
 });

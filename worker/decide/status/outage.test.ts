@@ -146,7 +146,7 @@ test('a group without an owner, or with a silent one, would not survive', () => 
 });
 
 /** alice stops reporting, and bob reports his promise to her. */
-function unheard(): TestCluster {
+function ownerWithoutContact(): TestCluster {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice', 'bob'] })), true);
   cluster.wait(takeoverMs + 1_000, ['carol']);
   cluster.report('bob', { promised: [{ group: 'db', epoch: cluster.lease().epoch }] });
@@ -155,7 +155,7 @@ function unheard(): TestCluster {
 }
 
 test('an owner that runs on promises is shown with the promising voter and successor', () => {
-  const cluster = unheard();
+  const cluster = ownerWithoutContact();
   const { state, owner, candidates, reason } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   deepEqual([state, owner], ['degraded', 'alice']);
   match(reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);

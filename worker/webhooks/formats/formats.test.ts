@@ -133,14 +133,17 @@ test('pagerduty: an info event that resolves nothing is not sent', () => {
 });
 
 test('every format for people links to the dashboard', () => {
-  const told = withPage(running);
-  match(JSON.stringify(bodyOf('slack', told)), /<https:\/\/ha\.example\.org\/#\/shop\/groups\/web\|Open in Holdfast>/);
-  const pagerduty = bodyOf('pagerduty', told) as { client_url: string; links: { href: string }[] };
+  const notice = withPage(running);
+  match(
+    JSON.stringify(bodyOf('slack', notice)),
+    /<https:\/\/ha\.example\.org\/#\/shop\/groups\/web\|Open in Holdfast>/,
+  );
+  const pagerduty = bodyOf('pagerduty', notice) as { client_url: string; links: { href: string }[] };
   deepEqual([pagerduty.client_url, pagerduty.links[0]?.href], [page, page]);
-  const teams = bodyOf('teams', told) as { attachments: { content: { actions: { url: string }[] } }[] };
+  const teams = bodyOf('teams', notice) as { attachments: { content: { actions: { url: string }[] } }[] };
   equal(teams.attachments[0]?.content.actions[0]?.url, page);
-  equal((bodyOf('ntfy', told, null, 'https://ntfy.sh/ops') as { click: string }).click, page);
-  for (const alert of bodyOf('alertmanager', told) as { generatorURL: string }[]) equal(alert.generatorURL, page);
+  equal((bodyOf('ntfy', notice, null, 'https://ntfy.sh/ops') as { click: string }).click, page);
+  for (const alert of bodyOf('alertmanager', notice) as { generatorURL: string }[]) equal(alert.generatorURL, page);
 });
 
 test('teams: an Adaptive Card whose text is not parsed as Markdown', () => {
