@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ran } from './testing/terminal.ts';
 
-/** What somebody typed, and the line that is offered. */
+/** The typed command and the suggested one. */
 const lines: Readonly<Record<string, string>> = {
   'stop web': 'group stop web',
   'start web': 'group start web',
@@ -50,35 +50,35 @@ for (const [typed, right] of Object.entries(lines))
     deepEqual([exit, out], [64, '']);
   });
 
-const LOOK = 'list show get ls cat print view describe info'.split(' ');
+const SHOW = 'list show get ls cat print view describe info'.split(' ');
 const REMOVE = 'delete remove rm del drop destroy'.split(' ');
 const CREATE = 'create add new make register'.split(' ');
-/** What is offered for every word of each kind that the family does not have; `--help`: the family has nothing like it. */
-const families: Readonly<Record<string, Readonly<Record<'look' | 'lookAtX' | 'removeX' | 'createX', string>>>> = {
-  incident: { look: 'incident list', lookAtX: 'incident show X', removeX: '--help', createX: '--help' },
-  group: { look: 'status', lookAtX: 'status X', removeX: '--help', createX: '--help' },
-  op: { look: 'op list', lookAtX: 'op show X', removeX: '--help', createX: '--help' },
-  config: { look: 'config get', lookAtX: 'config get', removeX: '--help', createX: '--help' },
-  webhook: { look: 'webhook list', lookAtX: 'webhook list', removeX: 'webhook delete X', createX: 'webhook create X' },
+/** The suggestion for each kind of unknown subcommand; `--help` if the family has no equivalent. */
+const families: Readonly<Record<string, Readonly<Record<'show' | 'showX' | 'removeX' | 'createX', string>>>> = {
+  incident: { show: 'incident list', showX: 'incident show X', removeX: '--help', createX: '--help' },
+  group: { show: 'status', showX: 'status X', removeX: '--help', createX: '--help' },
+  op: { show: 'op list', showX: 'op show X', removeX: '--help', createX: '--help' },
+  config: { show: 'config get', showX: 'config get', removeX: '--help', createX: '--help' },
+  webhook: { show: 'webhook list', showX: 'webhook list', removeX: 'webhook delete X', createX: 'webhook create X' },
   node: {
-    look: 'node list',
-    lookAtX: 'node list',
+    show: 'node list',
+    showX: 'node list',
     removeX: 'node remove X',
     createX: 'node token create --node X',
   },
-  'node token': { look: '--help', lookAtX: '--help', removeX: '--help', createX: 'node token create --node X' },
-  policy: { look: 'policy show', lookAtX: 'policy show', removeX: '--help', createX: 'policy allow X' },
-  drbd: { look: '--help', lookAtX: '--help', removeX: '--help', createX: '--help' },
-  cluster: { look: 'cluster list', lookAtX: 'cluster list', removeX: 'cluster delete X', createX: 'cluster create X' },
-  token: { look: 'token list', lookAtX: 'token list', removeX: 'token revoke X', createX: 'token create X' },
-  audit: { look: 'audit list', lookAtX: 'audit list', removeX: '--help', createX: '--help' },
-  context: { look: 'context show', lookAtX: 'context show', removeX: '--help', createX: 'context set' },
+  'node token': { show: '--help', showX: '--help', removeX: '--help', createX: 'node token create --node X' },
+  policy: { show: 'policy show', showX: 'policy show', removeX: '--help', createX: 'policy allow X' },
+  drbd: { show: '--help', showX: '--help', removeX: '--help', createX: '--help' },
+  cluster: { show: 'cluster list', showX: 'cluster list', removeX: 'cluster delete X', createX: 'cluster create X' },
+  token: { show: 'token list', showX: 'token list', removeX: 'token revoke X', createX: 'token create X' },
+  audit: { show: 'audit list', showX: 'audit list', removeX: '--help', createX: '--help' },
+  context: { show: 'context show', showX: 'context show', removeX: '--help', createX: 'context set' },
 };
-for (const [family, { look, lookAtX, removeX, createX }] of Object.entries(families))
-  test(`holdfast ${family}: words for looking, removing and creating lead to what the family has`, async () => {
+for (const [family, { show, showX, removeX, createX }] of Object.entries(families))
+  test(`holdfast ${family}: synonyms of show, remove and create lead to its subcommands`, async () => {
     const kinds = [
-      [LOOK, [], look],
-      [LOOK, ['X'], lookAtX],
+      [SHOW, [], show],
+      [SHOW, ['X'], showX],
       [REMOVE, ['X'], removeX],
       [CREATE, ['X'], createX],
     ] as const;

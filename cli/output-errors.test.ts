@@ -1,4 +1,4 @@
-/** The command as a process, whose standard output takes nothing. */
+/** The CLI as a process whose standard output cannot be written. */
 import { deepEqual, match } from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -53,12 +53,12 @@ describe('a full disk', () => {
     'config get': /^Error: the output could not be written: no space left on device.*\n$/,
     '--version': /no space left on device/,
   };
-  for (const [line, said] of Object.entries(lines))
-    test(`is told of by ${line}`, async () => {
+  for (const [line, expected] of Object.entries(lines))
+    test(`is reported by ${line}`, async () => {
       const { disk, end } = full();
       const { code, err } = await ended(holdfast(line, disk));
       end();
-      match(err, said);
+      match(err, expected);
       deepEqual(code, 74);
     });
 });

@@ -115,7 +115,7 @@ describe('help', () => {
   }
 });
 
-it('without a coordinator, commands say how to name one, with exit code 78', async () => {
+it('without a coordinator, commands explain how to name one, with exit code 78', async () => {
   const { exit, err } = await ran(['cluster', 'list']);
   assert.equal(exit, 78);
   assert.match(err, /no coordinator is named\.\nNext: give --url, set HOLDFAST_URL, or save it: holdfast context set/);

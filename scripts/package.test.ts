@@ -1,4 +1,4 @@
-/** The Debian packages: what is in them, that the same source makes the same bytes, and what this machine's own tools say about them. */
+/** The Debian packages: their contents, reproducibility, and validation by this machine's own tools. */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import {
@@ -30,7 +30,7 @@ const epoch = 4_000_000_000;
 /** The fastest compression level, which does not affect the contents. */
 const QUICK = 1;
 
-/** As dpkg-deb -c shows them, directories left out. */
+/** As dpkg-deb -c shows them, without directories. */
 const NODE_FILES = `
 -rw-r--r-- /etc/default/holdfast
 -rw-r--r-- /etc/needrestart/conf.d/holdfast.conf
@@ -266,7 +266,7 @@ describe('the packages', {
   });
 
   const UNITS = 'usr/lib/systemd/system';
-  /** Ten times what `systemd-analyze security` says; docs/units.md has the reasons for what is left open. */
+  /** Ten times the score of `systemd-analyze security`; docs/units.md has the reasons for what is left open. */
   const EXPOSURE = { holdfast: 78, 'holdfast-guard': 56, 'holdfast-coordinator': 14 };
   const analyze = isInstalled('systemd-analyze') ? false : 'systemd-analyze is not installed';
 

@@ -110,13 +110,14 @@ test('a program that would not start on Debian 12 is detected', () => {
     versions: ['GLIBC_2.4', 'GLIBC_2.36', 'GLIBCXX_3.4.9', 'CXXABI_1.3.13'],
     segments: [{ offset: 0x1_0000, address: 0x42_0000 }],
   };
-  const obstacles = (change: Partial<Elf>) => incompatibilitiesWithDebian12({ ...fit, ...change }, arm64).join();
-  equal(obstacles({}), '');
+  const incompatibilities = (change: Partial<Elf>) =>
+    incompatibilitiesWithDebian12({ ...fit, ...change }, arm64).join();
+  equal(incompatibilities({}), '');
   for (const version of ['GLIBC_2.38', 'GLIBCXX_3.4.32', 'GLIBC_PRIVATE'])
-    equal(obstacles({ versions: [version] }), `it needs ${version}`);
-  equal(obstacles({ libraries: ['libssl.so.3'] }), 'it needs libssl.so.3');
-  match(obstacles({ machine: 'RISC-V' }), /built for RISC-V/);
-  match(obstacles({ segments: [{ offset: 0x1000, address: 0x42_0000 }] }), /pages of 65536 bytes/);
+    equal(incompatibilities({ versions: [version] }), `it needs ${version}`);
+  equal(incompatibilities({ libraries: ['libssl.so.3'] }), 'it needs libssl.so.3');
+  match(incompatibilities({ machine: 'RISC-V' }), /built for RISC-V/);
+  match(incompatibilities({ segments: [{ offset: 0x1000, address: 0x42_0000 }] }), /pages of 65536 bytes/);
 });
 
 test('the Node and workerd of each architecture are pinned, in the versions that the tests run', () => {

@@ -186,7 +186,7 @@ describe('a coordinator that does not answer', () => {
     await rm(stateDir, { recursive: true });
     assert.equal(exit, 69);
     assert.match(err, /\nNext: check the URL and the network, and run the same join again/);
-    assert.doesNotMatch(err, /nothing stops running/);
+    assert.doesNotMatch(err, /meanwhile a group keeps running/);
   });
 
   it('is unreachable when its name is not found', async () => {
@@ -305,7 +305,7 @@ describe('apply', () => {
         ? put
         : { body: { ...plan, effects: [{ group: 'db', effect, detail: 'on alice', ...more }] } };
 
-  it('shows the plan, writes under its revision, and says the new one', async () => {
+  it('shows the plan, writes under its revision, and prints the new revision', async () => {
     const result = await asking(coordinator('settings'), 'apply -', { stdin: 'cluster: shop\n' });
     assert.deepEqual([result.exit, result.out], [0, 'applied: shop is at revision 4\n']);
     assert.match(result.err, /Plan, against revision 3/);
@@ -386,7 +386,7 @@ it('standard output contains only the join token', async () => {
   assert.match(result.err, /holdfast join http:.*\/shop --name bob --token-file -/);
 });
 
-it('status --check says UNKNOWN with exit code 3 if the coordinator is unreachable', async () => {
+it('status --check prints UNKNOWN with exit code 3 if the coordinator is unreachable', async () => {
   const stub = await stubCoordinator(() => undefined);
   await stub.close();
   const { exit, out } = await ran(['status', '--check'], { env: stub.env });
@@ -400,7 +400,7 @@ it('status --check and --json exclude each other', async () => {
   assert.match(err, /--check prints one line for a monitor, --json one object/);
 });
 
-it('why --on of a node that may not run the group says so, and which may', async () => {
+it('why --on reports that a node may not run the group, and names the nodes that may', async () => {
   const why = {
     schema: 'holdfast/why/v1',
     group: 'db',

@@ -96,7 +96,7 @@ carol  not since the agent started`,
 });
 
 for (const command of ['status', 'why db']) {
-  it(`${command} asks the agent on this machine when the coordinator does not answer, says so, and ends with 69`, async () => {
+  it(`${command} asks the agent on this machine when the coordinator does not answer, reports that, and exits with 69`, async () => {
     const env = { HOLDFAST_URL: 'http://127.0.0.1:1', HOLDFAST_CLUSTER: 'shop' };
     const { exit, out, err } = await ran([...command.split(' '), '--state-dir', stateDir], { env });
     assert.equal(exit, 69);

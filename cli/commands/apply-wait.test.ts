@@ -56,7 +56,7 @@ it('waits until the group is served, and prints each refusal once', async () => 
   equal(polls, 4);
 });
 
-it('exits with 124 when a group is not served in time, and says that the document is in force', async () => {
+it('exits with 124 when a group is not served in time, and reports that the document is in force', async () => {
   const { exit, err } = await applied(['waiting'], '600ms');
   equal(exit, 124);
   match(err, /the document is in force, and after 0\.6 s not served: web/);

@@ -44,7 +44,7 @@ test('a machine without a recovery snapshot gets advice', async () => {
 
 test('a node uploads its recovery snapshot and switches to the new coordinator', async () => {
   const publicKey = rawPublicKey(createPrivateKey(await readFile(identityFiles(stateDir).key)));
-  const spare: RecoverySnapshot = {
+  const snapshot: RecoverySnapshot = {
     version: '1.1.0123456789abcdef',
     cluster: 'shop',
     history: 'h1',
@@ -55,7 +55,7 @@ test('a node uploads its recovery snapshot and switches to the new coordinator',
     nodes: ['alice', 'bob'].map((name) => ({ name, publicKey, mode: 'ready' })),
     groups: [{ name: 'web', desired: 'started' }],
   };
-  await new StateFile(stateDir).saveSnapshot(spare);
+  await new StateFile(stateDir).saveSnapshot(snapshot);
   const { exit, out, err } = await adopt(coordinator.origin);
   equal(exit, 75, err);
   equal(out, '');

@@ -30,7 +30,7 @@ async function planned(bytes: Uint8Array) {
   writeFileSync(file, bytes);
   const env = { HOLDFAST_URL: coordinator.origin, HOLDFAST_TOKEN: token };
   const { exit, err } = await ran(['plan', '--cluster', 'shop', file], { env });
-  return { status: response.status, said: JSON.stringify(await response.json()), exit, err };
+  return { status: response.status, responseText: JSON.stringify(await response.json()), exit, err };
 }
 
 const HEAD = 'cluster: shop\nnodes: [alice, bob]\ngroups:\n';
@@ -45,8 +45,8 @@ const taken: Readonly<Record<string, Uint8Array>> = {
 };
 for (const [what, bytes] of Object.entries(taken))
   test(`accepted: a document ${what}`, async () => {
-    const { status, said, exit, err } = await planned(bytes);
-    deepEqual([status, exit], [200, 0], `${said}\n${err}`);
+    const { status, responseText, exit, err } = await planned(bytes);
+    deepEqual([status, exit], [200, 0], `${responseText}\n${err}`);
   });
 
 const refused: readonly (readonly [what: string, bytes: Uint8Array, status: number, why: RegExp])[] = [
@@ -66,9 +66,9 @@ const refused: readonly (readonly [what: string, bytes: Uint8Array, status: numb
 ];
 for (const [what, bytes, wanted, why] of refused)
   test(`refused with its cause: a document ${what}`, async () => {
-    const { status, said, exit, err } = await planned(bytes);
-    deepEqual([status, exit], [wanted, 65], `${said}\n${err}`);
-    match(said, why);
+    const { status, responseText, exit, err } = await planned(bytes);
+    deepEqual([status, exit], [wanted, 65], `${responseText}\n${err}`);
+    match(responseText, why);
     match(err, why);
   });
 

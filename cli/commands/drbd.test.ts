@@ -18,7 +18,7 @@ async function resolves(prepare: (fake: FakeDrbd) => void, options: Partial<Reso
     return { log: fake.log };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
-    return { said: [error.message, ...error.lines, error.next ?? ''].join('\n'), log: fake.log };
+    return { errorText: [error.message, ...error.lines, error.next ?? ''].join('\n'), log: fake.log };
   }
 }
 
@@ -32,21 +32,21 @@ const apart =
 it('a split brain is resolved only with the name of the risk', async () => {
   const shown = await resolves(apart());
   match(
-    shown.said ?? '',
+    shown.errorText ?? '',
     /would be lost[\s\S]*generation 9F2C6B0D4E8A1357:1{15}0, was Primary[\s\S]*StandAlone, DUnknown, 64 KiB written here[\s\S]*--accept-risk=discard-this-copy/,
   );
   deepEqual(shown.log, []);
   const wrong = await resolves(apart(), { acceptRisk: 'yes' });
-  match(wrong.said ?? '', /“yes” is not the name of the risk/);
+  match(wrong.errorText ?? '', /“yes” is not the name of the risk/);
   const done = await resolves(apart(), { acceptRisk: 'discard-this-copy' });
   deepEqual(done, { log: ['drbdadm disconnect r0', 'drbdadm connect --discard-my-data r0'] });
 });
 
 it('a replica that is in use or connected is not discarded', async () => {
   const primary = await resolves(apart('Primary'), { acceptRisk: 'discard-this-copy' });
-  match(primary.said ?? '', /in use here[\s\S]*on the other machine/);
+  match(primary.errorText ?? '', /in use here[\s\S]*on the other machine/);
   const fine = await resolves(() => undefined, { acceptRisk: 'discard-this-copy' });
-  match(fine.said ?? '', /there is no split brain/);
+  match(fine.errorText ?? '', /there is no split brain/);
   deepEqual([...primary.log, ...fine.log], []);
 });
 

@@ -16,7 +16,7 @@ const begun: Operation = {
   finishedAt: null,
   drill: { forMs: 120_000, done: [], groups: {} },
 };
-const goesOn: DrilledGroup = { verdict: 'goes-on', node: 'alice' };
+const keepsRunning: DrilledGroup = { verdict: 'goes-on', node: 'alice' };
 const stops: DrilledGroup = {
   verdict: 'stops',
   node: 'alice',
@@ -57,7 +57,7 @@ async function coordinator(
 const command = ['drill', 'coordinator'];
 
 test('groups that would have stopped come first', async (t) => {
-  const { env, asked } = await coordinator(t, { db: goesOn, ntp: wanted, web: stops }, 'failed');
+  const { env, asked } = await coordinator(t, { db: keepsRunning, ntp: wanted, web: stops }, 'failed');
   const { exit, out } = await ran([...command, '--for', '2m'], { env });
   equal(
     out,
@@ -77,9 +77,14 @@ ntp    bob    stops after 2.5s: as configured
 const outcomes: Readonly<
   Record<string, readonly [Record<string, DrilledGroup>, Operation['state'], exit: number, RegExp]>
 > = {
-  'everything goes on, but for what is to stop': [{ db: goesOn, ntp: wanted }, 'succeeded', 0, /^OK: every group/m],
-  'nobody can tell of one': [{ db: goesOn, web: unknown }, 'failed', 1, /^UNKNOWN: .* 1 of 2 groups: web/m],
-  'it was broken off': [{ db: goesOn }, 'cancelled', 1, /^drill: /],
+  'everything goes on, but for what is to stop': [
+    { db: keepsRunning, ntp: wanted },
+    'succeeded',
+    0,
+    /^OK: every group/m,
+  ],
+  'one verdict is unknown': [{ db: keepsRunning, web: unknown }, 'failed', 1, /^UNKNOWN: .* 1 of 2 groups: web/m],
+  'it was broken off': [{ db: keepsRunning }, 'cancelled', 1, /^drill: /],
   'it was broken off when something would have stopped': [{ db: stops }, 'cancelled', 3, /^drill: db would have/],
 };
 for (const [what, [groups, state, code, text]] of Object.entries(outcomes))
@@ -94,7 +99,7 @@ for (const [what, [groups, state, code, text]] of Object.entries(outcomes))
   });
 
 test('a coordinator that is away for a moment does not end the command', async (t) => {
-  const { env } = await coordinator(t, { db: goesOn }, 'succeeded', { cut: true });
+  const { env } = await coordinator(t, { db: keepsRunning }, 'succeeded', { cut: true });
   equal((await ran(command, { env })).exit, 0);
 });
 

@@ -68,7 +68,7 @@ bob    ready  0.1s ago  0.1.0  -
     assert.match(statusText(held, plain), /db {5}failed, ON HOLD {2}alice/);
   });
 
-  it('says that a group starts nowhere until an operator decides', () => {
+  it('reports that a group starts nowhere until an operator decides', () => {
     const { level, notes } = verdictShown(
       status({ state: 'failed', owner: null, halted: { kind: 'stop', ...halted } }),
     );
@@ -178,7 +178,7 @@ describe('requests to the coordinator', () => {
       /^alice is in maintenance for 2h: .*`holdfast node ready alice` ends it\n$/,
     ],
   ];
-  for (const [args, path, body, said] of cases)
+  for (const [args, path, body, expected] of cases)
     it(args.join(' '), async () => {
       const stub = await stubCoordinator((question) => ({
         body: question.startsWith('GET') ? status({}) : { done: true },
@@ -186,7 +186,7 @@ describe('requests to the coordinator', () => {
       try {
         const { exit, out, err } = await ran(args, { env: stub.env });
         assert.deepEqual([exit, err], [0, '']);
-        assert.match(out, said);
+        assert.match(out, expected);
         const asked = stub.asked.find(({ method }) => method !== 'GET');
         assert.deepEqual([asked?.method, asked?.path, JSON.parse(asked?.body ?? '')], ['POST', path, body]);
         assert.equal(stub.asked.at(-1)?.path, '/v1/clusters/shop/status', 'the owners know');
@@ -263,14 +263,16 @@ describe('requests to the coordinator', () => {
   it('warns that a group stays down during its pause, and of a lost owner', async () => {
     const down = { state: 'waiting', owner: null, paused: { ...hour, reason: 'x' } } as const;
     const cutOff = { cutOff: 'unconfirmed', paused: { ...hour, reason: 'x' } } as const;
-    for (const [told, note] of [
+    for (const [response, note] of [
       [status(down), /^db is waiting, and stays down until the pause ends\n$/],
       [
         status(cutOff, { state: 'lost' }),
         /^alice is lost and has not received the change: if it runs db, it stops it at the previous expiry/,
       ],
     ] as const) {
-      const stub = await stubCoordinator((question) => ({ body: question.startsWith('GET') ? told : { done: true } }));
+      const stub = await stubCoordinator((question) => ({
+        body: question.startsWith('GET') ? response : { done: true },
+      }));
       try {
         const { exit, err } = await ran(['group', 'pause', 'db', '--reason', 'x'], { env: stub.env });
         assert.equal(exit, 0);

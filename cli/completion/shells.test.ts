@@ -122,7 +122,7 @@ complete -C '${line}'`;
 });
 
 describe('zsh', () => {
-  /** Types into a zsh on a terminal of its own. @returns what it showed, with the line as it stood at the end in « ». */
+  /** Types into a zsh on its own terminal. @returns the output, with the final command line in « ». */
   async function typed(keys: string, root: string): Promise<string> {
     const modules = `module_path=(${root}/${LIBRARIES}/zsh/5.9)`;
     const driver = `${modules}; zmodload zsh/zpty

@@ -39,7 +39,7 @@ it('a valid configuration passes on DRBD 8.4 and 9', () => {
 });
 
 it('each configuration error is reported with its fix', () => {
-  const table: readonly [what: string, differs: Partial<DrbdFacts>, said: RegExp, fix: RegExp][] = [
+  const table: readonly [what: string, differs: Partial<DrbdFacts>, expected: RegExp, fix: RegExp][] = [
     [
       'no utils',
       { config: { problem: 'drbd-utils are not installed (apt-get …)', missing: true } },
@@ -141,10 +141,10 @@ it('each configuration error is reported with its fix', () => {
       /resolve-split-brain r0; else drbdadm connect r0/,
     ],
   ];
-  for (const [what, differs, said, fix] of table) {
+  for (const [what, differs, expected, fix] of table) {
     const found = diagnose(differs);
     assert.equal(found.length, 1, `${what}: ${JSON.stringify(found)}`);
-    expectFindings(found, [[said, fix]]);
+    expectFindings(found, [[expected, fix]]);
   }
 });
 
@@ -181,7 +181,7 @@ it('an option that differs between replicas is reported', () => {
     'what is written out is the default',
   );
   const handlers = { 'fence-peer': '/usr/lib/holdfast/holdfast-drbd fence-peer' };
-  const table: readonly [other: Written, said: RegExp][] = [
+  const table: readonly [other: Written, expected: RegExp][] = [
     [{ disk: { fencing: 'resource-only' } }, /^error r0: is configured differently on alice and bob: fencing$/],
     [{ net: { fencing: 'resource-and-stonith' }, disk: {} }, /^$/],
     [{ net: { protocol: 'A' } }, /^error .*: protocol$/],
@@ -194,10 +194,10 @@ it('an option that differs between replicas is reported', () => {
       /^error .*: protocol, a setting in its `net`, a setting in its `options`$/,
     ],
   ];
-  for (const [other, said] of table)
+  for (const [other, expected] of table)
     expectFindings(
       replicaFindings([reported('alice', {}), reported('bob', other)]),
-      said.source === '^$' ? [] : [[said, /drbdadm dump r0 .* drbdadm adjust r0/]],
+      expected.source === '^$' ? [] : [[expected, /drbdadm dump r0 .* drbdadm adjust r0/]],
     );
   assert.deepEqual(
     replicaFindings([reported('alice', {}), reported('bob', '0123456789abcdef')]),

@@ -14,12 +14,12 @@ before(async () => {
 after(() => stub.close());
 
 describe('environment variables from files and tools', () => {
-  const ways: Readonly<Record<string, (value: string) => string>> = {
+  const formats: Readonly<Record<string, (value: string) => string>> = {
     'with quotes, as docker --env-file keeps them': (value) => `"${value}"`,
     'with the line end of Windows': (value) => `${value}\r`,
     'with blanks around': (value) => ` ${value} `,
   };
-  for (const [how, written] of Object.entries(ways))
+  for (const [how, written] of Object.entries(formats))
     test(how, async () => {
       const env = Object.fromEntries(Object.entries(stub.env).map(([name, value]) => [name, written(value)]));
       const { exit, err } = await ran(['config', 'history'], { env });
@@ -104,7 +104,7 @@ describe('whether the coordinator speaks TLS', () => {
   const own = { files: undefined, allowsHttp: false };
   const files = { HOLDFAST_TLS_CERT: 'c.pem', HOLDFAST_TLS_KEY: '"k.pem"' };
 
-  test('is off unless an option or a variable says so', () => {
+  test('is off unless an option or a variable enables it', () => {
     equal(tlsChoice({}, {}), undefined);
     equal(tlsChoice({}, { HOLDFAST_TLS: 'no', ...files }), undefined);
     deepEqual(tlsChoice({ tls: true }, { HOLDFAST_TLS: 'no' }), own);
@@ -115,7 +115,7 @@ describe('whether the coordinator speaks TLS', () => {
     deepEqual(tlsChoice({}, files), { ...own, files: { cert: 'c.pem', key: 'k.pem' } });
   });
 
-  test('is never off because of a mistake', () => {
+  test('is never off because of an invalid setting', () => {
     throws(() => tlsChoice({}, { HOLDFAST_TLS: 'ys' }), /HOLDFAST_TLS is “ys”, not yes or no/);
     throws(() => tlsChoice({ cert: 'c.pem' }, {}), /go together/);
   });

@@ -47,10 +47,10 @@ async function start(tls: TlsChoice, listen = '127.0.0.1:0'): Promise<void> {
     child.kill();
     await closed;
   };
-  let said = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (said += text));
-  await until(() => said.includes('ready on') || child.exitCode !== null, { deadlineMs: DEADLINE_MS, what: 'serve' });
-  match(said, /ready on https:/);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
+  await until(() => output.includes('ready on') || child.exitCode !== null, { deadlineMs: DEADLINE_MS, what: 'serve' });
+  match(output, /ready on https:/);
 }
 
 /** Writes a new key and a certificate for these names. */
@@ -132,7 +132,7 @@ test('a token that is cut off anywhere, or changed, is refused without being sho
   match((await holdfast(['join', ...wrapped.split(/\s+/), ...state])).out, /^already joined/);
 });
 
-test('the form with a URL takes both kinds of token, and a long one pins even a URL that says http', async () => {
+test('the form with a URL takes both kinds of token, and a long one pins even an http URL', async () => {
   const short = JSON.parse((await holdfast(['node', 'token', 'create', '--node', 'carol', '--json'])).out).token;
   for (const [node, given, token] of [
     ['carol', `${url.origin}/shop${url.hash}`, short],
@@ -148,7 +148,7 @@ test('the form with a URL takes both kinds of token, and a long one pins even a 
   }
 });
 
-test('a wrong, a damaged and a missing fingerprint each say what to do', async () => {
+test('a wrong, a damaged and a missing fingerprint are each reported with a fix', async () => {
   const listAt = (text: string) => ran(['cluster', 'create', 'other', '--url', text], { env: { HOLDFAST_TOKEN: 'x' } });
   const wrong = await listAt(withPin(url, '0'.repeat(64)).href);
   equal(wrong.exit, EXIT.unreachable);
@@ -157,7 +157,7 @@ test('a wrong, a damaged and a missing fingerprint each say what to do', async (
   match((await listAt(url.origin)).err, /holdfast coordinator url/);
 });
 
-test('plain HTTP on its port refuses tokens, sends browsers on, and tells its health', async () => {
+test('plain HTTP on the TLS port refuses tokens, redirects browsers, and serves the health check', async () => {
   const plain = `http://${url.host}`;
   const { exit, err } = await ran(['cluster', 'list', '--url', plain], { env: { HOLDFAST_TOKEN: 'x' } });
   equal(exit, EXIT.notAllowed);
@@ -248,7 +248,7 @@ test('nodes that are sent to http get that URL, and the context keeps TLS', asyn
   equal(await saved(), url.href);
 });
 
-test('who trusts tls.crt is served, and a browser’s cookie is for TLS alone', async () => {
+test('a client that trusts tls.crt is served, and a browser’s cookie is for TLS alone', async () => {
   const asked = request(`${url.origin}/status`, { method: 'POST', ca: await readFile(at('data/tls.crt')) });
   const [response] = (await once(asked.end('cluster=shop&token=x'), 'response')) as [IncomingMessage];
   match(response.resume().headers['set-cookie']?.join() ?? '', /; Secure/);
@@ -271,7 +271,7 @@ test('node set-url changes nothing for a URL that is useless, and names the node
   equal((await readNodeFile(at('alice')))?.url, next.href);
 });
 
-test('with a certificate of one’s own, pins stay valid, and a renewal reaches new connections and ends no open one', async () => {
+test('with the administrator’s certificate, pins stay valid, and a renewal reaches new connections and ends no open one', async () => {
   const files = { cert: at('cert.pem'), key: at('key.pem') };
   const issue = async () => (await issued('localhost')).cert;
   const open = async (ca: string) => {

@@ -38,7 +38,7 @@ class Serve {
   stdout = '';
   stderr = '';
 
-  /** @param wrapper words before the program, to run it where something is missing. */
+  /** @param wrapper a command prefix that runs the program in a restricted environment. */
   constructor(data: string, listen = '127.0.0.1:0', env: Record<string, string> = {}, wrapper: readonly string[] = []) {
     const serve = ['--input-type=module', '-e', script, listen, join(scratch, data), coordinatorDir];
     const [program = '', ...words] = [...wrapper, process.execPath, ...serve];
@@ -53,7 +53,7 @@ class Serve {
     this.process.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.stderr += text;
     });
-    // 'close': everything it said has arrived.
+    // 'close': all output has arrived.
     this.exit = once(this.process, 'close').then(([code]) => {
       running.delete(this.process);
       return code as number | null;
@@ -79,7 +79,7 @@ class Serve {
   }
 }
 
-/** Starts it as soon as the lock of the one that was killed is free. */
+/** Starts the coordinator as soon as the killed process has released the lock. */
 async function startWhenFree(data: string): Promise<Serve> {
   const start = async () => {
     const next = new Serve(data);
@@ -120,7 +120,7 @@ test('prints once that it is ready, and never the token', async () => {
   assert.equal(serve.stdout.split('\n').length, 2);
 });
 
-test('a second start on the same directory is refused, and says who has it', async () => {
+test('a second start on the same directory is refused, and names the lock holder', async () => {
   const first = new Serve('twice');
   await first.ready();
   const token = await tokenOf('twice');
@@ -133,7 +133,7 @@ test('a second start on the same directory is refused, and says who has it', asy
   assert.equal(await first.ended(), 0);
 });
 
-test('a port in use ends it with what to do', async () => {
+test('exits with a fix if the port is in use', async () => {
   const first = new Serve('port-a');
   const { host } = new URL(await first.ready());
   const second = new Serve('port-b', host);
@@ -143,7 +143,7 @@ test('a port in use ends it with what to do', async () => {
   await first.ended();
 });
 
-test('a token file that others can read is refused with the command that mends it', async () => {
+test('a token file that others can read is refused with the command that fixes it', async () => {
   const first = new Serve('open-token');
   await first.ready();
   first.process.kill('SIGTERM');
@@ -161,7 +161,7 @@ test('a token file that others can read is refused with the command that mends i
 });
 
 for (const mode of [0o750, 0o701])
-  test(`a data directory of mode ${mode.toString(8)} is refused with the command that mends it`, async () => {
+  test(`a data directory of mode ${mode.toString(8)} is refused with the command that fixes it`, async () => {
     const dir = join(scratch, `open-${mode.toString(8)}`);
     await mkdir(dir, { mode });
     await chmod(dir, mode);
@@ -171,7 +171,7 @@ for (const mode of [0o750, 0o701])
     assert.deepEqual(await readdir(dir), [], 'nothing was written into it');
   });
 
-test('while its disk is full it does not call itself healthy, and it goes on when there is room', {
+test('reports unhealthy while the disk is full, and recovers when space is freed', {
   skip: process.getuid?.() !== 0,
 }, async () => {
   const dir = join(scratch, 'full');
@@ -194,8 +194,8 @@ test('while its disk is full it does not call itself healthy, and it goes on whe
   const trouble = await until(ill, { deadlineMs: DEADLINE_MS, what: 'the full disk to be noticed' });
   assert.match(trouble, new RegExp(`cannot write to ${dir}, and renews no lease: the disk is full`));
   await rm(junk);
-  const well = async () => (await health()).status === 200;
-  await until(well, { deadlineMs: DEADLINE_MS, what: 'the room to be noticed' });
+  const isHealthy = async () => (await health()).status === 200;
+  await until(isHealthy, { deadlineMs: DEADLINE_MS, what: 'the room to be noticed' });
   serve.process.kill('SIGTERM');
   await serve.ended();
 });
@@ -209,31 +209,31 @@ test('a data directory of another user is refused', { skip: process.getuid?.() !
   assert.match(refused.stderr, new RegExp(`${dir} belongs to uid 65534.*: chown 0 ${dir}`));
 });
 
-test('a data directory where none can be made ends it, instead of trying for ever', async () => {
+test('exits instead of retrying if the data directory cannot be created', async () => {
   const refused = new Serve('../../proc/holdfast/data');
   assert.equal(await refused.ended(), 78);
   assert.match(refused.stderr, /\/proc\/holdfast\/data cannot hold the data/);
 });
 
-test('an address of another machine ends it with what to do', async () => {
+test('exits with a fix if the address belongs to another machine', async () => {
   const elsewhere = new Serve('elsewhere', '198.51.100.7:8787');
   assert.equal(await elsewhere.ended(), 1);
   assert.match(elsewhere.stderr, /no interface of this machine has the address of 198\.51\.100\.7:8787: give one/);
 });
 
-test('what workerd could not listen on is told with what to do next', () => {
-  const said = (what: string) => startProblem(`Socket "http": ${what}`, '127.0.0.1:81') ?? '';
+test('a listen error of workerd is reported with the next step', () => {
+  const problemFor = (what: string) => startProblem(`Socket "http": ${what}`, '127.0.0.1:81') ?? '';
   assert.match(
-    said('bind(): Permission denied (os error 13)'),
+    problemFor('bind(): Permission denied (os error 13)'),
     /may not listen on 127\.0\.0\.1:81: choose a port above 1023/,
   );
-  assert.match(said('getaddrinfo(): DNS lookup failed. host = x'), /host name .* is not found/);
-  assert.equal(said('something else'), '');
+  assert.match(problemFor('getaddrinfo(): DNS lookup failed. host = x'), /host name .* is not found/);
+  assert.equal(problemFor('something else'), '');
 });
 
 const hidesFiles = process.getuid?.() === 0;
 
-test('a machine without CA certificates is told which package it lacks', {
+test('names the missing package on a machine without CA certificates', {
   skip: hidesFiles ? false : 'needs root, to hide the certificates of this machine',
 }, async () => {
   const hidden = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs none /etc/ssl/certs && exec "$0" "$@"'];
@@ -242,7 +242,7 @@ test('a machine without CA certificates is told which package it lacks', {
   assert.match(bare.stderr, /holdfast serve: .*no CA certificates.* install ca-certificates/);
 });
 
-test('an address that is none is a usage error', async () => {
+test('an invalid address is a usage error', async () => {
   for (const listen of ['8787', '127.0.0.1:99999', 'nowhere:http']) {
     const refused = new Serve('usage', listen);
     assert.equal(await refused.ended(), 64, listen);

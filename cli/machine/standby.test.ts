@@ -17,31 +17,31 @@ after(async () => {
   await Promise.all([primary.close(), standby.close()]);
 });
 
-/** Follows while `act` runs. @param from in place of the primary. @returns what was said. */
+/** Replicates while `act` runs. @param from replaces the primary. @returns the logged lines. */
 async function following(
-  act: (said: readonly string[]) => Promise<void>,
+  act: (logged: readonly string[]) => Promise<void>,
   from = primary.origin,
   token = ADMIN_TOKEN,
 ): Promise<void> {
-  const said: string[] = [];
+  const logged: string[] = [];
   const stop = new AbortController();
   const access = (origin: string) => ({ url: new URL(`${origin}/`), token: ADMIN_TOKEN });
   const running = standBy({
     from: { ...access(from), token },
     to: access(standby.origin),
     host: 'spare.example',
-    log: (message) => said.push(message),
+    log: (message) => logged.push(message),
     signal: stop.signal,
   });
   try {
-    await act(said);
+    await act(logged);
   } finally {
     stop.abort();
     await running;
   }
 }
 
-/** What a new coordinator needs most, one query for each object. */
+/** The data that a new coordinator needs most, one query for each object. */
 const CONTENT = {
   CLUSTER: {
     cluster: 'history',
@@ -78,7 +78,7 @@ const copied = (cluster: string) =>
     what: `a copy of ${cluster}`,
   });
 
-test('a standby has everything that its coordinator has, changes nothing and answers nobody', async (t) => {
+test('a standby replicates all data of its primary, changes nothing and serves no requests', async (t) => {
   const receiver = await Receiver.start();
   t.after(() => receiver.close());
   await primary.createCluster('shop', documentOf('shop', ['alice', 'bob']));
@@ -118,68 +118,75 @@ test('a standby has everything that its coordinator has, changes nothing and ans
   assert.equal((await standby.admin('GET', '/v1/clusters')).body.clusters.length, 2);
 });
 
-test('an older state, another cluster of the same name and an empty coordinator leave the copy as it is', async (t) => {
+test('an older state, another cluster of the same name and an empty coordinator leave the snapshot unchanged', async (t) => {
   const restored = await startCoordinator();
   t.after(() => restored.close());
   const before = await contentOf(standby, 'shop');
-  const hasSaid = (said: readonly string[], what: RegExp) =>
-    until(() => said.some((line) => what.test(line)), { deadlineMs: DEADLINE_MS, what: `${what} in ${said}` });
+  const untilLogged = (logged: readonly string[], what: RegExp) =>
+    until(() => logged.some((line) => what.test(line)), { deadlineMs: DEADLINE_MS, what: `${what} in ${logged}` });
 
-  await following(async (said) => {
-    await hasSaid(said, /has no cluster: nothing is copied yet/);
+  await following(async (logged) => {
+    await untilLogged(logged, /has no cluster: nothing is copied yet/);
     await restored.createCluster('other');
-    await hasSaid(said, /has a copy of other/);
+    await untilLogged(logged, /has a copy of other/);
     await restored.createCluster('shop', documentOf('shop', ['mallory']));
-    await hasSaid(said, /shop is not copied: the coordinator has another cluster of this name/);
+    await untilLogged(logged, /shop is not copied: the coordinator has another cluster of this name/);
   }, restored.origin);
   assert.equal(await contentOf(standby, 'shop'), before);
 
-  // as if its disk had been put back to the time before the document, and things had happened since
+  // as if its disk had been restored to a state before the document, and had changed since
   await primary.createCluster('restored', documentOf('restored', ['alice']));
   await following(async () => await copied('restored'));
   const copy = await contentOf(standby, 'restored');
   await primary.sql('restored', 'DELETE FROM event WHERE seq > 1');
   await primary.apply('restored', documentOf('restored', ['bob']));
   await primary.apply('restored', documentOf('restored', ['carol']));
-  await following(async (said) => {
-    await hasSaid(said, /restored is not copied: the coordinator’s data was rolled back to an older state/);
+  await following(async (logged) => {
+    await untilLogged(logged, /restored is not copied: the coordinator’s data was rolled back to an older state/);
   });
   assert.equal(await contentOf(standby, 'restored'), copy);
 });
 
-test('a token that is not that of the other coordinator is said', async () => {
-  const says = (said: readonly string[]) => said.some((line) => /^nothing is copied: .*the administrator’s/.test(line));
+test('a token that the primary rejects is logged', async () => {
+  const reportsToken = (logged: readonly string[]) =>
+    logged.some((line) => /^nothing is copied: .*the administrator’s/.test(line));
   await following(
-    (said) => until(() => says(said), { deadlineMs: DEADLINE_MS, what: 'what is wrong' }),
+    (logged) => until(() => reportsToken(logged), { deadlineMs: DEADLINE_MS, what: 'what is wrong' }),
     primary.origin,
     'x'.repeat(30),
   );
 });
 
-test('what cannot be written is said, and the copy is as it was', async () => {
-  await following(async (said) => {
-    const says = (what: RegExp) =>
-      until(() => said.some((line) => what.test(line)), { deadlineMs: DEADLINE_MS, what: String(what) });
-    await says(/has a copy of later/);
+test('a write error is logged, and the snapshot is unchanged', async () => {
+  await following(async (logged) => {
+    const logs = (what: RegExp) =>
+      until(() => logged.some((line) => what.test(line)), { deadlineMs: DEADLINE_MS, what: String(what) });
+    await logs(/has a copy of later/);
     const before = await contentOf(standby, 'later');
     await standby.sql(
       'later',
       "CREATE TRIGGER full BEFORE INSERT ON event BEGIN SELECT RAISE(ABORT, 'disk on fire'); END",
     );
     await primary.apply('later', documentOf('later', ['alice']));
-    await says(/later is not copied: .* unchanged: disk on fire/);
+    await logs(/later is not copied: .* unchanged: disk on fire/);
     assert.equal(await contentOf(standby, 'later'), before);
   });
 });
 
-test('a node has the standby take over: the copy is the cluster, which is copied no more', async () => {
+test('a node triggers the takeover: the snapshot becomes the cluster, and replication ends', async () => {
   await following(async () => await copied('shop'));
   const [{ history } = {}] = await standby.sql('shop', 'SELECT history FROM cluster');
   const adopt = (more: Record<string, unknown>) => {
     const version = '1.1.0123456789abcdef';
-    const spare = { version, cluster: 'shop', history, revision: 1, document: documentOf('shop', ['alice']) };
+    const recoverySnapshot = {
+      version,
+      cluster: 'shop',
+      history,
+      revision: 1,
+      document: documentOf('shop', ['alice']),
+    };
     const rest = { nodes: [], groups: [], tokens: [], webhooks: false };
-    const body = { spare: { ...spare, ...rest, ...more }, epochs: { web: 7 }, coordinator: null };
+    const body = { spare: { ...recoverySnapshot, ...rest, ...more }, epochs: { web: 7 }, coordinator: null };
     return standby.admin('POST', '/v1/clusters/shop/adopt', body);
   };
   assert.equal((await adopt({ history: 'another' })).body.code, 'cluster-exists');
@@ -197,9 +204,9 @@ test('a node has the standby take over: the copy is the cluster, which is copied
   assert.equal(await keys(standby), await keys(primary));
 
   await standby.evict('shop', 'close');
-  await following(async (said) => {
+  await following(async (logged) => {
     const isOwn = () =>
-      said.some((line) => /this is the coordinator of shop now, and no longer replicates it/.test(line));
+      logged.some((line) => /this is the coordinator of shop now, and no longer replicates it/.test(line));
     await until(isOwn, { deadlineMs: DEADLINE_MS, what: 'an end of the copies' });
   });
   assert.notEqual((await standby.admin('GET', '/v1/clusters/shop/status')).body.restored, undefined);

@@ -38,7 +38,7 @@ all    settings  lease timing changes
   );
 });
 
-it('a plan that changes nothing says so', () => {
+it('a plan without changes is reported as such', () => {
   const plan = { schema: 'holdfast/plan/v1', revision: 3, changed: false, diff: '', effects: [] } as const;
   assert.equal(planText({ ...plan, effects: [] }, plain), 'nothing changes (against revision 3)');
 });

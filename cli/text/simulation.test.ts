@@ -62,7 +62,7 @@ describe('simulate as text', () => {
     assert.doesNotMatch(text, /mail/);
   });
 
-  it('nothing down says OK, and warnings follow', () => {
+  it('prints OK if no group is down, followed by the warnings', () => {
     const warnings = ['bob would be the last node for db: no takeover left'];
     const text = simulationText(simulation({ db: failsOver }, { warnings }), plain);
     assert.match(text, /^OK: every group that should be served is served$/m);

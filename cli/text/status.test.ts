@@ -22,7 +22,7 @@ bob    ready  0.1s ago  0.1.0  -`,
     );
   });
 
-  it('says that a webhook is disabled', () => {
+  it('shows that a webhook is disabled', () => {
     const disabledWebhooks = [{ id: 'wh_1', host: 'ntfy.sh', reason: '5 attempts in vain, the last: answered 403' }];
     const text = statusText({ ...healthy, disabledWebhooks }, plain);
     assert.match(text, /^shop {2}DEGRADED: a webhook is disabled, every group is served/);

@@ -107,7 +107,7 @@ test('without a handler, a lease that expires after the answer resumes no writes
 test('a lease that expires during the probe resumes no writes, although the lost peer abstains', async () => {
   const clock = new FakeClock();
   const lease = { phase: 'active', voters: { abstaining: ['bob'] } };
-  const lookAtCopies = async () => {
+  const probeReplicas = async () => {
     lease.phase = 'lost';
     return true;
   };
@@ -115,7 +115,7 @@ test('a lease that expires during the probe resumes no writes, although the lost
     groups: {
       frozen: () => [],
       groupOfDrbd: () => 'db',
-      get: () => ({ probeReplicas: lookAtCopies }),
+      get: () => ({ probeReplicas }),
       replicas: () => [
         { group: 'db', name: 'r0', role: 'Primary', peers: [{ host: 'bob', connection: 'Connecting' }] },
       ],

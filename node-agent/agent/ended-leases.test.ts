@@ -9,15 +9,20 @@ const lease = (epoch: number, phase = 'active') => ({ db: { ...heldLease({ epoch
 
 async function asked(state = {}, { isDown = true, onDisk = async () => {} } = {}) {
   const keeper = new Keeper({ epochs: { db: 5 }, leases: {}, ...state });
-  const letGo = new EndedLeases({ keep: () => keeper.state, isDown: () => isDown, seen: { onDisk }, decide: () => {} });
-  await letGo.receive({ awaited });
-  return letGo;
+  const endedLeases = new EndedLeases({
+    keep: () => keeper.state,
+    isDown: () => isDown,
+    seen: { onDisk },
+    decide: () => {},
+  });
+  await endedLeases.receive({ awaited });
+  return endedLeases;
 }
 
 describe('an owner that is asked about a lease', () => {
   test('confirms its end once, even while it runs the group under a later lease', async () => {
-    for (const letGo of [await asked(), await asked({ epochs: { db: 6 }, leases: lease(6) }, { isDown: false })])
-      deepEqual([letGo.take(), letGo.take()], [{ letGo: awaited }, {}]);
+    for (const endedLeases of [await asked(), await asked({ epochs: { db: 6 }, leases: lease(6) }, { isDown: false })])
+      deepEqual([endedLeases.take(), endedLeases.take()], [{ letGo: awaited }, {}]);
   });
 
   test('confirms nothing while it holds the lease, even a lost one', async () => {

@@ -48,7 +48,7 @@ function isReadOnly(action: MachineAction, stateDir: string): boolean {
   }
 }
 
-function answerTo(report: Report, examine: Reply['examine']): Reply {
+function answerTo(report: Report, preflight: Reply['examine']): Reply {
   return {
     type: 'reply',
     version: [1, 0],
@@ -61,7 +61,7 @@ function answerTo(report: Report, examine: Reply['examine']): Reply {
     grants: [],
     refused: [],
     observed: [],
-    ...(examine === undefined ? {} : { examine }),
+    ...(preflight === undefined ? {} : { examine: preflight }),
   };
 }
 

@@ -18,12 +18,12 @@ const PROMOTION_MS = 300;
 
 const missing = spawnSync('cc', ['--version']).error !== undefined && 'needs cc';
 
-/** What the agent answers, one after the other and the last again and again; `undefined`: it hangs up. */
+/** The agent's replies in order; the last one repeats. `undefined` closes the connection. */
 async function agent(t: TestContext, answers: readonly (string | undefined)[]) {
   const dir = mkdtempSync(join(root, 'state-'));
   const questions: string[] = [];
   const server: Server = createServer((socket) => {
-    socket.on('error', () => socket.destroy()); // who is told too much hangs up
+    socket.on('error', () => socket.destroy()); // the handler disconnects if a reply is too long
     socket.on('data', (data) => {
       const answer = answers[Math.min(questions.length, answers.length - 1)];
       questions.push(String(data));
@@ -38,14 +38,14 @@ async function agent(t: TestContext, answers: readonly (string | undefined)[]) {
 function called(args: readonly string[], env: Record<string, string> = { DRBD_RESOURCE: 'r0', DRBD_PEERS: 'n2' }) {
   const startedAt = performance.now();
   const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-  let said = '';
+  let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (chunk) => {
-      said += String(chunk);
+      output += String(chunk);
     });
-  return new Promise<{ code: number | null; said: string; ms: number }>((resolve, reject) => {
+  return new Promise<{ code: number | null; output: string; ms: number }>((resolve, reject) => {
     child.on('error', reject);
-    child.on('close', (code) => resolve({ code, said, ms: performance.now() - startedAt }));
+    child.on('close', (code) => resolve({ code, output, ms: performance.now() - startedAt }));
   });
 }
 
@@ -59,7 +59,7 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
   after(() => rmSync(root, { recursive: true, force: true }));
 
   it('fence-peer asks the agent for the resource, and answers with the exit codes that the kernel understands', async (t) => {
-    const table: readonly [what: string, answers: readonly (string | undefined)[], code: number, said: RegExp][] = [
+    const table: readonly [what: string, answers: readonly (string | undefined)[], code: number, output: RegExp][] = [
       ['the coordinator keeps the peer out', ['{"verdict":"outdated"}'], 4, /copy of r0 is outdated: the coordinator/],
       ['another node has the lease', ['{"verdict":"owned"}'], 6, /another node has the lease of r0/],
       ['no lease at all', ['{"verdict":"none","why":"no lease of “db”"}'], 1, /^no lease of “db”\n$/],
@@ -75,11 +75,11 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
         /outdated/,
       ],
     ];
-    for (const [what, answers, code, said] of table) {
+    for (const [what, answers, code, output] of table) {
       const { dir, questions } = await agent(t, answers);
       const ended = await fence(dir);
       equal(ended.code, code, what);
-      match(ended.said, said, what);
+      match(ended.output, output, what);
       deepEqual(
         questions,
         answers.map(() => '{"query":"fence-peer","resource":"r0"}\n'),
@@ -88,8 +88,8 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
     }
   });
 
-  it('what is not understood is no permission', async (t) => {
-    const answers: readonly [answer: string, said: RegExp][] = [
+  it('an invalid reply grants no permission', async (t) => {
+    const answers: readonly [answer: string, output: RegExp][] = [
       ['{"verdict":"Outdated"}', /gives no answer: its answer is not understood/],
       ['{"verdict":"outdated"', /not understood/],
       ['{"verdict":"outdated"} and more', /not understood/],
@@ -103,21 +103,21 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
       ['', /not understood/],
     ];
     await Promise.all(
-      answers.map(async ([answer, said]) => {
+      answers.map(async ([answer, output]) => {
         const { dir } = await agent(t, [answer]);
         const ended = await fence(dir);
         equal(ended.code, 1, answer);
-        match(ended.said, said, answer);
+        match(ended.output, output, answer);
       }),
     );
   });
 
-  it('gives up a promotion soon, and after a while where no agent says what waits', async (t) => {
+  it('times out soon for a promotion, and later if no agent names the waiting operation', async (t) => {
     const pending = '{"verdict":"pending","frozen":false,"why":"no coordinator"}';
     const [promotion, none] = await Promise.all([fence((await agent(t, [pending])).dir), fence(join(root, 'nowhere'))]);
-    deepEqual([promotion.code, promotion.said], [1, 'no coordinator\n']);
+    deepEqual([promotion.code, promotion.output], [1, 'no coordinator\n']);
     equal(none.code, 1);
-    match(none.said, /gives no answer: No such file or directory/);
+    match(none.output, /gives no answer: No such file or directory/);
     ok(promotion.ms < none.ms && none.ms >= NO_CONTACT_MS, `${promotion.ms} and ${none.ms} ms`);
   });
 
@@ -139,22 +139,22 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
     const call = called(['--state-dir', dir, 'fence-peer'], env);
     await until('it asks on while there is a device', () => questions.length > 3);
     rmSync(join(blocks, 'drbd4'), { recursive: true });
-    deepEqual(await call.then(({ code, said }) => [code, said]), [1, 'r0 has been taken down\n']);
+    deepEqual(await call.then(({ code, output }) => [code, output]), [1, 'r0 has been taken down\n']);
     const back = await agent(t, [frozen, '{"verdict":"pending","frozen":false,"why":"no coordinator"}']);
     equal((await fence(back.dir)).code, 1);
   });
 
-  it('unfence-peer makes the agent look, and is no failure without one', async (t) => {
+  it('unfence-peer triggers a probe by the agent, and succeeds without an agent', async (t) => {
     const { dir, questions } = await agent(t, ['{"looked":true}']);
     deepEqual((await called(['--state-dir', dir, 'unfence-peer'])).code, 0);
     deepEqual(questions, ['{"query":"unfence-peer","resource":"r0"}\n']);
     const without = await called(['--state-dir', root, 'unfence-peer']);
     equal(without.code, 0);
-    match(without.said, /it reports r0 when it runs again/);
+    match(without.output, /it reports r0 when it runs again/);
   });
 
-  it('called by hand it says how it is to be called', async () => {
-    const table: readonly [args: readonly string[], env: Record<string, string>, said: RegExp][] = [
+  it('prints its usage when called by hand', async () => {
+    const table: readonly [args: readonly string[], env: Record<string, string>, output: RegExp][] = [
       [['fence-peer'], {}, /DRBD_RESOURCE is not set: .*--help/],
       [['fence-peer'], { DRBD_RESOURCE: 'r0"}' }, /DRBD_RESOURCE is not the name of a resource/],
       [['fence-peer', 'r0'], { DRBD_RESOURCE: 'r0' }, /^usage: holdfast-drbd/],
@@ -162,13 +162,13 @@ describe('the handlers of DRBD', { skip: missing, timeout: 180_000 }, () => {
       [[], { DRBD_RESOURCE: 'r0' }, /^usage: holdfast-drbd/],
       [['--state-dir', `/${'x'.repeat(120)}`, 'fence-peer'], { DRBD_RESOURCE: 'r0' }, /--state-dir .* is too long/],
     ];
-    for (const [args, env, said] of table) {
+    for (const [args, env, output] of table) {
       const ended = await called(args, env);
       equal(ended.code, 64, args.join(' '));
-      match(ended.said, said);
+      match(ended.output, output);
     }
-    const { code, said } = await called(['--help'], {});
+    const { code, output } = await called(['--help'], {});
     equal(code, 0);
-    match(said, /fence-peer {3}"\/usr\/lib\/holdfast\/holdfast-drbd fence-peer";/);
+    match(output, /fence-peer {3}"\/usr\/lib\/holdfast\/holdfast-drbd fence-peer";/);
   });
 });

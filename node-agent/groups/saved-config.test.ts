@@ -28,7 +28,7 @@ function changing(next, saveConfig = async () => {}) {
   saved.restore(first);
   saved.follow(first);
   saved.follow(configOf(2, next));
-  /** The runners have these resources, and one of them is to start. @returns what is on disk then. */
+  /** The runners have these resources, and one of them is to start. @returns the saved state. */
   const starts = async (now, group, id) => {
     running = now;
     const problem = await saved.record(group, keyOf(vip(id)));

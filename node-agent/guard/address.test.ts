@@ -1,5 +1,5 @@
 /**
- * The guard and the addresses of its groups: that they go, that they stay gone, and what it says and asks on the LAN.
+ * The guard and the addresses of its groups: removal, repeated removal, and announcements and probes on the LAN.
  * Covers: node-agent/guard
  */
 import assert from 'node:assert/strict';

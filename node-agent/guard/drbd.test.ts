@@ -40,7 +40,7 @@ interface Fixture {
   readonly read: (name: string) => string;
 }
 
-/** A guard of this kind, and an agent that has said hello. */
+/** A guard of this kind, and an agent that has sent hello. */
 async function setUp(t: TestContext, kind: keyof typeof binaries = 'fake'): Promise<Fixture> {
   const dir = mkdtempSync(join(root, 'state-'));
   const module = mkdtempSync(join(root, 'drbd-'));

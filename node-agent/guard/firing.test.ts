@@ -1,6 +1,6 @@
 /**
- * What the guard does when a lease ends, also where it cannot tell whether something is still there. The group holds a cgroup, and the test writes
- * what the guard reads of it, in a mount namespace of the guard's own.
+ * The guard's actions at lease expiry, also if a resource's state is unknown. The group holds a cgroup, and the test
+ * writes the cgroup files that the guard reads, in the guard's own mount namespace.
  * Covers: node-agent/guard
  */
 import assert from 'node:assert/strict';
@@ -35,12 +35,12 @@ interface Fixture {
   readonly agentPid: number;
   readonly reader: GuardClient;
   readonly call: (method: Verb, ...args: unknown[]) => Promise<string | undefined>;
-  /** Registers the cgroup, of which the guard reads from now on what `setEvents` says: at first that nothing is in it. */
+  /** Registers the cgroup. From now on `setEvents` sets the state that the guard reads; initially it is empty. */
   readonly holds: () => Promise<void>;
   readonly setEvents: (events: string) => void;
 }
 
-/** A guard and an agent that has said hello. */
+/** A guard and an agent that has sent hello. */
 async function setUp(t: TestContext): Promise<Fixture> {
   const dir = mkdtempSync(join(root, 'state-'));
   const { pid: guardPid, reader } = await startGuard(t, dir, apart);

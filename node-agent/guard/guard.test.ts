@@ -1,5 +1,5 @@
 /**
- * The guard takes everything away when a lease ends, hands its state to the next agent, and refuses what would weaken it.
+ * The guard fences a group at lease expiry, hands its state to the next agent, and refuses unsafe requests.
  * Covers: node-agent/guard
  */
 import assert from 'node:assert/strict';
@@ -33,7 +33,7 @@ import type { Verb } from './testing/test-agent.ts';
 
 const VOTERS = { version: 1, names: ['alice', 'bob'] };
 
-/** A raw connection, for what the client would not send. */
+/** A raw connection, for requests that the client would not send. */
 class Raw {
   readonly socket: Socket;
   readonly closed: Promise<unknown>;

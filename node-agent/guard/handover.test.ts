@@ -1,5 +1,5 @@
 /**
- * A guard takes over from another one, of another build or of a release: what that one knew is true for it as well, nothing is
+ * A guard takes over from another one, of another build or of a release: the state carries over, nothing is
  * touched, and there is always one that guards.
  * Covers: node-agent/guard
  */

@@ -1,5 +1,5 @@
 /**
- * What is started in a group's cgroup and leaves it, as by `su -` where logind runs or by `podman run`, is taken away with the group.
+ * A process that leaves its group's cgroup (`su -` under logind, `podman run`) is killed with the group.
  * Covers: node-agent/guard node-agent/system/cgroup node-agent/system/process
  */
 import assert from 'node:assert/strict';
@@ -33,10 +33,10 @@ interface Fixture {
   /** The keepers: the one in the cgroup and the one outside. */
   readonly inner: number;
   readonly outer: number;
-  /** What has left the cgroup, and somebody else's process beside it. */
+  /** The process that has left the cgroup, and an unrelated process beside it. */
   readonly left: readonly number[];
   readonly bystander: number;
-  /** Its lease runs out after so long. */
+  /** Lets the lease expire after this time. */
   readonly armed: (ms: number) => Promise<void>;
   readonly isGone: () => boolean;
 }

@@ -33,13 +33,13 @@ interface Fixture {
   readonly inside: (script: string) => string;
   /** A process in it that does something and then sleeps. */
   readonly user: (script: string) => Promise<number>;
-  /** It has said hello. */
+  /** Has already sent hello. */
   readonly agent: Agent;
 }
 
 let places = 0;
 
-/** A guard, an agent that has said hello and armed `db` for so long, and a file system on a loop device. */
+/** A guard, an agent that has sent hello and armed `db` for this time, and a file system on a loop device. */
 async function setUp(t: TestContext, leaseMs: number, name = 'data'): Promise<Fixture> {
   places += 1;
   const dir = join(root, `state-${places}`);

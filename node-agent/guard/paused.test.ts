@@ -1,5 +1,5 @@
 /**
- * What the guard leaves alone because its group is paused (protocol.md O6).
+ * The guard leaves the resources of a paused group alone (protocol.md O6).
  * Covers: node-agent/guard
  */
 import assert from 'node:assert/strict';
@@ -21,7 +21,7 @@ const lease = (ms: number, epoch = 1) => {
   return { group: 'db', epoch, deadlineMs, fireAtMs: deadlineMs - 50 };
 };
 
-/** A group that is armed, and paused for so long. */
+/** A group that is armed, and paused for this time. */
 async function paused(t: TestContext, forMs: number) {
   const dir = mkdtempSync(join(root, 'state-'));
   const { reader } = await startGuard(t, dir, binary);

@@ -1,5 +1,5 @@
 /**
- * What the guard remembers of promises and of voters (protocol.md P1, C3).
+ * The guard's record of promises and voters (protocol.md P1, C3).
  * Covers: node-agent/guard
  */
 import assert from 'node:assert/strict';
@@ -33,7 +33,7 @@ async function connected(t: TestContext, dir: string): Promise<GuardClient> {
   return agent;
 }
 
-/** What the guard answers to a line that the client would not send. */
+/** The guard's reply to a line that the client would not send. */
 async function answerTo(t: TestContext, dir: string, line: string): Promise<string> {
   const socket = createConnection(join(dir, 'guard.sock'));
   t.after(() => socket.destroy());
@@ -45,7 +45,7 @@ async function answerTo(t: TestContext, dir: string, line: string): Promise<stri
   return until(`an answer to ${line}`, () => /^ok .*\n(.*)\n/.exec(text)?.[1]);
 }
 
-/** `ms` from now, whole: what the guard gives back is what it was told. */
+/** `ms` from now, as an integer, so that the guard returns exactly the value it received. */
 const inMs = (ms: number) => Math.ceil(bootMs()) + ms;
 
 const lease = (group: string, epoch: number, ms: number) => {

@@ -37,7 +37,7 @@ interface Machine {
   readonly dir: string;
   readonly device: string;
   readonly program: string;
-  /** What was done with the device, in order. */
+  /** The operations on the device, in order. */
   readonly log: () => Done[];
   readonly sysrq: () => string;
 }
@@ -86,7 +86,7 @@ interface Fixture extends Machine {
   readonly setEvents: (events: string) => void;
 }
 
-/** A guard on it, and an agent that has said hello and what W and δ are. */
+/** A guard on it, and an agent that has sent hello, W and δ. */
 async function setUp(t: TestContext, on: Machine): Promise<Fixture> {
   const { pid: guardPid, reader } = await startGuard(t, on.dir, on.program);
   const agent = await Agent.ready(t, on.dir);
@@ -105,15 +105,15 @@ async function setUp(t: TestContext, on: Machine): Promise<Fixture> {
   return { ...on, guardPid, reader, call, holds, setEvents };
 }
 
-const lease = (ms: number, { group = 'db', epoch = 1, fuseMs = 500 } = {}) => {
+const lease = (ms: number, { group = 'db', epoch = 1, fencingMs = 500 } = {}) => {
   const deadlineMs = Math.floor(bootMs() + ms);
-  return { group, epoch, deadlineMs, fireAtMs: deadlineMs - fuseMs };
+  return { group, epoch, deadlineMs, fireAtMs: deadlineMs - fencingMs };
 };
 
 const pets = (at: Machine) => at.log().filter(({ what }) => what === 'pet');
 const passed = (what: string, ms: number) => until(what, () => bootMs() > ms, 10_000);
 
-/** What the guard says when it does not start. */
+/** The output of a guard that refuses to start. */
 function refusal(program: string, ...args: string[]): string {
   const { status, stderr } = spawnSync(program, args, { encoding: 'utf8', timeout: 10_000 });
   return `${status} ${stderr}`;
@@ -198,7 +198,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
   it('pets only while a reset would still finish before every lease’s deadline', TIMED, async (t) => {
     const at = await setUp(t, machine('watchdog'));
     assert.equal(await at.call('arm', lease(60_000, { group: 'web' })), undefined);
-    const short = lease(3_000, { fuseMs: 100 });
+    const short = lease(3_000, { fencingMs: 100 });
     assert.equal(await at.call('arm', short), undefined);
     await until('it is petted again when nothing is held', () => (pets(at).at(-1)?.atMs ?? 0) > short.fireAtMs);
     const last = pets(at).findLast(({ atMs }) => atMs < short.fireAtMs)?.atMs ?? 0;
@@ -366,7 +366,7 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     const newer = join(root, 'newer');
     const program = `${at.program}-newer`;
     compileGuard(newer, `'-DGUARD_BUILD="newer"'`);
-    // it goes on as the one before was started: what has become of the options since is for a guard that guards nothing
+    // the new guard keeps its predecessor's options: changed options apply only to a guard that guards nothing
     const script = readFileSync(at.program, 'utf8')
       .replace(/ --reset=watchdog --watchdog \S+/, '')
       .replace(binary, newer);

@@ -1,5 +1,5 @@
 /**
- * What is the host's own beside the addresses of its groups: routes that would go with one, and an address of its own that is the same.
+ * The host's own configuration: routes that would vanish with a group's address, and a host address identical to one.
  * Covers: node-agent/guard
  */
 import assert from 'node:assert/strict';
@@ -38,7 +38,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     });
     const { dir, reader } = await guard(t);
     const agent = await Agent.ready(t, dir);
-    // the guard hears of the way to the gateway after the route by it
+    // the guard learns of the route to the gateway after the route through that gateway
     run('route delete 192.0.2.0/24 dev lan0');
     run('route add 10.79.0.0/16 dev lan0');
     run('route add 192.0.2.0/24 dev lan0 proto kernel scope link src 192.0.2.1');
@@ -143,7 +143,7 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     own('add');
     run('route add 10.77.0.0/16 dev lan0');
     await agent.must('pet', lease('db', 1, 90_000));
-    // it hears of all at once
+    // the guard receives all changes at once
     process.kill(pid, 'SIGSTOP');
     run('address flush dev lan0');
     process.kill(pid, 'SIGCONT');

@@ -49,14 +49,14 @@ function inShell(script: string): string {
   });
 }
 
-const entries = (said: string): Entry[] =>
-  said
+const entries = (output: string): Entry[] =>
+  output
     .split('\n')
     .filter((line) => line.startsWith('{'))
     .map((line) => JSON.parse(line));
 
 /** @returns the command line of a program that has the agent's log. */
-function saying(name: string, body: string): string {
+function loggingScript(name: string, body: string): string {
   const file = join(root, `${name}.ts`);
   writeFileSync(
     file,
@@ -73,14 +73,14 @@ describe('the journal', { skip: unavailable(), timeout: 180_000 }, () => {
   after(() => rmSync(root, { recursive: true, force: true }));
 
   it('finds the lines of the agent by group, resource, event and priority', () => {
-    const says = saying(
+    const script = loggingScript(
       'fields',
       `log.info('web: running', { group: 'old' });
 log.warn('web: nginx: it\\nended', { group: 'old', resource: 'nginx', event: 'resource.restarting' });
 log.warn('db: lost', { group: 'db' });
 log.info('inherited: ' + spawnSync('sh', ['-c', 'ls /proc/self/fd/3 >/dev/null 2>&1; echo $? $LISTEN_FDS'], { encoding: 'utf8' }).stdout);`,
     );
-    const all = entries(inShell(`starts; run ${says}; ends -t holdfast`));
+    const all = entries(inShell(`starts; run ${script}; ends -t holdfast`));
     const fieldsOf = ({ MESSAGE, PRIORITY, ...rest }: Entry) => [
       MESSAGE,
       PRIORITY,
@@ -92,31 +92,31 @@ log.info('inherited: ' + spawnSync('sh', ['-c', 'ls /proc/self/fd/3 >/dev/null 2
       ['db: lost', '4', 'alice', 'shop', 'db', undefined, undefined],
       ['inherited: 2', '6', 'alice', 'shop', undefined, undefined, undefined],
     ]);
-    const found = entries(inShell(`starts; run ${says}; ends HOLDFAST_GROUP=web -p warning`));
+    const found = entries(inShell(`starts; run ${script}; ends HOLDFAST_GROUP=web -p warning`));
     deepEqual(
       found.map(({ MESSAGE }) => MESSAGE),
       ['web: nginx: it | ended'],
     );
   });
 
-  it('holds nobody up while it is stuck, and loses nothing', () => {
-    const says = saying(
+  it('does not block the writer while it is stuck, and loses no line', () => {
+    const script = loggingScript(
       'stuck',
       `for (let n = 0; n < ${LINES}; n++) log.info('line ' + n, { group: 'web' });
 process.kill(Number(process.env.JOURNALD), 'SIGCONT');`,
     );
-    const said = entries(
+    const logged = entries(
       inShell(
-        `starts; export JOURNALD=$journald; kill -STOP $journald; run ${says}; ends -t holdfast --output-fields=MESSAGE,PRIORITY`,
+        `starts; export JOURNALD=$journald; kill -STOP $journald; run ${script}; ends -t holdfast --output-fields=MESSAGE,PRIORITY`,
       ),
     );
-    equal(new Set(said.map(({ MESSAGE }) => MESSAGE)).size, LINES);
-    deepEqual(new Set(said.map(({ PRIORITY }) => PRIORITY)), new Set(['6']));
+    equal(new Set(logged.map(({ MESSAGE }) => MESSAGE)).size, LINES);
+    deepEqual(new Set(logged.map(({ PRIORITY }) => PRIORITY)), new Set(['6']));
   });
 
   it('is not needed: lines are on standard error without', () => {
-    const says = saying('alone', `log.warn('web: lost', { group: 'web' });`);
-    match(inShell(`${program} ${says} 2>&1`), /^warning: web: lost$/m);
+    const script = loggingScript('alone', `log.warn('web: lost', { group: 'web' });`);
+    match(inShell(`${program} ${script} 2>&1`), /^warning: web: lost$/m);
   });
 
   it('is no reason to hide that a program cannot be started', () => {

@@ -29,7 +29,7 @@ test('a coordinator is accepted if it has the named key, the cluster’s history
   await joinCluster(joinRequest(stateDir, { url: 'http://127.0.0.1:1/' }));
   const key = createPrivateKey(await readFile(identityFiles(stateDir).key));
   const adopt = async (publicKey: string, history: string, cluster = 'shop') => {
-    const spare = {
+    const snapshot = {
       version: '1.1.0123456789abcdef',
       cluster,
       history,
@@ -41,7 +41,7 @@ test('a coordinator is accepted if it has the named key, the cluster’s history
       webhooks: false,
     };
     const path = `/v1/clusters/${cluster}/adopt`;
-    const { status, body } = await coordinator.admin('POST', path, { spare, epochs: {}, coordinator: null });
+    const { status, body } = await coordinator.admin('POST', path, { spare: snapshot, epochs: {}, coordinator: null });
     equal(status, 200, JSON.stringify(body));
     return body.clusterKey as string;
   };

@@ -55,10 +55,10 @@ describe('the endpoint of a node', () => {
   });
 
   it('is the configured listen address, or else the addresses of the host', async () => {
-    const told = await Host.start('alice');
-    assert.deepEqual(told.peer.addresses, ['127.0.0.1']);
-    assert.equal(told.peer.key, publicPeerKey(told.key));
-    assert.ok(peerSchema.safeParse(told.peer).success);
+    const configured = await Host.start('alice');
+    assert.deepEqual(configured.peer.addresses, ['127.0.0.1']);
+    assert.equal(configured.peer.key, publicPeerKey(configured.key));
+    assert.ok(peerSchema.safeParse(configured.peer).success);
     for (const address of [undefined, '::', '0.0.0.0']) {
       const host = await Host.start('bob', { address });
       assert.deepEqual(host.peer.addresses, reachableAt(networkInterfaces(), NO_EXCLUSIONS));

@@ -67,19 +67,19 @@ describe('an unauthenticated datagram', () => {
   it('is logged once a minute for each reason, with a count', async () => {
     const [alice, bob] = await pair();
     const stranger = await socketAt();
-    const say = async (text: string, count: number) => {
+    const sendText = async (text: string, count: number) => {
       for (let n = 0; n < count; n++) {
         stranger.send(text, bob.peer.port, '127.0.0.1');
         await bob.dropped('malformed', (bob.peers.dropped.malformed ?? 0) + 1);
       }
     };
-    await say('what', 5);
+    await sendText('what', 5);
     assert.equal(bob.lines.length, 1);
     stranger.send(Buffer.alloc(MAX_PEER_MESSAGE_BYTES + 1), bob.peer.port, '127.0.0.1');
     await bob.dropped('too-long');
     assert.equal(bob.lines.length, 2);
     bob.nowMs += 60_000;
-    await say('what', 2);
+    await sendText('what', 2);
     assert.equal(bob.lines.length, 3);
     assert.match(bob.lines[2] ?? '', /unknown message format \(and 4 more times/);
     await alice.speaksWith('bob');

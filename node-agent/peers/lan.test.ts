@@ -38,7 +38,7 @@ test('a busy port is retried and logged once; until it is free the node has no e
   equal(lan.endpoint(), null);
   match(lines.join(), /no promises: .*another process has it.*retrying/);
   await new Promise((resolve) => setTimeout(resolve, 100)); // five tries: what must not happen has no condition to wait for
-  equal(lines.length, 1, 'the same is not said again');
+  equal(lines.length, 1, 'the same line is not logged again');
   taker.close();
   const endpoint = await until('it listens', () => lan.endpoint() ?? undefined);
   equal(endpoint.port, port);

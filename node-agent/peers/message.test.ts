@@ -172,14 +172,14 @@ describe('the longest messages that the schema allows', () => {
   it('every answer is shorter than its request', () => {
     assert.ok(encode(newAnswer, key).length <= encode(newAsk, key).length);
     const first = longAsk.leases.slice(0, 4);
-    for (const said of [
+    for (const fields of [
       { promised: leases, refused: [] },
       { promised: [], refused: leases },
       { promised: first, refused: leases.slice(4) },
     ])
-      assert.ok(encode({ ...longAnswer, ...said }, key).length <= encode(longAsk, key).length);
-    const unheard: PeerAnswer = { ...longAnswer, unheard: true, promised: [], refused: [] };
+      assert.ok(encode({ ...longAnswer, ...fields }, key).length <= encode(longAsk, key).length);
+    const rejected: PeerAnswer = { ...longAnswer, unheard: true, promised: [], refused: [] };
     const least: PeerAsk = { ...longAsk, incarnation: 'n', sequence: 0, session: null, leaseMs: 1, leases: [] };
-    assert.ok(encode(unheard, key).length <= encode(least, key).length + 40);
+    assert.ok(encode(rejected, key).length <= encode(least, key).length + 40);
   });
 });

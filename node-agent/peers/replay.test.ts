@@ -38,11 +38,11 @@ describe('replay protection', () => {
     again.peers.setPeers([{ ...alice.peer, port: wire.port }]);
     const passed = wire.passed.length;
     wire.say(ask, again.peer);
-    await until('it is told the session', () => wire.passed.length > passed);
-    const [told] = readBy(alice, again, wire.passed.slice(passed));
-    assert.ok(told?.type === 'answer' && told.unheard);
-    assert.deepEqual([told.promised, told.refused], [[], []]);
-    assert.notEqual(told.session, session);
+    await until('the reply with the session is sent', () => wire.passed.length > passed);
+    const [reply] = readBy(alice, again, wire.passed.slice(passed));
+    assert.ok(reply?.type === 'answer' && reply.unheard);
+    assert.deepEqual([reply.promised, reply.refused], [[], []]);
+    assert.notEqual(reply.session, session);
     assert.deepEqual(again.asks, []);
     assert.equal(again.peers.lastContactAt('alice'), undefined, 'a recording is no sign of life');
     // alice has no such request pending, and ignores the answer
@@ -80,7 +80,7 @@ describe('replay protection', () => {
     const [first] = held;
     assert.ok(first);
     wire.say(first, bob.peer);
-    await until('it is told the session', () => wire.passed.length > passed);
+    await until('the reply with the session is sent', () => wire.passed.length > passed);
     assert.ok(bob.asks.every(({ id }) => id !== late));
   });
 
@@ -124,7 +124,7 @@ describe('replay protection', () => {
     bob.peers.setPeers([{ ...alice.peer, port: wire.port }]);
     const passed = wire.passed.length;
     wire.say(ask, bob.peer);
-    await until('it is told the session', () => wire.passed.length > passed);
+    await until('the reply with the session is sent', () => wire.passed.length > passed);
     assert.equal(bob.asks.length, asks);
   });
 
@@ -133,14 +133,14 @@ describe('replay protection', () => {
     for (let n = 2; n <= MAX_INCARNATIONS + 1; n++) {
       const next = await Host.start('alice', { key: alice.key, incarnation: `alice-${n}` });
       next.peers.setPeers([bob.peer]);
-      const told = await next.reaches('bob');
-      assert.equal(told.session === session, n <= MAX_INCARNATIONS, `incarnation ${n}`);
+      const reply = await next.reaches('bob');
+      assert.equal(reply.session === session, n <= MAX_INCARNATIONS, `incarnation ${n}`);
       next.peers.close();
     }
     const asks = bob.asks.length;
     const passed = wire.passed.length;
     wire.say(ask, bob.peer);
-    await until('it is told the session', () => wire.passed.length > passed);
+    await until('the reply with the session is sent', () => wire.passed.length > passed);
     assert.equal(bob.asks.length, asks);
     await alice.speaksWith('bob');
   });

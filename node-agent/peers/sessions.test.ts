@@ -14,17 +14,17 @@ import {
 const START = 1_000_000;
 
 describe('an incoming request', () => {
-  let heard: RequestFilter;
+  let filter: RequestFilter;
   let now: number;
   beforeEach(() => {
     let drawn = 0;
-    heard = new RequestFilter(() => `s${++drawn}`, START);
+    filter = new RequestFilter(() => `s${++drawn}`, START);
     now = START;
   });
   const receive = (sequence: number, changes: { session?: string | null; from?: string; incarnation?: string } = {}) =>
-    heard.receive({ from: 'alice', incarnation: 'alice-1', session: heard.session(now), ...changes, sequence }, now);
+    filter.receive({ from: 'alice', incarnation: 'alice-1', session: filter.session(now), ...changes, sequence }, now);
 
-  it('is fresh once; then neither it nor what was sent long before it is', () => {
+  it('is fresh once; afterwards it and much older requests are rejected', () => {
     assert.equal(receive(5), 'fresh');
     assert.equal(receive(5), 'replayed');
     assert.equal(receive(6 + REPLAY_WINDOW), 'fresh');
@@ -57,44 +57,44 @@ describe('an incoming request', () => {
     assert.equal(receive(5, { session: null }), 'replayed');
   });
 
-  it('from one incarnation too many makes everything before it worthless', () => {
-    const before = heard.session(now);
+  it('from one incarnation too many invalidates all earlier requests', () => {
+    const before = filter.session(now);
     for (let n = 1; n <= MAX_INCARNATIONS; n++) assert.equal(receive(n, { incarnation: `alice-${n}` }), 'fresh');
     assert.equal(receive(99, { incarnation: 'alice-17' }), 'unheard');
-    assert.notEqual(heard.session(now), before);
+    assert.notEqual(filter.session(now), before);
     assert.equal(receive(1, { incarnation: 'alice-1', session: before }), 'unheard');
     assert.equal(receive(99, { incarnation: 'alice-17' }), 'fresh');
   });
 
   it('from one incarnation too many also closes the previous session for requests in flight', () => {
-    const before = heard.session(now);
+    const before = filter.session(now);
     now += SESSION_MS;
-    heard.session(now);
+    filter.session(now);
     for (let n = 1; n <= MAX_INCARNATIONS; n++) assert.equal(receive(n, { incarnation: `alice-${n}` }), 'fresh');
     receive(99, { incarnation: 'alice-17' });
     assert.equal(receive(100, { incarnation: 'alice-17', session: before }), 'unheard');
   });
 
   it('from recordings of any number of incarnations does not end the session', () => {
-    const session = heard.session(now);
+    const session = filter.session(now);
     for (let n = 0; n < 100; n++) receive(n, { incarnation: `old-${n}`, session: 'before' });
-    assert.equal(heard.session(now), session);
+    assert.equal(filter.session(now), session);
   });
 
   it('of a peer that was removed and came back has to name another session', () => {
-    const before = heard.session(now);
+    const before = filter.session(now);
     assert.equal(receive(5), 'fresh');
-    heard.forget('alice', now);
+    filter.forget('alice', now);
     assert.equal(receive(5, { session: before }), 'unheard');
-    const session = heard.session(now);
-    heard.forget('carol', now);
-    assert.equal(heard.session(now), session, 'nothing was known of carol');
+    const session = filter.session(now);
+    filter.forget('carol', now);
+    assert.equal(filter.session(now), session, 'nothing was known of carol');
   });
 
   it('that was delayed is invalid after two session periods', () => {
-    const session = heard.session(now);
+    const session = filter.session(now);
     now = START + SESSION_MS;
-    assert.notEqual(heard.session(now), session, 'another is told');
+    assert.notEqual(filter.session(now), session, 'the session has changed');
     assert.equal(receive(1, { session }), 'fresh', 'a question may have been on its way');
     now = START + 2 * SESSION_MS - 1;
     assert.equal(receive(2, { session }), 'fresh');
@@ -102,8 +102,8 @@ describe('an incoming request', () => {
     assert.equal(receive(3, { session }), 'unheard');
   });
 
-  it('that was held back while nothing else was heard is worth nothing either', () => {
-    const session = heard.session(now);
+  it('that was delayed is invalid even if no other request arrived meanwhile', () => {
+    const session = filter.session(now);
     now = START + 2 * SESSION_MS;
     assert.equal(receive(1, { session }), 'unheard');
   });
@@ -148,7 +148,7 @@ describe('an outgoing request', () => {
     assert.equal(answered('i2'), 'unasked');
   });
 
-  it('and was not heard is repeated once, in the session that was told', () => {
+  it('with a rejected session is repeated once, in the session that the reply names', () => {
     sent.sent('bob', body('i1'), now);
     assert.equal(sent.stamp('bob', now).session, null);
     assert.deepEqual(sent.onAnswer({ id: 'i1', from: 'bob', session: 's1', unheard: true }, now), {

@@ -28,7 +28,7 @@ const MARIADB = { type: 'service', unit: 'mariadb.service' } as const;
 const OWN = { type: 'vip', address: '198.51.100.7/24' } as const;
 
 let dir: string;
-let said: string[];
+let warnings: string[];
 let unwritable: unknown[];
 
 const write = (text: string | Uint8Array, mode = 0o644) => {
@@ -46,19 +46,19 @@ const newKeeper = (read = async () => [LAN]) =>
   new PolicyKeeper({
     stateDir: dir,
     addresses: { read },
-    log: { ...silent, warn: (text) => said.push(text) },
+    log: { ...silent, warn: (text) => warnings.push(text) },
     onStateNotWritable: (error) => unwritable.push(error),
   });
 const allows = async (keeper: PolicyKeeper) => (await keeper.load([])).policy?.check(MARIADB).allowed === true;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'holdfast-policy-'));
-  said = [];
+  warnings = [];
   unwritable = [];
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const damage: [what: string, change: () => void, told: RegExp, resource: string][] = [
+const damage: [what: string, change: () => void, expected: RegExp, resource: string][] = [
   ['a key that is misspelt', () => write(GOOD.replace('vip', 'vpi')), /unknown key vpi; did you mean vip\?/, 'line-3'],
   ['a tab for an indent', () => write('allow:\n\tservice: [nginx.service]\n'), /tab/i, 'line-2'],
   ['an empty file, which an editor is about to write', () => write(''), /has no `allow` key/, 'file'],
@@ -84,7 +84,7 @@ const damage: [what: string, change: () => void, told: RegExp, resource: string]
 ];
 
 describe('an error in the file revokes no permission', () => {
-  for (const [what, change, told, resource] of damage)
+  for (const [what, change, expected, resource] of damage)
     test(what, async () => {
       write(GOOD);
       const keeper = newKeeper();
@@ -95,10 +95,10 @@ describe('an error in the file revokes no permission', () => {
         ok(await allows(one), 'also by an agent that has just started');
         const [notice, ...more] = one.notice(['web']);
         deepEqual([notice?.group, notice?.resource, more], ['policy.yaml', resource, []]);
-        match(notice?.reason ?? '', told);
+        match(notice?.reason ?? '', expected);
         match(notice?.reason ?? '', /the last valid policy applies/);
       }
-      equal(said.length, 2, 'each says it once');
+      equal(warnings.length, 2, 'each keeper logs it once');
       write(GOOD);
       ok(await allows(keeper));
       deepEqual(keeper.notice([]), []);
@@ -176,7 +176,7 @@ test('defaults stay in force when they cannot be read again', async () => {
   deepEqual((await keeper.load([])).policy?.check(OWN), { allowed: true });
   fails = true;
   deepEqual((await keeper.load([])).policy?.check(OWN), { allowed: true });
-  match(said.join(), /too many open files/);
+  match(warnings.join(), /too many open files/);
 });
 
 test('a subnet that an interface has lost with its link stays allowed', async () => {

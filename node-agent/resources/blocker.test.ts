@@ -19,11 +19,11 @@ const context: ResourceContext = {
 
 async function blockerAndStart(created: Resource | { readonly problem: string }) {
   if ('problem' in created) assert.fail(created.problem);
-  const obstacle = await created.blocker?.();
+  const blocker = await created.blocker?.();
   const started = await created.start(AbortSignal.timeout(5_000));
   return {
-    obstacle: obstacle?.reason,
-    passes: obstacle?.passes === true,
+    blocker: blocker?.reason,
+    passes: blocker?.passes === true,
     start: started.ok ? undefined : started.reason,
   };
 }
@@ -63,10 +63,10 @@ test('vip: an interface without link, without an address of the subnet, or with 
   ];
   for (const { more, expected, passes = false, links: seen } of cases) {
     links = seen;
-    const { obstacle, start, ...found } = await blockerAndStart(await vip(more));
+    const { blocker, start, ...found } = await blockerAndStart(await vip(more));
     assert.equal(found.passes, passes);
-    assert.match(obstacle ?? '', expected);
-    assert.equal(start, obstacle);
+    assert.match(blocker ?? '', expected);
+    assert.equal(start, blocker);
   }
 
   const late = (more: { interface?: string } = {}) =>
@@ -75,6 +75,6 @@ test('vip: an interface without link, without an address of the subnet, or with 
       mayBeProvided: () => true,
     });
   links = [{ ...eth0, up: false }];
-  assert.match((await blockerAndStart(await late())).obstacle ?? '', /the link of eth0 is down/);
-  assert.equal((await blockerAndStart(await late({ interface: 'wg0' }))).obstacle, undefined, 'a VPN may bring it');
+  assert.match((await blockerAndStart(await late())).blocker ?? '', /the link of eth0 is down/);
+  assert.equal((await blockerAndStart(await late({ interface: 'wg0' }))).blocker, undefined, 'a VPN may bring it');
 });

@@ -86,25 +86,25 @@ test('cgroups', { skip: noCgroups() }, async (t) => {
   });
 
   await t.test(
-    'the end of the last process is told within milliseconds, also of a life too short to be seen',
+    'the exit of the last process is reported within milliseconds, even if it was too short-lived to be seen',
     async () => {
       const cgroup = tree.group('w').resource('r');
       const pids = await populate(cgroup);
-      let told = 0;
+      let notifications = 0;
       const end = cgroup.watchEmpty(() => {
-        told += 1;
+        notifications += 1;
       });
       process.kill(pids[1] ?? 0, 'SIGKILL');
       await until('one is gone', () => !isAlive(pids[1] ?? 0));
-      assert.equal(told, 0);
+      assert.equal(notifications, 0);
       const killedAt = performance.now();
       for (const pid of [pids[0], pids[2]]) process.kill(pid ?? 0, 'SIGKILL');
-      await until('told', () => told > 0);
+      await until('a notification', () => notifications > 0);
       t.diagnostic(`populated → empty seen after ${(performance.now() - killedAt).toFixed(1)} ms`);
-      told = 1;
+      notifications = 1;
       await populate(cgroup);
       await cgroup.kill();
-      await until('told again', () => told > 1);
+      await until('a second notification', () => notifications > 1);
       end();
     },
   );

@@ -93,7 +93,7 @@ async function serving(answer: (socket: Socket, data: Buffer, nth: number) => vo
   const path = join(directory, String(++servers));
   const server = createServer((socket) => {
     let nth = 0;
-    socket.on('error', () => undefined); // The client's end is what is looked at.
+    socket.on('error', () => undefined); // Only the client's end is checked.
     socket.on('data', (data: Buffer) => answer(socket, data, nth++));
   });
   await new Promise<void>((resolve) => server.listen(path, resolve));

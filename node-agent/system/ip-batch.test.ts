@@ -72,13 +72,13 @@ test('the process is killed when all its commands are aborted', async () => {
 
 test('each command gets its own error', () => {
   const result = (output: string, code: number) => ({ output, code, signal: null }) as RunResult;
-  const said = [
+  const errorLines = [
     'Error: ipv4: Address already assigned.',
     'Command failed -:2',
     'Cannot find device "nope"',
     'Command failed -:3',
   ];
-  deepEqual(outcomesOf(result(`${said.join('\n')}\n`, 1), 4), [
+  deepEqual(outcomesOf(result(`${errorLines.join('\n')}\n`, 1), 4), [
     { ok: true },
     { ok: false, reason: 'Error: ipv4: Address already assigned.' },
     { ok: false, reason: 'Cannot find device "nope"' },

@@ -21,7 +21,7 @@ const MOUNTINFO = String.raw`22 1 254:0 / / rw,relatime shared:1 - ext4 /dev/roo
 cut short 22 7:3
 `;
 
-test('mountinfo: fields, escapes, optional fields; a line that is cut short is left out', () => {
+test('mountinfo: fields, escapes, optional fields; a truncated line is skipped', () => {
   const mounts = parseMountinfo(MOUNTINFO);
   assert.equal(mounts.length, 4);
   assert.deepEqual(mounts[1], {
@@ -75,8 +75,8 @@ test('nested mounts are unmounted first, in whatever order the kernel lists them
   assert.equal(topAt(mounts, '/srv/a')?.id, 7);
   assert.equal(topAt(mounts, '/srv/ab')?.id, 8);
   assert.equal(topAt(mounts, '/srv'), undefined);
-  const circle = [entry(1, 2, '7:1', '/a'), entry(2, 1, '7:2', '/b')];
-  assert.equal(mountsWithSubmounts(circle, '7:1').length, 2, 'a list that was read while it changed ends all the same');
+  const cycle = [entry(1, 2, '7:1', '/a'), entry(2, 1, '7:2', '/b')];
+  assert.equal(mountsWithSubmounts(cycle, '7:1').length, 2, 'a list that was read while it changed ends all the same');
 });
 
 test('a path is below a directory only by whole components', () => {

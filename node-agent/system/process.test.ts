@@ -166,7 +166,7 @@ test('with keepers', { skip: noCgroups() }, async (t) => {
     assert.ok(cgroup.remove() && session.remove());
   });
 
-  await t.test('a program of a version without keepers is told, with what to do', async () => {
+  await t.test('a program of a version without keepers is reported with a fix', async () => {
     const old = join(directory, 'old');
     writeFileSync(old, `#!/bin/sh\necho "holdfast-guard: unrecognized option '--keep'" >&2; exit 2\n`, { mode: 0o755 });
     const result = await sh('exit 0', { cgroup: group.operation().path, keeper: old });

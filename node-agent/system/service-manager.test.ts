@@ -55,9 +55,9 @@ test('the notification is sent as this process, as NotifyAccess=main requires', 
   const env = { NOTIFY_SOCKET: socket };
   equal(await notifyServiceManager({ state: 'ready', status: 'node alice\nof shop' }, env), undefined);
   equal(await notifyServiceManager({ state: 'stopping', status: 'handing over' }, env), undefined);
-  const told = () => lines.slice(1).filter((line) => !line.includes('BARRIER'));
-  while (told().length < 2) await once(listener.stdout, 'data');
-  deepEqual(told(), [
+  const notifications = () => lines.slice(1).filter((line) => !line.includes('BARRIER'));
+  while (notifications().length < 2) await once(listener.stdout, 'data');
+  deepEqual(notifications(), [
     `${process.pid} READY=1 STATUS=node alice of shop`,
     `${process.pid} STATUS=handing over STOPPING=1`,
   ]);

@@ -15,7 +15,7 @@ import { pinOfKey, withPin } from '../../schemas/wire/pin.ts';
 import { agentFor, PIN_MISMATCH } from './tls-trust.ts';
 import { TextWebSocket } from './websocket.ts';
 
-/** A TLS server that answers anything with 204, and keeps what it was sent. */
+/** A TLS server that answers anything with 204, and records the requests. */
 async function server(t: TestContext, host: string, validity?: Validity, maxVersion: SecureVersion = 'TLSv1.3') {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const cert = selfSigned(privateKey, [host], validity);

@@ -6,7 +6,7 @@ const now = new Date('2015-01-01T00:03:59Z');
 const failed = (code: string) => Object.assign(new Error(`message of ${code}`), { code });
 
 test('a connection error is explained, with what to check', () => {
-  const table: readonly [code: string, url: string, said: string][] = [
+  const table: readonly [code: string, url: string, expected: string][] = [
     ['ECONNREFUSED', 'https://ha.example.org/', 'nothing listens there'],
     ['ENOTFOUND', 'https://ha.example.org/', 'the host name is not found (getent hosts ha.example.org)'],
     [
@@ -43,7 +43,7 @@ test('a connection error is explained, with what to check', () => {
     ['ABORT_ERR', 'https://ha.example.org/', 'no answer in time'],
     ['EOTHER', 'https://ha.example.org/', 'message of EOTHER'],
   ];
-  for (const [code, url, said] of table) equal(unreachableBecause(failed(code), new URL(url), now), said);
+  for (const [code, url, expected] of table) equal(unreachableBecause(failed(code), new URL(url), now), expected);
 });
 
 test('only certificate validity errors are attributed to the clock', () => {

@@ -1,6 +1,6 @@
 /**
  * The packages installed, upgraded, removed and purged by dpkg, with their maintainer scripts, in a copy of this machine that nothing runs
- * in. Their programs are stand-ins, to be quick; scripts/package.test.ts looks at the real ones.
+ * in. Their programs are stand-ins, to be quick; scripts/package.test.ts checks the real ones.
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -129,12 +129,12 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     const asked = pretendSystemd(sandbox);
     for (const unit of UNITS) sandbox.write(`/active/${unit}`, '');
     equal(sandbox.dpkg('-i', ...debs.new).code, 0);
-    const said = asked();
+    const calls = asked();
     deepEqual(
-      said.filter((line) => !line.includes('daemon-reload')),
+      calls.filter((line) => !line.includes('daemon-reload')),
       ['--quiet --system restart holdfast.service', '--quiet --system restart holdfast-coordinator.service'],
     );
-    match(said[0] ?? '', /daemon-reload/);
+    match(calls[0] ?? '', /daemon-reload/);
   });
 
   test('an upgrade does not start an agent that was stopped', async () => {

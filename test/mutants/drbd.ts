@@ -118,7 +118,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     guard: 'the handler treats a reply that it cannot parse as a refusal',
     edit: keep('value', 'operand 3'),
     why: 'a Primary resumes on a truncated reply',
-    check: [HANDLER_TEST, 'what is not understood is no permission'],
+    check: [HANDLER_TEST, 'an invalid reply grants no permission'],
   },
   {
     name: 'fence-peer/patience',
@@ -126,7 +126,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     guard: 'a handler that gets no reply permits nothing',
     edit: set('value', 'PEER_IS_OUTDATED'),
     why: 'an isolated Primary keeps writing while its peer is promoted',
-    check: [HANDLER_TEST, 'gives up a promotion soon, and after a while where no agent says what waits'],
+    check: [HANDLER_TEST, 'times out soon for a promotion, and later if no agent names the waiting operation'],
   },
   {
     name: 'fence-peer/in-its-place',

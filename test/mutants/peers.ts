@@ -74,7 +74,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     guard: 'a request is accepted once, and only within the replay window',
     edit: remove(),
     why: 'a replayed request binds a voter to a dead owner',
-    check: [SESSIONS_TEST, 'is fresh once; then neither it nor what was sent long before it is'],
+    check: [SESSIONS_TEST, 'is fresh once; afterwards it and much older requests are rejected'],
   },
   {
     name: 'replayed-ask/session',
@@ -101,7 +101,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     guard: 'sessions expire, so a withheld request is rejected',
     edit: remove('body > operand 2'),
     why: 'an old request binds a voter to a dead owner',
-    check: [SESSIONS_TEST, 'that was held back while nothing else was heard is worth nothing either'],
+    check: [SESSIONS_TEST, 'that was delayed is invalid even if no other request arrived meanwhile'],
   },
   {
     name: 'replayed-ask/forgotten',
@@ -118,7 +118,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     edit: remove(),
     and: remove(),
     why: 'recorded requests of an old incarnation can be replayed',
-    check: [SESSIONS_TEST, 'from one incarnation too many makes everything before it worthless'],
+    check: [SESSIONS_TEST, 'from one incarnation too many invalidates all earlier requests'],
   },
   {
     name: 'replayed-ask/sequence',
@@ -158,6 +158,6 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     guard: 'the rejection of a request’s session does not count as a reply',
     edit: force(true),
     why: 'the owner relies on voters that have not processed its request',
-    check: [SESSIONS_TEST, 'and was not heard is repeated once, in the session that was told'],
+    check: [SESSIONS_TEST, 'with a rejected session is repeated once, in the session that the reply names'],
   },
 ];

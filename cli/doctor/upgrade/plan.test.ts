@@ -90,7 +90,7 @@ test('a command that is older than the cluster comes first; a release is newer t
 });
 
 test('capabilities distinguish builds of one version and name the unavailable features', () => {
-  const bob = { ...agent, abilities: agent.abilities.filter((ability) => ability !== 'checks') };
+  const bob = { ...agent, abilities: agent.abilities.filter((capability) => capability !== 'checks') };
   const plan = planOf({}, { nodes: { alice: agent, bob } });
   deepEqual(plan.waiting, [{ ability: 'checks', feature: '`check` of a resource', nodes: ['bob'] }]);
   expectFindings(versionFindings(plan), [

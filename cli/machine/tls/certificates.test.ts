@@ -12,11 +12,11 @@ const DAY_MS = 24 * 3_600_000;
 const NOW = Date.now();
 
 let dir: string;
-let said: string[];
-const log = (text: string) => void said.push(text);
+let logged: string[];
+const log = (text: string) => void logged.push(text);
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'holdfast-tls-'));
-  said = [];
+  logged = [];
 });
 afterEach(() => rm(dir, { recursive: true }));
 
@@ -26,7 +26,7 @@ describe('the coordinator’s own certificate', () => {
   test('is created once, names the machine, is not a CA, and is valid at any date', async () => {
     const first = await at('192.0.2.1');
     deepEqual(await at('192.0.2.1'), first);
-    deepEqual(said, []);
+    deepEqual(logged, []);
     equal((await stat(join(dir, 'tls.key'))).mode & 0o777, 0o600);
     const cert = new X509Certificate(await readFile(join(dir, 'tls.crt')));
     ok(cert.verify(cert.publicKey) && cert.checkIP('192.0.2.1') && cert.checkIP('2001:db8::1') && !cert.ca);
@@ -47,7 +47,7 @@ describe('the coordinator’s own certificate', () => {
     await rename(join(dir, 'tls.key'), join(dir, 'tls.key.old'));
     const next = await at('192.0.2.1');
     notEqual(next.pin, old.pin);
-    match(said.join(), /made a new .*node set-url/);
+    match(logged.join(), /made a new .*node set-url/);
     deepEqual(
       (await pinnableCertificates(dir)).map(({ pin }) => pin),
       [next.pin, old.pin],
@@ -101,7 +101,7 @@ describe('the administrator’s certificate', () => {
     equal(await given.poll(NOW), true);
     deepEqual(given.pair, second.pair);
     equal(await given.poll(NOW), false);
-    match(said.join('\n'), /^uses the renewed [^\n]*$/);
+    match(logged.join('\n'), /^uses the renewed [^\n]*$/);
   });
 
   for (const [what, spoil, expected] of [
@@ -116,15 +116,15 @@ describe('the administrator’s certificate', () => {
       await spoil();
       for (let poll = 0; poll < 4; poll++) equal(await given.poll(NOW), false);
       deepEqual(given.pair, first.pair);
-      equal(said.length, 1);
-      match(said.join(), expected);
+      equal(logged.length, 1);
+      match(logged.join(), expected);
     });
 
   test('causes one warning a day before and after its expiry', async () => {
     const { given } = await started();
     for (const day of [70, 80, 80.5, 81.5, 90]) await given.poll(NOW + day * DAY_MS);
     deepEqual(
-      said.map((line) => /expires at|has expired/.exec(line)?.[0]),
+      logged.map((line) => /expires at|has expired/.exec(line)?.[0]),
       ['expires at', 'expires at', 'has expired'],
     );
   });

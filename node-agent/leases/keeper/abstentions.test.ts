@@ -145,17 +145,17 @@ describe('an owner that the coordinator does not answer', () => {
       groups: { db: { on: ['alice', 'bob'], requiresUplink: false, isReplicated: true } },
     };
     const { abstain } = without(keeper);
-    const hears = () => answers(keeper, asks(keeper)[0], 'bob', { abstained: abstain, hears: true });
-    hears();
+    const answerWithContact = () => answers(keeper, asks(keeper)[0], 'bob', { abstained: abstain, hears: true });
+    answerWithContact();
     equal(arms(keeper), 0);
     // an earlier report may not reflect the writes since
     const stored = { frees: true, leases: [{ ...renewed(1), copies: 'stored' }] };
     keeper.answered(keeper.sends(), stored);
-    hears();
+    answerWithContact();
     equal(arms(keeper), 0);
     keeper.now += T.renewMs;
     keeper.answered(keeper.sends(), stored);
-    hears();
+    answerWithContact();
     equal(arms(keeper), 1);
   });
 

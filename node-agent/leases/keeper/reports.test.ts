@@ -204,7 +204,7 @@ describe('the pace of reports', () => {
     }
     equal(attemptOf(keeper.state, keeper.now), 0, 'not yet worth sending by the other way as well');
     const awayMs = T.retries * T.retryMs + T.renewMs;
-    for (const [silentMs, told] of [
+    for (const [silentMs, expected] of [
       [70, []],
       [awayMs - 1, []],
       [awayMs, [{ kind: 'reconnected', awayMs }]],
@@ -212,7 +212,7 @@ describe('the pace of reports', () => {
       const report = keeper.sends();
       for (let n = 0; n < T.retries; n++) keeper.sends();
       keeper.now += silentMs;
-      deepEqual(keeper.answered(report), told);
+      deepEqual(keeper.answered(report), expected);
     }
   });
 

@@ -117,7 +117,7 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
   });
 
   it('explains DRBD errors, with the next step', async () => {
-    const table: readonly [said: string, reason: RegExp][] = [
+    const table: readonly [output: string, reason: RegExp][] = [
       [
         '0: State change failed: (-2) Need access to UpToDate data',
         /^hard: .*no UpToDate data here; .*drbdadm status r0/,

@@ -10,7 +10,7 @@ import { ScriptResource } from './script.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-scripts-'));
 after(() => rmSync(dir, { recursive: true, force: true }));
-const logFile = join(dir, 'told');
+const logFile = join(dir, 'calls');
 const signal = () => AbortSignal.timeout(60_000);
 
 /** The scripts in the node's policy. */
