@@ -226,7 +226,7 @@ describe('installed by dpkg', { skip: sandboxUnavailable() ?? false }, () => {
     sandbox.write('/etc/systemd/system/holdfast.service', '[Service]\nExecStart=/usr/local/bin/holdfast agent\n');
     const { code, text } = sandbox.dpkg('-i', ...debs.old);
     equal(code, 0, text);
-    match(text, /\/etc\/systemd\/system\/holdfast\.service comes before the unit of this package/);
+    match(text, /\/etc\/systemd\/system\/holdfast\.service overrides the unit of this package/);
   });
 
   test('a reinstallation after a removal keeps the node’s identity', async () => {
