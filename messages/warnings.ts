@@ -7,6 +7,8 @@ import { adviceOf, noteOf, type Style, TERMINAL, type Wording } from './note.ts'
 /** How many resources a sentence names. */
 const NAMED = 4;
 
+const nodesIn = (entries: readonly { node: string }[]) => namesText(entries.map(({ node }) => node));
+
 /** @returns `what` may happen, as a predicate of the group, and how to `fix` it. */
 export function riskText(risk: Risk): { readonly what: string; readonly fix: string } {
   const note = noteOf(riskWording(risk));
@@ -46,7 +48,7 @@ export function doubtText({ cannot, can: able, without = [], unmet = [], failing
   const reasons = Map.groupBy(cannot, ({ resource, reason }) => `${resource}: ${reason}`);
   const missing = Map.groupBy(without, ({ resource, reason }) => `${resource}: ${reason}`);
   const needs = Map.groupBy(unmet, ({ need, reason }) => `\`${need}\`: ${reason}`);
-  const needing = Map.groupBy(needs, ([, ones]) => namesText(ones.map(({ node }) => node)));
+  const needing = Map.groupBy(needs, ([, ones]) => nodesIn(ones));
   const checks = Map.groupBy(
     failing,
     ({ resource, check, reason }) => `the check of ${resource}, \`${check}\`, fails now: ${reason}`,
@@ -56,19 +58,17 @@ export function doubtText({ cannot, can: able, without = [], unmet = [], failing
   const unasked = Map.groupBy(unknown, ({ reason }) => reason);
   return [
     ...[...reasons].map(
-      ([why, ones]) =>
-        `cannot ${ones[0]?.passes === true ? 'start now' : 'run'} on ${namesText(ones.map(({ node }) => node))}: ${why}`,
+      ([why, ones]) => `cannot ${ones[0]?.passes === true ? 'start now' : 'run'} on ${nodesIn(ones)}: ${why}`,
     ),
     ...(can.length === 0 ? [] : [`can run on ${namesText(can)}`]),
-    ...[...missing].map(([what, ones]) => `without one part on ${namesText(ones.map(({ node }) => node))}: ${what}`),
+    ...[...missing].map(([what, ones]) => `without one part on ${nodesIn(ones)}: ${what}`),
     ...[...needing].map(
       ([nodes, ones]) => `does not start on ${nodes} now, as it needs ${ones.map(([what]) => what).join(', and ')}`,
     ),
     ...[...checks].map(
-      ([what, ones]) =>
-        `runs on ${namesText(ones.map(({ node }) => node))}, but ${what}; the check counts when it has passed once`,
+      ([what, ones]) => `runs on ${nodesIn(ones)}, but ${what}; the check counts when it has passed once`,
     ),
-    ...[...unasked].map(([why, ones]) => `was not checked on ${namesText(ones.map(({ node }) => node))}: ${why}`),
+    ...[...unasked].map(([why, ones]) => `was not checked on ${nodesIn(ones)}: ${why}`),
   ].join('; ');
 }
 

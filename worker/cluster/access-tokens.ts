@@ -1,9 +1,10 @@
 /** The API tokens of one cluster. */
 import { type AccessToken, type CreateAccessToken, MAX_ACCESS_TOKENS } from '../../schemas/api/access.ts';
 import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
+import { isSameHash } from './encoding.ts';
 import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
-import { matchesHash, type NewSecret, type Presented } from './secrets.ts';
+import type { NewSecret, Presented } from './secrets.ts';
 import { insert, type Sql, select } from './sql.ts';
 
 type StoredToken = RecoverySnapshot['tokens'][number];
@@ -72,7 +73,7 @@ export class AccessTokens {
   /** @returns null if the token is unknown, revoked or expired. */
   check(presented: Presented, now: number): AccessToken | null {
     const [row] = this.#rows('WHERE id = ?', presented.id);
-    if (row === undefined || !matchesHash(presented, row.secretSha256)) return null;
+    if (row === undefined || !isSameHash(presented.secretHash, row.secretSha256)) return null;
     return row.expiresAt > now ? toToken(row) : null;
   }
 

@@ -1,7 +1,7 @@
 /** Operators' actions and their operations. The routes call it through the cluster's object (`cluster.actions`). */
 import { RpcTarget } from 'cloudflare:workers';
 import type { Operation } from '../../schemas/api/api.ts';
-import type { CoordinatorEvent, Schedulable } from '../decide/index.ts';
+import type { EventOf, Schedulable } from '../decide/index.ts';
 import type { Agents } from './agents.ts';
 import { operationId } from './encoding.ts';
 import type { Engine } from './engine.ts';
@@ -16,20 +16,9 @@ export type Action =
   | { readonly type: 'group-stop' | 'group-start'; readonly group: string }
   | { readonly type: 'group-restart'; readonly group: string; readonly resource?: string }
   | { readonly type: 'drill'; readonly forMs: number };
-export type InstantAction = Extract<
-  CoordinatorEvent,
-  {
-    type:
-      | 'cleanup'
-      | 'pause'
-      | 'resume'
-      | 'node-maintenance'
-      | 'node-ready'
-      | 'node-remove'
-      | 'confirm-dead'
-      | 'confirm-history';
-  }
->;
+type GroupAction = 'cleanup' | 'pause' | 'resume';
+type NodeAction = 'node-maintenance' | 'node-ready' | 'node-remove' | 'confirm-dead';
+export type InstantAction = EventOf<GroupAction | NodeAction | 'confirm-history'>;
 
 export class Actions extends RpcTarget {
   readonly #withEngine: With<Engine>;

@@ -11,7 +11,7 @@ import type { Report } from '../../schemas/wire/report.ts';
 import { type Member, memberText, SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
 import { dispatch } from '../../schemas/wire/tasks.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
-import { memberSince } from '../decide/index.ts';
+import { memberSince, membersOf } from '../decide/index.ts';
 import {
   type AgentAnswer,
   type AgentRequest,
@@ -24,11 +24,13 @@ import { now, type Time } from './clock.ts';
 import { ClusterKeys } from './cluster-keys.ts';
 import { utf8 } from './encoding.ts';
 import type { Engine } from './engine.ts';
-import { type Enrolled, type Enrolment, enrol, makeToken, type NewToken, rekey } from './enrolment.ts';
+import { type Enrolled, type Enrolment, enrol, rekey } from './enrolment.ts';
 import { Preflights } from './preflights.ts';
+import { timestamp } from './records.ts';
 import { RecoverySnapshots } from './recovery-snapshots.ts';
 import { problemReply, readReport, type Sender } from './reports.ts';
 import { done, type Result, refuse } from './result.ts';
+import { newSecret } from './secrets.ts';
 import { AgentSockets, CLOSE, type Received } from './sockets.ts';
 import type { Sql } from './sql.ts';
 import { JoinTokens } from './tokens.ts';
@@ -128,10 +130,16 @@ export class Agents extends RpcTarget {
     this.#disconnect(node, 'the node was removed from the cluster');
   }
 
-  async createToken(node: string, ttlMs: number): Promise<Result<NewToken>> {
+  /** The join token has the fingerprint of the cluster key that the node is to trust. */
+  async createToken(node: string, ttlMs: number): Promise<Result<{ token: string; expiresAt: number }>> {
     const open = this.#open();
     if (!open.ok) return open;
-    return done(await makeToken(open.value.engine, this.#tokens, this.#keys.fingerprint, node, ttlMs));
+    const secret = newSecret(`hfj1_${this.#keys.fingerprint}`);
+    const at = now();
+    const expiresAt = at + ttlMs;
+    const event = newEvent(at, 'node.token-created', { node, until: timestamp(expiresAt) });
+    open.value.engine.note(event, () => this.#tokens.add(secret, node, expiresAt, at));
+    return done({ token: secret.text, expiresAt });
   }
 
   /** The keys by which nodes know this cluster, newest first. */
@@ -147,7 +155,7 @@ export class Agents extends RpcTarget {
     const { engine } = open.value;
     const at = now();
     engine.note(newEvent(at, 'cluster.key-changed', { oldKey: this.#keys.fingerprint }), () => this.#keys.rotate(at));
-    for (const { name, removed } of Object.values(engine.state.durable.nodes)) if (!removed) this.wake(name);
+    for (const name of membersOf(engine.state)) this.wake(name);
     return done(this.#keys.list());
   }
 
@@ -155,9 +163,9 @@ export class Agents extends RpcTarget {
   async setUrl(url: string): Promise<Result<null>> {
     const open = this.#open();
     if (!open.ok) return open;
-    const { durable } = open.value.engine.state;
-    this.#urlOrders.issue(durable, url, now());
-    for (const { name, removed } of Object.values(durable.nodes)) if (!removed) this.wake(name);
+    const { state } = open.value.engine;
+    this.#urlOrders.issue(state.durable, url, now());
+    for (const name of membersOf(state)) this.wake(name);
     return done(null);
   }
 
@@ -169,7 +177,7 @@ export class Agents extends RpcTarget {
   async enrol(request: Enrolment): Promise<Result<Enrolled>> {
     const open = this.#open();
     if (!open.ok) return open;
-    const enrolled = await enrol(open.value.engine, this.#tokens, this.#keys, request);
+    const enrolled = enrol(open.value.engine, this.#tokens, this.#keys, request);
     if (!enrolled.ok) return enrolled;
     if (enrolled.value.newKey) this.#disconnect(request.node, 'the node joined again with another key');
     return done(enrolled.value.answer);
@@ -197,8 +205,8 @@ export class Agents extends RpcTarget {
 
   async wait(request: SignedRequest): Promise<AgentAnswer> {
     return await this.#authenticated(request, async (_, { node }) => {
-      const nudge = this.#pendingWakes.delete(node) || (await this.#polls.wait(node, LONG_POLL_MS));
-      return done(JSON.stringify({ nudge }));
+      const isWoken = this.#pendingWakes.delete(node) || (await this.#polls.wait(node, LONG_POLL_MS));
+      return done(JSON.stringify({ nudge: isWoken }));
     });
   }
 

@@ -110,29 +110,24 @@ export class Audit {
 
   /** Actions with their outcomes, oldest first: those after line `after`, or the newest. */
   page(after: number | null, limit: number): AuditEntry[] {
-    const rows = this.#sql
-      .exec<EntryRow>(
-        `SELECT b.seq, b.at, b.who, b.role, b.what, coalesce(e.status, b.status) AS status,
+    const rows = select<EntryRow>(
+      this.#sql,
+      `SELECT b.seq, b.at, b.who, b.role, b.what, coalesce(e.status, b.status) AS status,
            coalesce(e.problem, b.problem) AS problem, coalesce(e.reason, b.reason) AS reason, b.before,
            coalesce(e.after, b.after) AS after
          FROM audit b LEFT JOIN audit e ON e.ends = b.seq
          WHERE b.ends IS NULL AND b.seq > ? ORDER BY b.seq ${after === null ? 'DESC' : 'ASC'} LIMIT ?`,
-        after ?? 0,
-        limit,
-      )
-      .toArray();
+      after ?? 0,
+      limit,
+    );
     if (after === null) rows.reverse();
     return rows.map((row) => ({ ...row, at: timestamp(row.at) }));
   }
 
   /** The raw lines after line `after`, oldest first. */
   lines(after: number, limit: number): AuditLine[] {
-    const rows = select<LineRow>(
-      this.#sql,
-      `SELECT ${LINE} FROM audit WHERE seq > ? ORDER BY seq LIMIT ?`,
-      after,
-      limit,
-    );
+    const query = `SELECT ${LINE} FROM audit WHERE seq > ? ORDER BY seq LIMIT ?`;
+    const rows = select<LineRow>(this.#sql, query, after, limit);
     return rows.map((row) => ({ ...row, at: timestamp(row.at) }));
   }
 }

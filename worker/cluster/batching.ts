@@ -1,6 +1,6 @@
 /**
  * Decides which renewals share a commit (protocol.md, Cost). All nodes report at about the same moment. The first report waits for the
- * others, so that one written row serves all of them: for `gatherMs`, or as long as their measured round trips take (round-trips.ts).
+ * others, so that one written row serves all of them: for `batchWindowMs`, or as long as their measured round trips take (round-trips.ts).
  */
 import { batchWindowMs, type LeaseTiming, RETRY_BATCH_MS } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
@@ -20,7 +20,7 @@ export class CommitBatching {
   /**
    * Call it with each report that was decided.
    * @returns how long its commit may wait for other reports, ms. 0: the report is urgent, or all others have come. The second report of a
-   * node within one round (a retry, or the answer to a nudge) waits only RETRY_GATHER_MS.
+   * node within one round (a retry, or a report after a wake-up) waits only RETRY_BATCH_MS.
    */
   maxWaitMs(report: Report, outcome: Outcome, now: number): number {
     const timing = timingOf(outcome.state);

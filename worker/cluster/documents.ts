@@ -40,7 +40,7 @@ export interface Applied extends Planned {
 interface Dependencies {
   readonly withEngine: With<Engine>;
   readonly records: Records;
-  readonly examinations: Preflights;
+  readonly preflights: Preflights;
   readonly commits: CommitTimes;
   /** Which machine the coordinator runs on. */
   readonly machine: string | undefined;
@@ -70,21 +70,21 @@ export class Documents extends RpcTarget {
 
   plan(document: ReadDocument, accepted: AcceptedRisk): Promise<Result<Planned>> {
     return this.#deps.withEngine(async (engine) => {
-      const examined = await this.examine(engine, document, accepted);
-      if (!examined.ok) return examined;
-      const { plan, before } = this.#plan(engine, document, examined.value.preflight);
-      return done({ plan: { ...plan, ...examined.value.found, ...trialOf(engine) }, before });
+      const checked = await this.preflight(engine, document, accepted);
+      if (!checked.ok) return checked;
+      const { plan, before } = this.#plan(engine, document, checked.value.preflight);
+      return done({ plan: { ...plan, ...checked.value.found, ...trialOf(engine) }, before });
     });
   }
 
   /** Asks the nodes whether they could run the document. */
-  async examine(engine: Engine, document: ReadDocument, accepted: AcceptedRisk): Promise<Result<PreflightOutcome>> {
+  async preflight(engine: Engine, document: ReadDocument, accepted: AcceptedRisk): Promise<Result<PreflightOutcome>> {
     const { state } = engine;
     const wrong = wrongCluster(state.durable.cluster, document) ?? this.#leaseProblem(state, document);
     if (wrong !== null) return wrong;
-    const obstacle = roleChangeBlocker(state, document.config, now());
-    if (obstacle !== undefined) return refuse('not-possible', obstacle);
-    return await this.#deps.examinations.run(state, document.config, accepted);
+    const blocker = roleChangeBlocker(state, document.config, now());
+    if (blocker !== undefined) return refuse('not-possible', blocker);
+    return await this.#deps.preflights.run(state, document.config, accepted);
   }
 
   #leaseProblem(state: ClusterState, { config }: ReadDocument): Result<never> | null {
@@ -106,11 +106,11 @@ export class Documents extends RpcTarget {
     confirmMs?: number,
   ): Promise<Result<Applied>> {
     const atRevision = this.#atRevision(expected);
-    const examined = await atRevision((engine) => this.examine(engine, document, accepted));
-    if (!examined.ok) return examined;
+    const checked = await atRevision((engine) => this.preflight(engine, document, accepted));
+    if (!checked.ok) return checked;
     // somebody else may have applied a document while the nodes were asked
     return await atRevision<Applied>((engine) => {
-      const { plan, before } = this.#plan(engine, document, examined.value.preflight);
+      const { plan, before } = this.#plan(engine, document, checked.value.preflight);
       const { revision } = engine.state.durable;
       if (before === document.text)
         return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
@@ -119,7 +119,7 @@ export class Documents extends RpcTarget {
       if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
       const newRevision = engine.state.durable.revision;
       return done({
-        plan: { ...plan, ...examined.value.found, ...trialOf(engine), changed: true },
+        plan: { ...plan, ...checked.value.found, ...trialOf(engine), changed: true },
         before,
         newRevision,
       });

@@ -1,32 +1,19 @@
-/** Bytes and text: hex, random identifiers, SHA-256, CRC-32. */
-import { timingSafeEqual } from 'node:crypto';
+/** Bytes and text: random identifiers, comparison of hashes, CRC-32. */
+import { randomBytes, timingSafeEqual } from 'node:crypto';
 
 const encoder = new TextEncoder();
 
-export function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
-}
-
-/** @returns the bytes, or null if the text is not lower-case hex. */
-export function fromHex(text: string): Uint8Array<ArrayBuffer> | null {
-  if (!/^([0-9a-f]{2})*$/.test(text)) return null;
-  return new Uint8Array((text.match(/../g) ?? []).map((pair) => Number.parseInt(pair, 16)));
-}
-
 export function randomHex(bytes: number): string {
-  return hex(crypto.getRandomValues(new Uint8Array(bytes)));
+  return Array.from(randomBytes(bytes), (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
 export function utf8(text: string): Uint8Array<ArrayBuffer> {
   return new Uint8Array(encoder.encode(text));
 }
 
-export async function sha256(data: Uint8Array<ArrayBuffer>): Promise<Uint8Array<ArrayBuffer>> {
-  return new Uint8Array(await crypto.subtle.digest('SHA-256', data));
-}
-
-/** Compares in constant time. */
-export function sameBytes(a: Uint8Array<ArrayBuffer>, b: Uint8Array<ArrayBuffer>): boolean {
+/** Compares two hashes in hex, in constant time. */
+export function isSameHash(one: string, other: string): boolean {
+  const [a, b] = [utf8(one), utf8(other)];
   return a.byteLength === b.byteLength && timingSafeEqual(a, b);
 }
 

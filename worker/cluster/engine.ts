@@ -2,7 +2,7 @@
  * The shell around the coordinator's decisions. It owns a cluster's state and handles every event in the same order:
  * decide, store, reply, run effects. The runtime's output gate holds back all messages until the write is on disk.
  *
- * A renewal is decided on arrival, and its reply follows a batched commit (gathering.ts). Every other event commits at
+ * A renewal is decided on arrival, and its reply follows a batched commit (batching.ts). Every other event commits at
  * once, together with the pending renewals.
  *
  * A timer triggers the next tick. Where timers cost money, the engine sets none while it expects a report before that

@@ -1,52 +1,28 @@
 /** Enrols nodes: with a join token for the node's name, and a proof that the node has the private key. Also gives a member another key. */
 import type * as z from 'zod';
-import { newEvent } from '../../messages/events/index.ts';
 import { type enrolledSchema, type enrolSchema, rekeySchema } from '../../schemas/api/api.ts';
 import { enrolledText, isPublicKey, isSignedBy, joinText, rekeyText } from '../../schemas/wire/session.ts';
 import { now } from './clock.ts';
 import type { ClusterKeys } from './cluster-keys.ts';
 import { jsonIn } from './encoding.ts';
 import type { Engine } from './engine.ts';
-import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
-import { newSecret } from './secrets.ts';
 import { type JoinTokens, readToken } from './tokens.ts';
 
 export type Enrolment = z.infer<typeof enrolSchema>;
 export type Enrolled = z.infer<typeof enrolledSchema>;
 
-export interface NewToken {
-  readonly token: string;
-  readonly expiresAt: number;
-}
-
-/** @param clusterKey the fingerprint of the cluster key that the node is to trust. */
-export async function makeToken(
-  engine: Engine,
-  tokens: JoinTokens,
-  clusterKey: string,
-  node: string,
-  ttlMs: number,
-): Promise<NewToken> {
-  const secret = await newSecret(`hfj1_${clusterKey}`);
-  const at = now();
-  const expiresAt = at + ttlMs;
-  const event = newEvent(at, 'node.token-created', { node, until: timestamp(expiresAt) });
-  engine.note(event, () => tokens.add(secret, node, expiresAt, at));
-  return { token: secret.text, expiresAt };
-}
-
 /** Enrols a node. A repeated request with the same token and key gets the same answer, as the first one may have been lost. */
-export async function enrol(
+export function enrol(
   engine: Engine,
   tokens: JoinTokens,
   keys: ClusterKeys,
   { node, publicKey, token, proof }: Enrolment,
-): Promise<Result<{ answer: Enrolled; newKey: boolean }>> {
+): Result<{ answer: Enrolled; newKey: boolean }> {
   if (!isPublicKey(publicKey)) return refuse('invalid-value', 'publicKey is not a raw Ed25519 public key in base64url');
-  const read = await readToken(token);
+  const read = readToken(token);
   if (!read.ok) return read;
-  // Await nothing from here on: the token is checked, used and the node enrolled in one turn of the event loop.
+  // Await nothing: the token is checked, used and the node enrolled in one turn of the event loop.
   const at = now();
   const checked = tokens.check(read.value.presented, node, publicKey, at);
   if (!checked.ok) return checked;

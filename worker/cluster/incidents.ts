@@ -7,6 +7,7 @@ import { paramsOf } from '../../messages/events/index.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
+import type { TimedSpan } from './incident-spans.ts';
 
 /** From the event that opened the outage of a group to the one that ended it. */
 export interface Span {
@@ -49,11 +50,7 @@ export function incidentOf(span: Span, grants: readonly Decision[]): Incident {
 }
 
 /** Merges the outages of several groups into one incident: the trigger of the first, the rest of the longest. */
-export function mergeOutages(
-  first: Incident,
-  longest: Incident,
-  outages: readonly { readonly service_group: string; readonly closing: number | null }[],
-): Incident {
+export function mergeOutages(first: Incident, longest: Incident, outages: readonly TimedSpan[]): Incident {
   const { id, openedAt, trigger, triggerDetail, applied } = first;
   const { applied: _, ...worst } = longest;
   const groups = outages.map((outage) => outage.service_group);

@@ -89,7 +89,7 @@ export class Lifecycle extends RpcTarget {
     const backup = await readBackup(body);
     if (!backup.ok) return backup;
     const { database: storage } = this.#parts;
-    const spare = dryRun ? await this.#remainingRows(cluster) : null;
+    const remaining = dryRun ? await this.#remainingRows(cluster) : null;
     const webhooks = webhooksIn(backup.value.webhooks);
     const removed = await this.#webhooks(cluster).planRestore(webhooks);
     return await this.#ctx.blockConcurrencyWhile(async () => {
@@ -104,9 +104,9 @@ export class Lifecycle extends RpcTarget {
         ...plan.value.result,
         removedWebhooks: removed.value,
       };
-      if (spare !== null) {
+      if (remaining !== null) {
         const rows = rowsOfRestore(storage.sql, backup.value.cluster, plan.value);
-        if (rows > spare) return done({ ...result, exceedsFreePlan: { rows, spare } });
+        if (rows > remaining) return done({ ...result, exceedsFreePlan: { rows, spare: remaining } });
       }
       if (dryRun) return done(result);
       if (replaces !== 'nothing' && !confirmed)

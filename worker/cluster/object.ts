@@ -44,7 +44,7 @@ import { type Adopted, adopt } from './recovery-snapshots.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
 import type { Database } from './sql.ts';
-import { ClusterStorage, type NotOpen } from './storage.ts';
+import { ClusterStorage, hasWebhooks, type NotOpen } from './storage.ts';
 import { MeteredStandbys, meterCalls, metered, reporterOf, type UsageEnv } from './usage/cluster-usage.ts';
 import type { Reporter } from './usage/reporter.ts';
 import { Waiters } from './waiters.ts';
@@ -85,10 +85,10 @@ export class Cluster extends DurableObject<ClusterEnv> {
   readonly #documents: Documents;
   readonly #actions: Actions;
   readonly #simulations: Simulations;
-  readonly #commits: CommitTimes;
+  readonly #commits = new CommitTimes(this.ctx.storage);
   readonly #polls = new Waiters(MAX_POLLS);
   #cluster: Loaded = { kind: 'absent' };
-  readonly #machine: string | undefined;
+  readonly #machine = this.env.MACHINE ?? undefined;
   /** Counts what the object uses; only on Cloudflare. */
   readonly #usage: Reporter | undefined;
 
@@ -99,12 +99,10 @@ export class Cluster extends DurableObject<ClusterEnv> {
   constructor(ctx: DurableObjectState, env: ClusterEnv) {
     super(ctx, env);
     const engine = () => this.#engine();
-    this.#machine = env.MACHINE ?? undefined;
     this.#usage = reporterOf(ctx, env, engine);
     const counted = metered(ctx.storage, this.#usage?.meter);
     const database = new CopySource(counted);
     this.#storage = new ClusterStorage(database);
-    this.#commits = new CommitTimes(ctx.storage);
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
     this.#people = new People(database.sql, engine, () => this.#agents.recoverySnapshots.invalidate());
@@ -112,7 +110,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#documents = new Documents({
       withEngine: this.#withEngine,
       records: this.#records,
-      examinations: this.#agents.preflights,
+      preflights: this.#agents.preflights,
       commits: this.#commits,
       machine: this.#machine,
     });
@@ -139,7 +137,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const instance = randomHex(8);
     const alarmAt = await this.ctx.storage.getAlarm();
     const alarmArmed = alarmAt !== null && alarmAt <= Date.now() + BACKSTOP_ALARM_MS;
-    this.#follower.set(this.#storage.followed() ? opened.durable.cluster : null);
+    this.#follower.set(hasWebhooks(this.#storage.sql) ? opened.durable.cluster : null);
     const heldAt = this.#storage.heldAt();
     this.#start(Engine.resume(this.#dependencies(), opened.durable, instance, alarmArmed, heldAt), instance);
     // the previous instance may have ended between storing an event and waking the webhooks
@@ -229,19 +227,19 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return done({ createdAt, existed: false });
   }
 
-  /** Replaces a lost coordinator, whether or not this object already has the cluster (spares.ts). */
+  /** Replaces a lost coordinator, whether or not this object already has the cluster (recovery-snapshots.ts). */
   async adopt(adoption: Adoption, config: Config | null): Promise<Result<Adopted>> {
-    let { spare } = adoption;
+    let { spare: snapshot } = adoption;
     if (this.#cluster.kind === 'copy') {
-      const ended = this.#storage.endCopy(spare, now());
+      const ended = this.#storage.endCopy(snapshot, now());
       if (!ended.ok) return ended;
-      spare = ended.value;
+      snapshot = ended.value;
       await this.#load();
     }
-    const made = await this.create(spare.cluster);
+    const made = await this.create(snapshot.cluster);
     const opened = made.ok ? this.#engine() : made;
     if (!opened.ok) return opened;
-    return adopt(opened.value, this.#storage.sql, { ...adoption, spare }, config, await this.#agents.keys());
+    return adopt(opened.value, this.#storage.sql, { ...adoption, spare: snapshot }, config, await this.#agents.keys());
   }
 
   async status(): Promise<Result<Status>> {
@@ -284,9 +282,9 @@ export class Cluster extends DurableObject<ClusterEnv> {
   async simulate(assumed: Assumed, document: ReadDocument | null, accepted: AcceptedRisk): Promise<Result<Simulation>> {
     const opened = this.#engine();
     if (!opened.ok) return opened;
-    const examined = document === null ? undefined : await this.#documents.examine(opened.value, document, accepted);
-    if (examined?.ok === false) return examined;
-    return await this.#simulations.run(assumed, document?.config ?? null, examined?.value);
+    const checked = document === null ? undefined : await this.#documents.preflight(opened.value, document, accepted);
+    if (checked?.ok === false) return checked;
+    return await this.#simulations.run(assumed, document?.config ?? null, checked?.value);
   }
 
   /** What each single failure would do now. */

@@ -39,7 +39,7 @@ export class People extends RpcTarget {
   async createAccessToken(wanted: CreateAccessToken): Promise<Result<{ token: AccessToken; secret: string }>> {
     const open = this.#open();
     if (!open.ok) return open;
-    const secret = await newSecret('hfa1');
+    const secret = newSecret('hfa1');
     const added = this.#access.add(wanted, secret, now());
     this.#onTokens();
     return added.ok ? done({ token: added.value, secret: secret.text }) : added;

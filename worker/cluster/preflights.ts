@@ -93,10 +93,10 @@ export class Preflights {
   }
 
   /** Records a node's result, unless its preflight has already ended. */
-  answered(node: string, examined: Answer): void {
-    const preflight = [...this.#open].find(({ id }) => id === examined.id);
+  answered(node: string, result: Answer): void {
+    const preflight = [...this.#open].find(({ id }) => id === result.id);
     if (preflight?.questions.has(node) !== true) return;
-    preflight.answers.set(node, examined);
+    preflight.answers.set(node, result);
     if (preflight.answers.size === preflight.questions.size) preflight.end();
     for (const { questions, answers, extend } of this.#open) if (questions.has(node) && !answers.has(node)) extend();
   }

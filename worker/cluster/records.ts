@@ -57,10 +57,7 @@ export class Records {
   /** The cached result of `drilled`, with its cache key. */
   #drilled: { readonly running: object; readonly last: Pick<Status, 'lastDrill'> } | undefined;
   /** The cached author of each revision, valid while `newest` is the last audit line. */
-  #applied: { readonly newest: number; readonly authors: ReadonlyMap<number, string> } = {
-    newest: 0,
-    authors: new Map(),
-  };
+  #applied: { readonly newest: number; readonly authors: ReadonlyMap<number, string> } | undefined;
 
   constructor(sql: Sql) {
     this.#sql = sql;
@@ -152,7 +149,7 @@ export class Records {
   #authors(): ReadonlyMap<number, string> {
     const { newest } = this.#sql.exec<{ newest: number }>('SELECT coalesce(max(seq), 0) AS newest FROM audit').one();
     // cached, because an incident list calls this for each incident and it scans the whole audit
-    if (this.#applied.newest === newest) return this.#applied.authors;
+    if (this.#applied?.newest === newest) return this.#applied.authors;
     const lines = select<{ after: string; who: string }>(
       this.#sql,
       "SELECT after, who, min(seq) FROM audit WHERE after GLOB 'rev-*' AND after IS NOT before AND what GLOB 'PUT */config*' GROUP BY after",
@@ -177,12 +174,9 @@ export class Records {
 
   /** A stored revision; the newest without a number; null if there is none (or no longer). */
   revision(revision: number | null): StoredRevision | null {
-    const [stored] = select<StoredRevision>(
-      this.#sql,
-      'SELECT revision, at, document FROM revision WHERE revision = coalesce(?, (SELECT max(revision) FROM revision))',
-      revision,
-    );
-    return stored ?? null;
+    const wanted = 'coalesce(?, (SELECT max(revision) FROM revision))';
+    const query = `SELECT revision, at, document FROM revision WHERE revision = ${wanted}`;
+    return select<StoredRevision>(this.#sql, query, revision)[0] ?? null;
   }
 
   /** The newest operations, and those that are running however old they are. Newest first. */

@@ -6,7 +6,7 @@ import { KEEPS_RECOVERY_SNAPSHOT } from '../../schemas/wire/capabilities.ts';
 import { type Adoption, type RecoverySnapshot, readVersion } from '../../schemas/wire/recovery-snapshot.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { sha256Hex } from '../../schemas/wire/session.ts';
-import { adoptsSnapshot, type ClusterState, type Durable, leaseNameOf, timedOf } from '../decide/index.ts';
+import { adoptsSnapshot, type ClusterState, type Durable, leaseNameOf, membersOf, timedOf } from '../decide/index.ts';
 import { AccessTokens } from './access-tokens.ts';
 import type { Engine } from './engine.ts';
 import { Records } from './records.ts';
@@ -65,11 +65,12 @@ export class RecoverySnapshots {
   #contents(durable: Durable): Contents {
     const { cluster, history, revision, config } = durable;
     const timed = timedOf(durable);
+    const members = Object.values(durable.nodes).filter(({ removed }) => !removed);
     return {
       cluster,
       history,
       revision,
-      nodes: memberRecords(durable).map(({ name, publicKey, mode, maintenance, endpoint }) => ({
+      nodes: members.map(({ name, publicKey, mode, maintenance, endpoint }) => ({
         name,
         publicKey,
         mode,
@@ -87,8 +88,6 @@ export class RecoverySnapshots {
     };
   }
 }
-
-const memberRecords = ({ nodes }: Durable) => Object.values(nodes).filter(({ removed }) => !removed);
 
 export type Adopted = Omit<z.infer<typeof adoptedSchema>, 'schema' | 'cluster'>;
 
@@ -121,7 +120,7 @@ export function adopt(
     clusterKey: key?.publicKey ?? '',
     history,
     revision,
-    nodes: memberRecords(engine.state.durable).map(({ name }) => name),
+    nodes: membersOf(engine.state),
     groups: Object.keys(groups).length,
     tokens: new AccessTokens(sql).list().length,
     lostWebhooks: webhooks && !hasWebhooks(sql),

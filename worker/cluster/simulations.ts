@@ -48,31 +48,31 @@ export class Simulations {
     this.#machine = machine;
   }
 
-  /** Queues a forecast, which changes no state. @param examined the nodes' preflight results for `config`. */
+  /** Queues a forecast, which changes no state. @param checked the nodes' preflight results for `config`. */
   async run(
     assumed: Assumed,
     config: Config | null,
-    examined: PreflightOutcome | undefined,
+    checked: PreflightOutcome | undefined,
   ): Promise<Result<Simulation>> {
-    const answer = await this.#queue.do(this.#simulated(assumed, config, examined));
+    const answer = await this.#queue.do(this.#simulated(assumed, config, checked));
     if (answer === undefined)
       return refuse('too-many-requests', `${MAX_SIMULATIONS} other simulations of this cluster are waiting; ask again`);
     if ('refused' in answer.result) return { ok: false, problem: answer.result.refused };
     const { simulation } = answer.result;
-    const doubts = Object.entries(examined?.found.doubts ?? {}).map(([group, doubt]) => `${group} ${doubtText(doubt)}`);
+    const doubts = Object.entries(checked?.found.doubts ?? {}).map(([group, doubt]) => `${group} ${doubtText(doubt)}`);
     return done({ ...simulation, warnings: [...doubts, ...simulation.warnings] });
   }
 
   *#simulated(
     assumed: Assumed,
     config: Config | null,
-    examined: PreflightOutcome | undefined,
+    checked: PreflightOutcome | undefined,
   ): ReturnType<typeof simulated> {
     const state = this.#state();
     const place = this.#placeIn(state);
     // the coordinator fails with the node on which it runs
     const coordinatorDown = assumed.coordinatorDown || (place !== undefined && assumed.down.includes(place));
-    const preflight = examined === undefined ? {} : { preflight: examined.preflight };
+    const preflight = checked === undefined ? {} : { preflight: checked.preflight };
     return yield* simulated(state, { ...assumed, coordinatorDown, config, ...preflight }, now());
   }
 

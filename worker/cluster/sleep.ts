@@ -1,7 +1,7 @@
 /**
  * Decides when the engine does without its timer, on a platform that bills for every moment in which a timer is pending (decision 0031).
  *
- * Nodes report more often than leases run out. So while a report is expected before the next tick, that report can set the timer. The object keeps
+ * Nodes report more often than leases expire. So while a report is expected before the next tick, that report can set the timer. The object keeps
  * its memory meanwhile, because reports come more often than the platform hibernates it. If no report comes, the stored alarm wakes it.
  */
 import { HIBERNATES_AFTER_MS } from '../../schemas/cloudflare.ts';

@@ -2,7 +2,7 @@
  * The agents' hibernating WebSockets. The signed upgrade authenticates a socket. Its node and its session keys (schemas/wire/session.ts) are
  * attached to it and survive hibernation.
  */
-import type { DownMessage, Renewals, WakeMessage } from '../../schemas/wire/reply.ts';
+import type { DownMessage, Renewals } from '../../schemas/wire/reply.ts';
 import {
   newSessionKey,
   SEAL_LENGTH,
@@ -120,11 +120,10 @@ export class AgentSockets {
     for (const socket of this.#ctx.getWebSockets(node)) this.send(socket, message);
   }
 
-  /** @returns how many sockets of the node were nudged. */
+  /** @returns how many sockets of the node were woken. */
   wake(node: string): number {
-    const nudge: WakeMessage = { type: 'nudge' };
     const open = this.#ctx.getWebSockets(node).filter((socket) => socket.readyState === WebSocket.OPEN);
-    for (const socket of open) this.send(socket, nudge);
+    for (const socket of open) this.send(socket, { type: 'nudge' });
     return open.length;
   }
 

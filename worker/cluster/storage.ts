@@ -48,6 +48,7 @@ type ClusterRow = { name: string; history: string; generation: number; revision:
 const OPENINGS_TO_KEEP =
   'SELECT opening FROM incident WHERE closing IS NULL AND service_group IN (SELECT name FROM service_group)';
 
+/** True if the cluster has webhooks, whose object has to be woken for new events. */
 export const hasWebhooks = (sql: Sql): boolean =>
   sql.exec<{ followed: number }>('SELECT followed FROM cluster').one().followed === 1;
 
@@ -110,8 +111,8 @@ export class ClusterStorage {
    * Promotes a standby's copy. The cluster then waits for the nodes' reports, because the primary may still be alive.
    * @returns the node's recovery snapshot, without anything that is older than the copy.
    */
-  endCopy(spare: RecoverySnapshot, now: number): Result<RecoverySnapshot> {
-    const kept = newerThanCopy(this.sql, spare);
+  endCopy(snapshot: RecoverySnapshot, now: number): Result<RecoverySnapshot> {
+    const kept = newerThanCopy(this.sql, snapshot);
     if (!kept.ok) return kept;
     const ofLeases = "SELECT max(json_extract(record, '$.lease.leaseMs')) AS longest FROM service_group";
     const { longest } = this.sql.exec<{ longest: number | null }>(ofLeases).one();
@@ -140,11 +141,6 @@ export class ClusterStorage {
   /** The last saved `heldAt`, if any. The first release stored a commit counter in that row, and copies omit it. */
   heldAt(): number | undefined {
     return select<{ n: number }>(this.sql, 'SELECT n FROM tick, cluster WHERE n > created_at')[0]?.n;
-  }
-
-  /** True if the cluster has webhooks, whose object has to be woken for new events. */
-  followed(): boolean {
-    return hasWebhooks(this.sql);
   }
 
   setFollowed(followed: boolean): void {
@@ -215,13 +211,9 @@ export class ClusterStorage {
 
   #saveCluster(before: Durable, after: Durable): void {
     if (CLUSTER_KEYS.every((key) => before[key] === after[key])) return;
-    this.sql.exec(
-      'UPDATE cluster SET history = ?, generation = ?, revision = ?, restored = ?',
-      after.history,
-      after.generation,
-      after.revision,
-      after.restored === null ? null : JSON.stringify(after.restored),
-    );
+    const query = 'UPDATE cluster SET history = ?, generation = ?, revision = ?, restored = ?';
+    const restored = after.restored === null ? null : JSON.stringify(after.restored);
+    this.sql.exec(query, after.history, after.generation, after.revision, restored);
   }
 
   /** Writes the records whose reference changed and deletes those that are gone. */

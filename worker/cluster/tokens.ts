@@ -4,9 +4,10 @@
  */
 import { shortJoinToken } from '../../schemas/wire/join-token.ts';
 import { fingerprintIn } from '../../schemas/wire/session.ts';
+import { isSameHash } from './encoding.ts';
 import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
-import { matchesHash, type NewSecret, type Presented, readSecret } from './secrets.ts';
+import { type NewSecret, type Presented, readSecret } from './secrets.ts';
 import { insert, type Sql, select } from './sql.ts';
 
 /** Expired tokens are kept this long, so that using one gives a specific error. */
@@ -21,8 +22,8 @@ type TokenRow = {
 };
 
 /** Parses a token. `clusterKey` is the fingerprint of the cluster's key at the token's creation. */
-export async function readToken(token: string): Promise<Result<{ presented: Presented; clusterKey: string }>> {
-  const presented = await readSecret('hfj1', shortJoinToken(token));
+export function readToken(token: string): Result<{ presented: Presented; clusterKey: string }> {
+  const presented = readSecret('hfj1', shortJoinToken(token));
   const clusterKey = fingerprintIn(token);
   if (presented !== null && clusterKey !== undefined) return done({ presented, clusterKey });
   return refuse(
@@ -49,7 +50,7 @@ export class JoinTokens {
    */
   check(presented: Presented, node: string, publicKey: string, now: number): Result<{ firstUse: boolean }> {
     const [row] = select<TokenRow>(this.#sql, 'SELECT * FROM join_token WHERE id = ?', presented.id);
-    if (row === undefined || !matchesHash(presented, row.secret_sha256))
+    if (row === undefined || !isSameHash(presented.secretHash, row.secret_sha256))
       return refuse('token-invalid', 'the coordinator does not know this join token: create one for this cluster');
     if (row.node !== node)
       return refuse('token-wrong-node', `this join token is for node ${row.node}, not for ${node}`);

@@ -75,7 +75,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       agentVersion: record?.agentVersion ?? null,
       listens: record?.endpoint == null ? null : { addresses: record.endpoint.addresses, port: record.endpoint.port },
       refusals: refusalsShown(record?.refusals ?? []),
-      ...leftoversOf(state, name, now),
+      ...orphansOf(state, name, now),
       ...(record?.fuse === undefined ? {} : { fuse: record.fuse }),
       ...(unkept !== undefined && { unkeptLease: unkept }),
       ...(record?.abilities?.includes(OLD_GUARD) === true ? { oldGuard: true } : {}),
@@ -91,9 +91,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
     at: iso(now),
     revision: durable.revision,
     timing: { renewMs, takeoverMs },
-    ...(durable.restored === null
-      ? {}
-      : { restored: { since: iso(durable.restored.since), ...missingSinceRestore(state) } }),
+    ...(durable.restored && { restored: { since: iso(durable.restored.since), ...missingSinceRestore(state) } }),
     ...timedOf(state),
     groups,
     nodes,
@@ -185,7 +183,7 @@ function nodeState(state: ClusterState, name: string, now: number): NodeState {
 }
 
 /** The node's orphans, unless it is lost. */
-function leftoversOf(state: ClusterState, name: string, now: number): Pick<Status['nodes'][string], 'leftovers'> {
+function orphansOf(state: ClusterState, name: string, now: number): Pick<Status['nodes'][string], 'leftovers'> {
   const leftovers = lostSince(state, name, now) === undefined ? (liveNode(state, name)?.leftovers ?? []) : [];
   if (leftovers.length === 0) return {};
   return { leftovers: leftovers.map(({ group, resource, reason }) => ({ group, resource, reason })) };

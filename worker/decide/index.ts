@@ -9,29 +9,21 @@ export { decide, emptyState, restart } from './decide.ts';
 export { type PlannedChange, planChange } from './documents/plan.ts';
 export {
   evaluatePreflight,
-  type PreflightFindings,
   type PreflightPlan,
   type PreflightResults,
   planPreflight,
 } from './documents/preflight.ts';
 export { roleChangeBlocker } from './documents/role-changes.ts';
-export {
-  basisOfFailures,
-  beginForecast,
-  type Forecast,
-  failures,
-  simulated,
-  type WhatIf,
-} from './forecast/index.ts';
+export { basisOfFailures, beginForecast, type Forecast, failures, simulated, type WhatIf } from './forecast/index.ts';
 export { allHeldAt, timingOf } from './leases/lease.ts';
 export { shortLeaseErrors } from './leases/short.ts';
 export type * from './model/events.ts';
 export { leaseNameOf } from './model/group-names.ts';
-export { memberSince } from './model/records.ts';
+export { memberSince, membersOf } from './model/records.ts';
 export type * from './model/state.ts';
 export { adoptsSnapshot, lostOperationEvents, timedOf } from './operations/adoption.ts';
 export { restoredFrom } from './operations/backup.ts';
-export { deletionProblem, membersOf } from './operations/deletion.ts';
+export { deletionProblem } from './operations/deletion.ts';
 export { isNewerProof } from './operations/recall.ts';
 export { onTrial } from './operations/trial.ts';
 export { buildReply, newestRenewals } from './reply.ts';

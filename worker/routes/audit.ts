@@ -6,7 +6,7 @@ import { idempotencyKeyPattern } from '../../schemas/api/access.ts';
 import { PROBLEMS } from '../../schemas/api/api.ts';
 import { type Route, takesIdempotencyKey } from '../../schemas/api/route.ts';
 import { MAX_BODY_BYTES } from '../../schemas/limits.ts';
-import { hex, sha256 } from '../cluster/index.ts';
+import { sha256Hex } from '../../schemas/wire/session.ts';
 import { ADMINISTRATOR } from './authorise.ts';
 import { readBytes } from './body.ts';
 import { clusterOf, clusterStub, type RequestContext } from './context.ts';
@@ -87,7 +87,7 @@ async function idempotencyOf(c: RequestContext, route: Route) {
   // read once and put back: a clone would buffer all that the other branch has not read
   const body = await readBytes(c.req.raw, MAX_BODY_BYTES);
   c.req.raw = new Request(c.req.raw, { body: body.byteLength === 0 ? null : body });
-  return { key, bodySha256: hex(await sha256(body)) };
+  return { key, bodySha256: sha256Hex(body) };
 }
 
 /** `"rev-7"` gives `rev-7`; a condition with several tags or none is returned unchanged. */

@@ -2,11 +2,12 @@
 import { ADMINISTRATOR_NAME } from '../../schemas/api/access.ts';
 import { type Role, roleReaches } from '../../schemas/api/roles.ts';
 import { isClusterScoped, type Route } from '../../schemas/api/route.ts';
-import { fromHex, readSecret, sameBytes, sha256, utf8 } from '../cluster/index.ts';
+import { sha256Hex } from '../../schemas/wire/session.ts';
+import { isSameHash, readSecret } from '../cluster/index.ts';
 import { type Caller, clusterOf, nameIn, type RequestContext } from './context.ts';
 import { problem, unwrap } from './problem.ts';
 
-const SHA256_BYTES = 32;
+const SHA256_HEX = /^[0-9a-f]{64}$/;
 
 /** The token from `holdfast serve`, or the secret on Cloudflare. It has every role in every cluster, and no expiry. */
 export const ADMINISTRATOR: Caller = {
@@ -42,16 +43,16 @@ export async function authenticate(c: RequestContext, route: Route): Promise<Cal
 
 /** @param isScoped the cluster's own tokens are accepted. @throws {ProblemException} if the token is invalid. */
 export async function holderOf(c: RequestContext, token: string, isScoped: boolean): Promise<Caller> {
-  const administrator = fromHex(c.env.ADMIN_TOKEN_SHA256 ?? '');
-  if (administrator === null || administrator.byteLength !== SHA256_BYTES) {
+  const administrator = c.env.ADMIN_TOKEN_SHA256 ?? '';
+  if (!SHA256_HEX.test(administrator)) {
     throw problem(
       'internal',
       'no administrator is configured: set the secret ADMIN_TOKEN_SHA256 to the SHA-256 of the token in lower-case hex ' +
         '(printf %s "$TOKEN" | sha256sum | cut -d" " -f1 | npx wrangler secret put ADMIN_TOKEN_SHA256)',
     );
   }
-  if (sameBytes(await sha256(utf8(token)), administrator)) return ADMINISTRATOR;
-  const presented = await readSecret('hfa1', token);
+  if (isSameHash(sha256Hex(token), administrator)) return ADMINISTRATOR;
+  const presented = readSecret('hfa1', token);
   if (presented === null) throw unauthorized('the token is not valid');
   if (!isScoped)
     throw unauthorized('a cluster’s token is valid only for that cluster; this needs the administrator’s token');

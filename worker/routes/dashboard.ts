@@ -1,5 +1,5 @@
 /** Serves the dashboard's files (worker/dashboard/) and the API reference, on Cloudflare and on workerd alike. */
-import { hex, sha256 } from '../cluster/index.ts';
+import { sha256Hex } from '../../schemas/wire/session.ts';
 import openapi from '../openapi.json';
 import type { Handlers, RequestContext } from './context.ts';
 import { problem } from './problem.ts';
@@ -43,7 +43,7 @@ async function pageFile(c: RequestContext, path: string): Promise<Response> {
     throw problem('not-found', `there is nothing at ${c.req.path}`);
   }
   const body = await found.arrayBuffer();
-  const tag = hex(await sha256(new Uint8Array(body))).slice(0, 32);
+  const tag = sha256Hex(new Uint8Array(body)).slice(0, 32);
   const headers = { etag: `"${tag}"`, 'cache-control': 'no-cache', 'content-security-policy': PAGE_POLICY };
   if (c.req.header('if-none-match')?.includes(tag) === true) return c.body(null, 304, headers);
   // this header makes the runtime compress the body

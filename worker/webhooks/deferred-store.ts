@@ -1,6 +1,6 @@
 /** Stores deferred notices in the webhooks' database: finished failovers, and pending or sent alerts. */
 import type { Notice } from '../../schemas/api/webhook.ts';
-import { insert, type Sql } from '../cluster/sql.ts';
+import { insert, type Sql, select } from '../cluster/sql.ts';
 import { attentionAfterMs, isOfFullDisk, isOfGroupState } from './attention.ts';
 import { endsAlarm, subjectOf } from './formats/index.ts';
 
@@ -59,7 +59,8 @@ export class DeferredStore {
   /** Updates the alerts for a new event. @returns true if the event resolves an alert that was sent. */
   follow(notice: Notice, now: number): boolean {
     const subject = subjectOf(notice);
-    const before = this.#about(subject);
+    const query = 'SELECT seq, notice, due_at, told FROM trouble WHERE subject = ?';
+    const before = select<AlertRow>(this.#sql, query, subject);
     const ends = endsAlarm(notice.kind);
     if (ends) this.#sql.exec('DELETE FROM trouble WHERE subject = ?', subject);
     const afterMs = attentionAfterMs(notice);
@@ -83,11 +84,6 @@ export class DeferredStore {
       MAX_ALERTS,
     );
     return false;
-  }
-
-  #about(subject: string): AlertRow[] {
-    const query = 'SELECT seq, notice, due_at, told FROM trouble WHERE subject = ?';
-    return this.#sql.exec<AlertRow>(query, subject).toArray();
   }
 
   /** Pending alerts that are due, oldest first. */
@@ -124,8 +120,7 @@ export class DeferredStore {
   /** Outages whose incident may be over, oldest first. */
   outages(now: number): number[] {
     const query = 'SELECT opening FROM ended WHERE due_at <= ? ORDER BY opening';
-    const rows = this.#sql.exec<{ opening: number }>(query, now).toArray();
-    return rows.map(({ opening }) => opening);
+    return select<{ opening: number }>(this.#sql, query, now).map(({ opening }) => opening);
   }
 
   /** Sets the next time to check whether the outage's incident is over. */

@@ -78,13 +78,13 @@ const WEBHOOKS = `SELECT id, url, coalesce(sends_as.format, webhook.format) AS f
   dropped, allow_private AS allowPrivate, previous_secret AS previousSecret, previous_until AS previousUntil,
   created_at AS createdAt FROM webhook LEFT JOIN sends_as ON webhook = id`;
 
-export interface Source {
+export type Source = {
   readonly cluster: string;
   readonly origin: string;
   /** Sequence number and time of the newest event that was read from the cluster; null: not known. */
   readonly taken: number;
   readonly takenAt: string | null;
-}
+};
 
 export interface Subscription {
   readonly id: string;
@@ -177,14 +177,14 @@ export class WebhookStore {
   restore({ pages, cluster, origin, newest, keepsLogs }: WebhooksToRestore): void {
     this.transaction(() => {
       for (const id of this.missingIn(pages)) this.remove(id);
-      const goesOn = keepsLogs && this.webhooks().length > 0;
+      const continues = keepsLogs && this.webhooks().length > 0;
       const kept = [...keysOf(this.#sql).keys()]
         .filter((table) => table !== 'schema_version')
         .map((table) => readRows(this.#sql, table));
       this.takeCopy(pages);
       if (this.empty) return;
       writeChanges(this.#sql, kept);
-      if (goesOn) return;
+      if (continues) return;
       this.deferred.clear();
       this.#sql.exec('DELETE FROM source');
       insert(this.#sql, 'source', { id: 1, cluster, origin, taken: newest });
@@ -208,8 +208,7 @@ export class WebhookStore {
 
   source(): Source | null {
     if (this.empty) return null;
-    type SourceRow = { cluster: string; origin: string; taken: number; takenAt: string | null };
-    return this.#sql.exec<SourceRow>('SELECT cluster, origin, taken, taken_at AS takenAt FROM source').one();
+    return this.#sql.exec<Source>('SELECT cluster, origin, taken, taken_at AS takenAt FROM source').one();
   }
 
   /** Creates the tables. Delivery starts after the event `taken`, unless webhooks exist already. */

@@ -40,19 +40,19 @@ export function writeCopy(database: Database, pages: readonly CopyPage[], at: nu
       `the coordinator is of a newer release than this standby (data of version ${version}, not ${known}), and the copy stays as it is: upgrade the standby`,
     );
   const copy = copyIn(sql);
-  const anew = pages.some((page) => page.anew);
-  if (copy === null && !anew) return refuse('not-possible', 'there is no copy yet to apply these changes to');
-  const reason = copy === null || !anew ? undefined : divergence(sql, pages);
+  const isFullCopy = pages.some((page) => page.anew);
+  if (copy === null && !isFullCopy) return refuse('not-possible', 'there is no copy yet to apply these changes to');
+  const reason = copy === null || !isFullCopy ? undefined : divergence(sql, pages);
   if (reason !== undefined)
     return refuse(
       'not-possible',
       `${reason}. The copy stays as it is; to follow that coordinator nevertheless, delete the copy (\`holdfast cluster delete\` with the URL of the standby), or start the standby with an empty data directory`,
     );
-  const isChanged = anew || pages.some(({ changes }) => changes.length > 0);
+  const isChanged = isFullCopy || pages.some(({ changes }) => changes.length > 0);
   if (copy !== null && !isChanged && at - copy.at < WRITE_AT_MS) return done(null);
   database.transactionSync(() => {
     takePages(sql, clusterMigrations, pages);
-    if (anew) {
+    if (isFullCopy) {
       sql.exec(MARK);
       sql.exec('UPDATE schema_version SET version = ?', NO_VERSION);
     }
@@ -74,16 +74,16 @@ export function endCopy(sql: Sql): void {
  * later event includes it.
  * @returns the snapshot if it is newer; otherwise one with the copy's version and no revision.
  */
-export function newerThanCopy(sql: Sql, spare: RecoverySnapshot): Result<RecoverySnapshot> {
-  if (spare.history !== historyIn(sql))
+export function newerThanCopy(sql: Sql, snapshot: RecoverySnapshot): Result<RecoverySnapshot> {
+  if (snapshot.history !== historyIn(sql))
     return refuse(
       'cluster-exists',
-      `this standby has a copy of another cluster ${spare.cluster}; nothing was changed. Start the new coordinator with an empty data directory`,
+      `this standby has a copy of another cluster ${snapshot.cluster}; nothing was changed. Start the new coordinator with an empty data directory`,
     );
   const query = 'SELECT generation, (SELECT coalesce(max(at), 0) FROM event) AS at FROM cluster';
   const { generation, at } = sql.exec<{ generation: number; at: number }>(query).one();
   const version = `${generation}.${at}.${'0'.repeat(16)}`;
-  return done(isLaterSnapshot(spare.version, version) ? spare : { ...spare, version, revision: 0 });
+  return done(isLaterSnapshot(snapshot.version, version) ? snapshot : { ...snapshot, version, revision: 0 });
 }
 
 /** Why the pages do not continue the copy, or undefined. They have to include the copy's newest event. */

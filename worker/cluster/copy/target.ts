@@ -20,17 +20,13 @@ export function takePages(
     for (const table of keysOf(sql).keys()) if (table !== STANDBYS) sql.exec(`DROP TABLE ${table}`);
     // use the source's schema version, which may be older than this release's
     if (first.version > 0) {
-      migrate(
-        sql,
-        migrations.filter(({ version }) => version <= first.version),
-      );
+      const known = migrations.filter(({ version }) => version <= first.version);
+      migrate(sql, known);
       more();
     }
   }
-  writeChanges(
-    sql,
-    pages.slice(Math.max(0, from)).flatMap(({ changes }) => changes),
-  );
+  const changes = pages.slice(Math.max(0, from)).flatMap((page) => page.changes);
+  writeChanges(sql, changes);
 }
 
 /** All rows of a table, to be written again after {@link takePages}. */

@@ -1,5 +1,5 @@
 /** Numbered migrations of a SQLite-backed object. Version 0 is a database without tables. */
-import { type Sql, select } from '../sql.ts';
+import { insert, type Sql, select } from '../sql.ts';
 
 export interface Migration {
   /** Counts from 1 without gaps. Once released, a migration is never edited: write the next one. */
@@ -47,8 +47,5 @@ export function migrate(sql: Sql, migrations: readonly Migration[]): void {
   sql.exec(
     'CREATE TABLE IF NOT EXISTS schema_version (id INTEGER PRIMARY KEY CHECK (id = 1), version INTEGER NOT NULL)',
   );
-  sql.exec(
-    'INSERT INTO schema_version (id, version) VALUES (1, ?) ON CONFLICT (id) DO UPDATE SET version = excluded.version',
-    known,
-  );
+  insert(sql, 'schema_version', { id: 1, version: known }, 'ON CONFLICT (id) DO UPDATE SET version = excluded.version');
 }

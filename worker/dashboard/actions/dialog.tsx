@@ -6,8 +6,7 @@ import { type Form, FormDialog } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
 import { groupDialog } from './of-groups.tsx';
 import { nodeDialog } from './of-nodes.tsx';
-import type { DialogContent } from './question.tsx';
-import { asked, type Question } from './question.tsx';
+import { asked, type DialogContent, type Question } from './question.tsx';
 
 function contentOf(question: Question, view: View, form: Form): DialogContent | undefined {
   if ('group' in question) return groupDialog(question, view, form);
@@ -42,7 +41,6 @@ function Dialog({ question, view }: { question: Question; view: View }) {
   const { body, command, request, ...labels } = content;
   const send = async () => {
     if (request !== undefined) await call(view.status.cluster, request.path, { body: request.body ?? {} });
-    return undefined;
   };
   return (
     <FormDialog {...labels} isReady={request !== undefined} onFill={fill} onSend={send} onClose={close}>

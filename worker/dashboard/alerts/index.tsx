@@ -42,12 +42,7 @@ export function Alerts({ view }: { view: View }) {
   );
 }
 
-interface HeadlineProps {
-  readonly webhooks: readonly Webhook[] | undefined;
-  readonly problem: string | undefined;
-}
-
-function Headline({ webhooks, problem }: HeadlineProps) {
+function Headline({ webhooks, problem }: { webhooks: readonly Webhook[] | undefined; problem: string | undefined }) {
   if (webhooks === undefined) return <Verdict tone="off" colour="soft" title={problem ?? 'Loading receivers …'} />;
   const failing = webhooks.filter(isFailing);
   const [first, second] = failing;

@@ -3,7 +3,7 @@ import type { Delivery, Webhook } from '../../../schemas/api/webhook.ts';
 import { count } from '../../../schemas/phrases.ts';
 import { quoted } from '../actions/question.tsx';
 import { call, errorText, useResponse } from '../coordinator/call.ts';
-import { Card, Command, Icon, Time } from '../parts/elements.tsx';
+import { Button, Card, Command, Icon, Time } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
 
@@ -22,9 +22,9 @@ export function Receivers({ view, webhooks, onChange }: Props) {
           <Receiver key={webhook.id} view={view} webhook={webhook} onChange={onChange} />
         ))}
       </ul>
-      <button type="button" class={webhooks.length === 0 ? 'main' : undefined} onClick={() => add(true)}>
+      <Button class={webhooks.length === 0 ? 'main' : undefined} onClick={() => add(true)}>
         Add a receiver …
-      </button>
+      </Button>
       {isAdding ? <AddReceiver cluster={view.status.cluster} onClose={() => add(false)} onAdded={onChange} /> : null}
     </Card>
   );
@@ -87,13 +87,13 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
         )}
       </div>
       <div class="row">
-        <button type="button" disabled={isSending} onClick={() => void post(state === 'disabled' ? 'enable' : 'test')}>
+        <Button disabled={isSending} onClick={() => void post(state === 'disabled' ? 'enable' : 'test')}>
           {state === 'disabled' ? 'Try again' : 'Test'}
           <span class="sr"> {hostOf(url)}</span>
-        </button>
-        <button type="button" onClick={() => remove(true)}>
+        </Button>
+        <Button onClick={() => remove(true)}>
           Remove …<span class="sr"> {hostOf(url)}</span>
-        </button>
+        </Button>
       </div>
       {isRemoving ? (
         <FormDialog
@@ -104,7 +104,6 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
           onSend={async () => {
             await call(status.cluster, `/webhooks/${id}`, { method: 'DELETE' });
             onChange();
-            return undefined;
           }}
         >
           <p>It gets no more alerts{pending === 0 ? '' : `, and ${count(pending, 'alert')} for it go unsent`}.</p>
@@ -158,12 +157,6 @@ export function hostOf(url: string): string {
   return first === undefined || first === '' ? host : `${host}/${path.length > 1 ? `${first}/…` : first}`;
 }
 
-interface AddReceiverProps {
-  readonly cluster: string;
-  readonly onClose: () => void;
-  readonly onAdded: () => void;
-}
-
 const FORMATS = [
   ['standard', 'Anything that takes HTTP'],
   ['slack', 'Slack, Mattermost'],
@@ -176,7 +169,7 @@ const FORMATS = [
 const PROPOSED = ['failover', 'attention'];
 
 /** The dialog that adds a webhook, subscribed to `failover` and `attention`. */
-function AddReceiver({ cluster, onClose, onAdded }: AddReceiverProps) {
+function AddReceiver({ cluster, onClose, onAdded }: { cluster: string; onClose: () => void; onAdded: () => void }) {
   const [form, fill] = useState<Form>({});
   const [secret, setSecret] = useState<string | undefined>();
   const { url = '', format = 'standard', key = '', private: isPrivate } = form;

@@ -3,7 +3,7 @@ import type { AccessToken } from '../../../schemas/api/access.ts';
 import { type Role, roles } from '../../../schemas/api/roles.ts';
 import { call, useResponse } from '../coordinator/call.ts';
 import { logOut } from '../coordinator/session.ts';
-import { Card, Command, Icon } from '../parts/elements.tsx';
+import { Button, Card, Command, Icon } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
 import type { View } from '../view.ts';
 import { names, span } from '../words/format.ts';
@@ -40,15 +40,13 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
                 {expiryText(token.expiresAt, at)}
               </small>
             </div>
-            <button type="button" onClick={() => show(token)}>
+            <Button onClick={() => show(token)}>
               Revoke …<span class="sr"> {token.name}</span>
-            </button>
+            </Button>
           </li>
         ))}
       </ul>
-      <button type="button" onClick={() => show('new')}>
-        Create a token …
-      </button>
+      <Button onClick={() => show('new')}>Create a token …</Button>
       {open === 'new' ? <MakeToken cluster={cluster} onClose={close} onMade={onChange} /> : null}
       {open === undefined || open === 'new' ? null : (
         <FormDialog
@@ -59,7 +57,6 @@ export function Tokens({ view: { status }, version, onChange }: Props) {
           onSend={async () => {
             await call(cluster, `/tokens/${open.id}`, { method: 'DELETE' });
             onChange();
-            return undefined;
           }}
         >
           <p>The token is rejected from now on.</p>
@@ -120,8 +117,6 @@ export const ThisTab = ({ view: { me, status } }: { view: View }) => (
       You are <b>{me.name}</b>, who {MAY[me.role]}
       {me.groups === null ? '' : ` (${names(me.groups)})`}. The token {expiryText(me.expiresAt, status.at)}.
     </p>
-    <button type="button" onClick={() => logOut(status.cluster)}>
-      Log out
-    </button>
+    <Button onClick={() => logOut(status.cluster)}>Log out</Button>
   </Card>
 );

@@ -5,8 +5,8 @@ import { useRef, useState } from 'preact/hooks';
 import type * as z from 'zod';
 import type { configurationSchema, Plan, Problem, revisionListSchema } from '../../../schemas/api/api.ts';
 import { may } from '../actions/question.tsx';
-import { CallError, call, useResponse } from '../coordinator/call.ts';
-import { Card, Command, Time, Verdict } from '../parts/elements.tsx';
+import { CallError, call, errorText, useResponse } from '../coordinator/call.ts';
+import { Button, Card, Command, Time, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { Errors, interruptions, Planned } from './planned.tsx';
 
@@ -55,10 +55,8 @@ export function Config({ view }: { view: View }) {
     try {
       setResult(await act());
     } catch (error) {
-      setResult({
-        text: asked,
-        problem: error instanceof CallError ? (error.problem ?? error.message) : String(error),
-      });
+      const problem = error instanceof CallError ? error.problem : undefined;
+      setResult({ text: asked, problem: problem ?? errorText(error) });
     }
     setBusy(false);
     // The button is below the document, but the result appears above it.
@@ -233,9 +231,9 @@ function Revisions({ cluster, inForce, onGoBack }: RevisionsProps) {
                 {revision === inForce ? (
                   'in force'
                 ) : (
-                  <button type="button" class="plain" onClick={() => onGoBack(revision)}>
+                  <Button class="plain" onClick={() => onGoBack(revision)}>
                     Plan a rollback
-                  </button>
+                  </Button>
                 )}
               </span>
             </div>

@@ -3,7 +3,7 @@ import { planNotes } from '../../../messages/findings/index.ts';
 import { adviceOf } from '../../../messages/note.ts';
 import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
-import { Card, Entry, Icon, Rich } from '../parts/elements.tsx';
+import { Button, Card, Entry, Icon, Rich } from '../parts/elements.tsx';
 import { localTimes, names, sentence } from '../words/format.ts';
 
 interface Props {
@@ -50,13 +50,11 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
       </ul>
       <div class="row">
         {plan.changed && isAllowed ? (
-          <button type="button" class="main" disabled={isBusy} onClick={onApply}>
+          <Button class="main" disabled={isBusy} onClick={onApply}>
             Apply{breaks === '' ? '' : `, and ${breaks}`}
-          </button>
+          </Button>
         ) : null}
-        <button type="button" onClick={onDiscard}>
-          Discard
-        </button>
+        <Button onClick={onDiscard}>Discard</Button>
         {plan.changed && !isAllowed ? <span class="soft">Only an administrator may apply it.</span> : null}
       </div>
       {plan.diff === '' ? null : <Difference diff={plan.diff} />}
@@ -134,16 +132,8 @@ export function Errors({ problem, onShow, onAccept }: ErrorsProps) {
               </p>
             </div>
             <div class="row">
-              {line === undefined ? null : (
-                <button type="button" onClick={() => onShow(line)}>
-                  Show
-                </button>
-              )}
-              {acceptRisk === undefined ? null : (
-                <button type="button" onClick={() => onAccept(acceptRisk)}>
-                  Plan anyway
-                </button>
-              )}
+              {line === undefined ? null : <Button onClick={() => onShow(line)}>Show</Button>}
+              {acceptRisk === undefined ? null : <Button onClick={() => onAccept(acceptRisk)}>Plan anyway</Button>}
             </div>
           </li>
         ))}

@@ -134,11 +134,7 @@ async function listen(cluster: string, end: AbortSignal, wake: () => void): Prom
 }
 
 /** The cached failure forecast, with keys for the cluster state (`for`) and the placement that it belongs to. */
-let forecast: { readonly for: string; readonly places: string; readonly failures: Failures | undefined } = {
-  for: '',
-  places: '',
-  failures: undefined,
-};
+let forecast: { readonly for: string; readonly places: string; readonly failures: Failures | undefined } | undefined;
 
 /**
  * The failure forecast for this status. If it is not cached, it is requested and added to the view later. While the
@@ -153,22 +149,22 @@ function failuresFor(cluster: string, status: Status): Failures | undefined {
   });
   const nodes = Object.entries(status.nodes).map(([name, node]) => [name, node.state, node.maintenance?.until]);
   const key = JSON.stringify([cluster, status.revision, placement, nodes]);
-  if (forecast.for === key) return forecast.failures;
+  if (forecast?.for === key) return forecast.failures;
   const places = JSON.stringify([
     cluster,
     status.revision,
     groups.map(([name, { state, owner }]) => [name, state, owner]),
   ]);
-  forecast = { for: key, places, failures: forecast.places === places ? forecast.failures : undefined };
+  forecast = { for: key, places, failures: forecast?.places === places ? forecast.failures : undefined };
   void call<Failures>(cluster, '/simulate').then(
     (failures) => {
-      if (forecast.for !== key) return;
+      if (forecast?.for !== key) return;
       forecast = { for: key, places, failures };
       if (view.value?.status.cluster === cluster) view.value = { ...view.value, failures };
     },
     () => {
       // Retry with the next status.
-      if (forecast.for === key) forecast = { for: '', places: '', failures: undefined };
+      if (forecast?.for === key) forecast = undefined;
     },
   );
   return forecast.failures;

@@ -23,13 +23,9 @@ export function Outages({ story, now, only }: Props) {
   const longest = Math.max(1, ...outages.map(({ endedMs }) => endedMs ?? nowMs));
   const isOpen = outages.some(({ endedMs }) => endedMs === null);
   const scale = (100 - BESIDE * (isOpen ? 1 : 2)) / longest;
-  return (
-    <>
-      {outages.map((outage) => (
-        <Track key={outage.group} outage={outage} nowMs={nowMs} x={(ms) => BESIDE + ms * scale} />
-      ))}
-    </>
-  );
+  return outages.map((outage) => (
+    <Track key={outage.group} outage={outage} nowMs={nowMs} x={(ms) => BESIDE + ms * scale} />
+  ));
 }
 
 interface TrackProps {

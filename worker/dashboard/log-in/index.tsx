@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { Me } from '../../../schemas/api/access.ts';
 import { hrefOf } from '../address.ts';
-import { CallError, call } from '../coordinator/call.ts';
+import { CallError, call, errorText } from '../coordinator/call.ts';
 import { logIn } from '../coordinator/session.ts';
 import { Mark } from '../frame.tsx';
 import { Command } from '../parts/elements.tsx';
@@ -78,8 +78,7 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
 }
 
 function problemText(error: unknown, cluster: string): string {
-  if (!(error instanceof CallError)) return String(error);
-  if (error.problem?.status === 401)
+  if (error instanceof CallError && error.problem?.status === 401)
     return `This token is not valid for cluster ${cluster}: unknown, expired or revoked.`;
-  return error.message;
+  return errorText(error);
 }

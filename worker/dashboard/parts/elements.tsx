@@ -1,5 +1,5 @@
 /** The small elements that all pages use. */
-import type { ComponentChildren } from 'preact';
+import type { ComponentChildren, ComponentProps } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { hrefOf, type PageName, place } from '../address.ts';
 import type { Tone } from '../view.ts';
@@ -111,18 +111,10 @@ export function Time({ at, now, withDay = false }: { at: string; now?: string; w
 
 /** Renders `code` and **bold** markup. Everything else stays plain text. */
 export function Rich({ text }: { text: string }) {
-  return (
-    <>
-      {text.split(/(`[^`]+`|\*\*[^*]+\*\*)/).map((part, index) => {
-        if (index % 2 === 0) return part;
-        return part.startsWith('`') ? (
-          <code key={part}>{part.slice(1, -1)}</code>
-        ) : (
-          <b key={part}>{part.slice(2, -2)}</b>
-        );
-      })}
-    </>
-  );
+  return text.split(/(`[^`]+`|\*\*[^*]+\*\*)/).map((part, index) => {
+    if (index % 2 === 0) return part;
+    return part.startsWith('`') ? <code key={part}>{part.slice(1, -1)}</code> : <b key={part}>{part.slice(2, -2)}</b>;
+  });
 }
 
 /** A command or a secret, with a copy button. */
@@ -136,10 +128,10 @@ export function Command({ text, what = 'command' }: { text: string; what?: strin
           .split(/((?<= )--[a-z-]+)/)
           .map((part, index) => (index % 2 === 0 ? part : <span key={index}>{part}</span>))}
       </code>
-      <button type="button" onClick={(event) => void copy(text, event.currentTarget).then(() => setCopied(text))}>
+      <Button onClick={(event) => void copy(text, event.currentTarget).then(() => setCopied(text))}>
         {copied === text ? 'Copied' : 'Copy'}
         <span class="sr"> the {what}</span>
-      </button>
+      </Button>
     </div>
   );
 }
@@ -156,3 +148,6 @@ async function copy(text: string, beside: HTMLElement): Promise<void> {
   field.remove();
   beside.focus();
 }
+
+/** A button that does not submit its form. */
+export const Button = (props: ComponentProps<'button'>) => <button type="button" {...props} />;

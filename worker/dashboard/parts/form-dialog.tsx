@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { errorText } from '../coordinator/call.ts';
 import { silence } from '../coordinator/live.ts';
+import { Button } from './elements.tsx';
 
 /** Field values by name. */
 export type Form = Readonly<Partial<Record<string, string>>>;
@@ -16,7 +17,7 @@ interface Props {
   readonly isReady?: boolean | undefined;
   readonly onFill?: (form: Form) => void;
   /** @returns true to keep the dialog open, to show a result. */
-  readonly onSend?: (form: Form) => Promise<boolean | undefined>;
+  readonly onSend?: (form: Form) => Promise<boolean | undefined> | Promise<void>;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
@@ -57,9 +58,7 @@ export function FormDialog({ title, go, isDangerous, isReady = true, onFill, onS
           {problem}
         </p>
         <div class="row end">
-          <button type="button" onClick={onClose}>
-            {go === undefined ? 'Close' : 'Dismiss'}
-          </button>
+          <Button onClick={onClose}>{go === undefined ? 'Close' : 'Dismiss'}</Button>
           {go === undefined ? null : (
             <button
               type="submit"

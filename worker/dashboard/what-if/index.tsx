@@ -6,7 +6,7 @@ import { Ask } from '../actions/question.tsx';
 import { hrefOf } from '../address.ts';
 import { useResponse } from '../coordinator/call.ts';
 import { ImpactLines } from '../now/failures.tsx';
-import { Card, Command, Icon, Link, Verdict } from '../parts/elements.tsx';
+import { Button, Card, Command, Icon, Link, Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
 import { addressesOf, are, names, span } from '../words/format.ts';
 import { impactOf, isDownThen } from '../words/impact.ts';
@@ -114,11 +114,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
         </Card>
       )}
       <div class="row">
-        {isNothing ? null : (
-          <button type="button" onClick={() => again(asked + 1)}>
-            Simulate again
-          </button>
-        )}
+        {isNothing ? null : <Button onClick={() => again(asked + 1)}>Simulate again</Button>}
         {drained.map((node) => (
           <Ask key={node} view={view} question={{ kind: 'drain', node }}>
             Really drain {node} …
@@ -132,12 +128,8 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
 
 /** Stores the scenario in the URL, so that it can be shared and the back button undoes one step. */
 function go(cluster: string, query: Readonly<Record<string, string>>): void {
-  location.hash = hrefOf(
-    cluster,
-    'what-if',
-    undefined,
-    Object.fromEntries(Object.entries(query).filter(([, value]) => value !== '')),
-  );
+  const given = Object.entries(query).filter(([, value]) => value !== '');
+  location.hash = hrefOf(cluster, 'what-if', undefined, Object.fromEntries(given));
 }
 
 function choiceOf(node: string, down: readonly string[], drained: readonly string[]): string {

@@ -2,7 +2,7 @@
 
 import { withTimestamps } from '../../../messages/free-text.ts';
 import { namesText } from '../../../schemas/phrases.ts';
-import type { Group } from '../view.ts';
+import type { Group, View } from '../view.ts';
 
 /** A heading with more names does not fit on a phone. */
 const NAMED = 3;
@@ -16,13 +16,8 @@ export function names(all: readonly string[]): string {
 /** `db is`, `db and web are`. */
 export const are = (all: readonly string[]): string => `${names(all)} ${all.length === 1 ? 'is' : 'are'}`;
 
-interface Named {
-  readonly nodes: Readonly<Record<string, unknown>>;
-  readonly groups: Readonly<Record<string, unknown>>;
-}
-
 /** Capitalises the first word, unless it is the name of a node or group in `named`. */
-export function sentence(text: string, named?: Named): string {
+export function sentence(text: string, named?: Pick<View['status'], 'nodes' | 'groups'>): string {
   const [first = ''] = text.split(/[^\w.-]/, 1);
   if (named?.nodes[first] !== undefined || named?.groups[first] !== undefined) return text;
   return text.charAt(0).toUpperCase() + text.slice(1);

@@ -28,8 +28,8 @@ export function headlineOf(view: View): Headline {
   if (changing.length > 0) return changingText(view, changing);
   const silent = Object.entries(status.nodes).find(([, node]) => node.silent === true);
   if (silent !== undefined) return silentText(view, silent[0], silent[1].lastSeenMs);
-  const unheard = groups.filter(([, group]) => serviceOf(group) === 'unheard');
-  if (unheard.length > 0) return noContactText(unheard);
+  const unreported = groups.filter(([, group]) => serviceOf(group) === 'unheard');
+  if (unreported.length > 0) return noContactText(unreported);
   const { level, text } = verdictOf(status);
   if (status.revision === 0 || groups.length === 0)
     return { tone: 'off', title: 'Nothing is configured yet', text: 'Define the groups on the Config page.' };
@@ -78,12 +78,12 @@ function notServed(view: View, down: readonly (readonly [string, Group])[], all:
 }
 
 /** For groups whose owner is lost while a pause or maintenance prevents failover. */
-function noContactText(unheard: readonly (readonly [string, Group])[]): Headline {
-  const groups = names(unheard.map(([name]) => name));
-  const owners = [...new Set(unheard.flatMap(([, { owner }]) => owner ?? []))];
+function noContactText(unreported: readonly (readonly [string, Group])[]): Headline {
+  const groups = names(unreported.map(([name]) => name));
+  const owners = [...new Set(unreported.flatMap(([, { owner }]) => owner ?? []))];
   return {
     tone: 'warn',
-    title: `It is unknown whether ${groups} ${unheard.length === 1 ? 'is' : 'are'} served`,
+    title: `It is unknown whether ${groups} ${unreported.length === 1 ? 'is' : 'are'} served`,
     text: `${are(owners)} silent, and nobody takes over during a pause or maintenance.`,
   };
 }

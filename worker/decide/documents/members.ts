@@ -3,25 +3,23 @@ import { dependenceOf, exclusiveKeyNames, type ResourceDeclaration } from '../..
 import { RESTARTS_FEWEST } from '../../../schemas/wire/capabilities.ts';
 import { resourcesToStop } from '../../../schemas/wire/restarts.ts';
 
+type Resources = readonly ResourceDeclaration[];
+
 /** Each list is in the group's order. */
 export interface MemberChange {
   /** Removed resources. */
-  readonly stops: readonly ResourceDeclaration[];
+  readonly stops: Resources;
   /** Added resources. */
-  readonly starts: readonly ResourceDeclaration[];
+  readonly starts: Resources;
   /** The new declarations of resources that are changed, renamed, or restarted because an earlier one changes. */
-  readonly restarts: readonly ResourceDeclaration[];
+  readonly restarts: Resources;
 }
 
 /** @param capabilities of the node that runs the group. */
-export function memberChange(
-  before: readonly ResourceDeclaration[],
-  after: readonly ResourceDeclaration[],
-  capabilities: readonly string[] = [],
-): MemberChange {
+export function memberChange(before: Resources, after: Resources, capabilities: readonly string[] = []): MemberChange {
   const changed = changedMembers(before, after);
   // The node treats a changed resource as a new one, although the id is the same.
-  const members = (all: readonly ResourceDeclaration[], revision: string) =>
+  const members = (all: Resources, revision: string) =>
     all.map((one) => ({ key: changed.has(one.id) ? `${one.id} ${revision}` : one.id, dependence: dependenceOf(one) }));
   const [old, now] = [members(before, 'old'), members(after, 'new')];
   const first = old.findIndex(({ key }, index) => now[index]?.key !== key);
@@ -49,10 +47,7 @@ function isRenamed(before: ResourceDeclaration, after: ResourceDeclaration): boo
 }
 
 /** The ids of added, removed and changed resources. */
-export function changedMembers(
-  before: readonly ResourceDeclaration[],
-  after: readonly ResourceDeclaration[],
-): ReadonlySet<string> {
+export function changedMembers(before: Resources, after: Resources): ReadonlySet<string> {
   const old = new Map(before.map((one) => [one.id, one]));
   const now = new Map(after.map((one) => [one.id, one]));
   return new Set([...old.keys(), ...now.keys()].filter((id) => !isSame(old.get(id), now.get(id))));
@@ -75,7 +70,7 @@ export function areEqual(a: unknown, b: unknown): boolean {
 
 /** The owner's actions in one line. */
 export function changeText({ stops, starts, restarts }: MemberChange, owner: string): string {
-  const part = (verb: string, members: readonly ResourceDeclaration[]) =>
+  const part = (verb: string, members: Resources) =>
     members.length === 0 ? [] : [`${verb} ${members.map(({ id }) => id).join(' and ')}`];
   const done = [...part('stops', stops), ...part('starts', starts), ...part('restarts', restarts)];
   if (done.length === 0) return 'no restart';

@@ -31,7 +31,7 @@ import { uncheckedNodes } from '../status/unchecked.ts';
 import { areEqual, changedMembers, changeText, isSame, type MemberChange, memberChange } from './members.ts';
 import { afterText, effectEverywhere } from './plan-everywhere.ts';
 import type { PreflightResults } from './preflight.ts';
-import { carryOverGroups, formerNames } from './successors.ts';
+import { carryOverGroups, formerNames, type Names } from './successors.ts';
 
 type Effect = Plan['effects'][number];
 const order: readonly Effect['effect'][] = ['removed', 'moves', 'restarts', 'created', 'settings', 'unchanged'];
@@ -127,12 +127,7 @@ interface Transfer {
 }
 
 /** Resources that change their group. */
-function transfersOf(
-  state: ClusterState,
-  named: ClusterState,
-  next: Config,
-  heirs: ReadonlyMap<string, string>,
-): Transfer[] {
+function transfersOf(state: ClusterState, named: ClusterState, next: Config, heirs: Names): Transfer[] {
   const homes = new Map(
     Object.values(state.durable.config?.groups ?? {}).flatMap(({ name, resources }) =>
       resources.flatMap((was) => exclusiveKeyNames(was).map((key) => [key, { from: name, was }] as const)),
@@ -140,9 +135,7 @@ function transfersOf(
   );
   return Object.values(next.groups).flatMap(({ name: to, resources }) =>
     resources.flatMap((resource): Transfer[] => {
-      const home = exclusiveKeyNames(resource)
-        .map((key) => homes.get(key))
-        .find((known) => known !== undefined);
+      const home = exclusiveKeyNames(resource).flatMap((key) => homes.get(key) ?? [])[0];
       if (home === undefined) return [];
       const { from, was } = home;
       if (heirs.get(from) === to || declares(next.groups[heirs.get(from) ?? ''], resource)) return [];
@@ -175,6 +168,7 @@ function declares(group: GroupConfig | undefined, resource: ResourceDeclaration)
 
 /** The cluster with the new document, and the preflight results. */
 interface Next {
+  readonly state: ClusterState;
   readonly after: ClusterState;
   readonly preflight: PreflightResults;
 }
@@ -184,7 +178,7 @@ function effectOn(
   before: GroupConfig | undefined,
   after: GroupConfig | undefined,
   group: string,
-  states: Next & { readonly state: ClusterState; readonly transfers: readonly Transfer[] },
+  states: Next & { readonly transfers: readonly Transfer[] },
 ): Expected {
   const owner = ownerNow(record);
   const everywhere = effectEverywhere(states.state, record, owner, before, after);
@@ -216,9 +210,9 @@ function effectOn(
     ? ''
     : `${failbackText(record, after, states.after)}${requiresText(before, after)}${fenceText(before, after, owner, states.after)}`;
   // Compare the owner's view: differences on other nodes do not affect it.
-  const told = ({ resources }: GroupConfig) =>
+  const sentResources = ({ resources }: GroupConfig) =>
     resources.filter(isLeft).map((one) => (owner === undefined ? one : onNode(one, owner)));
-  const [old, now] = [told(before), told(after)];
+  const [old, now] = [sentResources(before), sentResources(after)];
   const differing = changedMembers(old, now);
   const changed = listed([...differing]);
   if (changed !== '' && record?.desired === 'stopped')
@@ -281,18 +275,15 @@ function nextPlace(record: GroupRecord, next: Next): string {
 }
 
 /** The best eligible node, or the violations of all nodes. */
-function placesOf(
-  record: GroupRecord,
-  { after, preflight }: Next,
-): { readonly best?: string; readonly against?: string } {
+function placesOf(record: GroupRecord, { after, preflight }: Next) {
   const candidates = rank(after, record, after.volatile.lastEventAt).map((candidate) => {
-    const told = preflight.get(candidate.node)?.get(record.name);
+    const checked = preflight.get(candidate.node)?.get(record.name);
     const isAnswered = (reason: Reason) =>
       reason.rule === 'refuses' &&
-      (hasCode(reason, 'needs-unknown') || told?.unmet.some(({ need }) => need === reason.resource) === true);
-    const unmet = (told?.unmet ?? []).map(({ need, reason }) => refuses('need-unmet', need, reason));
+      (hasCode(reason, 'needs-unknown') || checked?.unmet.some(({ need }) => need === reason.resource) === true);
+    const unmet = (checked?.unmet ?? []).map(({ need, reason }) => refuses('need-unmet', need, reason));
     const others = candidate.reasons.filter(
-      (reason) => !TRANSIENT.has(reason.rule) && (told === undefined || !isAnswered(reason)),
+      (reason) => !TRANSIENT.has(reason.rule) && (checked === undefined || !isAnswered(reason)),
     );
     return { ...candidate, reasons: [...unmet, ...others] };
   });
@@ -323,11 +314,7 @@ function staysText(group: GroupConfig, node: string, isLeft: (resource: Resource
 const listed = (names: readonly string[]) => names.join(' and ');
 
 /** @returns why a changed rule makes the group leave its node, and where it goes; undefined if none does. */
-function evictionText(
-  name: string,
-  owner: string,
-  { state, after }: { readonly state: ClusterState; readonly after: ClusterState },
-): string | undefined {
+function evictionText(name: string, owner: string, { state, after }: Next): string | undefined {
   const now = state.volatile.lastEventAt;
   const record = state.durable.groups[name];
   const reasonIn = (one: ClusterState) => reasonToLeave(one, name, now) ?? pendingYieldText(one, name, now);

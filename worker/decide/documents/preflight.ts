@@ -55,6 +55,9 @@ export interface GroupPreflight {
 /** By node and group. Groups without a reply are absent. */
 export type PreflightResults = ReadonlyMap<string, ReadonlyMap<string, GroupPreflight>>;
 
+/** The replies by node. */
+type Answers = ReadonlyMap<string, PreflightResult>;
+
 export interface PreflightFindings {
   /** Document errors for the groups that no node can run. */
   readonly refused: readonly ProblemError[];
@@ -73,12 +76,11 @@ export function planPreflight(state: ClusterState, config: Config, now: number):
     return [{ group, before, servedBy: owner, serving }];
   });
   const nodes = [...new Set(subjects.flatMap(({ group }) => group.on))];
-  const silent = new Map(
-    nodes.flatMap((node) => {
-      const silence = absenceOf(state, node, now) ?? missingCapability(state, node);
-      return silence === undefined ? [] : [[node, silence] as const];
-    }),
-  );
+  const silent = new Map<string, string>();
+  for (const node of nodes) {
+    const silence = absenceOf(state, node, now) ?? missingCapability(state, node);
+    if (silence !== undefined) silent.set(node, silence);
+  }
   const questions = new Map(
     nodes
       .filter((node) => !silent.has(node))
@@ -163,10 +165,7 @@ function hasOtherCheck(node: string, id: string, { group, before, serving }: Sub
 }
 
 /** @param answers by node. Nodes that have not answered in time are missing. */
-export function evaluatePreflight(
-  inquiry: PreflightPlan,
-  answers: ReadonlyMap<string, PreflightResult>,
-): PreflightFindings {
+export function evaluatePreflight(inquiry: PreflightPlan, answers: Answers): PreflightFindings {
   const refused: ProblemError[] = [];
   const doubts: Record<string, Doubt> = {};
   const preflight = new Map<string, Map<string, GroupPreflight>>();
@@ -210,11 +209,7 @@ function resultOf(
 const isAbsent = (answer: PreflightResult | undefined, group: string, resource: string): boolean =>
   answer?.refusals.some((one) => one.group === group && one.resource === resource && one.absent === true) === true;
 
-function doubtOf(
-  subject: Subject,
-  { questions, silent }: PreflightPlan,
-  answers: ReadonlyMap<string, PreflightResult>,
-): Doubt {
+function doubtOf(subject: Subject, { questions, silent }: PreflightPlan, answers: Answers): Doubt {
   const { group } = subject;
   const doubt: Doubt = { cannot: [], can: [], unknown: [] };
   const needed = new Set(group.resources.filter(({ policy }) => isNeeded(policy)).map(({ id }) => id));
@@ -300,7 +295,7 @@ function pathOf(resource: ResourceDeclaration, index: number): (string | number)
 }
 
 /** One error for each resource that nodes cannot run, with their reasons. */
-function errorsIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<string, PreflightResult>): ProblemError[] {
+function errorsIn(group: GroupConfig, doubt: Doubt, answers: Answers): ProblemError[] {
   const { cannot } = doubt;
   const lasting = cannot.filter(({ passes }) => passes !== true);
   return group.resources.flatMap((resource, index) => {
@@ -314,13 +309,11 @@ function errorsIn(group: GroupConfig, doubt: Doubt, answers: ReadonlyMap<string,
     const meant = [...answers.values()]
       .flatMap(({ refusals }) => refusals)
       .find((one) => one.group === group.name && one.resource === id && one.meant !== undefined)?.meant;
-    return [
-      {
-        path: pathText(['groups', group.name, ...pathOf(resource, index)]),
-        detail: `${reasons.join('; ')}${unaskedText(doubt)}`,
-        ...(meant === undefined ? {} : { suggestion: meant }),
-        acceptRisk: UNABLE_RISK,
-      },
-    ];
+    return {
+      path: pathText(['groups', group.name, ...pathOf(resource, index)]),
+      detail: `${reasons.join('; ')}${unaskedText(doubt)}`,
+      ...(meant === undefined ? {} : { suggestion: meant }),
+      acceptRisk: UNABLE_RISK,
+    };
   });
 }

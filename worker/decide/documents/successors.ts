@@ -7,7 +7,7 @@ import type { Outcome } from '../model/events.ts';
 import { freeLeaseName, leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { mapValues, newGroup, withDurable, withVolatile } from '../model/records.ts';
-import type { ClusterState, GroupRecord } from '../model/state.ts';
+import type { ClusterState, Durable, GroupRecord } from '../model/state.ts';
 import { clearFailuresIfChanged } from '../placement/failure.ts';
 import { keepPrerequisites } from '../placement/prerequisites.ts';
 
@@ -18,11 +18,14 @@ interface Overlap {
   readonly count: number;
 }
 
+/** Maps the names of groups in one document to those in another. */
+export type Names = ReadonlyMap<string, string>;
+
 /**
  * Matches new groups to existing ones: first by name and a shared key, then by most shared keys, then by name alone.
  * @returns the current name of each group of the new document. New groups are absent.
  */
-export function formerNames(state: ClusterState, next: Config): ReadonlyMap<string, string> {
+export function formerNames(state: ClusterState, next: Config): Names {
   const former = new Map<string, string>();
   const heirs = new Map<string, string>();
   const inherit = (heir: string, name: string) => {
@@ -72,17 +75,13 @@ function reportedKeys(state: ClusterState): ReadonlyMap<string, ExclusiveKeys> {
 }
 
 /** Maps old names to new ones. A removed group is renamed too if another group takes its name. */
-function newNames(state: ClusterState, next: Config): ReadonlyMap<string, string> {
+function newNames(state: ClusterState, next: Config): Names {
   const heirs = new Map([...formerNames(state, next)].map(([heir, name]) => [name, heir]));
   return namesAfter(state, heirs, next);
 }
 
 /** @param heirs maps an old name to the group of `next` that inherits its lease. */
-export function namesAfter(
-  state: ClusterState,
-  heirs: ReadonlyMap<string, string>,
-  next: Config,
-): ReadonlyMap<string, string> {
+export function namesAfter(state: ClusterState, heirs: Names, next: Config): Names {
   const taken = new Set([...Object.keys(state.durable.groups), ...Object.keys(next.groups)]);
   const names = new Map<string, string>();
   for (const name of Object.keys(state.durable.groups)) {
@@ -95,20 +94,21 @@ export function namesAfter(
 }
 
 /** The records for the groups of a new document. Removed groups stay until they are released. */
-export function carryOverGroups(
-  before: ClusterState,
-  next: Config,
-  now: number,
-): { readonly state: ClusterState; readonly renamed: ReadonlyMap<string, string> } {
+export function carryOverGroups(before: ClusterState, next: Config, now: number) {
   const renamed = newNames(before, next);
   const state = withGroupsCarriedOver(before, renamed, next);
-  const groups = { ...state.durable.groups };
-  for (const name of Object.keys(next.groups)) {
+  return { state: withDurable(state, { groups: withNewGroups(state.durable.groups, next, now) }), renamed };
+}
+
+/** Adds a record for each group of the document that has none. */
+export function withNewGroups(known: Durable['groups'], config: Config | null, now: number): Durable['groups'] {
+  const groups = { ...known };
+  for (const name of Object.keys(config?.groups ?? {})) {
     if (groups[name] !== undefined) continue;
     const id = freeLeaseName(name, Object.values(groups));
     groups[name] = id === name ? newGroup(name, now) : { ...newGroup(name, now), id };
   }
-  return { state: withDurable(state, { groups }), renamed };
+  return groups;
 }
 
 /** For forecasts: the cluster as if its groups and leases had always had the names in `next`. */
@@ -148,11 +148,7 @@ export function withDocumentNames(state: ClusterState, next: Config | null): Clu
  * Prepares the stored groups for the next document. Leases keep their names and still cover their resources (C8).
  * @param renamed maps old names to new ones.
  */
-export function withGroupsCarriedOver(
-  state: ClusterState,
-  renamed: ReadonlyMap<string, string>,
-  next: Config,
-): ClusterState {
+export function withGroupsCarriedOver(state: ClusterState, renamed: Names, next: Config): ClusterState {
   const records = Object.values(state.durable.groups).map((record) => {
     const name = renamed.get(record.name) ?? record.name;
     const kept = keepPrerequisites(state, recordCoveredKeys(state, record, next.groups[name]), next.groups[name]);
@@ -175,7 +171,7 @@ export function freeName(wanted: string, taken: Set<string>): string {
 }
 
 /** Renames groups in everything but their own records. */
-function withNames(state: ClusterState, renamed: ReadonlyMap<string, string>): ClusterState {
+function withNames(state: ClusterState, renamed: Names): ClusterState {
   if (renamed.size === 0) return state;
   const nameOf = (name: string) => renamed.get(name) ?? name;
   const keys = <T>(record: Readonly<Record<string, T>>) =>
@@ -235,6 +231,6 @@ export function onApply(state: ClusterState, config: Config, now: number): Outco
 }
 
 /** The names that other groups have taken from removed groups. */
-function replacedBy(config: Config, renamed: ReadonlyMap<string, string>): string[] {
+function replacedBy(config: Config, renamed: Names): string[] {
   return [...renamed].flatMap(([from, to]) => (config.groups[to] === undefined ? [from] : []));
 }

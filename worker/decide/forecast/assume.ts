@@ -12,7 +12,7 @@ import { needsDecision } from '../instances/messages.ts';
 import { timingOf } from '../leases/lease.ts';
 import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
 import { memoized } from '../model/memo.ts';
-import { withDurable, withGroup, withoutKeys } from '../model/records.ts';
+import { membersOf, withDurable, withGroup, withoutKeys } from '../model/records.ts';
 import type { Member } from '../model/role-state.ts';
 import type { ClusterState } from '../model/state.ts';
 
@@ -44,11 +44,8 @@ const cachedStatus = memoized((state, _all, now) => statusOf(state, now));
 export const presentStatus = (state: ClusterState, now: number): Status => cachedStatus(state, '', now);
 
 /** Rejects assumptions that name an unknown node. */
-export function unknownNode({ durable }: ClusterState, { down, standby, config }: WhatIf): Rejection | undefined {
-  const joined = Object.values(durable.nodes).filter((node) => !node.removed);
-  const names = [
-    ...new Set([...joined.map(({ name }) => name), ...(durable.config?.nodes ?? []), ...(config?.nodes ?? [])]),
-  ];
+export function unknownNode(state: ClusterState, { down, standby, config }: WhatIf): Rejection | undefined {
+  const names = [...new Set([...membersOf(state), ...(state.durable.config?.nodes ?? []), ...(config?.nodes ?? [])])];
   for (const node of [...down, ...standby]) {
     if (names.includes(node)) continue;
     const meant = nearest(node, names);
@@ -117,8 +114,8 @@ export function withoutProbes(before: ClusterState, now: number): ClusterState {
     if (isMultiPrimary(before, database.name) || promoter === undefined) continue;
     const members = Object.entries(database.roles.members).map(([node, member]): [string, Member] => {
       if (member.probe === undefined) return [node, member];
-      const objection = promotionViolation({ state: before, promoter, database, node, now });
-      const isFit = objection === undefined || !needsDecision(objection);
+      const violation = promotionViolation({ state: before, promoter, database, node, now });
+      const isFit = violation === undefined || !needsDecision(violation);
       return [node, { ...member, probe: undefined, standing: isFit ? member.standing && 'current' : 'stale' }];
     });
     state = withGroup(state, { ...database, roles: { ...database.roles, members: Object.fromEntries(members) } });

@@ -5,7 +5,7 @@ import type { Failures, Simulation } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Incremental } from '../../../schemas/document/incremental.ts';
 import { computedOnce } from '../model/memo.ts';
-import { iso } from '../model/records.ts';
+import { iso, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import type { Rejection, WhatIf } from './assume.ts';
 import { presentStatus } from './assume.ts';
@@ -100,20 +100,14 @@ function concernedBy(state: ClusterState, node: string, now: number): ClusterSta
     volatile.awaited[name]?.node === node ||
     volatile.yields[name]?.to === node ||
     (config.groups[name]?.everywhere === true && config.groups[name].on.includes(node));
-  const names = new Set(
-    Object.values(durable.groups)
-      .filter(concerns)
-      .map(({ name }) => name),
-  );
+  const concerned = Object.values(durable.groups).filter(concerns);
+  const names = new Set(concerned.map(({ name }) => name));
   const related = relatedIn(config);
   // the iteration also visits the names that it adds
   for (const name of names) for (const other of related.get(name) ?? []) names.add(other);
   const these = <T>(groups: Readonly<Record<string, T>>) =>
     Object.fromEntries(Object.entries(groups).filter(([name]) => names.has(name)));
-  return {
-    durable: { ...durable, config: { ...config, groups: these(config.groups) }, groups: these(durable.groups) },
-    volatile,
-  };
+  return withDurable(state, { config: { ...config, groups: these(config.groups) }, groups: these(durable.groups) });
 }
 
 /** True if unrelated groups can block each other: the data is in doubt (C7), or a resource has changed group (C8). */

@@ -9,7 +9,7 @@ import type { LeaseVerdict, NodeConfig, Observation, Reply } from '../../../sche
 import type { Claim, GroupReport, HeldLease, Release, Report, Voters } from '../../../schemas/wire/report.ts';
 import { isSame, memberChange } from '../documents/members.ts';
 import { defersStarts } from '../leases/exclusive-keys.ts';
-import { currentOwner, timingOf } from '../leases/lease.ts';
+import { ownedGroups, timingOf } from '../leases/lease.ts';
 import type { ClusterState, GroupRun, NodeLive } from '../model/state.ts';
 import type { WhatIf } from './assume.ts';
 import type { ActionTimes, Interruptions } from './interruptions.ts';
@@ -96,7 +96,7 @@ export class ModelAgent {
     const { durable, volatile } = state;
     const { agentVersion, abilities } = durable.nodes[node] ?? {};
     const live = volatile.nodes[node];
-    const owned = Object.values(durable.groups).filter((group) => currentOwner(state, group, now) === node);
+    const owned = ownedGroups(state, node, now);
     this.node = node;
     this.#context = context;
     this.#identity = fresh?.identity ?? {

@@ -1,11 +1,11 @@
 /**
  * Where the groups of a document run in a cluster that does not exist yet. The real decisions run in virtual time with healthy model agents: every node
- * has a watchdog and every ability, every DRBD copy is in sync, every need is met, and every start succeeds.
+ * has a watchdog and every capability, every DRBD copy is in sync, every need is met, and every start succeeds.
  */
 import type { Config } from '../../../schemas/document/config.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { RESOURCE_CAPABILITIES } from '../../../schemas/resources/index.ts';
-import * as abilities from '../../../schemas/wire/capabilities.ts';
+import * as capabilities from '../../../schemas/wire/capabilities.ts';
 import type { DrbdReplica } from '../../../schemas/wire/replicas.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { decide, emptyState } from '../decide.ts';
@@ -29,10 +29,10 @@ export interface Ordered {
   readonly standby?: readonly string[];
 }
 
-const AGENT_ABILITIES = Object.values(abilities).flatMap((one) =>
-  typeof one === 'string' && one !== abilities.OLD_GUARD ? [one] : [],
+const AGENT_CAPABILITIES = Object.values(capabilities).flatMap((one) =>
+  typeof one === 'string' && one !== capabilities.OLD_GUARD ? [one] : [],
 );
-const ABILITIES = [...new Set([...AGENT_ABILITIES, ...RESOURCE_CAPABILITIES])];
+const CAPABILITIES = [...new Set([...AGENT_CAPABILITIES, ...RESOURCE_CAPABILITIES])];
 /** Replaces every `failback` delay, whose length does not affect the final placement. */
 const FAILBACK_MS = 1_000;
 /** The time between two rounds of reports while something changes. */
@@ -86,7 +86,7 @@ class HealthyCluster {
     const { cluster, timing } = this.#config;
     const state = emptyState(cluster, this.#state.durable.history, 'instance', this.#now);
     const context = { state, backs: () => true, ledger: new Interruptions(), times: new ActionTimes(this.#state) };
-    const identity = { incarnation: `boot-${++this.#boots}`, agentVersion: 'model', abilities: ABILITIES };
+    const identity = { incarnation: `boot-${++this.#boots}`, agentVersion: 'model', abilities: CAPABILITIES };
     this.#agents.set(node, new ModelAgent(node, context, this.#now, { identity, timing }));
     this.#introductions.set(node, { fuse: { kind: 'watchdog', timeoutMs: 1_000 }, copies: this.#copiesOf(node) });
   }

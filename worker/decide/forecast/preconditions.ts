@@ -14,7 +14,7 @@ export class Preconditions {
   readonly #node: string;
   readonly #owned: readonly GroupRecord[];
   readonly #preflight: Preflight;
-  #hindered: readonly Refusal[];
+  #transientBlockers: readonly Refusal[];
   /** The node has applied the new document. */
   #applied = false;
   #unreported: Changes = {};
@@ -24,7 +24,7 @@ export class Preconditions {
     this.#node = node;
     this.#owned = owned;
     this.#preflight = preflight;
-    this.#hindered = state.volatile.nodes[node]?.hindered ?? [];
+    this.#transientBlockers = state.volatile.nodes[node]?.hindered ?? [];
   }
 
   /** Fields for the next report. */
@@ -33,7 +33,7 @@ export class Preconditions {
     const leftovers = orphans.map(({ group, resource, reason }) => ({ group, resource, reason }));
     return {
       ...this.#unreported,
-      ...(this.#hindered.length === 0 ? {} : { hindered: [...this.#hindered] }),
+      ...(this.#transientBlockers.length === 0 ? {} : { hindered: [...this.#transientBlockers] }),
       ...(leftovers.length === 0 ? {} : { leftovers }),
     };
   }
@@ -56,7 +56,7 @@ export class Preconditions {
     const stands = ({ group, ofNode }: Refusal) => ofNode === true || !preflight.has(group);
     const judged = [...preflight];
     this.#applied = true;
-    this.#hindered = this.#hindered.filter(stands);
+    this.#transientBlockers = this.#transientBlockers.filter(stands);
     this.#unreported = {
       standings,
       refusals: [...refusals.filter(stands), ...judged.flatMap(([, of]) => of.refusals)],

@@ -7,7 +7,7 @@ import { statusOf } from '../cluster-status.ts';
 import { changedMembers } from '../documents/members.ts';
 import { timingOf } from '../leases/lease.ts';
 import { abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
-import { iso } from '../model/records.ts';
+import { iso, mapValues } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import type { Liveness, WhatIf } from './assume.ts';
 import { presentStatus } from './assume.ts';
@@ -24,13 +24,13 @@ export interface Ending {
   readonly alive: ReadonlyMap<string, Liveness>;
   readonly ledger: Interruptions;
   /** In a coordinator outage: the groups at its start, those that keep running, and why the others stop. */
-  readonly outage:
-    | {
-        readonly shown: Status['groups'];
-        readonly goesOn: ReadonlyMap<string, { readonly starts: boolean }>;
-        readonly ends: ReadonlyMap<string, string>;
-      }
-    | undefined;
+  readonly outage: Outage | undefined;
+}
+
+interface Outage {
+  readonly shown: Status['groups'];
+  readonly goesOn: ReadonlyMap<string, { readonly starts: boolean }>;
+  readonly ends: ReadonlyMap<string, string>;
 }
 
 type Shown = Status['groups'][string];
@@ -68,10 +68,7 @@ export function simulationOf(ending: Ending): Simulation {
 }
 
 /** `unnoticedMs` is for an owner that was about to renew, `stoppedMs` for one that has just renewed. */
-function absenceOf(
-  { before, after }: Ending,
-  { goesOn }: NonNullable<Ending['outage']>,
-): NonNullable<Simulation['absence']> {
+function absenceOf({ before, after }: Ending, { goesOn }: Outage): NonNullable<Simulation['absence']> {
   const { leaseMs, stopMs, renewMs } = timingOf(after);
   const promised = Object.keys(before.durable.groups).filter(
     (name) => after.durable.config?.groups[name]?.requires === null,
@@ -85,10 +82,7 @@ function absenceOf(
 }
 
 /** The status of the groups after the leases have expired, with no coordinator to grant new ones. */
-function withoutCoordinator(
-  { shown, goesOn, ends }: NonNullable<Ending['outage']>,
-  { durable }: ClusterState,
-): Status['groups'] {
+function withoutCoordinator({ shown, goesOn, ends }: Outage, { durable }: ClusterState): Status['groups'] {
   const then = (name: string, { state: _, reason: __, ...group }: Shown): Shown => {
     const alone = { ...group, owner: null, candidates: [] };
     if (durable.groups[name]?.desired === 'stopped') return { ...alone, state: 'stopped' };
@@ -97,14 +91,12 @@ function withoutCoordinator(
     const reason = `the coordinator is unreachable: no lease is renewed or granted${because}`;
     return { ...alone, state: 'waiting', reason };
   };
-  return Object.fromEntries(
-    Object.entries(shown).map(([name, group]) => {
-      const stands = goesOn.get(name);
-      if (stands === undefined) return [name, then(name, group)];
-      const { reason: _, ...started } = group;
-      return [name, stands.starts ? { ...started, state: 'running', candidates: [] } : { ...group, candidates: [] }];
-    }),
-  );
+  return mapValues(shown, (group, name): Shown => {
+    const stands = goesOn.get(name);
+    if (stands === undefined) return then(name, group);
+    const { reason: _, ...started } = group;
+    return stands.starts ? { ...started, state: 'running', candidates: [] } : { ...group, candidates: [] };
+  });
 }
 
 function groupOf(ending: Ending, name: string, before: Shown | undefined, after: Shown | undefined): SimulatedGroup {

@@ -40,7 +40,7 @@ export function withReplicaStatuses(state: ClusterState, instances: GroupRecord,
   const isProbed = before.members[primary]?.probe !== undefined;
   const isProbeFailing = before.members[primary]?.probe?.error !== undefined;
   const healthy = isCutOff(state, instances, primary) ? undefined : healthOf(state, instances, primary);
-  const standingOf = (node: string, member: Member): ReplicaStatus | undefined => {
+  const replicaStatusOf = (node: string, member: Member): ReplicaStatus | undefined => {
     if (!isProbed || member.probe === undefined) return undefined;
     if (node === primary) return 'current';
     const { standing = 'unconfirmed' } = member;
@@ -52,7 +52,7 @@ export function withReplicaStatuses(state: ClusterState, instances: GroupRecord,
     return replicates(standby, healthy) ? 'current' : standing; // mutant: promotion/replicating
   };
   return Object.entries(before.members).reduce(
-    (roles, [node, member]) => withMember(roles, node, { standing: standingOf(node, member) }),
+    (roles, [node, member]) => withMember(roles, node, { standing: replicaStatusOf(node, member) }),
     isProbeFailing && healthy !== undefined && isUnobserved(healthy) ? withUnobservedPrimary(before, primary) : before,
   );
 }

@@ -187,3 +187,8 @@ export function countedLeaseMs(state: ClusterState, lease: Lease, report: Report
 export function isRestarting(state: ClusterState, group: GroupRecord, now: number): boolean {
   return group.restarting?.epoch === group.lease?.epoch && currentOwner(state, group, now) !== undefined;
 }
+
+/** The groups that the node owns, or may still own. */
+export function ownedGroups(state: ClusterState, node: string, now: number): GroupRecord[] {
+  return Object.values(state.durable.groups).filter((group) => currentOwner(state, group, now) === node);
+}

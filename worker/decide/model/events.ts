@@ -132,3 +132,5 @@ export type CoordinatorEvent =
   /** Replaces a lost coordinator. `config`: the document of the recovery snapshot, or null if it has none. */
   | { readonly type: 'adopt'; readonly adoption: Adoption; readonly config: Config | null }
   | { readonly type: 'cancel'; readonly operation: string };
+
+export type EventOf<Type extends CoordinatorEvent['type']> = Extract<CoordinatorEvent, { type: Type }>;

@@ -110,6 +110,10 @@ export function newNode(name: string, publicKey: string, now: number): NodeRecor
   };
 }
 
+export function membersOf({ durable }: ClusterState): string[] {
+  return Object.values(durable.nodes).flatMap(({ name, removed }) => (removed ? [] : [name]));
+}
+
 /** When the node got its current key, or was removed. */
 export function memberSince({ joinedAt, memberChangedAt = joinedAt }: NodeRecord): number {
   return memberChangedAt;

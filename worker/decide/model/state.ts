@@ -332,8 +332,8 @@ export interface NodeLive extends Facts<'memory'> {
   readonly firstSeenAt?: number;
   /** A5: the leases, by lease name, that this incarnation has confirmed as ended. */
   readonly letGo?: Report['letGo'] | undefined;
-  /** Orphans in its latest report: resources that run without a lease. `told`: the event was emitted. */
-  readonly leftovers: readonly (OrphanReport & { readonly told: boolean })[];
+  /** Orphans in its latest report: resources that run without a lease. `emitted`: the event was emitted. */
+  readonly leftovers: readonly (OrphanReport & { readonly emitted: boolean })[];
   /** By group that it refuses: since when, as far as this instance knows. */
   readonly refusesSince?: Readonly<Record<string, number>> | undefined;
   /**
@@ -351,7 +351,7 @@ export interface NodeLive extends Facts<'memory'> {
   /** By lease name of a promotable group: the latest replication probe. Undefined: an instance without a probe. */
   readonly replication?: Readonly<Record<string, Probed | undefined>> | undefined;
   /** Another incarnation that reported as this node while this one was alive. */
-  readonly rival: { readonly incarnation: string; readonly at: number; readonly told: boolean } | null;
+  readonly rival: { readonly incarnation: string; readonly at: number; readonly emitted: boolean } | null;
 }
 
 export interface Renewal {
@@ -408,7 +408,7 @@ export interface Volatile {
       }
     >
   >;
-  /** By group without an owner: the node that should claim it, and since when (pass-over.ts). */
+  /** By group without an owner: the node that should claim it, and since when (reconcile/claim-timeout.ts). */
   readonly awaited: Readonly<Record<string, { readonly node: string; readonly since: number }>>;
 }
 

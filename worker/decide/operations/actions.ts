@@ -5,7 +5,7 @@ import { restoredConfigBlocker } from '../documents/role-changes.ts';
 import { yetToReport } from '../leases/history.ts';
 import { actionBlockerText, inForce, requiredFirst, unmanagedReason } from '../leases/maintenance.ts';
 import { groupsOfDatabase } from '../model/databases.ts';
-import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import type { CoordinatorEvent, EventOf, Outcome } from '../model/events.ts';
 import { event, refuse, unknownGroup, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
 import { iso, withDurable, withGroup, withNode, withOperation, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeRecord, Pause } from '../model/state.ts';
@@ -141,8 +141,6 @@ function onConfirmHistory(state: ClusterState, now: number): Outcome {
 
 // The actions pause, resume and maintenance.
 
-type Event<T extends CoordinatorEvent['type']> = Extract<CoordinatorEvent, { type: T }>;
-
 /** A pause that is in force gets a new end and a new reason. */
 function renewed(before: Pause | null, { forMs, reason }: { forMs: number; reason: string }, now: number): Pause {
   return { since: inForce(before, now)?.since ?? now, until: now + forMs, reason };
@@ -156,7 +154,7 @@ function selectGroups(state: ClusterState, name: string | null): readonly GroupR
   return groups[name] === undefined ? [] : groupsOfDatabase(state, name).flatMap((one) => groups[one] ?? []);
 }
 
-function onPause(before: ClusterState, action: Event<'pause'>, now: number): Outcome {
+function onPause(before: ClusterState, action: EventOf<'pause'>, now: number): Outcome {
   const groups = selectGroups(before, action.group);
   if (groups.length === 0)
     return action.group === null
@@ -170,7 +168,7 @@ function onPause(before: ClusterState, action: Event<'pause'>, now: number): Out
 }
 
 /** Ignores groups that are not paused, but is refused for a group that is unmanaged for another reason. */
-function onResume(before: ClusterState, action: Event<'resume'>, now: number): Outcome {
+function onResume(before: ClusterState, action: EventOf<'resume'>, now: number): Outcome {
   const groups = selectGroups(before, action.group);
   if (groups.length === 0 && action.group !== null) return unknownGroup(before, action.group);
   const paused = groups.filter(({ pause }) => pause !== null);
@@ -190,7 +188,7 @@ function onResume(before: ClusterState, action: Event<'resume'>, now: number): O
 function onMaintenance(
   before: ClusterState,
   record: NodeRecord,
-  action: Event<'node-maintenance'>,
+  action: EventOf<'node-maintenance'>,
   now: number,
 ): Outcome {
   const maintenance = renewed(record.maintenance, action, now);

@@ -16,24 +16,20 @@ import {
   termOf,
 } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { namesAfter, withGroupsCarriedOver } from '../documents/successors.ts';
+import { namesAfter, withGroupsCarriedOver, withNewGroups } from '../documents/successors.ts';
 import { isAwaitingNodes, missingSinceRestore, yetToReport } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import type { CoordinatorEvent, Effect, Outcome } from '../model/events.ts';
-import { freeLeaseName, groupOfLease } from '../model/group-names.ts';
+import type { Effect, EventOf, Outcome } from '../model/events.ts';
+import { groupOfLease } from '../model/group-names.ts';
 import { event, refuse } from '../model/outcome.ts';
-import { memberSince, newGroup, newNode, withDurable } from '../model/records.ts';
+import { mapValues, memberSince, newGroup, newNode, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
 import { withBarred } from './node-actions.ts';
 import { upcoming } from './schedule.ts';
 import { onTrial } from './trial.ts';
 
-export function onAdopt(
-  before: ClusterState,
-  { adoption, config }: Extract<CoordinatorEvent, { type: 'adopt' }>,
-  now: number,
-): Outcome {
-  const { spare, epochs } = adoption;
+export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'adopt'>, now: number): Outcome {
+  const { spare: snapshot, epochs } = adoption;
   const { durable } = before;
   const kind = classifyAdoption(before, adoption);
   if (kind === 'of-another')
@@ -44,13 +40,13 @@ export function onAdopt(
     );
   if (kind === 'here') return { state: before, effects: [] };
   const known = withWriterLost(
-    adoptsSnapshot(before, adoption).spare ? withSnapshot(before, spare, config, now) : before,
+    adoptsSnapshot(before, adoption).spare ? withSnapshot(before, snapshot, config, now) : before,
   );
   const restored = {
     since: now,
     reported: [],
     confirmed: false,
-    gathers: { spare: spare.version },
+    gathers: { spare: snapshot.version },
     longestLeaseMs: Math.max(durable.restored?.longestLeaseMs ?? 0, timingOf(known).leaseMs),
   };
   const highestEpochs = { ...known.durable.highestEpochs };
@@ -59,15 +55,15 @@ export function onAdopt(
   const reported = reportedGeneration(adoption);
   const isAhead = termOf(durable.generation) > termOf(reported);
   const generation = isAhead ? durable.generation : nextTerm(Math.max(reported, durable.generation));
-  const state = withDurable(known, { history: spare.history, generation, highestEpochs, restored });
-  const webhooksLost = isEmpty(before) && spare.webhooks;
+  const state = withDurable(known, { history: snapshot.history, generation, highestEpochs, restored });
+  const webhooksLost = isEmpty(before) && snapshot.webhooks;
   const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
-  const dropped = lostOperationEvents(spare.timed ?? [], durable, now);
+  const dropped = lostOperationEvents(snapshot.timed ?? [], durable, now);
   return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
 }
 
-const reportedGeneration = ({ spare, coordinator }: Adoption) =>
-  Math.max(coordinator?.generation ?? 0, readVersion(spare.version).generation);
+const reportedGeneration = ({ spare: snapshot, coordinator }: Adoption) =>
+  Math.max(coordinator?.generation ?? 0, readVersion(snapshot.version).generation);
 
 /**
  * `here`: this coordinator is already in charge. `later`: it still awaits nodes, and started from an earlier snapshot.
@@ -75,11 +71,11 @@ const reportedGeneration = ({ spare, coordinator }: Adoption) =>
  */
 function classifyAdoption(state: ClusterState, adoption: Adoption): 'of-another' | 'here' | 'later' | 'new' {
   const { durable, volatile } = state;
-  const { spare, coordinator } = adoption;
+  const { spare: snapshot, coordinator } = adoption;
   if (isEmpty(state)) return 'new';
-  if (durable.history !== spare.history) return 'of-another';
+  if (durable.history !== snapshot.history) return 'of-another';
   const began = isAwaitingNodes({ durable }) ? durable.restored?.gathers?.spare : undefined;
-  if (began !== undefined && isLaterSnapshot(spare.version, began)) return 'later';
+  if (began !== undefined && isLaterSnapshot(snapshot.version, began)) return 'later';
   const isKnown = coordinator?.instance === volatile.instance;
   return isKnown || termOf(durable.generation) > termOf(reportedGeneration(adoption)) ? 'here' : 'new';
 }
@@ -87,10 +83,7 @@ function classifyAdoption(state: ClusterState, adoption: Adoption): 'of-another'
 const isEmpty = ({ durable }: ClusterState) => durable.revision === 0 && Object.keys(durable.nodes).length === 0;
 
 /** Whether to adopt the snapshot, and its document. At equal revisions the coordinator's own data may be newer. */
-export function adoptsSnapshot(
-  state: ClusterState,
-  adoption: Adoption,
-): { readonly spare: boolean; readonly document: boolean } {
+export function adoptsSnapshot(state: ClusterState, adoption: Adoption) {
   const kind = classifyAdoption(state, adoption);
   const { revision } = state.durable;
   const isNewer = (kind === 'new' || kind === 'later') && adoption.spare.revision > revision;
@@ -98,32 +91,31 @@ export function adoptsSnapshot(
   return { spare: isNewer || isAsNew, document: isNewer };
 }
 
-/** The lost coordinator may since have recorded that an owner wrote without its peers (placement/copies.ts). */
+/** The lost coordinator may since have recorded that an owner wrote without its peers (leases/replicas.ts). */
 export function withWriterLost(state: ClusterState): ClusterState {
-  const groups = Object.entries(state.durable.groups).map(([name, group]) => [name, { ...group, writerLost: true }]);
-  return withDurable(state, { groups: Object.fromEntries(groups) });
+  return withDurable(state, { groups: mapValues(state.durable.groups, (group) => ({ ...group, writerLost: true })) });
 }
 
 /** Overwrites the stored state with the snapshot, but keeps the facts that nodes have reported about themselves. */
 function withSnapshot(
   stored: ClusterState,
-  spare: RecoverySnapshot,
+  snapshot: RecoverySnapshot,
   reported: Durable['config'],
   now: number,
 ): ClusterState {
-  const config = spare.revision === stored.durable.revision ? stored.durable.config : reported;
-  const named = config === null ? stored : withNamesOf(stored, spare, config);
+  const config = snapshot.revision === stored.durable.revision ? stored.durable.config : reported;
+  const named = config === null ? stored : withNamesOf(stored, snapshot, config);
   // C3: a different key may be a different machine, which does not know its predecessor's promises.
-  const before = spare.nodes
+  const before = snapshot.nodes
     .filter(({ name, publicKey }) => (named.durable.nodes[name]?.publicKey ?? publicKey) !== publicKey)
     .reduce((state, { name }) => withBarred(state, name), named);
   const { durable } = before;
   const nodes: Record<string, NodeRecord> = {};
-  const { at } = readVersion(spare.version);
+  const { at } = readVersion(snapshot.version);
   // A node that the snapshot lacks was removed, unless it joined later.
   for (const node of Object.values(durable.nodes))
     nodes[node.name] = { ...node, removed: node.removed || memberSince(node) <= at };
-  for (const { name, publicKey, mode, maintenance = null, endpoint } of spare.nodes) {
+  for (const { name, publicKey, mode, maintenance = null, endpoint } of snapshot.nodes) {
     const known =
       durable.nodes[name]?.publicKey === publicKey
         ? durable.nodes[name]
@@ -132,7 +124,7 @@ function withSnapshot(
   }
   // Groups that the snapshot lacks keep their records, and their leases end like those of any removed group.
   const groups = { ...durable.groups };
-  for (const { name, lease = name, desired, pause = null } of spare.groups) {
+  for (const { name, lease = name, desired, pause = null } of snapshot.groups) {
     if (config?.groups[name] === undefined) continue;
     groups[name] = {
       ...(groups[name] ?? newGroup(name, now)),
@@ -141,32 +133,31 @@ function withSnapshot(
       pause,
     };
   }
-  for (const name of Object.keys(config?.groups ?? {})) {
-    if (groups[name] !== undefined) continue;
-    const id = freeLeaseName(name, Object.values(groups));
-    groups[name] = { ...newGroup(name, now), ...(id === name ? {} : { id }) };
-  }
-  return withDurable(before, { config, revision: spare.revision, nodes, groups });
+  return withDurable(before, {
+    config,
+    revision: snapshot.revision,
+    nodes,
+    groups: withNewGroups(groups, config, now),
+  });
 }
 
 /** Renames each stored group to the snapshot's name for its lease. Unlisted groups keep their leases. */
-function withNamesOf(state: ClusterState, spare: RecoverySnapshot, config: Config): ClusterState {
+function withNamesOf(state: ClusterState, snapshot: RecoverySnapshot, config: Config): ClusterState {
   const heirs = new Map<string, string>();
-  for (const { name, lease = name } of spare.groups) {
+  for (const { name, lease = name } of snapshot.groups) {
     const known = groupOfLease(state.durable, lease);
     if (known !== undefined && config.groups[name] !== undefined) heirs.set(known.name, name);
   }
   for (const name of Object.keys(state.durable.groups))
-    if (!heirs.has(name) && spare.groups.every((group) => group.name !== name)) heirs.set(name, name);
+    if (!heirs.has(name) && snapshot.groups.every((group) => group.name !== name)) heirs.set(name, name);
   return withGroupsCarriedOver(state, namesAfter(state, heirs, config), config);
 }
 
 /** The reply while nodes are awaited. Older agents do not know the problem `gathering`, and get an empty reply. */
-export function replyAwaitingNodes(state: ClusterState, { abilities }: Report): Outcome {
+export function replyAwaitingNodes(state: ClusterState, report: Report): Outcome {
   const waits = restoredWaitsFor(missingSinceRestore(state));
   const detail = `a new coordinator has taken over, and waits for ${waits}`;
-  const problem =
-    abilities?.includes(KEEPS_RECOVERY_SNAPSHOT) === true ? ({ code: 'gathering', detail } as const) : undefined;
+  const problem = supports(report, KEEPS_RECOVERY_SNAPSHOT) ? ({ code: 'gathering', detail } as const) : undefined;
   return { state, effects: [], verdicts: { problem, leases: [], grants: [], refused: [] } };
 }
 

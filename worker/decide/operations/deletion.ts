@@ -3,6 +3,7 @@ import { someOf } from '../../../schemas/phrases.ts';
 import { nodesWith } from '../instances/instances.ts';
 import { isOver } from '../leases/exclusive-keys.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
+import { membersOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 
 const NODES_ARE_OFF = 'If every node is off for good: --accept-risk=not-really-off';
@@ -18,10 +19,6 @@ export function deletionProblem(state: ClusterState, nodesAreOff: boolean, now: 
   if (alive.length === 0) return nodesAreOff ? undefined : `${problem}. ${NODES_ARE_OFF}`;
   if (!nodesAreOff) return problem;
   return `not every node is off: ${someOf(alive, ', ')} may still report, and ${problem}`;
-}
-
-export function membersOf({ durable }: ClusterState): string[] {
-  return Object.values(durable.nodes).flatMap(({ name, removed }) => (removed ? [] : [name]));
 }
 
 function runningProblem(state: ClusterState, now: number): string | undefined {

@@ -13,9 +13,9 @@ import { namesText } from '../../../schemas/phrases.ts';
 import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/capabilities.ts';
 import type { DrillOrder } from '../../../schemas/wire/drill.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
-import { currentOwner, isHeldBy, timingOf } from '../leases/lease.ts';
+import { currentOwner, isHeldBy, ownerNamed, timingOf } from '../leases/lease.ts';
 import { abstainAfterMs, abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
-import type { Outcome } from '../model/events.ts';
+import type { EventOf, Outcome } from '../model/events.ts';
 import { withGroupNames } from '../model/group-names.ts';
 import { refuse } from '../model/outcome.ts';
 import { isEqual, iso, supports, withOperation, withUpdatedOperation } from '../model/records.ts';
@@ -30,11 +30,7 @@ const activeDrill = ({ operations }: Durable): Drill | undefined => Object.value
 
 const startOf = ({ startedAt }: Operation): number => Date.parse(startedAt);
 
-export function onDrill(
-  state: ClusterState,
-  { forMs, operation: id }: { readonly forMs: number; readonly operation: string },
-  now: number,
-): Outcome {
+export function onDrill(state: ClusterState, { forMs, operation: id }: EventOf<'drill'>, now: number): Outcome {
   const refused = (detail: string) => refuse(state, 'not-possible', detail);
   const other = activeDrill(state.durable);
   if (other !== undefined)
@@ -70,8 +66,7 @@ export function onDrill(
 function initialVerdict(state: ClusterState, { name, everywhere, requires }: GroupConfig, now: number): DrilledGroup {
   if (everywhere === true)
     return { verdict: 'goes-on', node: null, reason: 'it runs on each of its nodes, and needs no lease' };
-  const group = state.durable.groups[name];
-  const node = group === undefined ? undefined : currentOwner(state, group, now);
+  const node = ownerNamed(state, name, now);
   if (node === undefined) return { verdict: 'idle', node: null };
   if (requires === 'uplink') {
     const { leaseMs, stopMs } = timingOf(state);
@@ -199,11 +194,9 @@ function advance(state: ClusterState, operation: Drill, now: number): Operation 
   }
   const owners = Object.values(state.durable.groups).flatMap((group) => {
     const owner = drill.groups[group.name] === undefined ? undefined : currentOwner(state, group, now);
-    return owner === undefined ||
-      !supports(state.durable.nodes[owner], DRILLS) ||
-      state.durable.nodes[owner]?.lost === true
-      ? []
-      : [owner];
+    if (owner === undefined) return [];
+    const record = state.durable.nodes[owner];
+    return supports(record, DRILLS) && record?.lost !== true ? [owner] : [];
   });
   if (owners.some((node) => !drill.done.includes(node))) return { ...operation, progress: progressText(drill, began) };
   const hasPassed = wouldStop(drill).length + withoutResult(drill).length === 0;

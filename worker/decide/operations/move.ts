@@ -12,7 +12,7 @@ import { onBootstrap } from '../instances/quorum.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { actionBlockerText } from '../leases/maintenance.ts';
 import { databasesOf, isDatabase, isMultiPrimary } from '../model/databases.ts';
-import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import type { EventOf, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { withGroup, withOperation, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -23,7 +23,7 @@ import { violationsText, waitReasons } from '../status/group-state.ts';
 import { finish } from './operations.ts';
 import { strandedByMove } from './stranded.ts';
 
-type Move = Pick<Extract<CoordinatorEvent, { type: 'move' }>, 'to' | 'operation' | 'acceptsLoss'>;
+type Move = Pick<EventOf<'move'>, 'to' | 'operation' | 'acceptsLoss'>;
 
 /** Refuses a move that the document rules out, regardless of the cluster's state. */
 export function refusalByDocument(state: ClusterState, name: string, to: string | null): Outcome | undefined {

@@ -4,7 +4,7 @@ import { unconfirmedText } from '../../../messages/reasons.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
-import { currentOwner, freeAtOnce, remainingMs, timingOf } from '../leases/lease.ts';
+import { freeAtOnce, ownedGroups, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { requiredFirst, startBlocker } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
@@ -23,6 +23,7 @@ import {
   deadIncarnations,
   iso,
   memberSince,
+  membersOf,
   newNode,
   withLease,
   withLive,
@@ -54,7 +55,7 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
       'node-exists',
       `the machine that had the name ${name} may still run ${alone.join(', ')}; if it is off, \`holdfast confirm-dead ${name}\` first, or join under another name`,
     );
-  const others = Object.values(state.durable.nodes).filter((node) => !node.removed && node.name !== name);
+  const others = membersOf(state).filter((node) => node !== name);
   if (others.length >= MAX_NODES)
     return refuse(
       state,
@@ -135,7 +136,7 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
   const { name } = record;
   const unleased = instancesOn(state, name, now);
   const runs = lostSince(state, name, now) === undefined ? unleased : [];
-  const owned = [...ownedGroups(state, name, now), ...runs];
+  const owned = [...ownedGroups(state, name, now).map((group) => group.name), ...runs];
   if (owned.length > 0 && !force)
     return refuse(
       state,
@@ -154,13 +155,6 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
     }),
     effects: [event(now, 'node.removed', { node: name, groups: owned })],
   };
-}
-
-/** The groups that the node owns, or may still own. */
-function ownedGroups(state: ClusterState, node: string, now: number): string[] {
-  return Object.values(state.durable.groups)
-    .filter((group) => currentOwner(state, group, now) === node)
-    .map((group) => group.name);
 }
 
 /**

@@ -10,13 +10,13 @@ import { instanceOn, instancesOn, nodesWith, runsEverywhere, servingNodes } from
 import { causeText } from '../instances/messages.ts';
 import { quorumOf } from '../instances/quorum.ts';
 import { lastingViolation } from '../instances/scores.ts';
-import { currentOwner, isRestarting } from '../leases/lease.ts';
+import { currentOwner, isRestarting, ownedGroups } from '../leases/lease.ts';
 import { isGone, lostSince } from '../leases/liveness.ts';
 import { maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
-import { event } from '../model/outcome.ts';
+import { event, failed, type Progress, running, succeeded } from '../model/outcome.ts';
 import { iso, withDurable, withoutKeys, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Pause } from '../model/state.ts';
 import { activeFailure } from '../placement/failure.ts';
@@ -27,12 +27,6 @@ import { groupState, silenceOf, violationsText, waitReasons } from '../status/gr
 import { everywhereState } from '../status/instances.ts';
 import { mayRunOnPromises } from '../status/outage.ts';
 import { restartProgress } from './restart.ts';
-
-type Progress = Pick<Operation, 'state' | 'progress'>;
-
-const running = (progress: string): Progress => ({ state: 'running', progress });
-const succeeded = (progress: string): Progress => ({ state: 'succeeded', progress });
-const failed = (progress: string): Progress => ({ state: 'failed', progress });
 
 export function endOperations(before: ClusterState, now: number): Outcome {
   // A group drill tracks its own moves.
@@ -93,7 +87,7 @@ function drainProgress(state: ClusterState, node: string, now: number): Progress
     if (problem === undefined) return failed('the node was made ready again meanwhile');
     return failed(`${problem}; the database stays on ${node}, which is not drained`);
   }
-  const owned = Object.values(state.durable.groups).filter((group) => currentOwner(state, group, now) === node);
+  const owned = ownedGroups(state, node, now);
   const unleased = lostSince(state, node, now) === undefined ? instancesOn(state, node, now) : [];
   if (owned.length + unleased.length === 0) return succeeded(`${node} runs nothing`);
   const window = maintenance(state, node, now);

@@ -5,13 +5,13 @@
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { markDataStale } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import type { EventOf, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { memberSince, newNode, withNode, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { withBarred } from './node-actions.ts';
 
-type Proof = Omit<Extract<CoordinatorEvent, { type: 'recall' }>, 'type' | 'node'>;
+type Proof = Omit<EventOf<'recall'>, 'type' | 'node'>;
 
 /** True if the proof is newer than the node's record. */
 export function isNewerProof(known: NodeRecord | undefined, { publicKey, since }: Proof): boolean {
@@ -19,11 +19,7 @@ export function isNewerProof(known: NodeRecord | undefined, { publicKey, since }
   return (known.removed || known.publicKey !== publicKey) && since > memberSince(known); // mutant: recall/removed-since
 }
 
-export function onRecall(
-  before: ClusterState,
-  { node, publicKey, since }: Extract<CoordinatorEvent, { type: 'recall' }>,
-  now: number,
-): Outcome {
+export function onRecall(before: ClusterState, { node, publicKey, since }: EventOf<'recall'>, now: number): Outcome {
   const known = before.durable.nodes[node];
   if (!isNewerProof(known, { publicKey, since })) return { state: before, effects: [] };
   const others = Object.values(before.durable.nodes).filter(({ name, removed }) => !removed && name !== node);

@@ -4,15 +4,14 @@
  */
 
 import { restartScopeText } from '../../../messages/events/groups.ts';
-import type { Operation } from '../../../schemas/api/api.ts';
 import { namesOffered } from '../../../schemas/spelling.ts';
 import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { canRunEverywhere, instanceOn, instanceSentence, runsEverywhere } from '../instances/instances.ts';
 import { currentOwner, isRestarting } from '../leases/lease.ts';
-import type { CoordinatorEvent, Outcome } from '../model/events.ts';
-import { event, refuse } from '../model/outcome.ts';
+import type { EventOf, Outcome } from '../model/events.ts';
+import { event, failed, type Progress, refuse, running } from '../model/outcome.ts';
 import { supports, withGroup, withOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { successorProblem } from '../reconcile/handover.ts';
@@ -21,13 +20,11 @@ import { releaseOrder } from '../reconcile/release.ts';
 import { countedNodes } from '../reconcile/rollout.ts';
 import { rolloutBlockerText } from '../status/instances.ts';
 
-type Action = Extract<CoordinatorEvent, { type: 'group-restart' }>;
-
 /** @param blocker a condition that an operator must end first, such as a pause. */
 export function onRestart(
   state: ClusterState,
   group: GroupRecord,
-  { resource, operation: id }: Action,
+  { resource, operation: id }: EventOf<'group-restart'>,
   blocker: string | undefined,
   now: number,
 ): Outcome {
@@ -94,26 +91,16 @@ function yetToRestart(state: ClusterState, group: GroupRecord, now: number): str
 }
 
 /** @returns undefined once every available node has restarted the group. */
-export function restartProgress(
-  state: ClusterState,
-  group: GroupRecord,
-  now: number,
-): Pick<Operation, 'state' | 'progress'> | undefined {
+export function restartProgress(state: ClusterState, group: GroupRecord, now: number): Progress | undefined {
   const left = yetToRestart(state, group, now);
   const node = group.everywhere?.turn?.node;
   const report = node === undefined ? undefined : instanceOn(state, group.name, node, now);
   if (node !== undefined && report !== undefined && (report.state === 'failed' || report.state === 'held'))
-    return {
-      state: 'failed',
-      progress: rolloutBlockerText(state, group, now) ?? `${instanceSentence(node, report)}; no other node waits`,
-    };
+    return failed(rolloutBlockerText(state, group, now) ?? `${instanceSentence(node, report)}; no other node waits`);
   const blocked = node === undefined ? undefined : successorProblem(state, group, node, now);
   if (blocked !== undefined)
-    return {
-      state: 'failed',
-      progress: `${blocked}; the instance on ${node} keeps running, and is restarted when a standby can take over`,
-    };
+    return failed(`${blocked}; the instance on ${node} keeps running, and is restarted when a standby can take over`);
   if (left.length === 0 && node === undefined) return undefined;
   const next = node === undefined ? `yet to restart it: ${left.join(', ')}` : `${node} is restarting it`;
-  return { state: 'running', progress: rolloutBlockerText(state, group, now) ?? next };
+  return running(rolloutBlockerText(state, group, now) ?? next);
 }

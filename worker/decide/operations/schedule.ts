@@ -9,9 +9,9 @@ import { formatElapsed } from '../../../schemas/duration.ts';
 import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { MAX_SCHEDULED, SCHEDULE_GRACE_MS, SCHEDULE_MAX_MS } from '../../../schemas/limits.ts';
 import { isDataVerified } from '../leases/history.ts';
-import { currentOwner } from '../leases/lease.ts';
+import { currentOwner, ownedGroups } from '../leases/lease.ts';
 import { actionBlockerText, maintenance } from '../leases/maintenance.ts';
-import type { CoordinatorEvent, Outcome, Schedulable } from '../model/events.ts';
+import type { EventOf, Outcome, Schedulable } from '../model/events.ts';
 import { refuse, withJoinedNode, withKnownGroup } from '../model/outcome.ts';
 import { iso, withOperation, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
@@ -37,7 +37,7 @@ export function upcoming(durable: Pick<Durable, 'operations'>): Upcoming[] {
 
 export function onSchedule(
   state: ClusterState,
-  { action, at, operation: id }: Extract<CoordinatorEvent, { type: 'schedule' }>,
+  { action, at, operation: id }: EventOf<'schedule'>,
   now: number,
 ): Outcome {
   const blocker = scheduleRefusal(state, at, now);
@@ -94,7 +94,7 @@ function attempt(state: ClusterState, action: Schedulable, operation: string, no
 function drainBlocker(state: ClusterState, { name }: NodeRecord, now: number): string | undefined {
   const window = maintenance(state, name, now);
   if (window !== null) return `${name} is in maintenance until ${iso(window.until)} (${window.reason})`;
-  const owned = Object.values(state.durable.groups).filter((group) => currentOwner(state, group, now) === name);
+  const owned = ownedGroups(state, name, now);
   const held = owned.map((group) => actionBlockerText(state, group, now)).find((why) => why !== undefined);
   return held ?? strandedByDrain(state, name, now);
 }

@@ -10,7 +10,7 @@ import { MAX_STORED_REVISIONS } from '../../../schemas/limits.ts';
 import { roleChangeBlocker } from '../documents/role-changes.ts';
 import { formerNames, onApply } from '../documents/successors.ts';
 import { isDataVerified } from '../leases/history.ts';
-import type { CoordinatorEvent, Outcome } from '../model/events.ts';
+import type { EventOf, Outcome } from '../model/events.ts';
 import { refuse } from '../model/outcome.ts';
 import { iso, withDurable, withGroup, withOperation } from '../model/records.ts';
 import type { ClusterState, Durable } from '../model/state.ts';
@@ -23,11 +23,7 @@ export function onTrial({ operations }: Pick<Durable, 'operations'>): OnTrial | 
 }
 
 /** Applies a document and ends any running trial. A new trial inherits the rollback target. */
-export function onDocument(
-  before: ClusterState,
-  { config, trial: wanted }: Extract<CoordinatorEvent, { type: 'apply' }>,
-  now: number,
-): Outcome {
+export function onDocument(before: ClusterState, { config, trial: wanted }: EventOf<'apply'>, now: number): Outcome {
   const { durable } = before;
   const earlier = onTrial(durable);
   const backTo = earlier?.trial.backTo ?? durable.revision;

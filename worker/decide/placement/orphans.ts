@@ -69,13 +69,13 @@ export function onOrphans(before: ClusterState, report: Report, now: number): Ou
   const effects: Effect[] = [];
   const leftovers = (report.leftovers ?? NONE).map((orphan) => {
     const old = live.leftovers.find(({ group }) => group === orphan.group);
-    const told = old?.told === true || emitOrphanEvent(before, report, orphan, now, effects);
-    return old?.told === told && old.resource === orphan.resource && old.reason === orphan.reason
+    const emitted = old?.emitted === true || emitOrphanEvent(before, report, orphan, now, effects);
+    return old?.emitted === emitted && old.resource === orphan.resource && old.reason === orphan.reason
       ? old
-      : { ...orphan, told };
+      : { ...orphan, emitted };
   });
-  for (const { group, resource, told } of live.leftovers)
-    if (told && !leftovers.some((orphan) => orphan.group === group))
+  for (const { group, resource, emitted } of live.leftovers)
+    if (emitted && !leftovers.some((orphan) => orphan.group === group))
       effects.push(event(now, 'node.accepts/orphan-stopped', { node, group, resource }));
   const same =
     leftovers.length === live.leftovers.length && leftovers.every((orphan, index) => orphan === live.leftovers[index]);

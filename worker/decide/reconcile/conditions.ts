@@ -43,8 +43,8 @@ function onRefusals(state: ClusterState, report: Report, now: number): Outcome {
     effects.push(...acceptsAgain(refuses, report.node, event(now, 'node.accepts', { node: report.node })));
   const current = Object.fromEntries(refusals.map((refusal) => [JSON.stringify(refusal), now]));
   const emittedNow = refusals.length === 0 ? {} : { ...emitted, ...current };
-  const toldRefusals = { ...state.volatile.emittedRefusals, [report.node]: emittedNow };
-  return { state: withVolatile(refuses, { emittedRefusals: toldRefusals }), effects };
+  const emittedRefusals = { ...state.volatile.emittedRefusals, [report.node]: emittedNow };
+  return { state: withVolatile(refuses, { emittedRefusals }), effects };
 }
 
 function withRefusesSince(state: ClusterState, node: string, refusals: readonly Refusal[], now: number): ClusterState {

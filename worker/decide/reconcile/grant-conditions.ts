@@ -23,6 +23,8 @@ import { chosen, rank } from '../placement/ranking.ts';
 import { notReady } from '../placement/relations.ts';
 import { constraintViolations } from '../placement/rules.ts';
 
+type LeasedGroup = GroupRecord & { readonly lease: Lease };
+
 export interface Claimant {
   readonly state: ClusterState;
   readonly group: GroupRecord;
@@ -103,11 +105,7 @@ export function claimRefusal(claimant: Claimant): ReturnType<Condition> {
 }
 
 /** True if the group's lease was granted to the reporting incarnation and still stands. */
-function isOwnLease(
-  state: ClusterState,
-  group: GroupRecord,
-  { node, incarnation }: Report,
-): group is GroupRecord & { readonly lease: Lease } {
+function isOwnLease(state: ClusterState, group: GroupRecord, { node, incarnation }: Report): group is LeasedGroup {
   const { lease } = group;
   if (lease === null || lease.released || lease.provenDeadAt !== null || isSuperseded(state, group)) return false;
   return lease.owner === node && lease.incarnation === incarnation; // mutant: incarnation/claim
@@ -117,12 +115,7 @@ function isOwnLease(
  * True if the claim gets the same grant again, because the first reply was lost. C7: false while lost data may hold a
  * later grant to another node. Also false if the lease has expired and a constraint such as `apart` now bars the node.
  */
-export function isRepeated(
-  state: ClusterState,
-  group: GroupRecord,
-  report: Report,
-  now: number,
-): group is GroupRecord & { readonly lease: Lease } {
+export function isRepeated(state: ClusterState, group: GroupRecord, report: Report, now: number): group is LeasedGroup {
   if (!isOwnLease(state, group, report) || startBlocker(state, group, now) !== undefined) return false;
   // mutant: restored/repeat
   if (state.durable.restored !== null || unreportedSinceStart(state, now, { repeated: true }).length > 0) return false;

@@ -126,8 +126,8 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     let state = before;
     if (live?.incarnation === rightful && live.ended === null) {
       const { incarnation } = report;
-      const told = live.rival?.incarnation === incarnation && live.rival.told;
-      state = withLive(before, report.node, { ...live, rival: { incarnation, at: now, told } });
+      const emitted = live.rival?.incarnation === incarnation && live.rival.emitted;
+      state = withLive(before, report.node, { ...live, rival: { incarnation, at: now, emitted } });
     }
     const learned = detectStaleData(state, report, now); // mutant: restored/refused
     return refuse(
@@ -141,7 +141,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   const about = { node: report.node };
   if (live !== own) effects.push(event(now, 'node.new-incarnation', about));
   const rival = own?.rival ?? null;
-  if (rival?.told === false) effects.push(event(now, 'node.identity-conflict', about));
+  if (rival?.emitted === false) effects.push(event(now, 'node.identity-conflict', about));
   const newest = live !== undefined && isOutOfOrder(before, report) ? live : undefined;
   const leaving = newest?.leaving ?? report.leaving === true;
   if (leaving && own?.leaving !== true) effects.push(event(now, 'node.leaving', about));
@@ -174,7 +174,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     found: newest === undefined ? foundAfter(live, report) : newest.found,
     refusesSince: live?.refusesSince,
     standings: newest === undefined ? needsStatusesAfter(live, report, now) : newest.standings,
-    rival: rival === null ? null : { ...rival, told: true },
+    rival: rival === null ? null : { ...rival, emitted: true },
   });
   const facts = changedFacts('record', record, current);
   const fuse = newest === undefined ? currentFencing(record, report, live?.incarnation) : record.fuse;

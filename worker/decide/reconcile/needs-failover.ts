@@ -70,12 +70,12 @@ export function replacement(state: ClusterState, group: GroupRecord, now: number
  * @param reporter the node whose report is being handled. It gets a reply, so it need not be woken.
  */
 export function failOverForNeeds(before: ClusterState, now: number, reporter?: string): Outcome {
-  const { yields: givesWay } = before.volatile;
+  const { yields } = before.volatile;
   const changed: Record<string, Volatile['yields'][string]> = {};
   const effects: Effect[] = [];
   for (const group of Object.values(before.durable.groups)) {
     const { lease, name } = group;
-    const known = givesWay[name];
+    const known = yields[name];
     if (lease === null || lease.released) continue;
     if (needsMoveOf(before, group) !== undefined) {
       // a pause began before the release: re-evaluate when it ends
@@ -90,7 +90,7 @@ export function failOverForNeeds(before: ClusterState, now: number, reporter?: s
     if (lease.owner !== reporter) effects.push({ kind: 'nudge', node: lease.owner });
   }
   if (Object.keys(changed).length === 0) return { state: before, effects };
-  return { state: withVolatile(before, { yields: { ...givesWay, ...changed } }), effects };
+  return { state: withVolatile(before, { yields: { ...yields, ...changed } }), effects };
 }
 
 /** @returns when the hold-down times end, ms of the coordinator's clock. */

@@ -95,8 +95,8 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return { state: 'waiting', reason: `${best} takes over when it has waited as long by its own clock, ${once}` };
   }
   if (best !== undefined) return { state: changing };
-  const unheard = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'unheard'));
-  if (unheard && (group.shown === 'starting' || group.shown === 'moving'))
+  const awaitsReport = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'unheard'));
+  if (awaitsReport && (group.shown === 'starting' || group.shown === 'moving'))
     return { state: group.shown, ...reasonFrom(...firstViolations(candidates, group.name)) };
   const failed = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'failed-here'));
   // mutant: promotion/needs-person
@@ -128,12 +128,7 @@ const CHANGING: readonly string[] = ['starting', 'stopping', 'moving'];
 const isJustStarted = (state: ClusterState, now: number) => now - state.volatile.startedAt <= timingOf(state).leaseMs;
 
 /** Text fragments for a silent owner whose lease may still be valid. The caller appends the next step to `after`. */
-function lastOwner(
-  state: ClusterState,
-  group: GroupRecord,
-  owner: string,
-  now: number,
-): { readonly is: string; readonly ending: string; readonly after: string } {
+function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: number) {
   if (isAbandoned(group.lease)) {
     const is = `${owner} has left the cluster and may still run it`;
     const ending = `${is}; when it is stopped there, \`holdfast confirm-dead ${owner}\``;
@@ -194,13 +189,13 @@ export function explainWait(state: ClusterState, wait: Wait, now: number): Reaso
   return { rule: 'waits-for', group, state: other?.shown ?? 'stopped', detail };
 }
 
-function heldText(state: ClusterState, { key: thing, group: name, owner, perhaps }: CoveredKey, now: number): Reason {
+function heldText(state: ClusterState, { key, group: name, owner, perhaps }: CoveredKey, now: number): Reason {
   const group = state.durable.groups[name];
   const silent = isGone(state, owner, now);
   const off = silent || group === undefined ? undefined : unmanagedReason(state, group, now);
   const why = off === undefined ? '' : `: ${reasonText(off, { group: name })}`;
   const advice = silent ? `; if ${owner} is switched off: \`holdfast confirm-dead ${owner}\`` : why;
-  const what = perhaps === true ? `a disk that may be ${thing}` : `its ${thing}`;
+  const what = perhaps === true ? `a disk that may be ${key}` : `its ${key}`;
   const detail = `${owner} has not released ${what} yet${advice}`;
   return { rule: 'waits-for', group: name, state: group?.shown ?? 'stopping', detail };
 }

@@ -44,12 +44,7 @@ function waitsOn(state: ClusterState, group: GroupRecord, node: string, now: num
 }
 
 /** Why the node does not serve the group. `short` omits the node's name, for tables. */
-function problemOn(
-  state: ClusterState,
-  group: GroupRecord,
-  node: string,
-  now: number,
-): { readonly short: string; readonly sentence: ReasonPart } | undefined {
+function problemOn(state: ClusterState, group: GroupRecord, node: string, now: number) {
   if (isServedOn(state, group, node, now)) return undefined;
   const [first] = instanceViolations(state, group, node, now);
   const report = instanceOn(state, group.name, node, now);

@@ -6,7 +6,7 @@ import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { memoized } from '../model/memo.ts';
-import { withVolatile } from '../model/records.ts';
+import { mapValues, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { precedenceOf } from '../placement/precedence.ts';
 import { chosen, rank } from '../placement/ranking.ts';
@@ -14,13 +14,12 @@ import { holderOf, isUpAnyway, leadersOf, relationsOf } from '../placement/relat
 
 /** The state once the node is lost and the promises to it have expired. */
 const withLostNode = memoized((state, lost): ClusterState => {
-  const nodes = Object.entries(state.volatile.nodes).map(([name, live]) => [
-    name,
+  const nodes = mapValues(state.volatile.nodes, (live, name) =>
     name === lost
       ? { ...live, lastSeenAt: 0 }
       : { ...live, promised: live.promised.filter(({ group }) => state.durable.groups[group]?.lease?.owner !== lost) },
-  ]);
-  return withVolatile(state, { nodes: Object.fromEntries(nodes) });
+  );
+  return withVolatile(state, { nodes });
 });
 
 /** @returns nothing if the successor is the first eligible one of `candidates`. */
