@@ -5,7 +5,7 @@
 import type { Command } from 'commander';
 import { shellWord } from '../node-agent/system/index.ts';
 import { nearest } from '../schemas/spelling.ts';
-import { childCalled, lineage, readLine, visibleCommands } from './completion/index.ts';
+import { childCalled, commandPath, lineage, readLine, visibleCommands } from './completion/index.ts';
 
 /** Synonyms from pcs, crmsh, patronictl, kubectl, docker and systemctl. Without a family, the first match wins. */
 const SYNONYMS: Readonly<Record<string, string>> = {
@@ -184,11 +184,7 @@ function leavesOf(command: Command): readonly Leaf[] {
   return [{ command, name: command.name(), path: pathOf(command) }];
 }
 
-const pathOf = (command: Command) =>
-  lineage(command)
-    .slice(1)
-    .map((one) => one.name())
-    .join(' ');
+const pathOf = (command: Command) => commandPath(command).slice(1).join(' ');
 
 function lineOf(program: Command, path: string, rest: readonly string[]): string {
   const [option, example] = NEEDS[path] ?? [];

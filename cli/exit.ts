@@ -59,18 +59,18 @@ export function errorText(error: CliError): string {
   return [`Error: ${sentence}`, ...error.lines, ...next].join('\n');
 }
 
+const READ_ERRORS: Readonly<Record<string, string>> = {
+  ENOENT: 'there is no such file',
+  EISDIR: 'it is a directory',
+  EACCES: 'permission denied',
+  EPERM: 'permission denied',
+};
+
 /** Explains why a file could not be read. */
 export function whyUnreadable(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
-  switch (code) {
-    case 'ENOENT':
-      return 'there is no such file';
-    case 'EISDIR':
-      return 'it is a directory';
-    case 'EACCES':
-    case 'EPERM':
-      return 'permission denied';
-    default:
-      return code ?? String(error);
-  }
+  return code === undefined ? String(error) : (READ_ERRORS[code] ?? code);
 }
+
+export const unreadable = (file: string, cause: unknown) =>
+  new CliError(EXIT.usage, `cannot read ${file}: ${whyUnreadable(cause)}`, { cause });

@@ -5,6 +5,9 @@ import type { Io } from './io.ts';
 
 export const DEFAULT_WAIT = '60s';
 
+/** Collects the values of an option that may be repeated. */
+export const append = (value: string, before: readonly string[]) => [...before, value];
+
 /** @throws {CliError} `usage` */
 export function durationOption(text: string, option: string): number {
   const ms = parseDuration(text);

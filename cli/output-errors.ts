@@ -23,7 +23,7 @@ export function writeOut(text: string, ifLost?: string): Promise<void> {
   });
 }
 
-/** @param goesOn true for a daemon, which continues without its output. */
+/** @param isDaemon a daemon continues without its output. */
 export function watchOutput({ isDaemon }: { readonly isDaemon: boolean }): void {
   // standard error failed too: there is no place to report it
   process.stderr.on('error', () => {});

@@ -1,5 +1,5 @@
 /** The `holdfast` program: its commands, their common options, and its errors. */
-import { Command, CommanderError } from 'commander';
+import { type Command, CommanderError } from 'commander';
 import { VERSION } from '../node-agent/version.ts';
 import { nearest } from '../schemas/spelling.ts';
 import { registerOperation } from './client/operation.ts';
@@ -30,11 +30,11 @@ import { registerUpgrade } from './commands/upgrade.ts';
 import { registerWatch } from './commands/watch.ts';
 import { registerWebhook } from './commands/webhook.ts';
 import { registerWhy } from './commands/why.ts';
-import { defaultChild, lineage, readLine, registerCompletion } from './completion/index.ts';
+import { commandPath, defaultChild, readLine, registerCompletion } from './completion/index.ts';
 import { CliError, EXIT, errorText } from './exit.ts';
 import { type Io, readable } from './io.ts';
 import { agentOptionsPlace } from './machine/environment.ts';
-import { actionsWith, type Register } from './setting.ts';
+import { actionsWith, CliCommand, type Register } from './setting.ts';
 import { asTyped } from './typed-arguments.ts';
 
 /** In the order of --help: what is needed in an emergency comes first. */
@@ -75,7 +75,7 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
 const UNKNOWN_COMMAND = 'error: unknown command';
 
 export function buildProgram(io: Io): Command {
-  const program = new Command('holdfast');
+  const program = new CliCommand('holdfast');
   program
     .description('High availability for a handful of Linux machines')
     .version(VERSION, '-V, --version', 'print the version')
@@ -115,14 +115,7 @@ export function buildProgram(io: Io): Command {
         next: 'holdfast --help lists the available commands',
       });
     });
-  withoutHelpCommand(program);
   return program;
-}
-
-/** `help` is handled as `--help`, so that it is not a command of each family. */
-function withoutHelpCommand(command: Command): void {
-  command.helpCommand(false);
-  for (const child of command.commands) withoutHelpCommand(child);
 }
 
 /**
@@ -157,8 +150,7 @@ function helpOfDefault(program: Command, words: readonly string[]): readonly str
   if (!words.includes('--help') && !words.includes('-h')) return words;
   const { command } = readLine(program, [...words, '']);
   if (command.parent === null || defaultChild(command.parent) !== command) return words;
-  const [, ...path] = lineage(command);
-  return [...path.map((one) => one.name()), '--help'];
+  return [...commandPath(command).slice(1), '--help'];
 }
 
 function usage(error: CommanderError, program: Command, args: readonly string[], io: Io): number {
@@ -166,9 +158,7 @@ function usage(error: CommanderError, program: Command, args: readonly string[],
   // a family without a command, such as `holdfast node`, has shown its help
   if (error.code === 'commander.help') return EXIT.usage;
   const { command } = readLine(program, [...args, '']);
-  const path = lineage(command)
-    .map((one) => one.name())
-    .join(' ');
+  const path = commandPath(command).join(' ');
   if (error.code === 'commander.unknownCommand') {
     const { word, meant = [], line } = misplaced(program, args) ?? {};
     io.note(`Error: unknown command '${word}'`);

@@ -1,5 +1,5 @@
 /** The context of a command: input and output, and a connection to the coordinator on demand. */
-import type { Command } from 'commander';
+import { Command } from 'commander';
 import { DEFAULT_STATE_DIR } from '../node-agent/state/index.ts';
 import { Client } from './client/client.ts';
 import { type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
@@ -44,8 +44,21 @@ export function actionsWith(io: Io) {
     };
 }
 
+/** A command of `holdfast`. Its subcommands are of this class too. */
+export class CliCommand extends Command {
+  /** `help` is handled as `--help`, so that it is not a command of each family. */
+  override createCommand(name?: string): CliCommand {
+    return new CliCommand(name).helpCommand(false);
+  }
+
+  /** Ends the help with a blank line and this text: details and examples. */
+  epilogue(text: string): this {
+    return this.addHelpText('after', `\n${text.trimStart()}`);
+  }
+}
+
 /** Adds a command, or a family of commands, to the program. */
-export type Register = (program: Command, action: ReturnType<typeof actionsWith>) => void;
+export type Register = (program: CliCommand, action: ReturnType<typeof actionsWith>) => void;
 
 export function printJson(io: Io, value: unknown): void {
   io.data(jsonText(value));

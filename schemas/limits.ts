@@ -389,7 +389,7 @@ export const DEFAULT_PROFILE: LeaseProfile = 'default';
 export const MIN_LEASE_MS = 700;
 export const MAX_LEASE_MS = 120_000;
 export const MIN_RENEW_MS = 120;
-/** Agents of the first release refuse a timing below these (`SHORT_LEASES` in wire/abilities.ts). */
+/** Agents of the first release refuse a timing below these (`SHORT_LEASES` in wire/capabilities.ts). */
 const FIRST_MIN_LEASE_MS = 1_500;
 const FIRST_MIN_RENEW_MS = 250;
 /** The upper limit of `retries` in a timing that is sent to a node. */

@@ -16,11 +16,10 @@ import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build as bundle } from 'esbuild';
 import { modulesIn, writeBundled } from './packaging/bundled.ts';
-import { BuildError } from './packaging/command.ts';
+import { BuildError, root } from './packaging/command.ts';
 import { asImporter, IMPORTER_ASSET, IMPORTER_ENTRY, withoutImporter } from './packaging/importer.ts';
 import { type Platform, pinnedProgram, platformNamed } from './packaging/platforms.ts';
 
-const root = resolve(import.meta.dirname, '..');
 const { values: options, positionals: named } = parseArgs({
   allowPositionals: true,
   options: { arch: { type: 'string' }, out: { type: 'string' } },
@@ -48,30 +47,21 @@ const UNIT_FILES = [
   'holdfast-coordinator/{*.service,default,sysusers.conf}',
 ].map((pattern) => `packaging/${pattern}`);
 
+/** A program in C, built from node-agent/NAME/. */
+function cProgram(name: string, output: string, defines = async (_sources: string[]): Promise<string[]> => []): Part {
+  const inputs = () => files(`node-agent/${name}/*.{c,h}`);
+  const build = async (path: string) => compile(`node-agent/${name}`, path, await defines(await inputs()));
+  return { name, output, inputs, build };
+}
+
 const parts: readonly Part[] = [
   { name: 'holdfast', output: 'holdfast', inputs: bundled, build: executable },
-  {
-    name: 'guard',
-    output: 'holdfast-guard',
-    inputs: () => files('node-agent/guard/*.{c,h}'),
+  cProgram('guard', 'holdfast-guard', async (sources) => [
     // an agent compares it, to find a running guard of another version
-    build: async (output) =>
-      compile('node-agent/guard', output, [
-        `-DGUARD_BUILD="${(await hashOf(await files('node-agent/guard/*.{c,h}'))).digest('hex').slice(0, 12)}"`,
-      ]),
-  },
-  {
-    name: 'drbd-handler',
-    output: 'holdfast-drbd',
-    inputs: () => files('node-agent/drbd-handler/*.{c,h}'),
-    build: (output) => compile('node-agent/drbd-handler', output),
-  },
-  {
-    name: 'journal-socket',
-    output: 'holdfast-journal',
-    inputs: () => files('node-agent/journal-socket/*.{c,h}'),
-    build: (output) => compile('node-agent/journal-socket', output),
-  },
+    `-DGUARD_BUILD="${(await hashOf(sources)).digest('hex').slice(0, 12)}"`,
+  ]),
+  cProgram('drbd-handler', 'holdfast-drbd'),
+  cProgram('journal-socket', 'holdfast-journal'),
   {
     name: 'coordinator',
     output: 'coordinator',
@@ -169,12 +159,12 @@ async function executable(output: string): Promise<void> {
   await rename(unfinished, output);
 }
 
-async function compile(folder: string, output: string, defines: readonly string[] = []): Promise<void> {
+async function compile(folder: string, output: string, defines: readonly string[]): Promise<void> {
   const sources = (await files(`${folder}/*.c`)).map((path) => relative(root, path));
   if (sources.length === 0) throw new BuildError(`${folder}/ holds no C source`);
   const target = platform();
   const compiler = target?.compiler ?? (process.env.CC || 'cc');
-  // char is unsigned on arm64 unless it is said
+  // char is unsigned on arm64 by default
   const flags = ['-O2', '-std=gnu11', '-fsigned-char', '-Wall', '-Wextra', '-Werror', ...defines];
   const unfinished = `${output}.new`;
   try {
@@ -192,15 +182,15 @@ async function compile(folder: string, output: string, defines: readonly string[
 function run(program: string, args: readonly string[], cwd = root): Promise<void> {
   return new Promise((done, fail) => {
     const child = spawn(program, args, { cwd, stdio: ['ignore', 'pipe', 'pipe'] });
-    let said = '';
+    let output = '';
     for (const stream of [child.stdout, child.stderr])
       stream.setEncoding('utf8').on('data', (text: string) => {
-        said += text;
+        output += text;
       });
     child.on('error', fail);
     child.on('close', (code, signal) => {
       if (code === 0) done();
-      else fail(new BuildError(`${[program, ...args].join(' ')} failed (${signal ?? code}):\n${said.trim()}`));
+      else fail(new BuildError(`${[program, ...args].join(' ')} failed (${signal ?? code}):\n${output.trim()}`));
     });
   });
 }
@@ -258,7 +248,7 @@ async function build(names: readonly string[]): Promise<void> {
 }
 
 /** Two builds at a time would write the same files: the second waits here for the first, and finds everything unchanged. */
-async function buildInTurn(names: readonly string[]): Promise<void> {
+async function buildWithLock(names: readonly string[]): Promise<void> {
   // an unknown architecture is refused before its directory is made
   platform();
   if (process.env.HOLDFAST_BUILD_HAS_LOCK !== undefined) return build(names);
@@ -269,7 +259,7 @@ async function buildInTurn(names: readonly string[]): Promise<void> {
   process.exitCode = code ?? 1;
 }
 
-buildInTurn(named).catch((error: unknown) => {
+buildWithLock(named).catch((error: unknown) => {
   console.error(error instanceof BuildError ? `build: ${error.message}` : error);
   process.exitCode = 1;
 });

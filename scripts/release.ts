@@ -85,7 +85,7 @@ async function makeFiles(work: string, release: Release): Promise<string> {
   }
   console.log('packing');
   // the first call may fetch Node's licence again, which must not happen concurrently
-  await copyrightFile(root, [NODE]);
+  await copyrightFile([NODE]);
   const packed = await Promise.allSettled(
     PLATFORMS.map((one) => pack(join(work, one.architecture), one, release, made)),
   );

@@ -41,8 +41,8 @@ const REPLACES: Readonly<Record<RestoreResult['replaces'], string>> = {
   same: 'document, stops, pauses and drains revert to the backup, but a group that was started or moved since keeps running; leases, members, keys and tokens stay as they are now',
 };
 
-function exceedsText({ rows, spare }: NonNullable<RestoreResult['exceedsFreePlan']>): string {
-  return `it writes about ${amountText(rows)} rows, and Cloudflare’s free plan has only ${amountText(spare)} to spare today: from the limit until 00:00 UTC NOTHING FAILS OVER; take the Workers Paid plan first (docs/cloudflare.md)`;
+function exceedsText({ rows, spare: remaining }: NonNullable<RestoreResult['exceedsFreePlan']>): string {
+  return `it writes about ${amountText(rows)} rows, and Cloudflare’s free plan has only ${amountText(remaining)} to spare today: from the limit until 00:00 UTC NOTHING FAILS OVER; take the Workers Paid plan first (docs/cloudflare.md)`;
 }
 
 /** One line for each consequence. */

@@ -6,6 +6,7 @@ import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions }
 import { setTimeout as pause } from 'node:timers/promises';
 import type * as z from 'zod';
 import { hasUnknownName, unknownPathOf } from '../../messages/legacy/problems.ts';
+import type { Reader } from '../../node-agent/link/index.ts';
 import {
   agentFor,
   errnoOf,
@@ -23,10 +24,10 @@ import { nameSchema } from '../../schemas/names.ts';
 import { CliError, EXIT, type ExitCode } from '../exit.ts';
 import { oneLine } from '../text/format.ts';
 import type { Connection } from './context.ts';
-import { askAsMember, MEMBER_ADVICE } from './member.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const RESPONSE_TIMEOUT_MS = 20_000;
+const MEMBER_TIMEOUT_MS = 10_000;
 /** How long a request is retried after status 429. */
 const RETRY_TIMEOUT_MS = 60_000;
 /** Larger than any response of the API. */
@@ -34,6 +35,10 @@ const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
 const CLOCK_ADVICE =
   'if the clock is wrong, set it (timedatectl set-time, or an NTP service) and run the same command again; if it is right, renew the certificate';
+
+/** Advice if the coordinator is unreachable at the URL that the node has stored. */
+const MEMBER_ADVICE =
+  'check the network and the coordinator; if that is lost or has moved: holdfast coordinator adopt URL';
 
 const UNKNOWN_ADVICE = '`holdfast status` and `holdfast events` show whether it was';
 const MEANWHILE =
@@ -99,6 +104,15 @@ export class Refused extends CliError {
   }
 }
 
+/** The coordinator is too old to accept reads that a node has signed. */
+export class NodeReadsUnsupported extends CliError {
+  constructor(origin: string) {
+    super(EXIT.notAllowed, `the coordinator at ${origin} is an older version that requires a token`, {
+      next: 'upgrade the coordinator, or give a token: --token-file FILE',
+    });
+  }
+}
+
 export class Client {
   readonly #connection: Connection;
 
@@ -149,7 +163,7 @@ export class Client {
   #refused(problem: Problem, { path }: Request): Refused {
     const { token, member } = this.#connection;
     const by = member !== undefined ? 'node' : token === undefined ? 'nothing' : 'token';
-    // a proxy strips its own prefix, so a prefix that reaches the coordinator is a mistake in the URL
+    // a proxy strips its own prefix, so a prefix that reaches the coordinator is an error in the URL
     if (unknownPathOf(problem)?.endsWith(`${this.base.pathname}${path}`))
       return new Refused(problem, by, clusterInUrlAdvice(this.base) ?? UPGRADE_ADVICE);
     if (by === 'node' && problem.code === 'unauthorized')
@@ -236,6 +250,24 @@ export class Client {
       throw transportError(error, url, request);
     }
   }
+}
+
+/**
+ * Sends a read-only request without a token, signed with the local node's key (node-agent/link/reader.ts).
+ * @throws {CliError}; Error when the coordinator cannot be reached.
+ */
+async function askAsMember(reader: Reader, { path, query, signal, extraTimeMs = 0 }: Request): Promise<RawResponse> {
+  const { url, cluster } = reader.identity;
+  const { origin } = new URL(url);
+  const below = path.slice(`v1/clusters/${cluster}/`.length);
+  const answer = await reader.ask({ ...query, path: below }, MEMBER_TIMEOUT_MS + extraTimeMs, signal);
+  const { status, headers, body, authentic, code } = answer;
+  if (status === 404 && code === 'not-found' && !authentic) throw new NodeReadsUnsupported(origin);
+  if ([200, 401].includes(status) && !authentic)
+    throw new CliError(EXIT.unreachable, `the server at ${origin} does not have the key of this cluster`, {
+      next: 'holdfast doctor',
+    });
+  return { status, headers, text: body };
 }
 
 /** Advice for a URL that ends with a cluster name, as the URL for `join` does. */

@@ -9,7 +9,7 @@ import { isIP } from 'node:net';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
-import { type Reader, readNodeFile } from '../../node-agent/link/index.ts';
+import { IdentityError, Reader, readNodeFile } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { errnoOf, handshakeWith, parseJson } from '../../node-agent/system/index.ts';
 import { plainValue, readText } from '../../schemas/text.ts';
@@ -28,7 +28,6 @@ import {
 } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
 import { bare, isLoopback } from '../machine/own-addresses.ts';
-import { readerHere } from './member.ts';
 
 export interface ConnectionOptions {
   readonly url?: string | undefined;
@@ -226,14 +225,11 @@ const clusterFrom = (options: ConnectionOptions, saved: SavedContext, { env }: P
 
 /** The API's base URL, with a trailing slash and any pin. @param where the text's source, for error messages. */
 export function coordinatorUrl(text: string, where = ''): URL {
-  let url: URL;
-  try {
-    url = new URL(/^[a-z]+:\/\//i.test(text) ? text : `${text.includes('#sha256') ? 'https' : 'http'}://${text}`);
-  } catch {
+  const url = URL.parse(/^[a-z]+:\/\//i.test(text) ? text : `${text.includes('#sha256') ? 'https' : 'http'}://${text}`);
+  if (url === null)
     throw new CliError(EXIT.usage, `${where}“${text}” is not a URL`, {
       next: 'write it as https://coordinator.example.org',
     });
-  }
   if (url.protocol !== 'http:' && url.protocol !== 'https:')
     throw new CliError(EXIT.usage, `${where}the coordinator speaks http or https, not ${url.protocol}//`);
   if (url.username !== '' || url.password !== '')
@@ -300,4 +296,16 @@ function checkedToken(text: string, where: string): string {
   if (token === '') throw new CliError(EXIT.notSetUp, `${where} holds no token`);
   if (!/^[\x21-\x7e]+$/.test(token)) throw new CliError(EXIT.notSetUp, `${where} holds more than one token`);
   return token;
+}
+
+/** @returns the local node's reader, or why there is none. @throws {CliError} if the node's identity is damaged. */
+async function readerHere(stateDir: string): Promise<Reader | 'not-joined' | 'not-allowed'> {
+  try {
+    return await Reader.of(stateDir);
+  } catch (error) {
+    if (errnoOf(error) === 'EACCES') return 'not-allowed';
+    if (!(error instanceof IdentityError)) throw error;
+    if (error.reason === 'not-joined') return 'not-joined';
+    throw new CliError(EXIT.notSetUp, error.message, { cause: error });
+  }
 }

@@ -11,8 +11,7 @@ import { someOf } from '../../schemas/phrases.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { printJson, type Setting } from '../setting.ts';
 import { oneLine, table } from '../text/format.ts';
-import { type Client, Refused } from './client.ts';
-import { NodeReadsUnsupported } from './member.ts';
+import { type Client, NodeReadsUnsupported, Refused } from './client.ts';
 
 const ANSWER_WITHIN_MS = 2_000;
 /** Longer, because the agent may have to wait for the coordinator. */
@@ -213,11 +212,11 @@ function noteOf({ promisedTo, abstainsFrom, reason, resources = [] }: LocalGroup
 }
 
 function peerTable(peers: readonly (readonly [string, number | null])[]): string {
-  const heard = (agoMs: number | null) =>
+  const lastContact = (agoMs: number | null) =>
     agoMs === null ? 'not since the agent started' : `${formatElapsed(agoMs)} ago`;
   return table(
     ['PEER', 'HEARD'],
-    peers.map(([node, agoMs]) => [node, heard(agoMs)]),
+    peers.map(([node, agoMs]) => [node, lastContact(agoMs)]),
   );
 }
 
@@ -285,8 +284,8 @@ function leaseLines(
 function contact({ connected, coordinator, removed, node = 'NODE', cluster = 'CLUSTER' }: LocalStatus): string[] {
   if (removed === true) return [removedText(node, cluster)];
   if (connected === undefined) return [];
-  const heard =
+  const lastContact =
     coordinator?.lastAnswerMs === undefined ? '' : `, last answer ${formatElapsed(coordinator.lastAnswerMs)} ago`;
   const why = connected || coordinator?.trouble === undefined ? '' : `: ${coordinator.trouble}`;
-  return [`the agent ${connected ? 'reaches' : 'does not reach'} the coordinator${heard}${why}`];
+  return [`the agent ${connected ? 'reaches' : 'does not reach'} the coordinator${lastContact}${why}`];
 }

@@ -28,7 +28,7 @@ export async function followStarted(setting: Setting, started: ApiResponse<Opera
   else await follow(setting, started, waitMs);
 }
 
-/** Prints the time in the operator's zone, and the delay by the coordinator's clock, so that a mistake is obvious. */
+/** Prints the time in the operator's zone, and the delay by the coordinator's clock, so that a typo is obvious. */
 function printScheduled(setting: Setting, operation: Operation, sent: object): void {
   const { io } = setting;
   const at = Date.parse(operation.scheduled?.at ?? '');
@@ -152,30 +152,27 @@ export const registerOperation: Register = (program, action) => {
   const op = program.command('op').description('Show, wait for or cancel long-running operations');
   op.command('list')
     .description('List recent operations, newest first')
-    .addHelpText('after', '\nExample: holdfast op list')
+    .epilogue('Example: holdfast op list')
     .action(action(listOperations));
   op.command('show')
     .argument('<id>', 'as printed by the command that started it')
     .description('Show the progress of an operation')
-    .addHelpText('after', '\nExample: holdfast op show op_5f0c2b7e91d3a648')
+    .epilogue('Example: holdfast op show op_5f0c2b7e91d3a648')
     .action(action(showOperation));
   op.command('wait')
     .argument('<id>', 'as printed by the command that started it')
     .option('--wait <duration>', 'how long to wait', DEFAULT_WAIT)
     .description('Wait for an operation to finish; the exit code is its result')
-    .addHelpText('after', '\nExample: holdfast op wait op_5f0c2b7e91d3a648 --wait 5m')
+    .epilogue('Example: holdfast op wait op_5f0c2b7e91d3a648 --wait 5m')
     .action(action(waitFor));
   op.command('cancel')
     .argument('<id>', 'as printed by the command that started it')
     .description('Cancel an operation; completed steps are not undone')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 A move: the group stays where it is, or follows normal placement. A stop: the group is meant to run again.
 A standby: the node may run groups again. A drill: it ends at once, and its group stays where it is.
 A scheduled operation: it never begins. A start is ended by \`holdfast group stop\`.
 
-Example: holdfast op cancel op_5f0c2b7e91d3a648`,
-    )
+Example: holdfast op cancel op_5f0c2b7e91d3a648`)
     .action(action(cancelOperation));
 };

@@ -10,7 +10,7 @@ import {
   copyFault,
 } from '../../schemas/api/audit-chain.ts';
 import type { Client } from '../client/client.ts';
-import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import { CliError, EXIT, unreadable } from '../exit.ts';
 import { decoded } from '../io.ts';
 import { printJson, type Register, type Setting } from '../setting.ts';
 import { jsonText, oneLine, table } from '../text/format.ts';
@@ -20,20 +20,17 @@ async function list(setting: Setting, { since }: { readonly since?: string }): P
   const { io } = setting;
   const from = since === undefined ? undefined : sinceMs(since, io.now());
   const client = await setting.connect();
-  const entries = from === undefined ? (await auditPage(client, {})).entries : await entriesSince(client, from);
+  const entries =
+    from === undefined ? (await client.call('listAudit')).value.entries : await entriesSince(client, from);
   if (setting.json) printJson(io, { schema: 'holdfast/audit/v1', entries, next: entries.at(-1)?.seq ?? 0 });
   else if (entries.length > 0) io.data(auditTable(entries));
   else io.note(`nothing was changed by the API ${from === undefined ? 'yet' : 'since then'}`);
 }
 
-async function auditPage(client: Client, query: { after?: number; limit?: number }) {
-  return (await client.call('listAudit', { query })).value;
-}
-
 async function entriesSince(client: Client, from: number): Promise<AuditEntry[]> {
   const entries: AuditEntry[] = [];
   for (let after = 0; ; ) {
-    const page = await auditPage(client, { after, limit: MAX_AUDIT_PER_PAGE });
+    const { value: page } = await client.call('listAudit', { query: { after, limit: MAX_AUDIT_PER_PAGE } });
     entries.push(...page.entries.filter(({ at }) => Date.parse(at) >= from));
     if (page.entries.length < MAX_AUDIT_PER_PAGE) return entries;
     after = page.next;
@@ -103,7 +100,8 @@ async function verify(setting: Setting, file: string | undefined, { offline }: {
       next: 'compare with a copy that was kept elsewhere: holdfast audit verify COPY; earlier lines are intact',
     });
   if (setting.json) return;
-  setting.io.data(newest === undefined ? 'nothing is on record yet' : intactText(lines, newest));
+  if (newest === undefined) return setting.io.data('nothing is on record yet');
+  setting.io.data(`${lines.length} lines are intact, the newest is ${newest.seq}, with the hash ${newest.hash ?? '-'}`);
   if (unchained > 0) setting.io.note(`${unchained} of them predate the hash chain and cannot be verified`);
 }
 
@@ -118,16 +116,12 @@ async function verdict(setting: Setting, file: string | undefined, offline: bool
   return { lines, fault: copyFault(copy, lines), where: file ?? '' };
 }
 
-function intactText(lines: readonly AuditLine[], newest: AuditLine): string {
-  return `${lines.length} lines are intact, the newest is ${newest.seq}, with the hash ${newest.hash ?? '-'}`;
-}
-
 async function readCopy({ io }: Setting, file: string): Promise<AuditLine[]> {
   const text =
     file === '-'
       ? await io.readStdin()
       : await readFile(file).then(decoded, (error: unknown) => {
-          throw new CliError(EXIT.usage, `cannot read ${file}: ${whyUnreadable(error)}`, { cause: error });
+          throw unreadable(file, error);
         });
   return text
     .split('\n')
@@ -147,26 +141,23 @@ export const registerAudit: Register = (program, action) => {
     .command('list')
     .option('--since <when>', 'a duration (2h) or a time; default: the newest 500')
     .description('Show entries, oldest first')
-    .addHelpText('after', '\nExample: holdfast audit list --since 7d')
+    .epilogue('Example: holdfast audit list --since 7d')
     .action(action(list));
   family
     .command('export')
     .description('Print the hash-chained log as JSON lines, to store elsewhere')
-    .addHelpText('after', '\nExample: holdfast audit export > audit-2026-11.ndjson')
+    .epilogue('Example: holdfast audit export > audit-2026-11.ndjson')
     .action(action(exportChain));
   family
     .command('verify')
     .argument('[file]', 'an earlier export to compare with the coordinator; - is standard input')
     .option('--offline', 'verify only the file', false)
     .description('Check that no line was altered or removed')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Names the first invalid line. An attacker with write access to the database could recompute all hashes or truncate
 the log: only an export stored elsewhere reveals that.
 
 Example: holdfast audit verify
-Example: holdfast audit verify audit-2026-11.ndjson`,
-    )
+Example: holdfast audit verify audit-2026-11.ndjson`)
     .action(action(verify));
 };

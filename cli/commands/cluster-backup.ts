@@ -188,14 +188,11 @@ export const registerBackup: Register = (cluster, action) => {
     .argument('<file>', 'written atomically, readable only by its owner; - is standard output')
     .option('--key-file <file>', 'encrypt with the key in it, of 16 bytes or more; - is standard input')
     .description('Save the cluster to a file while it runs')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The backup is a consistent snapshot: document and revisions, nodes, keys, tokens, webhooks, events and audit. It needs the administrator's token.
 
 Example: holdfast cluster backup shop.backup
-Example: holdfast cluster backup --key-file backup.key - | ssh vault 'cat > shop.backup'`,
-    )
+Example: holdfast cluster backup --key-file backup.key - | ssh vault 'cat > shop.backup'`)
     .action(action(backup));
   cluster
     .command('restore')
@@ -206,14 +203,11 @@ Example: holdfast cluster backup --key-file backup.key - | ssh vault 'cat > shop
     .option(...CONFIRM)
     .option('--wait <duration>', 'how long to wait for the nodes to report; 0s: not at all', '60s')
     .description('Restore a backup to an empty coordinator, or over the existing cluster')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The restore is atomic. Groups keep running, and nothing fails over until every node has reported. It needs the administrator's token, and asks for the cluster's name
 before it replaces one. Exit code 75: the backup is restored, and the coordinator does not grant leases yet; the output says why.
 
 Example: holdfast cluster restore shop.backup
-Example: holdfast cluster restore shop.backup --key-file backup.key --dry-run --offline`,
-    )
+Example: holdfast cluster restore shop.backup --key-file backup.key --dry-run --offline`)
     .action(action(restore));
 };

@@ -82,14 +82,11 @@ export const registerDelete: Register = (cluster, action) => {
       ]),
     )
     .description('Delete a cluster with all its data')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Refused while groups run or may run: first apply the document with \`groups: {}\`. It needs the administrator's token, and asks for the name.
 The name can be used again; the old nodes and tokens are not valid in the new cluster.
 
 Example: holdfast cluster delete shop
-Example: holdfast cluster delete shop --confirm shop   (in a script)`,
-    )
+Example: holdfast cluster delete shop --confirm shop   (in a script)`)
     .action(action(deleteCluster));
 };

@@ -172,9 +172,7 @@ export const registerCluster: Register = (program, action) => {
     .option('--nodes <names>', 'also print the join command for each of these nodes: alice,bob')
     .option('--data <dir>', `data directory of the local coordinator (default: ${DEFAULT_DATA_DIR})`)
     .description('Create a cluster on the coordinator')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 On the coordinator’s machine it finds the URL, the administrator’s token and the certificate’s fingerprint by itself. Elsewhere give --url and --token-file.
 --data overrides the environment and the saved context.
 If there is no context yet, URL, token file and cluster are saved as \`holdfast context set\` does.
@@ -182,34 +180,30 @@ Without --location, Cloudflare places the cluster near the caller, permanently. 
 
 Example: holdfast cluster create shop --nodes alice,bob
 Example: holdfast cluster create shop --url https://ha.example.org --token-file admin.token
-Example: holdfast cluster create shop --location weur   (western Europe)`,
-    )
+Example: holdfast cluster create shop --location weur   (western Europe)`)
     .action(action(create));
   cluster
     .command('list')
     .description('Show the clusters of the coordinator')
-    .addHelpText('after', '\nExample: holdfast cluster list')
+    .epilogue('Example: holdfast cluster list')
     .action(action(list));
   cluster
     .command('confirm-history')
     .description('After the coordinator’s data was restored: grant again without waiting for every node')
-    .addHelpText('after', '\nExample: holdfast cluster confirm-history   (once the silent nodes are known to be off)')
+    .epilogue('Example: holdfast cluster confirm-history   (once the silent nodes are known to be off)')
     .action(action(confirmHistory));
   cluster
     .command('keys')
     .description('List the current and previous keys that authenticate the coordinator to its nodes')
-    .addHelpText('after', '\nExample: holdfast cluster keys')
+    .epilogue('Example: holdfast cluster keys')
     .action(action(async (setting) => printKeys(setting, await setting.call('listKeys'))));
   cluster
     .command('rotate-key')
     .description('Replace the key that authenticates the coordinator to its nodes')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The old key signs the new one and is deleted. Nodes follow with their next report, or when they come back. Nothing is stopped.
 
-Example: holdfast cluster rotate-key`,
-    )
+Example: holdfast cluster rotate-key`)
     .action(action(rotateKey));
   for (const register of [registerBackup, registerDelete]) register(cluster, action);
 };

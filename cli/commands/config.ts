@@ -23,11 +23,11 @@ export async function connectFor(setting: Setting, document: Written): Promise<C
   return new Client({ ...connection, cluster: parsed.config.cluster });
 }
 
-interface PlanOptions extends Accepting {
-  readonly detailedExitcode?: boolean;
-}
-
-async function plan(setting: Setting, file: string, options: PlanOptions): Promise<void> {
+async function plan(
+  setting: Setting,
+  file: string,
+  options: { detailedExitcode?: boolean } & Accepting,
+): Promise<void> {
   const document = await readDocument(setting, file);
   const { value, sent } = await planOf(await connectFor(setting, document), document, options);
   print(setting, sent, planText(value, setting.io));
@@ -128,7 +128,7 @@ export const registerConfig: Register = (program, action) => {
     .option('--detailed-exitcode', 'exit with 2 if there are changes', false)
     .addOption(riskOption())
     .description('Show what a document would change and what that does to each group; changes nothing')
-    .addHelpText('after', '\nExample: holdfast plan shop.yaml')
+    .epilogue('Example: holdfast plan shop.yaml')
     .action(action(plan));
   program
     .command('apply')
@@ -139,28 +139,27 @@ export const registerConfig: Register = (program, action) => {
     .option('--wait <duration>', 'how long to wait until all changed groups are served; prints refusals', '0s')
     .option('--confirm <duration>', 'roll back unless `holdfast config confirm` follows within this time')
     .addOption(riskOption())
-    .addHelpText(
-      'after',
-      '\nExample: holdfast apply shop.yaml --dry-run\nExample: holdfast apply shop.yaml --wait 30s   (exits with 124 if a group is not served by then)\nExample: holdfast apply shop.yaml --confirm 5m   (check the result, then: holdfast config confirm)',
+    .epilogue(
+      'Example: holdfast apply shop.yaml --dry-run\nExample: holdfast apply shop.yaml --wait 30s   (exits with 124 if a group is not served by then)\nExample: holdfast apply shop.yaml --confirm 5m   (check the result, then: holdfast config confirm)',
     )
     .action(action(apply));
   const config = program.command('config').description('Show, compare and roll back revisions of the configuration');
   config
     .command('get')
     .description('Print the current document')
-    .addHelpText('after', '\nExample: holdfast config get > shop.yaml')
+    .epilogue('Example: holdfast config get > shop.yaml')
     .action(action(get));
   config
     .command('history')
     .description('List the last 100 revisions and who applied them')
-    .addHelpText('after', '\nExample: holdfast config history')
+    .epilogue('Example: holdfast config history')
     .action(action(history));
   config
     .command('diff')
     .argument('<from>', 'a revision', revisionNumber)
     .argument('[to]', 'another revision (default: the current one)', revisionNumber)
     .description('Show what changed between two revisions')
-    .addHelpText('after', '\nExample: holdfast config diff 3')
+    .epilogue('Example: holdfast config diff 3')
     .action(action(diff));
   config
     .command('rollback')
@@ -168,12 +167,12 @@ export const registerConfig: Register = (program, action) => {
     .option('--yes', 'do not ask, even when groups restart, move or are removed', false)
     .addOption(riskOption())
     .description('Apply an earlier document as a new revision; asks before it interrupts a service')
-    .addHelpText('after', '\nExample: holdfast config rollback 3')
+    .epilogue('Example: holdfast config rollback 3')
     .action(action(rollback));
   config
     .command('confirm')
     .argument('[revision]', 'the revision that you checked (default: the unconfirmed one)', revisionNumber)
     .description('Keep a document that was applied with --confirm; exits with 1 if it was rolled back already')
-    .addHelpText('after', '\nExample: holdfast config confirm')
+    .epilogue('Example: holdfast config confirm')
     .action(action(confirm));
 };

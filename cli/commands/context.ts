@@ -33,14 +33,11 @@ export const registerContext: Register = (program, action) => {
   context
     .command('set')
     .description('Save --url, --cluster and --token-file as defaults; omitted options keep their value')
-    .addHelpText(
-      'after',
-      '\nExample: holdfast context set --url https://ha.example.org --cluster shop --token-file ~/shop.token',
-    )
+    .epilogue('Example: holdfast context set --url https://ha.example.org --cluster shop --token-file ~/shop.token')
     .action(action(set));
   context
     .command('show')
     .description('Show the saved context')
-    .addHelpText('after', '\nExample: holdfast context show')
+    .epilogue('Example: holdfast context show')
     .action(action(show));
 };

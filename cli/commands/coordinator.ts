@@ -3,7 +3,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { membership, type NodeFile, readNodeFile } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR, StateFile } from '../../node-agent/state/index.ts';
 import { errnoOf } from '../../node-agent/system/index.ts';
-import type { Status } from '../../schemas/api/api.ts';
 import { count } from '../../schemas/phrases.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import type { Adoption } from '../../schemas/wire/recovery-snapshot.ts';
@@ -20,11 +19,7 @@ const POLL_MS = 1_000;
 /** An agent detects within this time that its coordinator has stopped. */
 const DISCONNECT_TIMEOUT_MS = 10_000;
 
-interface AdoptOptions {
-  readonly wait: string;
-}
-
-async function adopt(setting: Setting, urlText: string, options: AdoptOptions): Promise<void> {
+async function adopt(setting: Setting, urlText: string, options: { readonly wait: string }): Promise<void> {
   const { io, stateDir } = setting;
   const waitMs = durationOption(options.wait, '--wait');
   const node = await nodeHere(stateDir, 'run it on a node of the cluster whose coordinator is lost');
@@ -93,13 +88,13 @@ export async function nodeHere(stateDir: string, next: string): Promise<NodeFile
 /** @throws {CliError} if this node has no snapshot of its cluster. */
 async function readRecoverySnapshot(stateDir: string, { cluster, history }: NodeFile): Promise<Adoption> {
   const files = new StateFile(stateDir);
-  const [spare, { epochs, coordinator }] = await Promise.all([files.snapshot(), files.epochs()]);
-  const isOwn = spare?.cluster === cluster && (history === null || spare.history === history);
-  if (spare === undefined || !isOwn)
+  const [snapshot, { epochs, coordinator }] = await Promise.all([files.snapshot(), files.epochs()]);
+  const isOwn = snapshot?.cluster === cluster && (history === null || snapshot.history === history);
+  if (snapshot === undefined || !isOwn)
     throw new CliError(EXIT.refused, 'this node has no recovery snapshot', {
       next: 'try another node; agents and coordinators of earlier versions store none: docs/operations.md, “Replace the coordinator”',
     });
-  return { spare, epochs, coordinator };
+  return { spare: snapshot, epochs, coordinator };
 }
 
 /** A reachable coordinator needs no replacement, and two at once would cause a failover. @throws {CliError} */
@@ -123,7 +118,7 @@ async function waitForNodes({ io }: Setting, client: Client, waitMs: number): Pr
   let missing: readonly string[] | undefined;
   for (;;) {
     const { value } = await client.call('getStatus');
-    const now = missingIn(value);
+    const now = value.restored?.gathers === undefined ? [] : value.restored.waitingFor;
     for (const name of (missing ?? Object.keys(value.nodes)).filter((one) => !now.includes(one)))
       io.note(`${name} follows it`);
     missing = now;
@@ -153,8 +148,6 @@ async function printUrl(setting: Setting): Promise<void> {
   if (others.length > 0) setting.io.note(`it also listens on ${others.map(({ hostname }) => hostname).join(', ')}`);
 }
 
-const missingIn = ({ restored }: Status) => (restored?.gathers === undefined ? [] : restored.waitingFor);
-
 export const registerCoordinator: Register = (program, action) => {
   const coordinator = program
     .command('coordinator')
@@ -163,13 +156,10 @@ export const registerCoordinator: Register = (program, action) => {
     .command('url')
     .option('--data <dir>', `the coordinator’s data directory (default: ${DEFAULT_DATA_DIR})`)
     .description('Print the URL of the coordinator on this machine, with the fingerprint of its certificate')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The fingerprint follows #sha256=. Every command that takes a URL takes it too, and then talks only to the server with that key.
 
-Example: holdfast coordinator url`,
-    )
+Example: holdfast coordinator url`)
     .action(action(printUrl));
   coordinator
     .command('adopt')
@@ -177,19 +167,16 @@ Example: holdfast coordinator url`,
     .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
     .option('--wait <duration>', 'how long to wait for the other nodes to follow', '30s')
     .description('Replace a lost coordinator with a new one, without interrupting groups')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Run it as root on any one node, with the administrator's token of the new coordinator. The coordinator needs no cluster: an empty data directory will do, or a fresh
 deployment to Cloudflare. This node uploads its recovery snapshot of document, nodes, tokens and leases; the other nodes follow. Failover resumes when every node has reported.
 
-Example: holdfast coordinator adopt "$(ssh root@spare holdfast coordinator url)" --token-file admin.token`,
-    )
+Example: holdfast coordinator adopt "$(ssh root@spare holdfast coordinator url)" --token-file admin.token`)
     .action(action(adopt));
   coordinator
     .command('forget-standby')
     .argument('<host>', 'as `holdfast status` names it')
     .description('Stop monitoring a standby coordinator that is permanently gone')
-    .addHelpText('after', '\nExample: holdfast coordinator forget-standby spare')
+    .epilogue('Example: holdfast coordinator forget-standby spare')
     .action(action(forgetStandby));
 };

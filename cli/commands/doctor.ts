@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import { isServed } from '../../messages/takeover.ts';
 import { IdentityError, type NodeFile, readNodeFile } from '../../node-agent/link/index.ts';
-import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { DEFAULT_STATE_DIR, StateFile } from '../../node-agent/state/index.ts';
 import { errnoOf } from '../../node-agent/system/index.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
@@ -47,15 +47,9 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
     throw new CliError(EXIT.usage, '--node-only and --cluster-only leave nothing to check', {
       next: 'give one of them, or none for both',
     });
-  const {
-    clusterFindings,
-    diagnoseNode: examineNode,
-    exitOf,
-    riskFinding,
-    orphanFindings: unleasedFindings,
-    versionFindings,
-    worst,
-  } = await import('../doctor/index.ts');
+  const { clusterFindings, diagnoseNode, exitOf, riskFinding, orphanFindings, versionFindings, worst } = await import(
+    '../doctor/index.ts'
+  );
   const document = options.document === undefined ? undefined : await readConfig(setting, options.document);
   const joined = options.clusterOnly === true ? undefined : await joinedNode(options.stateDir);
   const connection =
@@ -73,7 +67,7 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
     const declared = await declaredFor(name, document, options, answer);
     const local = joined === undefined ? undefined : await askLocalAgent(options.stateDir);
     findings.push(
-      ...(await examineNode({
+      ...(await diagnoseNode({
         stateDir: options.stateDir,
         joined,
         declared,
@@ -92,7 +86,7 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
         oldGuard: local?.oldGuard ?? undefined,
         ownerOf: (group) => ownerOf(group, name, answer?.status, declared, joined),
       })),
-      ...unleasedFindings(local?.groups ?? []),
+      ...orphanFindings(local?.groups ?? []),
     );
     node = { name, stateDir: options.stateDir, declaredBy: declared?.source ?? null };
     const where = joined === undefined ? ', which has not joined' : ` of ${joined.cluster} (${options.stateDir})`;
@@ -178,7 +172,7 @@ async function fetchClusterFacts(
 ): Promise<ClusterFacts | { readonly findings: readonly Finding[] }> {
   const client = new Client(connection);
   const isForbidden = ({ exit }: CliError) => exit === EXIT.notAllowed;
-  const { findingMaker: sayer } = await import('../doctor/index.ts');
+  const { findingMaker } = await import('../doctor/index.ts');
   try {
     const { value: status } = await client.call('getStatus');
     const config = await fetchConfig(client);
@@ -193,7 +187,7 @@ async function fetchClusterFacts(
   } catch (error) {
     if (!(error instanceof CliError) || error.exit === EXIT.usage) throw error;
     const what = `the cluster was not checked: ${error.message}`;
-    return { findings: sayer('coordinator').unknown(connection.url.href, what, error.next) };
+    return { findings: findingMaker('coordinator').unknown(connection.url.href, what, error.next) };
   }
 }
 
@@ -225,7 +219,6 @@ async function declaredFor(
 ): Promise<Declared | undefined> {
   const { fromDocument, fromNodeConfig } = await import('../doctor/index.ts');
   if (document !== undefined) return fromDocument(document, name, file ?? 'the document');
-  const { StateFile } = await import('../../node-agent/state/state-file.ts');
   const saved = await new StateFile(stateDir).config();
   const { config, status } = facts ?? {};
   const isNewer = status !== undefined && documentRevision(saved?.revision ?? 0) < status.revision;
@@ -285,16 +278,13 @@ export const registerDoctor: Register = (program, action) => {
     .option('--node-only', 'only this machine')
     .option('--cluster-only', 'only the cluster, as its coordinator sees it')
     .description('Check this node and, with a token, the cluster; print each problem with its fix')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Changes nothing. A node that has joined is checked against the configuration that its agent has saved. Exit codes as for status --check:
 0 nothing is wrong, 1 warnings, 2 errors, 3 a check could not run and all others passed.
 
 Examples:
   holdfast doctor
   holdfast doctor --document shop.yaml --name bob     before bob joins
-  holdfast doctor --json | jq '.findings[] | select(.level != "ok")'`,
-    )
+  holdfast doctor --json | jq '.findings[] | select(.level != "ok")'`)
     .action(action(doctor));
 };

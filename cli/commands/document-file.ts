@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_BODY_BYTES, MAX_DOCUMENT_FILE_BYTES } from '../../schemas/limits.ts';
 import { readText, withPlainLines } from '../../schemas/text.ts';
-import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import { CliError, EXIT, unreadable } from '../exit.ts';
 import { readAtMost } from '../io.ts';
 import type { Setting } from '../setting.ts';
 
@@ -32,8 +32,7 @@ async function readBytes(file: string): Promise<Uint8Array> {
     if (found.isFile() && found.size > MAX_DOCUMENT_FILE_BYTES) throw tooLarge(file, found.size);
     return await readLimited(handle.createReadStream({ end: MAX_DOCUMENT_FILE_BYTES, autoClose: false }), file);
   } catch (error) {
-    if (error instanceof CliError) throw error;
-    throw new CliError(EXIT.usage, `cannot read ${file}: ${whyUnreadable(error)}`, { cause: error });
+    throw error instanceof CliError ? error : unreadable(file, error);
   }
 }
 

@@ -12,14 +12,11 @@ export const registerDrbd: Register = (program, action) => {
     .option('--accept-risk <name>', 'discard-this-copy: lose this node’s writes since the split')
     .option('--keep-this-copy', 'reconnect this node after the peer has discarded its replica')
     .description('Discard this node’s replica to end a split brain; without an option, show what would be lost')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Examples, on the machine whose writes may be lost, and then on the other:
   holdfast drbd resolve-split-brain r0
   holdfast drbd resolve-split-brain r0 --accept-risk=discard-this-copy
-  holdfast drbd resolve-split-brain r0 --keep-this-copy`,
-    )
+  holdfast drbd resolve-split-brain r0 --keep-this-copy`)
     .action(
       action(async ({ io }, resource: string, options: ResolveOptions) => {
         const { resolveSplitBrain } = await import('../machine/split-brain.ts');

@@ -67,7 +67,7 @@ export const registerDrill: Register = (program, action) => {
     .command('drill')
     .usage('[options] <group> | <command>')
     .description('Test the move of a group, or an outage of the coordinator')
-    .addHelpText('after', '\nExample: holdfast drill web   (the same as holdfast drill group web)');
+    .epilogue('Example: holdfast drill web   (the same as holdfast drill group web)');
   addDefaultChild(drill, 'group')
     .argument('<group>', 'the group to move; the subcommand `group` is optional')
     .option('--to <node>', 'the target (default: the best other node)')
@@ -75,36 +75,30 @@ export const registerDrill: Register = (program, action) => {
     .option(...AT_OPTION)
     .option('--wait <duration>', 'how long to wait for the report; 0s: print the id at once (default: to the end)')
     .description('Move a group to another node and back, measure both moves, and store the report')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 This interrupts the group twice, and the groups that depend on it. The coordinator runs the drill: the group also returns if this command ends.
 
 Exit codes: 0 healthy on both nodes; 3 the drill found a problem; 1 refused or cancelled.
 
 Example: holdfast drill web
-Example: holdfast drill web --to bob --stay 5m --at "Sun 04:00"`,
-    )
+Example: holdfast drill web --to bob --stay 5m --at "Sun 04:00"`)
     .action(action(drillGroup));
   drill
     .command('coordinator')
     .option('--for <duration>', 'length of the simulated outage, up to 14d', '2m')
     .option('--wait <duration>', 'how long to wait for the result; 0s: print the id at once (default: to the end)')
     .description('Test whether each group would survive a coordinator outage')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Nothing is interrupted: leases are renewed as usual, and the nodes record which groups they would have stopped.
 It ends by itself, also without this command, and at once when something really fails.
 
 Exit codes: 0 all groups would have survived; 3 a group would have stopped; 1 or more than 3: no result.
 
-Example: holdfast drill coordinator --for 10m`,
-    )
+Example: holdfast drill coordinator --for 10m`)
     .action(action(drillCoordinator));
   drill
     .command('list')
     .description('Show the last drill of each group and of the coordinator')
-    .addHelpText('after', '\nExample: holdfast drill list')
+    .epilogue('Example: holdfast drill list')
     .action(action(listReports));
 };

@@ -116,6 +116,6 @@ export const registerEvents: Register = (program, action) => {
     .option('--since <when>', `a duration (2h) or a time; default: the newest ${NEWEST}`)
     .option(...NODE_HERE)
     .description('Show events, oldest first; with --json one object per line')
-    .addHelpText('after', '\nExample: holdfast events --since 2h --follow')
+    .epilogue('Example: holdfast events --since 2h --follow')
     .action(action(events));
 };

@@ -58,12 +58,8 @@ const DESCRIPTIONS: Readonly<Record<GroupAction, string>> = {
   cleanup: 'Clear a group’s failures, including those that wait for an operator',
 };
 
-interface AllOption {
-  readonly all: boolean;
-}
-
 /** @throws {CliError} `usage` unless either a group or `--all` is given. */
-function targetArgument(group: string | undefined, { all }: AllOption, action: 'pause' | 'resume'): string {
+function targetArgument(group: string | undefined, all: boolean, action: 'pause' | 'resume'): string {
   if ((group !== undefined) !== all) return group ?? '--all';
   throw new CliError(EXIT.usage, `name a group, or --all for every group${all ? ', not both' : ''}`, {
     next: `holdfast group ${action} --help`,
@@ -72,8 +68,8 @@ function targetArgument(group: string | undefined, { all }: AllOption, action: '
 
 const groupsAre = (groups: readonly string[]) => `${namesText(groups)} ${groups.length === 1 ? 'is' : 'are'}`;
 
-async function pause(setting: Setting, group: string | undefined, options: PauseOptions & AllOption): Promise<void> {
-  const target = targetArgument(group, options, 'pause');
+async function pause(setting: Setting, group: string | undefined, options: PauseOptions & { readonly all: boolean }) {
+  const target = targetArgument(group, options.all, 'pause');
   const body = pauseBody(options, `holdfast group pause ${target}`);
   let groups: string[] | undefined;
   if (group === undefined) await setting.call('pauseCluster', { body });
@@ -83,8 +79,8 @@ async function pause(setting: Setting, group: string | undefined, options: Pause
   await awaitPauseAck(setting, (name) => groups?.includes(name) ?? true);
 }
 
-async function resume(setting: Setting, group: string | undefined, options: AllOption): Promise<void> {
-  targetArgument(group, options, 'resume');
+async function resume(setting: Setting, group: string | undefined, options: { readonly all: boolean }): Promise<void> {
+  targetArgument(group, options.all, 'resume');
   let groups: string[] | undefined;
   if (group === undefined) await setting.call('resumeCluster');
   else groups = await groupsChangedBy(setting, group, () => setting.call('resumeGroup', { params: { group } }));
@@ -104,9 +100,8 @@ export const registerGroup: Register = (program, action) => {
     .option(...AT_OPTION)
     .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
     .description('Move a group to another node, in order: stop, release, start')
-    .addHelpText(
-      'after',
-      '\nExample: holdfast move db --to bob\nExample: holdfast move db --to bob --at "Sun 04:00"   (returns at once)',
+    .epilogue(
+      'Example: holdfast move db --to bob\nExample: holdfast move db --to bob --at "Sun 04:00"   (returns at once)',
     )
     .action(action(move));
   const group = program.command('group').description('Stop, start, restart or pause a group, or clear its failures');
@@ -116,7 +111,7 @@ export const registerGroup: Register = (program, action) => {
       .argument('<group>', 'its name')
       .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
       .description(DESCRIPTIONS[what])
-      .addHelpText('after', `\nExample: holdfast group ${what} db`)
+      .epilogue(`Example: holdfast group ${what} db`)
       .action(action(change(what)));
   }
   group
@@ -125,7 +120,7 @@ export const registerGroup: Register = (program, action) => {
     .option('--resource <id>', 'only this resource, and its dependents; `holdfast status GROUP` lists them')
     .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
     .description('Restart a group where it runs: stop it in order and start it again, without a move')
-    .addHelpText('after', '\nExample: holdfast group restart db --resource mariadb')
+    .epilogue('Example: holdfast group restart db --resource mariadb')
     .action(action(restart));
   group
     .command('pause')
@@ -134,13 +129,13 @@ export const registerGroup: Register = (program, action) => {
     .option('--reason <text>', 'the reason, shown to other operators')
     .option('--for <duration>', 'time until the pause expires', DEFAULT_FOR)
     .description('Leave a group unmanaged: no start, stop, repair or failover')
-    .addHelpText('after', '\nExample: holdfast group pause db --reason "resizing the volume" --for 30m')
+    .epilogue('Example: holdfast group pause db --reason "resizing the volume" --for 30m')
     .action(action(pause));
   group
     .command('resume')
     .argument('[group]', 'its name')
     .option('--all', 'every group that is paused', false)
     .description('End a pause')
-    .addHelpText('after', '\nExample: holdfast group resume db')
+    .epilogue('Example: holdfast group resume db')
     .action(action(resume));
 };

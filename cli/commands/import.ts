@@ -1,8 +1,10 @@
 /** `holdfast import`: its options and help. The importer itself is loaded when it runs. */
+
 import { statSync } from 'node:fs';
 import { Option } from 'commander';
 import type { Kind } from '../../importer/index.ts';
 import type { ImportOptions } from '../import/index.ts';
+import { append } from '../options.ts';
 import type { Register, Setting } from '../setting.ts';
 
 const KINDS = ['pacemaker', 'keepalived', 'heartbeat', 'drbd-reactor'] as const satisfies readonly Kind[];
@@ -30,12 +32,7 @@ export const registerImport: Register = (program, action) => {
       'CIB XML, what `crm configure show` or `pcs config` print, pcs commands, keepalived.conf, haresources with ha.cf, or promoter files of drbd-reactor; - is standard input',
     )
     .option('--nodes <names>', 'the nodes, best first, where the files do not name them: alice,bob')
-    .option(
-      '--node <name=file>',
-      'a file and the node that it comes from; may be given several times',
-      (pair: string, before: readonly string[]) => [...before, pair],
-      [],
-    )
+    .option('--node <name=file>', 'a file and the node that it comes from; may be given several times', append, [])
     .addOption(new Option('--kind <kind>', 'the source format (default: detected)').choices(KINDS))
     .option('--out <dir>', 'write cluster.yaml, policy/NODE.yaml, generated files and report.txt there')
     .option('--force', 'with --out: replace files that exist', false)
@@ -44,9 +41,8 @@ export const registerImport: Register = (program, action) => {
     .description(
       'Convert a Pacemaker, keepalived, Heartbeat or drbd-reactor setup to a document, policies and a report',
     )
-    .addHelpText(
-      'after',
-      '\nIt needs no coordinator and changes no cluster. Without --out the document goes to standard output and the report' +
+    .epilogue(
+      'It needs no coordinator and changes no cluster. Without --out the document goes to standard output and the report' +
         '\nto standard error. --cluster names the cluster in the document.' +
         '\n\nExit codes: 0 a document was made, also if parts are not possible; 1 --out has such files already; 65 the files' +
         '\ncannot be imported; 74 --out cannot be written.' +

@@ -22,13 +22,13 @@ export const registerIncident: Register = (program, action) => {
     .command('list')
     .option(...NODE_HERE)
     .description('Show the newest incidents, with their outage')
-    .addHelpText('after', '\nExample: holdfast incident list')
+    .epilogue('Example: holdfast incident list')
     .action(action(list));
   incident
     .command('show')
     .argument('<incident>', 'its id, or `last`')
     .option(...NODE_HERE)
     .description('Show one incident: timeline, placement decisions and notifications')
-    .addHelpText('after', '\nExample: holdfast incident show last')
+    .epilogue('Example: holdfast incident show last')
     .action(action(show));
 };

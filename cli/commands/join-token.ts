@@ -44,15 +44,8 @@ export async function createToken(setting: Setting, { node, ttl, joinUrl }: Toke
   // an older `join` passes the token on as it is, and an older coordinator accepts only the short form
   const isLong = made.takesLongForm === true;
   const ifLost = 'the token is lost; run the same command again for another';
-  if (
-    !(await printSecret(
-      setting,
-      isLong ? made.joinToken : made.token,
-      { schema: 'holdfast/token/v1', ...made },
-      ifLost,
-    ))
-  )
-    return;
+  const token = isLong ? made.joinToken : made.token;
+  if (!(await printSecret(setting, token, { schema: 'holdfast/token/v1', ...made }, ifLost))) return;
   const how = isLong
     ? `, which has to reach ${url.origin}: \`holdfast join TOKEN\`, or with the token on standard input:\n  holdfast join -`
     : `, with the token on standard input:\n  holdfast join ${url.origin}${url.pathname}${client.cluster}${url.hash} --name ${made.node} --token-file -`;

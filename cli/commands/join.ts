@@ -19,6 +19,7 @@ import { CliError, EXIT, orUndefined } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { type LanAddress, lanAddress, sameAddress } from '../machine/lan-address.ts';
 import { startUnit, type UnitStart, unitsArePackaged } from '../machine/packaged.ts';
+import { append } from '../options.ts';
 import { printJson, type Register, type Setting } from '../setting.ts';
 import { invitationFrom } from './join-invitation.ts';
 import { ALLOW_FORMS } from './policy.ts';
@@ -44,17 +45,12 @@ const STATE_DIR_ERRORS = new Set(['EACCES', 'EEXIST', 'ENAMETOOLONG', 'ENOSPC', 
 async function join(setting: Setting, words: readonly string[], options: JoinOptions): Promise<void> {
   const { io } = setting;
   const invitation = invitationFrom(words, { ...setting.options, name: options.name }, io);
-  const {
-    guardArguments,
-    resetChoice,
-    resetFileText,
-    resetBlocker: resetObstacle,
-  } = await import('../../node-agent/leases/index.ts');
+  const { guardArguments, resetChoice, resetFileText, resetBlocker } = await import('../../node-agent/leases/index.ts');
   // the token is valid once, so everything else is checked first
-  const policy = await policyText(options.allow);
+  const policy = policyText(options.allow);
   const reset = resetChoice(options.reset ?? 'none', options.watchdog);
   if ('problem' in reset) throw new CliError(EXIT.usage, reset.problem);
-  const blocker = resetObstacle(reset);
+  const blocker = resetBlocker(reset);
   if (blocker !== undefined) throw new CliError(EXIT.refused, blocker.what, { next: blocker.next });
   const lan = options.lanAddress === undefined ? undefined : lanAddress(options.lanAddress);
   const { url, cluster, node, token } = await invitation();
@@ -163,7 +159,7 @@ function sameLan(asked: LanAddress, has: NodeFile['lan']): boolean {
     : sameAddress(asked.address, address);
 }
 
-async function policyText(allow: readonly string[]): Promise<string> {
+function policyText(allow: readonly string[]): string {
   try {
     return renderPolicy(allow);
   } catch (error) {
@@ -199,7 +195,7 @@ export const registerJoin: Register = (program, action) => {
     .option(
       '--allow <what>',
       `what this node may be asked to run: ${TYPE_FORMS}, ocf=provider:type[:parameter=value]; repeatable (default: addresses of its own subnets and the DRBD resources of its own /etc/drbd.d)`,
-      (one: string, all: string[]) => [...all, one],
+      append,
       [],
     )
     .option(
@@ -210,9 +206,7 @@ export const registerJoin: Register = (program, action) => {
     .option(...WATCHDOG_OPTION)
     .option('--state-dir <dir>', 'where key, identity and policy are kept', DEFAULT_STATE_DIR)
     .description('Make this machine a node: create a key pair, enrol it with a join token, and write its files')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The token of \`holdfast node token create\` names coordinator, cluster and node, and pins the coordinator's certificate. It is valid once. Other users of
 this machine can see arguments: where that matters, give the token on standard input or in a file.
 
@@ -225,7 +219,6 @@ Examples:
   holdfast join - --lan-address 192.0.2.7 < /root/token
   holdfast join --token-file /root/token --allow mount=/srv/mysql --allow service=mariadb.service
   holdfast join https://ha.example.org/shop --name bob --token-file - \\
-    --allow vip=192.0.2.0/24 --allow ocf=heartbeat:nginx:configfile=/etc/nginx/*`,
-    )
+    --allow vip=192.0.2.0/24 --allow ocf=heartbeat:nginx:configfile=/etc/nginx/*`)
     .action(action(join));
 };

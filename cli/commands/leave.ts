@@ -93,15 +93,12 @@ export const registerLeave: Register = (program, action) => {
       ]),
     )
     .description('Remove this machine from its cluster and leave its resources running, for another cluster manager')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. They are reported to the
 coordinator, which grants them to no other node, also after the pause. Agent and guard end and are disabled; addresses become permanent, with the prefix
 length of the document; units get their own settings back. Nothing is stopped, and nothing is monitored afterwards.
 To take one node out of a cluster that stays in use: holdfast node drain, then holdfast node remove.
 
-Example: holdfast leave`,
-    )
+Example: holdfast leave`)
     .action(action(leaveCluster));
 };

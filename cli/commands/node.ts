@@ -74,7 +74,7 @@ export const registerNode: Register = (program, action) => {
   node
     .command('list')
     .description('Show the nodes of the cluster')
-    .addHelpText('after', '\nExample: holdfast node list')
+    .epilogue('Example: holdfast node list')
     .action(action(list));
   node
     .command('standby')
@@ -83,16 +83,15 @@ export const registerNode: Register = (program, action) => {
     .option(...AT_OPTION)
     .option('--wait <duration>', 'how long to wait until its groups have moved; 0s: not at all', DEFAULT_WAIT)
     .description('Drain a node: its groups move away, and none comes back until `node ready`')
-    .addHelpText(
-      'after',
-      '\nExample: holdfast node drain alice --wait 5m\nExample: holdfast node drain alice --at "Sun 04:00"   (returns at once)\nTo undo: holdfast node ready alice',
+    .epilogue(
+      'Example: holdfast node drain alice --wait 5m\nExample: holdfast node drain alice --at "Sun 04:00"   (returns at once)\nTo undo: holdfast node ready alice',
     )
     .action(action(standby));
   node
     .command('ready')
     .argument('<node>', 'its name')
     .description('End standby and maintenance: the node may run groups again')
-    .addHelpText('after', '\nExample: holdfast node ready alice')
+    .epilogue('Example: holdfast node ready alice')
     .action(action(ready));
   node
     .command('maintenance')
@@ -100,14 +99,14 @@ export const registerNode: Register = (program, action) => {
     .option('--reason <text>', 'the reason, shown to other operators')
     .option('--for <duration>', 'time until the maintenance expires', DEFAULT_FOR)
     .description('Leave a node’s groups unmanaged, and place no more groups on it')
-    .addHelpText('after', '\nExample: holdfast node maintenance alice --reason "new kernel" --for 30m')
+    .epilogue('Example: holdfast node maintenance alice --reason "new kernel" --for 30m')
     .action(action(maintenance));
   node
     .command('remove')
     .argument('<node>', 'its name')
     .option('--force', 'even if it runs groups: they move when its leases expire', false)
     .description('Remove a node from the cluster permanently')
-    .addHelpText('after', '\nExample: holdfast node remove carol')
+    .epilogue('Example: holdfast node remove carol')
     .action(action(remove));
   node
     .command('set-url')
@@ -117,15 +116,12 @@ export const registerNode: Register = (program, action) => {
     .option('--here', 'move only the node on this machine; as root, without a token')
     .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
     .description('Move all nodes to another URL of their coordinator, or from HTTP to TLS, while everything runs')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The coordinator has to answer at both URLs. Each node checks that the same coordinator answers at the new one, and stays otherwise. A node that is off
 follows when it is back. The saved context gets the new URL. Exit code 75: some nodes have not moved yet, and it says what to do for each.
 
 Example: holdfast node set-url https://198.51.100.11:8443
-Example: holdfast node set-url https://ha.example.org --here   (on a node that cannot reach the old URL)`,
-    )
+Example: holdfast node set-url https://ha.example.org --here   (on a node that cannot reach the old URL)`)
     .action(action(setUrl));
   const token = node.command('token').description('One-time tokens for joining');
   token
@@ -134,7 +130,7 @@ Example: holdfast node set-url https://ha.example.org --here   (on a node that c
     .option('--ttl <duration>', 'how long it is valid (the coordinator’s default: 30m)')
     .option('--join-url <url>', 'where that node reaches the coordinator (default: where this command does)')
     .description('Create a one-time join token; standard output contains only the token')
-    .addHelpText('after', '\nExample: holdfast node token create --node bob | ssh bob holdfast join -')
+    .epilogue('Example: holdfast node token create --node bob | ssh bob holdfast join -')
     .action(action(createToken));
 };
 
@@ -144,6 +140,6 @@ export const registerConfirmDead: Register = (program, action) => {
     .argument('<node>', 'the machine that has no power')
     .option('--accept-risk <name>', `must be ${RISK}`)
     .description('Confirm that a machine is powered off, so that its groups move at once')
-    .addHelpText('after', `\nExample: holdfast confirm-dead alice --accept-risk=${RISK}`)
+    .epilogue(`Example: holdfast confirm-dead alice --accept-risk=${RISK}`)
     .action(action(confirmDead));
 };

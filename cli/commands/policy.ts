@@ -11,7 +11,7 @@ import {
   TYPE_FORMS,
 } from '../../node-agent/policy/index.ts';
 import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
-import { errnoOf, FileWriteError, textOf } from '../../node-agent/system/index.ts';
+import { errnoOf, FileWriteError, textOf, writeFileDurably } from '../../node-agent/system/index.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { table } from '../text/format.ts';
@@ -25,8 +25,8 @@ async function inForce(path: string) {
   });
 }
 
-async function show(setting: Setting, { stateDir }: { readonly stateDir: string }): Promise<void> {
-  const { policy: path } = identityFiles(stateDir);
+async function show(setting: Setting): Promise<void> {
+  const { policy: path } = identityFiles(setting.stateDir);
   const { rules, mistake, path: from } = await inForce(path);
   const lists = await Promise.all(
     LISTS.map(async (list) => {
@@ -63,18 +63,14 @@ async function show(setting: Setting, { stateDir }: { readonly stateDir: string 
   print(setting, result, table(['KIND', 'ALLOWED', from], all));
 }
 
-async function allow(
-  setting: Setting,
-  options: readonly string[],
-  { stateDir }: { readonly stateDir: string },
-): Promise<void> {
+async function allow(setting: Setting, options: readonly string[]): Promise<void> {
   const wanted = options.map((option): Allowed => {
     const allowed = readAllowed(option);
     if ('problem' in allowed)
       throw new CliError(EXIT.usage, `${option}: ${allowed.problem}`, { next: `write ${ALLOW_FORMS}` });
     return allowed;
   });
-  const { policy: path } = identityFiles(stateDir);
+  const { policy: path } = identityFiles(setting.stateDir);
   const { text: before, mistake } = await inForce(path);
   const mode = await stat(path).then(
     (found) => found.mode & 0o777,
@@ -106,7 +102,6 @@ async function added(before: string, wanted: readonly Allowed[], path: string): 
 }
 
 async function write(path: string, text: string, mode: number): Promise<void> {
-  const { writeFileDurably } = await import('../../node-agent/system/index.ts');
   await writeFileDurably(path, text, mode).catch((error: unknown) => {
     const code = error instanceof FileWriteError ? error.code : errnoOf(error);
     if (code === undefined) throw error;
@@ -129,22 +124,19 @@ export const registerPolicy: Register = (program, action) => {
     .command('show')
     .option(...stateDir)
     .description('Show what this node allows, and by which line')
-    .addHelpText('after', '\nRun it on the node, as root.\n\nExample: holdfast policy show')
+    .epilogue('Run it on the node, as root.\n\nExample: holdfast policy show')
     .action(action(show));
   family
     .command('allow')
     .argument('<what...>', ALLOW_FORMS)
     .option(...stateDir)
     .description('Allow this node to run more')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 As \`--allow\` of \`holdfast join\`. The rest of policy.yaml stays as it is, with its comments; the agent reads it at once. To remove a rule,
 edit the file. Run it on the node, as root.
 
 Examples: holdfast policy allow service=nginx 'mount=/srv/*'
           holdfast policy allow ocf=heartbeat:nginx:port=80 ocf=heartbeat:nginx:configfile=/etc/nginx/nginx.conf
-          holdfast policy allow 'script=replication=/usr/local/sbin/replicates --quiet'`,
-    )
+          holdfast policy allow 'script=replication=/usr/local/sbin/replicates --quiet'`)
     .action(action(allow));
 };

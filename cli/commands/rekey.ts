@@ -29,13 +29,10 @@ export const registerRekey: Register = (program, action) => {
     .command('rekey')
     .option('--state-dir <dir>', 'where `holdfast join` put the identity', DEFAULT_STATE_DIR)
     .description('Replace this node’s key, for example after a leak')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The coordinator accepts the new key and rejects the old one at once. Running groups are not affected. Run it
 on the node, as root; it needs no token.
 
-Example: holdfast rekey`,
-    )
+Example: holdfast rekey`)
     .action(action(rekey));
 };

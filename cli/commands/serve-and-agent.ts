@@ -22,9 +22,7 @@ export const registerServe: Register = (program, action) => {
       'replicate all clusters of that coordinator, to replace it if it is lost: holdfast coordinator adopt',
     )
     .description('Run the coordinator on this machine, on embedded workerd')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 In its environment:
   HOLDFAST_REQUESTS_PER_MINUTE  rate limit per token (default ${REQUESTS_PER_MINUTE}; 0: no limit); agents are not counted
   HOLDFAST_STANDBY_OF           as --standby-of
@@ -36,8 +34,7 @@ With --standby-of, --token-file has the administrator’s token of that coordina
 Examples:
   holdfast serve --tls --listen 0.0.0.0:8443 --data /var/lib/holdfast-coordinator
   holdfast serve --cert fullchain.pem --key privkey.pem --listen 0.0.0.0:8443 --data /srv/holdfast
-  holdfast serve --tls --listen 0.0.0.0:8443 --data /srv/standby --standby-of https://ha.example.org --token-file /root/token`,
-    )
+  holdfast serve --tls --listen 0.0.0.0:8443 --data /srv/standby --standby-of https://ha.example.org --token-file /root/token`)
     .action(
       action(async ({ io, options }, { listen, data, standbyOf: given, ...rest }: ServeArguments) => {
         const address = listenAddress(listen, io.env);
@@ -87,7 +84,7 @@ export const registerAgent: Register = (program, action) => {
     .option(...RESET_OPTION, 'none')
     .option(...WATCHDOG_OPTION)
     .description('Run the agent in the foreground, as the service unit does')
-    .addHelpText('after', '\nExample: holdfast agent --state-dir /var/lib/holdfast')
+    .epilogue('Example: holdfast agent --state-dir /var/lib/holdfast')
     .action(
       action(async ({ io }, options: AgentOptions) => {
         const { startAgent } = await import('../machine/agent.ts');

@@ -1,8 +1,8 @@
 /** `simulate`: forecasts each single failure, or a given combination of failures, actions and a document. */
 import { EXIT } from '../exit.ts';
+import { append } from '../options.ts';
 import { print, type Register, type Setting } from '../setting.ts';
-import { failuresText } from '../text/failures.ts';
-import { simulationText } from '../text/simulation.ts';
+import { failuresText, simulationText } from '../text/simulation.ts';
 import { type Accepting, explainingRefusal, riskOption } from './apply.ts';
 import { connectFor } from './config.ts';
 import { readDocument } from './document-file.ts';
@@ -57,8 +57,6 @@ async function simulate(setting: Setting, options: SimulateOptions): Promise<voi
   if (value.down.length > 0) setting.io.exit.code = EXIT.wouldBeDown;
 }
 
-const append = (name: string, before: readonly string[]) => [...before, name];
-
 function moved(text: string, before: readonly Moved[]): readonly Moved[] {
   const at = text.indexOf('=');
   return [...before, at === -1 ? { group: text } : { group: text.slice(0, at), to: text.slice(at + 1) }];
@@ -75,9 +73,8 @@ export const registerSimulate: Register = (program, action) => {
     .option('--document <file>', 'this document is applied; - is standard input')
     .addOption(riskOption())
     .description('Predict the combined effect on each group; without options, of each single failure; changes nothing')
-    .addHelpText(
-      'after',
-      '\nExit codes: 0 everything would be served; 3 something would be down; 1 or more than 3: no result.' +
+    .epilogue(
+      'Exit codes: 0 everything would be served; 3 something would be down; 1 or more than 3: no result.' +
         '\n\nExamples: holdfast simulate' +
         '\n          holdfast simulate --down alice' +
         '\n          holdfast simulate --move web=bob --stop db' +

@@ -64,6 +64,6 @@ export const registerStatus: Register = (program, action) => {
     .option('--check', 'one line and the exit codes of a Nagios plug-in: 0 ok, 1 warning, 2 critical, 3 unknown', false)
     .option(...NODE_HERE)
     .description('Show whether everything is served, by which node, and which node would take over')
-    .addHelpText('after', '\nExample: holdfast status db')
+    .epilogue('Example: holdfast status db')
     .action(action(status));
 };

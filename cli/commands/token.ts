@@ -59,7 +59,7 @@ export const registerWhoami: Register = (program, action) => {
   program
     .command('whoami')
     .description('Show the name and permissions of the token in use')
-    .addHelpText('after', '\nExample: holdfast whoami --token-file ci.token')
+    .epilogue('Example: holdfast whoami --token-file ci.token')
     .action(action(whoami));
 };
 
@@ -76,22 +76,19 @@ export const registerToken: Register = (program, action) => {
     .option('--groups <list>', 'the only groups that it may act on, comma-separated; default: all')
     .option('--ttl <duration>', 'how long it is valid, a year at most', DEFAULT_TTL)
     .description('Create a token; it is printed once')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Example: holdfast token create ci --role operator --groups web,shop --ttl 30d > ci.token
-Example: holdfast token create grafana`,
-    )
+Example: holdfast token create grafana`)
     .action(action(create));
   token
     .command('list')
     .description('List the cluster’s tokens, without their secrets')
-    .addHelpText('after', '\nExample: holdfast token list')
+    .epilogue('Example: holdfast token list')
     .action(action(list));
   token
     .command('revoke')
     .argument('<token>', 'its name or id')
     .description('Revoke a token at once')
-    .addHelpText('after', '\nExample: holdfast token revoke ci')
+    .epilogue('Example: holdfast token revoke ci')
     .action(action(revoke));
 };

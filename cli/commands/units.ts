@@ -35,24 +35,18 @@ export const registerUnits: Register = (program, action) => {
     .command('install')
     .option('--coordinator', 'run the coordinator on this machine, too')
     .description('Copy the programs to /usr/local/lib, and install the units that run them')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Run it as root, and again after each upgrade by npm: it restarts the agent and the coordinator, and the services keep running. The Debian packages
 bring their own units.
 
-Example: holdfast units install --coordinator`,
-    )
+Example: holdfast units install --coordinator`)
     .action(action(install));
   units
     .command('remove')
     .description('Move this node’s groups away, then remove the units and the programs in /usr/local/lib')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The node's identity, the coordinator's data and the files in /etc stay.
 
-Example: holdfast units remove`,
-    )
+Example: holdfast units remove`)
     .action(action(remove));
 };

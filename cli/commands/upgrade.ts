@@ -49,14 +49,11 @@ export const registerUpgrade: Register = (program, action) => {
   program
     .command('upgrade')
     .description('Show which versions run, what to upgrade next, and what that costs; installs nothing')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 It compares this command, the coordinator, its standbys, and each agent and guard with the newest of them. It does not look for releases: until a part
 runs a newer one, it shows the steps for the next. Take the backup before you install anything. A token of any role will do. \`holdfast doctor\` checks the same, and has the exit codes for a monitor.
 
 Example: holdfast upgrade
-Example: holdfast upgrade --json | jq -e '.obstacles == []'   (before each step of a script)`,
-    )
+Example: holdfast upgrade --json | jq -e '.obstacles == []'   (before each step of a script)`)
     .action(action(upgrade));
 };

@@ -146,6 +146,6 @@ export const registerWatch: Register = (program, action) => {
     .command('watch')
     .option(...NODE_HERE)
     .description('Show the status as it changes: redrawn on a terminal, else one line per change')
-    .addHelpText('after', '\nExample: holdfast watch --json | jq .groups')
+    .epilogue('Example: holdfast watch --json | jq .groups')
     .action(action((setting) => orLocally(setting, (client) => watch(setting, client))));
 };

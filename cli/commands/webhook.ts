@@ -130,9 +130,7 @@ export const registerWebhook: Register = (program, action) => {
     )
     .option('--allow-private', 'allow a private address or plain http; self-hosted coordinators only')
     .description('Add a webhook; its signing secret is printed once')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 The default of --events is: ${DEFAULT_WEBHOOK_EVENTS.join(' ')}
 What a receiver gets and how it verifies it: docs/webhooks.md
 
@@ -142,20 +140,19 @@ Example: holdfast webhook create https://hooks.example.org/holdfast --events fai
 Example: holdfast webhook create https://hooks.slack.com/services/T…/B…/… --format slack --events failover,attention
 Example: holdfast webhook create https://events.pagerduty.com/v2/enqueue --format pagerduty --key-file pagerduty.key --events failover,attention
 Example: holdfast webhook create https://ntfy.sh/TOPIC --format ntfy --events failover,attention
-Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --events 'group.*,node.*'`,
-    )
+Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --events 'group.*,node.*'`)
     .action(action(create));
   webhook
     .command('list')
     .description('List the cluster’s webhooks and their delivery state')
-    .addHelpText('after', '\nExample: holdfast webhook list')
+    .epilogue('Example: holdfast webhook list')
     .action(action(list));
   const one = (name: string, description: string, act: (setting: Setting, id: string) => Promise<void>) =>
     webhook
       .command(name)
       .argument('<webhook>', 'its id')
       .description(description)
-      .addHelpText('after', `\nExample: holdfast webhook ${name} wh_0123456789abcdef`)
+      .epilogue(`Example: holdfast webhook ${name} wh_0123456789abcdef`)
       .action(action(act));
   one('test', 'Send a test notice, and show the response', test);
   one('deliveries', 'List recent delivery attempts, with response and latency', deliveries);
@@ -165,7 +162,7 @@ Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --e
     .argument('<webhook>', 'its id')
     .argument('<notice>', `its id, as \`deliveries\` shows it; the newest ${MAX_WEBHOOK_DELIVERED} are kept`)
     .description('Send a delivered notice again')
-    .addHelpText('after', '\nExample: holdfast webhook replay wh_0123456789abcdef msg_0123456789abcdef01234567')
+    .epilogue('Example: holdfast webhook replay wh_0123456789abcdef msg_0123456789abcdef01234567')
     .action(action(replay));
   one('rotate-secret', 'Create a new secret; the old one also signs for a day', rotate);
   one('delete', 'Delete a webhook', remove);

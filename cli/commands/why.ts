@@ -30,6 +30,6 @@ export const registerWhy: Register = (program, action) => {
     .option('--on <node>', 'only the reasons for and against this node')
     .option(...NODE_HERE)
     .description('Explain where a group runs: every node with its reasons, and the last failover with its times')
-    .addHelpText('after', '\nExample: holdfast why db --on carol')
+    .epilogue('Example: holdfast why db --on carol')
     .action(action(why));
 };

@@ -5,7 +5,7 @@ import { complete, completionText } from './complete.ts';
 import { namesOf } from './names.ts';
 import { COMPLETIONS } from './scripts.ts';
 
-export { addDefaultChild, childCalled, defaultChild, lineage, readLine, visibleCommands } from './line.ts';
+export { addDefaultChild, childCalled, commandPath, defaultChild, lineage, readLine, visibleCommands } from './line.ts';
 
 type Shell = keyof typeof COMPLETIONS;
 
@@ -14,14 +14,11 @@ export const registerCompletion: Register = (program, action) => {
     .command('completion')
     .addArgument(new Argument('<shell>', 'the target shell').choices(Object.keys(COMPLETIONS)))
     .description('Print a script that completes commands, options and the names of the cluster')
-    .addHelpText(
-      'after',
-      `
+    .epilogue(`
 Examples:
   source <(holdfast completion bash)        in ~/.bashrc
   source <(holdfast completion zsh)         in ~/.zshrc, after compinit
-  holdfast completion fish | source         in ~/.config/fish/config.fish`,
-    )
+  holdfast completion fish | source         in ~/.config/fish/config.fish`)
     .action(action(({ io }, shell: Shell) => io.data(COMPLETIONS[shell])));
   program
     .command('complete', { hidden: true })

@@ -1,5 +1,7 @@
 /** Finds what an unfinished command line expects next: a command, an option, its value, or an argument. Pure. */
+
 import type { Argument, Command, Option } from 'commander';
+import type { CliCommand } from '../setting.ts';
 
 export type Wanted =
   | { readonly kind: 'command' }
@@ -38,6 +40,9 @@ export function lineage(command: Command): readonly Command[] {
   return command.parent === null ? [command] : [...lineage(command.parent), command];
 }
 
+/** `['holdfast', 'node', 'list']` */
+export const commandPath = (command: Command): string[] => lineage(command).map((one) => one.name());
+
 export function visibleCommands(command: Command): readonly Command[] {
   return command.createHelp().visibleCommands(command);
 }
@@ -63,7 +68,7 @@ export function defaultChild(command: Command): Command | undefined {
 const DEFAULT_CHILDREN = new WeakMap<Command, Command>();
 
 /** Adds a default subcommand and records it, because commander does not expose which one is the default. */
-export function addDefaultChild(parent: Command, name: string): Command {
+export function addDefaultChild(parent: CliCommand, name: string): CliCommand {
   const child = parent.command(name, { isDefault: true });
   DEFAULT_CHILDREN.set(parent, child);
   return child;

@@ -2,6 +2,7 @@
 
 import { title } from '../../messages/operations.ts';
 import { onText } from '../../messages/place.ts';
+import { aborted } from '../../node-agent/system/index.ts';
 import { Client } from '../client/client.ts';
 import { type ConnectionOptions, readingConnectionFrom } from '../client/context.ts';
 import type { Io } from '../io.ts';
@@ -15,8 +16,7 @@ const PLAIN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 /** Returns no names on any error or timeout: a completion cannot show errors, and the command itself will. */
 export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io): Promise<readonly Suggestion[]> {
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  const timeout = new Promise<readonly Suggestion[]>((resolve) => signal.addEventListener('abort', () => resolve([])));
-  const names = await Promise.race([fetchNames(kind, options, io, signal).catch(() => []), timeout]);
+  const names = (await Promise.race([fetchNames(kind, options, io, signal).catch(() => []), aborted(signal)])) ?? [];
   return names.filter(({ value }) => PLAIN.test(value));
 }
 

@@ -1,4 +1,5 @@
 /** Checks the cluster as a whole, from the coordinator's status. */
+
 import { eligibility, findingsBySubject, type Finding as StatusFinding } from '../../messages/findings/index.ts';
 import { isFailoverSuspended, serviceOf } from '../../messages/takeover.ts';
 import { riskText } from '../../messages/warnings.ts';
@@ -7,6 +8,7 @@ import type { GroupStatus, NodeStatus } from '../../schemas/api/status.ts';
 import type { Risk } from '../../schemas/api/warnings.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
+import { count } from '../../schemas/phrases.ts';
 import { replicaFindings } from './drbd.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
@@ -21,7 +23,7 @@ export interface ClusterFacts {
 }
 
 /** Older events are ignored. */
-const LOOK_BACK_MS = 24 * 3_600_000;
+const EVENT_WINDOW_MS = 24 * 3_600_000;
 
 export function clusterFindings(facts: ClusterFacts): Finding[] {
   const { status } = facts;
@@ -49,7 +51,7 @@ export function clusterFindings(facts: ClusterFacts): Finding[] {
 
 function webhookFinding({ id, url, state, reason, pending, last }: Webhook): Finding[] {
   const { ok, warning, error } = findingMaker('webhooks');
-  const waiting = pending === 0 ? '' : `; ${pending} notification${pending === 1 ? '' : 's'} pending`;
+  const waiting = pending === 0 ? '' : `; ${count(pending, 'notification')} pending`;
   const fix = `holdfast webhook deliveries ${id}`;
   if (state === 'disabled')
     return error(
@@ -75,8 +77,9 @@ function configurationFindings(status: Status): Finding[] {
     }
   const fix = (node: string) => `check that its agent runs and reports: holdfast doctor, on ${node}`;
   const [first] = outdated.keys();
+  const inUse = [...outdated].map(([node, revision]) => `${node} uses ${revision}`);
   if (first !== undefined && current.size === 0)
-    return error(subject, `is not yet in force anywhere: ${listed(outdated)}`, fix(first));
+    return error(subject, `is not yet in force anywhere: ${inUse.join(', ')}`, fix(first));
   if (outdated.size > 0)
     return [...outdated].flatMap(([node, revision]) =>
       warning(node, `uses revision ${revision}, not yet ${status.revision}`, fix(node)),
@@ -85,10 +88,6 @@ function configurationFindings(status: Status): Finding[] {
     subject,
     Object.keys(status.groups).length === 0 ? 'configures no groups' : 'is in force on every node that reports',
   );
-}
-
-function listed(revisions: ReadonlyMap<string, number>): string {
-  return [...revisions].map(([node, revision]) => `${node} uses ${revision}`).join(', ');
 }
 
 const CHECKS = { cluster: 'coordinator', node: 'nodes', group: 'groups' } as const;
@@ -147,7 +146,7 @@ function drillFindings({ at, createdAt, lastDrill, groups }: Status): Finding[] 
 function leaseFindings({ status, timing, events }: ClusterFacts): Finding[] {
   const { ok, warning } = findingMaker('timing');
   if (timing === undefined) return [];
-  const since = Date.parse(status.at) - LOOK_BACK_MS;
+  const since = Date.parse(status.at) - EVENT_WINDOW_MS;
   const lost = events.filter(
     ({ at, kind }) => (kind === 'agent.lease-lost' || kind === 'agent.fuse-fired') && Date.parse(at) >= since,
   );

@@ -3,7 +3,6 @@ export type { Owner } from '../../node-agent/resources/index.ts';
 export { orphanFindings } from './agent.ts';
 export { clusterFindings, riskFinding } from './cluster.ts';
 export { type Declared, fromDocument, fromNodeConfig } from './declared.ts';
-export { type Check, exitOf, type Finding, findingMaker, type Level, worst } from './finding.ts';
+export { exitOf, type Finding, findingMaker, type Level, worst } from './finding.ts';
 export { diagnoseNode } from './node.ts';
-export type { PeerFacts } from './peers.ts';
 export { type UpgradePlan, upgradePlan, versionFindings } from './upgrade/plan.ts';

@@ -18,12 +18,11 @@ const CLOCK_SOURCES = '/sys/devices/system/clocksource/clocksource0';
 const CHRONY_SLEW_PPM = 83_333.333;
 
 export function readMachine() {
-  const cgroup = Cgroups.mounted() ? undefined : 'no cgroup v2 hierarchy is mounted';
   return {
     /** `6.1.0-30-amd64` */
     kernel: release(),
     /** Why cgroups are unavailable, in which case only addresses can run. */
-    cgroupProblem: cgroup,
+    cgroupProblem: Cgroups.mounted() ? undefined : 'no cgroup v2 hierarchy is mounted',
     clockSource: textAt(`${CLOCK_SOURCES}/current_clocksource`),
     clockSources: (textAt(`${CLOCK_SOURCES}/available_clocksource`) ?? '').split(' '),
     /** The maximum slew rate of chronyd in parts per million. Undefined if it is not running. */

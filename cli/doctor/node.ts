@@ -1,11 +1,11 @@
 /** Checks one machine. A check whose facts cannot be read reports that, and the other checks continue. */
 
-import { existsSync } from 'node:fs';
 import { membership, type NodeFile } from '../../node-agent/link/index.ts';
 import { LIST_TYPES, listsUsedBy, notifyPath, Policy, PolicyError, readNotify } from '../../node-agent/policy/index.ts';
 import type { Owner } from '../../node-agent/resources/index.ts';
 import { identityFiles } from '../../node-agent/state/index.ts';
 import { type SeenProcess, Systemd, seenProcesses } from '../../node-agent/system/index.ts';
+import { systemdRuns } from '../machine/packaged.ts';
 import {
   agentFindings,
   agentProcess,
@@ -43,8 +43,7 @@ interface NodeOptions {
 }
 
 export async function diagnoseNode(options: NodeOptions): Promise<Finding[]> {
-  // sd_booted(3)
-  const systemd = existsSync('/run/systemd/system') ? new Systemd() : undefined;
+  const systemd = systemdRuns() ? new Systemd() : undefined;
   try {
     const seen = seenProcesses();
     return [

@@ -1,11 +1,12 @@
 /** Checks that agents can exchange promises (protocol.md O2, P1), so that groups survive a coordinator outage. */
 
 import { readdirSync, readlinkSync } from 'node:fs';
-import { isIP, isIPv6, SocketAddress } from 'node:net';
-import { endianness, networkInterfaces } from 'node:os';
+import { isIP } from 'node:net';
+import { endianness } from 'node:os';
 import { basename } from 'node:path';
 import { StateFile } from '../../node-agent/state/index.ts';
-import { type SeenProcess, textAt, tolerating } from '../../node-agent/system/index.ts';
+import { canonicalAddress, type SeenProcess, textAt, tolerating } from '../../node-agent/system/index.ts';
+import { ownAddresses } from '../machine/own-addresses.ts';
 import type { Declared } from './declared.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
@@ -57,7 +58,7 @@ export function peerFindings(facts: PeerFacts, declared: Declared): Finding[] {
   return [...found, ...others.flatMap((peer) => peerFinding(peer, facts, known))];
 }
 
-function portFindings({ listen, addressHere, port, agentRuns, stateDir, isEndpointKnown: told }: PeerFacts): Finding[] {
+function portFindings({ listen, addressHere, port, agentRuns, stateDir, isEndpointKnown }: PeerFacts): Finding[] {
   const subject = `UDP port ${listen.port}`;
   const file = `${stateDir}/node.json`;
   const restart = 'systemctl restart holdfast';
@@ -81,7 +82,7 @@ function portFindings({ listen, addressHere, port, agentRuns, stateDir, isEndpoi
           `journalctl -u holdfast says why; then: ${restart}`,
         )
       : ok(subject, 'is free for the agent');
-  if (told === false)
+  if (isEndpointKnown === false)
     return warning(
       subject,
       'the agent listens there, and the coordinator does not know it: no peer asks it for promises',
@@ -121,15 +122,15 @@ export interface PeerCheckInput
 }
 
 export async function readPeers(question: PeerCheckInput): Promise<PeerFacts> {
-  const { stateDir, listen, agentReport: agentSays } = question;
+  const { stateDir, listen, agentReport } = question;
   const peers = await new StateFile(stateDir).peers();
   return {
     ...question,
     addressHere: listen.address === undefined || isWildcard(listen.address) || isLocalAddress(listen.address),
     port: portHolder(question),
-    agentRuns: agentSays !== undefined,
+    agentRuns: agentReport !== undefined,
     known: peers && new Map(peers.list.map(({ node: name, addresses, port }) => [name, endpointText(addresses, port)])),
-    heardMs: agentSays?.heardMs,
+    heardMs: agentReport?.heardMs,
   };
 }
 
@@ -138,8 +139,7 @@ function endpointText(addresses: readonly string[], port: number): string {
 }
 
 function isLocalAddress(address: string): boolean {
-  const own = Object.values(networkInterfaces()).flatMap((all) => all ?? []);
-  return own.some((one) => canonical(one.address) === canonical(address));
+  return ownAddresses().some((own) => canonical(own) === canonical(address));
 }
 
 function portHolder({ listen, agentPid, seen }: PeerCheckInput): PeerFacts['port'] {
@@ -198,7 +198,7 @@ function isWildcard(address: string): boolean {
 
 /** Normalizes an address for comparison. An IPv4-mapped address becomes IPv4. */
 function canonical(address: string): string {
-  const plain = isIPv6(address) ? new SocketAddress({ address, family: 'ipv6' }).address : address;
+  const plain = canonicalAddress(address);
   const mapped = plain.startsWith('::ffff:') ? plain.slice(7) : plain;
   return isIP(mapped) === 4 ? mapped : plain;
 }

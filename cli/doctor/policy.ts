@@ -20,7 +20,8 @@ export function policyFindings(facts: PolicyFacts, declared: Declared): Finding[
   if ('problem' in facts) return error(path, facts.problem, `fix ${path}; until then this node runs nothing`);
   const { policy } = facts;
   const fileErrors = policy.fileError === undefined ? [] : fileErrorFinding(path, policy, policy.fileError);
-  const fix = fixOf(facts, optionsFor(policy, declared));
+  const needed = declared.groups.flatMap(({ resources }) => policy.optionsNeeded(resources, resources));
+  const fix = fixOf(facts, [...new Set(needed)]);
   const refused: Finding[] = [];
   for (const { name, resources } of declared.groups)
     for (const resource of resources) {
@@ -46,10 +47,6 @@ function refusedNeeds(facts: PolicyFacts, policy: Policy, { name, needs = [], re
     const detail = `${name} does not start here, as it needs ${conditionText(need)}: ${verdict.reason}`;
     return warning(name, detail, options.length === 0 ? NEVER : fixOf(facts, options));
   });
-}
-
-function optionsFor(policy: Policy, { groups }: Declared): string[] {
-  return [...new Set(groups.flatMap(({ resources }) => policy.optionsNeeded(resources, resources)))];
 }
 
 function fileErrorFinding(path: string, { path: copy }: Policy, { line, problem }: PolicyError): Finding[] {

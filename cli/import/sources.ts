@@ -2,8 +2,8 @@
 import { createReadStream, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, normalize } from 'node:path';
 import { decode, MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES, type Source } from '../../importer/index.ts';
-import { errnoOf } from '../../node-agent/system/index.ts';
-import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import { tolerating } from '../../node-agent/system/index.ts';
+import { CliError, EXIT, unreadable } from '../exit.ts';
 import type { Io } from '../io.ts';
 
 export interface NamedFile {
@@ -100,9 +100,6 @@ const tooManyFiles = () =>
     next: 'concatenate some of the files',
   });
 
-const unreadable = (name: string, cause: unknown) =>
-  new CliError(EXIT.usage, `cannot read ${name}: ${whyUnreadable(cause)}`, { cause });
-
 function reading<Result>(name: string, read: () => Result): Result {
   try {
     return read();
@@ -139,12 +136,7 @@ function regularFiles(pattern: string): { readonly name: string; readonly size: 
 }
 
 function ifExists<Result>(name: string, read: () => Result): Result | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR', 'ENAMETOOLONG', 'ELOOP'].includes(errnoOf(error) ?? '')) return undefined;
-    throw unreadable(name, error);
-  }
+  return reading(name, () => tolerating(['ENOENT', 'ENOTDIR', 'ENAMETOOLONG', 'ELOOP'], read, undefined));
 }
 
 /** Matches a file name against `*` and `?`. As in a shell, wildcards do not match a leading dot. */

@@ -22,7 +22,7 @@ export const withoutComment = (value: string): string => value.replace(/(\s+#|#(
 
 /**
  * Checks `--listen`, which the unit sets from `HOLDFAST_LISTEN`.
- * @throws {CliError} `usage`, with the place of the mistake.
+ * @throws {CliError} `usage`, with the source of the invalid value.
  */
 export function listenAddress(given: string, env: Io['env']): string {
   const address = plainValue(withoutComment(given)).replace(/^http:\/\/|\/$/g, '');

@@ -1,9 +1,10 @@
 /** `--lan-address IP[:PORT]`: where a node listens for the others. */
+
 import { isIP, isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { canonicalAddress } from '../../node-agent/system/index.ts';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { ownAddresses } from './own-addresses.ts';
 
 export interface LanAddress {
   /** Undefined: every address. */
@@ -16,7 +17,7 @@ export interface LanAddress {
  * @param here the addresses of this machine.
  * @throws {CliError} if the text is not an address of this machine.
  */
-export function lanAddress(text: string, here: readonly string[] = ownAddresses()): LanAddress {
+export function lanAddress(text: string, here: readonly string[] = usableAddresses()): LanAddress {
   const { address, port } = parts(text);
   if (isIP(address) === 0) throw refused(text, 'is not an IP address', here);
   if (address.includes('%') || /^fe[89ab]/i.test(address))
@@ -48,9 +49,4 @@ function refused(text: string, why: string, here: readonly string[]): CliError {
 export const sameAddress = (a: string, b: string): boolean => canonicalAddress(a) === canonicalAddress(b);
 
 /** This machine's addresses, without IPv6 link-local ones. */
-function ownAddresses(): string[] {
-  return Object.values(networkInterfaces())
-    .flatMap((all) => all ?? [])
-    .filter(({ address }) => !/^fe[89ab]/i.test(address))
-    .map(({ address }) => address);
-}
+const usableAddresses = () => ownAddresses().filter((address) => !/^fe[89ab]/i.test(address));

@@ -28,9 +28,13 @@ export function hostsOf(listen: string, interfaces = networkInterfaces(), routed
   return found.length === 0 ? ['127.0.0.1'] : found.toSorted((a, b) => a.rank - b.rank).map(({ host }) => host);
 }
 
+export function ownAddresses(): string[] {
+  return Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+}
+
 /** True if the host resolves only to addresses of this machine. */
 export async function isThisMachine(host: string): Promise<boolean> {
-  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+  const own = ownAddresses();
   const found = await lookup(bare(host), { all: true }).catch(() => []);
   return found.length > 0 && found.every(({ address }) => isLoopback(address) || own.includes(address));
 }

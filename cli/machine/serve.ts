@@ -36,10 +36,7 @@ interface ServeOptions {
   readonly tls?: TlsChoice | undefined;
 }
 
-interface Address {
-  readonly host: string;
-  readonly port: number;
-}
+type Address = Pick<Endpoint, 'host' | 'port'>;
 
 interface StandbyOf {
   readonly url: URL;

@@ -105,21 +105,21 @@ class Standby {
         following.push(followed.finally(first.resolve));
         await first.promise;
       }
-      await pause(names === undefined ? this.#retryDelayMs() : LIST_MS, undefined, this.#abortOption());
+      await pause(names === undefined ? this.#retryDelayMs() : LIST_MS, undefined, { signal: this.#options.signal });
     }
   }
 
   async #clusters(of: Client): Promise<string[]> {
-    const { value } = await of.call('listClusters', this.#abortOption());
+    const { value } = await of.call('listClusters', { signal: this.#options.signal });
     return value.clusters.map(({ name }) => name);
   }
 
   /** A wrong URL, such as this standby's own, may lead to an empty coordinator. */
   #warnEmpty(): void {
-    const { log: say, from } = this.#options;
+    const { log, from } = this.#options;
     if (this.#warnedEmpty) return;
     this.#warnedEmpty = true;
-    say(`${from.url.origin} has no cluster: nothing is copied yet. If it should have one, check the URL`);
+    log(`${from.url.origin} has no cluster: nothing is copied yet. If it should have one, check the URL`);
   }
 
   /** True if this coordinator has clusters, and none of them is a copy. */
@@ -131,12 +131,12 @@ class Standby {
 
   /** Copies a cluster until this coordinator adopts it. @param begun called after each attempt. */
   async #follow(cluster: string, begun: () => void): Promise<void> {
-    const { log: say, from } = this.#options;
+    const { log, from } = this.#options;
     const after: Record<CopiedPart, string | null> = { cluster: null, webhooks: null };
     while (!this.#options.signal.aborted) {
       const isOwn = await this.#attempt(cluster, () => this.#isOwn(cluster));
       if (isOwn === true) {
-        say(
+        log(
           `this is the coordinator of ${cluster} now, and no longer replicates it from ${from.url.origin}: ${TAKE_OUT}`,
         );
         return;
@@ -144,21 +144,21 @@ class Standby {
       const read = isOwn === undefined ? undefined : await this.#attempt(cluster, () => this.#read(cluster, after));
       const isWritten = read !== undefined && (await this.#attempt(cluster, () => this.#write(cluster, read))) === true;
       const wasRefused = this.#lastError.has(cluster);
-      if (isWritten && (after.cluster === null || wasRefused)) say(`has a copy of ${cluster}`);
+      if (isWritten && (after.cluster === null || wasRefused)) log(`has a copy of ${cluster}`);
       if (isWritten) this.#lastError.delete(cluster);
       // after a refused write, start a full copy
       if (read !== undefined)
         for (const part of COPIED_PARTS) after[part] = isWritten ? (read[part].at(-1)?.next ?? after[part]) : null;
       begun();
       const failedMs = read === undefined ? this.#retryDelayMs() : REFUSED_MS;
-      await pause(isWritten ? PAUSE_MS : failedMs, undefined, this.#abortOption());
+      await pause(isWritten ? PAUSE_MS : failedMs, undefined, { signal: this.#options.signal });
     }
   }
 
   /** True if this coordinator has adopted the cluster. */
   async #isOwn(cluster: string): Promise<boolean> {
     try {
-      await this.#to.call('getStatus', { params: { cluster }, ...this.#abortOption() });
+      await this.#to.call('getStatus', { params: { cluster }, signal: this.#options.signal });
       return true;
     } catch (error) {
       if (error instanceof Refused && ['standby', 'cluster-unknown'].includes(error.problem.code)) return false;
@@ -196,7 +196,7 @@ class Standby {
         query: { part, after: after ?? undefined, wait: pages.length === 0 ? waitS : 0, standby: this.#options.host },
         headers: { [RELEASE_HEADER]: releaseHeader(VERSION) },
         extraTimeMs: waitS * 1_000,
-        ...this.#abortOption(),
+        signal: this.#options.signal,
       });
       pages.push(value);
       after = value.next;
@@ -211,7 +211,7 @@ class Standby {
         params: { cluster },
         query: { part },
         body: read[part],
-        ...this.#abortOption(),
+        signal: this.#options.signal,
       });
     }
     return true;
@@ -219,24 +219,20 @@ class Standby {
 
   /** @returns undefined on failure. Each error is logged once; an unreachable primary once for all clusters. */
   async #attempt<T>(about: string, act: () => Promise<T>): Promise<T | undefined> {
-    const { signal, log: say } = this.#options;
+    const { signal, log } = this.#options;
     try {
       const result = await act();
-      if (about === '' && this.#lastError.delete('')) say(`${this.#options.from.url.origin} answers again`);
+      if (about === '' && this.#lastError.delete('')) log(`${this.#options.from.url.origin} answers again`);
       return result;
     } catch (error) {
       signal.throwIfAborted();
       const reason = error instanceof Error ? error.message : String(error);
       const isRefused = error instanceof Refused;
       const key = isRefused ? about : '';
-      if (this.#lastError.get(key) !== reason) say(isRefused ? refusedText(about, error) : `${reason}; ${ADVICE}`);
+      if (this.#lastError.get(key) !== reason) log(isRefused ? refusedText(about, error) : `${reason}; ${ADVICE}`);
       this.#lastError.set(key, reason);
       return undefined;
     }
-  }
-
-  #abortOption(): { readonly signal: AbortSignal } {
-    return { signal: this.#options.signal };
   }
 
   #waitS(): number {

@@ -22,7 +22,7 @@ export function table(header: readonly string[], rows: readonly (readonly string
 export const took = (ms: number): string => (ms < 100 ? `${ms}ms` : formatElapsed(ms));
 
 /** Control characters except line breaks and tabs, and marks of writing direction, which can change how a line reads. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
+// biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern has to match control characters
 const CONTROLS = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
 
 /** Text from another machine on one line, without control characters. */

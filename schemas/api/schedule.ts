@@ -23,12 +23,12 @@ export const trialSchema = z.object({
   revision: z.int(),
   backTo: z.int(),
   until: at,
-  /** Groups of that document that were stopped: they return stopped, also if the trial has removed them. Left out: none. */
+  /** Groups of that document that were stopped: they return stopped, even if the trial removed them. Default: none. */
   stopped: z.array(z.string()).optional(),
 });
 export type Trial = z.infer<typeof trialSchema>;
 
-/** `revision` left out: whichever is on trial. */
+/** `revision` defaults to the revision that is on trial. */
 export const confirmSchema = z.strictObject({ revision: z.int().positive().optional() });
 
 /** For the status: an operation that waits for its time. `what`: in words. */

@@ -98,7 +98,7 @@ export function keyOf(declaration: BareDeclaration): WrittenKind | keyof Written
 export type ExclusiveKeys = Readonly<Record<string, string>>;
 
 export function exclusiveKeysIn(resources: readonly (BareDeclaration & Pick<Common, 'id'>)[]): ExclusiveKeys {
-  return Object.fromEntries(resources.flatMap((one) => exclusiveKeyNames(one).map((thing) => [thing, one.id])));
+  return Object.fromEntries(resources.flatMap((one) => exclusiveKeyNames(one).map((key) => [key, one.id])));
 }
 
 export function teardownsOf(type: ResourceKind): readonly Teardown[] {
@@ -131,8 +131,8 @@ export const RESOURCE_CAPABILITIES = [
 ];
 
 /** The capabilities that the declaration uses and the agent lacks. One with a `refusal` keeps the group off its node. */
-export function missingCapabilities(abilities: readonly string[], declared: BareDeclaration): Capability[] {
+export function missingCapabilities(reported: readonly string[], declared: BareDeclaration): Capability[] {
   return kindOf(declared.type).capabilities.filter(
-    ({ name, keys }) => (keys?.some((key) => key in declared) ?? true) && !abilities.includes(name),
+    ({ name, keys }) => (keys?.some((key) => key in declared) ?? true) && !reported.includes(name),
   );
 }

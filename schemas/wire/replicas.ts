@@ -84,7 +84,7 @@ const PRIMARY_BIT = 1n;
 
 /**
  * Two replicas have diverged if each has a generation that the other does not know (drbd(8), data generation identifiers). The lowest bit only
- * tells whether the node was Primary.
+ * shows whether the node was Primary.
  * @returns undefined if a generation is unknown.
  */
 export function diverged(one: DrbdReplica, other: DrbdReplica): boolean | undefined {

@@ -82,7 +82,7 @@ const groupReportSchema = z.object({
   resources: z.array(resourceReportSchema).max(MAX_RESOURCES_PER_GROUP),
   /** The revision that it runs; nothing of an earlier one is left. Omitted by agents that do not report it. */
   revision: z.int().nonnegative().optional(),
-  /** With `held`: how many cleanups the node had seen. Tells a new hold from one that was reported before a cleanup. */
+  /** With `held`: how many cleanups the node had seen. Distinguishes a new hold from one reported before a cleanup. */
   cleanups: z.int().nonnegative().optional(),
   /** The `count` of the last requested restart that is complete, if any. */
   restarts: z.int().nonnegative().optional(),
@@ -243,7 +243,7 @@ export const FACTS = {
   abilities: { schema: z.array(identifier).max(MAX_CAPABILITIES), sent: 'always', kept: 'record' },
   /** Id of the machine since its boot. The coordinator compares it with its own. Omitted by older agents. */
   machine: { schema: identifier, sent: 'always', kept: 'memory' },
-  /** Address to which the WebSocket is connected; left out: there was none yet. */
+  /** Address to which the WebSocket is connected; absent before the first connection. */
   coordinatorAddress: { schema: z.string().max(64), sent: 'always', kept: 'memory' },
   /** The usual latency of the coordinator's replies. Absent: too few samples, or an older agent. */
   answersMs: { schema: durationMs, sent: 'always', kept: 'custom' },

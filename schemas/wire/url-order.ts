@@ -1,4 +1,4 @@
-/** `holdfast node set-url`: the coordinator tells its nodes to reach it at another URL (decision 0030). */
+/** `holdfast node set-url`: the coordinator orders its nodes to reach it at another URL (decision 0030). */
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 import { MAX_COORDINATOR_URL, urlOrderNumberSchema } from './peer.ts';

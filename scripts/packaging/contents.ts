@@ -8,7 +8,7 @@ import { root } from './command.ts';
 import type { PackageSpec, Script } from './deb.ts';
 import { libraryDepends } from './elf.ts';
 import { manualPage } from './man-page.ts';
-import { type BuiltIn, copyrightFile, importedPackages } from './notices.ts';
+import { type BuiltIn, copyrightFile, IMPORTED_PACKAGES } from './notices.ts';
 import type { Entry } from './stage.ts';
 
 export interface Release {
@@ -74,7 +74,7 @@ export async function nodePackage(dist: string, release: Release): Promise<Packa
         from: join(root, 'packaging/monitoring', file),
       })),
       ...manuals('/usr/share/doc/holdfast'),
-      ...(await documents('holdfast', release, [NODE, ...(await importedPackages(root))])),
+      ...(await documents('holdfast', release, [NODE, ...IMPORTED_PACKAGES])),
     ],
     conffiles: ['/etc/default/holdfast', '/etc/needrestart/conf.d/holdfast.conf'],
     scripts: await maintainerScripts('holdfast'),
@@ -86,7 +86,6 @@ export async function coordinatorPackage(dist: string, release: Release): Promis
   const directory = join(dist, 'coordinator');
   const workerd = join(directory, 'workerd');
   const source = sourceOf('holdfast-coordinator');
-  const imported = await importedPackages(root);
   return {
     control: {
       ...shared('holdfast-coordinator', release),
@@ -110,16 +109,14 @@ export async function coordinatorPackage(dist: string, release: Release): Promis
       // postinst copies it to /etc/default at the first installation
       { path: '/usr/share/holdfast-coordinator/default', content: await source('default') },
       manual('holdfast-coordinator.8', await source('holdfast-coordinator.8'), release),
-      ...(await documents('holdfast-coordinator', release, [WORKERD, ...imported])),
+      ...(await documents('holdfast-coordinator', release, [WORKERD, ...IMPORTED_PACKAGES])),
     ],
     conffiles: [],
     scripts: await maintainerScripts('holdfast-coordinator'),
   };
 }
 
-function sourceOf(name: string): (file: string) => Promise<string> {
-  return async (file) => await readFile(join(root, 'packaging', name, file), 'utf8');
-}
+const sourceOf = (name: string) => (file: string) => readFile(join(root, 'packaging', name, file), 'utf8');
 
 const MAINTAINER = 'Holdfast developers <holdfast@holdfast.invalid>';
 
@@ -158,7 +155,7 @@ async function documents(name: string, release: Release, builtIn: readonly Built
   const source = sourceOf(name);
   const changes = await readFile(join(root, 'CHANGELOG.md'), 'utf8');
   return [
-    { path: `/usr/share/doc/${name}/copyright`, content: await copyrightFile(root, builtIn) },
+    { path: `/usr/share/doc/${name}/copyright`, content: await copyrightFile(builtIn) },
     { path: `/usr/share/doc/${name}/changelog.gz`, content: gzip(debianChangelog(name, changes, release)) },
     { path: `/usr/share/lintian/overrides/${name}`, content: await source('lintian-overrides') },
   ];

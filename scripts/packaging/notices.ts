@@ -1,8 +1,10 @@
 /** The copyright file of a package: the licence of Holdfast, and those of the packages in its programs. */
+
 import { globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { output } from './command.ts';
+import manifest from '../../package.json' with { type: 'json' };
+import { output, root } from './command.ts';
 
 export interface BuiltIn {
   readonly name: string;
@@ -14,25 +16,20 @@ export interface BuiltIn {
 }
 
 /** The packages that are bundled into the executable and the Worker. */
-export async function importedPackages(root: string): Promise<BuiltIn[]> {
-  const manifest: { dependencies: Record<string, string> } = JSON.parse(
-    await readFile(join(root, 'package.json'), 'utf8'),
-  );
-  return Object.keys(manifest.dependencies)
-    .toSorted()
-    .map((name) => ({ name, licenseFile: `node_modules/${name}/LICENSE*` }));
-}
+export const IMPORTED_PACKAGES: readonly BuiltIn[] = Object.keys(manifest.dependencies)
+  .toSorted()
+  .map((name) => ({ name, licenseFile: `node_modules/${name}/LICENSE*` }));
 
-export async function copyrightFile(root: string, builtIn: readonly BuiltIn[]): Promise<string> {
+export async function copyrightFile(builtIn: readonly BuiltIn[]): Promise<string> {
   const own = await readFile(join(root, 'packaging/copyright'), 'utf8');
-  const parts = await Promise.all(builtIn.map((one) => paragraph(root, one)));
+  const parts = await Promise.all(builtIn.map(paragraph));
   return [own.trimEnd(), ...parts].join('\n\n').concat('\n');
 }
 
-async function paragraph(root: string, { name, licenseFile, installedBy, terms }: BuiltIn): Promise<string> {
+async function paragraph({ name, licenseFile, installedBy, terms }: BuiltIn): Promise<string> {
   const isMissing = installedBy !== undefined && globSync(licenseFile ?? '', { cwd: root }).length === 0;
   if (isMissing) await output('npm', ['rebuild', installedBy], { cwd: root });
-  const text = terms ?? (licenseFile === undefined ? '' : await readFile(onlyMatch(root, licenseFile), 'utf8'));
+  const text = terms ?? (licenseFile === undefined ? '' : await readFile(onlyMatch(licenseFile), 'utf8'));
   if (text.trim() === '') throw new Error(`${name}: no licence was found`);
   // the continuation lines of a field: a blank line is a dot
   const body = text
@@ -43,7 +40,7 @@ async function paragraph(root: string, { name, licenseFile, installedBy, terms }
   return `Comment: ${name} is part of the programs of this package. Its terms:\n .\n${body}`;
 }
 
-function onlyMatch(root: string, pattern: string): string {
+function onlyMatch(pattern: string): string {
   const found = globSync(pattern, { cwd: root });
   const [only] = found;
   if (only === undefined || found.length > 1)

@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 import { output, root } from '../packaging/command.ts';
 import { manuals, NODE, NODE_PROGRAMS, WORKERD } from '../packaging/contents.ts';
-import { copyrightFile, importedPackages } from '../packaging/notices.ts';
+import { copyrightFile, IMPORTED_PACKAGES } from '../packaging/notices.ts';
 import { PLATFORMS, type Platform } from '../packaging/platforms.ts';
 import { type Entry, withStage } from '../packaging/stage.ts';
 
@@ -42,7 +42,7 @@ export function launcherPackage(version: string): NpmPackage {
 export async function platformPackage(dist: string, platform: Platform, version: string): Promise<NpmPackage> {
   const programs = [...NODE_PROGRAMS, 'coordinator/workerd'];
   const others = globSync(['coordinator/**/*.*', 'units/*/*'], { cwd: dist });
-  const notices = await copyrightFile(root, [NODE, WORKERD, ...(await importedPackages(root))]);
+  const notices = await copyrightFile([NODE, WORKERD, ...IMPORTED_PACKAGES]);
   return {
     manifest: {
       name: nameFor(platform),

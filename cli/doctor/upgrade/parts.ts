@@ -34,7 +34,7 @@ export interface Part {
 
 const AGENT_CAPABILITIES = capabilitiesWith({ resets: false, passes: false, rests: false }, false);
 const ALL_CAPABILITIES = capabilitiesWith({ resets: true, passes: true, rests: true }, false);
-const GUARD_CAPABILITIES = ALL_CAPABILITIES.filter((ability) => !AGENT_CAPABILITIES.includes(ability));
+const GUARD_CAPABILITIES = ALL_CAPABILITIES.filter((capability) => !AGENT_CAPABILITIES.includes(capability));
 
 /** The feature that depends on each capability. */
 const FEATURES: Readonly<Record<string, string>> = {
@@ -61,7 +61,7 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.EXTENDS_PAUSED_LEASES]: 'a paused group surviving loss of contact with the coordinator',
 };
 
-export const featureOf = (ability: string): string => FEATURES[ability] ?? ability;
+export const featureOf = (capability: string): string => FEATURES[capability] ?? capability;
 
 /** Compares semantic versions: 0.9.0 < 0.10.0-rc.1 < 0.10.0. */
 function byVersion(a: string, b: string): number {
@@ -126,8 +126,8 @@ function nodeParts(
   versions: Versions | undefined,
   newest: Release,
 ): Part[] {
-  const abilities = versions?.nodes[name]?.abilities;
-  const lacking = (all: readonly string[]) => all.filter((ability) => abilities?.includes(ability) === false);
+  const capabilities = versions?.nodes[name]?.abilities;
+  const lacking = (all: readonly string[]) => all.filter((capability) => capabilities?.includes(capability) === false);
   const lacks = lacking(AGENT_CAPABILITIES);
   const build = `is an older build of ${version}`;
   const why = olderNumber(version, newest) ?? (lacks.length > 0 ? build : null);
@@ -138,7 +138,7 @@ function nodeParts(
     kind: 'agent',
     name,
     version,
-    ...(why === null && abilities === undefined ? unknown : known),
+    ...(why === null && capabilities === undefined ? unknown : known),
     lacks,
   };
   const guard: Part = { ...agent, kind: 'guard', lacks: lacking(GUARD_CAPABILITIES) };

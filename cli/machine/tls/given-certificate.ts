@@ -1,16 +1,15 @@
 /** The certificate of `--cert` and `--key`. The files are polled by path, so any kind of renewal is noticed. */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { textOf } from '../../../node-agent/system/index.ts';
 import { whyUnreadable } from '../../exit.ts';
+import type { TlsChoice } from '../environment.ts';
 import { isLoopback } from '../own-addresses.ts';
 import { CertificateError, type KeyPair } from './own-certificate.ts';
 
-export interface CertificateFiles {
-  readonly cert: string;
-  readonly key: string;
-}
+type CertificateFiles = NonNullable<TlsChoice['files']>;
 
 interface Loaded extends KeyPair {
   readonly leaf: X509Certificate;

@@ -7,7 +7,7 @@ import { Front, type FrontOptions } from './front.ts';
 import type { GivenCertificate } from './given-certificate.ts';
 import { ownCertificate, pinnableCertificates } from './own-certificate.ts';
 
-export { type CertificateFiles, GivenCertificate } from './given-certificate.ts';
+export { GivenCertificate } from './given-certificate.ts';
 export { CertificateError } from './own-certificate.ts';
 
 const POLL_INTERVAL_MS = 2_000;
