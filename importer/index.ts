@@ -13,7 +13,7 @@ export { type Cell, type Comparison, compare } from './compare/index.ts';
 export { MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES } from './limits.ts';
 export { filesOf, jsonOf, type OutputFile, reportText, summaryText } from './output/index.ts';
 export type { Kind } from './recognise.ts';
-export { type Given, ImportError, type Source } from './source.ts';
+export { ImportError, type Source } from './source.ts';
 export { decode } from './text.ts';
 
 export interface Imported extends Output {

@@ -1,7 +1,7 @@
 /** The tables of docs/safety.md on how each type of resource ends on a node that has lost its lease, from the definitions of the types. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { ALL_KINDS, OCF_REMAINDERS, teardownsOf } from '../schemas/resources/index.ts';
+import { ALL_KINDS, kindOf, OCF_REMAINDERS } from '../schemas/resources/index.ts';
 
 const DOCUMENT = resolve(import.meta.dirname, '../docs/safety.md');
 const BEGIN = '<!-- ENDINGS -->';
@@ -10,7 +10,7 @@ const END = '<!-- /ENDINGS -->';
 /** The text between the markers. */
 export function endingTables(): string {
   const kinds = ALL_KINDS.flatMap((kind) =>
-    teardownsOf(kind).map(({ of, proof, by, needs, stuck }) => [
+    kindOf(kind).teardowns.map(({ of, proof, by, needs, stuck }) => [
       [`\`${kind === 'script' ? 'onStop' : kind}\``, ...(of === undefined ? [] : [of])].join(' '),
       proof,
       by,

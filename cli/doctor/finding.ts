@@ -1,6 +1,6 @@
 /** The overall result of `holdfast doctor`. */
 
-export { type Check, type Finding, findingMaker, type Level } from '../../schemas/doctor.ts';
+export { type Finding, findingMaker, type Level } from '../../schemas/doctor.ts';
 
 import { textOf } from '../../node-agent/system/index.ts';
 import { type Check, type Finding, findingMaker, type Level } from '../../schemas/doctor.ts';

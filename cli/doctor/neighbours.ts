@@ -2,7 +2,7 @@
  * Probes the LAN for holders of an address. This uses a temporary guard in a temporary directory: the node's guard
  * probes only for its agent, and would kill the agent if another client replaced it.
  */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { GuardClient } from '../../node-agent/guard/index.ts';
@@ -20,10 +20,10 @@ export async function askNeighbours(
   questions: readonly ConflictProbe[],
 ): Promise<ConflictProbeResult[]> {
   if (questions.length === 0) return [];
-  const directory = await mkdtemp(join(tmpdir(), 'holdfast-doctor-'));
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'holdfast-doctor-'));
   const ended = Promise.withResolvers<void>();
   try {
-    const guard = await GuardClient.connect(directory, { spawn: guardPath, onLost: () => ended.resolve() });
+    const guard = await GuardClient.connect(directory.path, { spawn: guardPath, onLost: () => ended.resolve() });
     try {
       const { pid } = await guard.hello();
       const answers: ConflictProbeResult[] = [];
@@ -37,8 +37,6 @@ export async function askNeighbours(
     }
   } catch (error) {
     return questions.map(() => ({ notAsked: textOf(error) }));
-  } finally {
-    await rm(directory, { recursive: true, force: true });
   }
 }
 

@@ -27,9 +27,10 @@ export function incidentText(story: IncidentStory): string {
   const { incident, grants, refusals, outages = [] } = story;
   const begun = begunAt(story);
   const one = `${incident.group}  ${ownersText(incident)}  ${endText(incident)}`;
+  const rows = outages.map((outage) => [outage.group, ownersText(outage), endText(outage)]);
   const parts = [
     `${incident.id}  ${outages.length === 0 ? one : count(outages.length, 'group')}\n  ${oneLine(incident.trigger)}`,
-    ...(outages.length === 0 ? [] : [groupTable(outages)]),
+    ...(outages.length === 0 ? [] : [table(['GROUP', 'OWNER', 'OUTAGE'], rows)]),
     timelineText(story, begun),
     ...grants.map((grant) => grantText(grant)),
   ];
@@ -37,11 +38,6 @@ export function incidentText(story: IncidentStory): string {
   if (refused.length > 0) parts.push(['Refused meanwhile:', ...refused].join('\n'));
   parts.push(alertsText(story, begun));
   return parts.join('\n\n');
-}
-
-function groupTable(outages: readonly Incident[]): string {
-  const rows = outages.map((outage) => [outage.group, ownersText(outage), endText(outage)]);
-  return table(['GROUP', 'OWNER', 'OUTAGE'], rows);
 }
 
 function timelineText({ incident, lastRenewalAt, timeline }: IncidentStory, begun: string): string {

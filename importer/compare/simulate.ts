@@ -1,5 +1,5 @@
 /** Runs `crm_simulate` on files in a private directory, never against a live cluster. */
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -24,28 +24,25 @@ export async function simulate(
   cold: Element,
   names: ReadonlyMap<string, string>,
 ): Promise<Map<string, Placements>> {
-  const directory = await mkdtemp(join(tmpdir(), 'holdfast-compare-'));
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'holdfast-compare-'));
   const ownNames = new Map([...names].map(([own, other]) => [other, own]));
   const next = async (before: Element, change: (cib: Element) => void = () => {}) => {
     const cib = structuredClone(before);
     change(cib);
     rename(cib, names);
-    const after = await settled(program, cib, directory);
+    const after = await settled(program, cib, directory.path);
     rename(after, ownNames);
     return after;
   };
-  try {
-    const up = await next(cold);
-    const places = new Map([['up', placementsIn(up)]]);
-    for (const node of names.keys()) {
-      const down = await next(up, (cib) => setNode(cib, node, 'down'));
-      const back = await next(down, (cib) => setNode(cib, node, 'up'));
-      places.set(`down ${node}`, placementsIn(down)).set(`back ${node}`, placementsIn(back));
-    }
-    return places;
-  } finally {
-    await rm(directory, { recursive: true, force: true });
+
+  const up = await next(cold);
+  const places = new Map([['up', placementsIn(up)]]);
+  for (const node of names.keys()) {
+    const down = await next(up, (cib) => setNode(cib, node, 'down'));
+    const back = await next(down, (cib) => setNode(cib, node, 'up'));
+    places.set(`down ${node}`, placementsIn(down)).set(`back ${node}`, placementsIn(back));
   }
+  return places;
 }
 
 /** Pacemaker may need several transitions: one starts a clone, and the next moves what depends on it. */

@@ -2,6 +2,7 @@
  * Parses a configuration document into a `Config`, or into errors with line, reason and suggestion. Used by both the
  * coordinator and the command line.
  */
+import type * as z from 'zod';
 import type { ProblemError } from '../api/api.ts';
 import { nameSchema } from '../names.ts';
 import { needSchema } from '../resources/conditions.ts';
@@ -101,13 +102,13 @@ function failed(errors: ProblemError[]): DocumentResult {
 function partsOf(value: unknown): Parts {
   const shape = documentSchema.shape;
   const groups = property(value, 'groups');
-  const cluster = nameSchema.safeParse(property(value, 'cluster'));
-  const lease = shape.lease.safeParse(property(value, 'lease'));
+  const nodes = property(value, 'nodes');
   return {
-    cluster: cluster.data,
-    nodes: nodeNames(property(value, 'nodes')),
-    labels: labelsOf(property(value, 'nodes')),
-    lease: lease.data,
+    cluster: nameSchema.safeParse(property(value, 'cluster')).data,
+    // a list of names, or a mapping whose keys are names
+    nodes: itemsOf(isMapping(nodes) ? Object.keys(nodes) : nodes, nameSchema),
+    labels: labelsOf(nodes),
+    lease: shape.lease.safeParse(property(value, 'lease')).data,
     outage: shape.outage.safeParse(property(value, 'outage')).data,
     groups: isMapping(groups) ? Object.entries(groups).map(([name, group]) => partsOfGroup(name, group)) : [],
   };
@@ -116,35 +117,28 @@ function partsOf(value: unknown): Parts {
 const RULES = Object.entries(groupSchema.shape).filter(([key]) => !['on', 'resources', 'needs'].includes(key));
 
 function partsOfGroup(name: string, group: unknown): PartsOfGroup {
-  const resources = property(group, 'resources');
-  const needs = property(group, 'needs');
   return {
     name,
-    on: names(property(group, 'on')),
-    resources: Array.isArray(resources) ? resources.map((resource) => resourceSchema.safeParse(resource).data) : [],
-    needs: Array.isArray(needs) ? needs.map((need) => needSchema.safeParse(need).data) : [],
+    on: itemsOf(property(group, 'on'), nameSchema),
+    resources: itemsOf(property(group, 'resources'), resourceSchema) ?? [],
+    needs: itemsOf(property(group, 'needs'), needSchema) ?? [],
     rules: Object.fromEntries(RULES.map(([key, schema]) => [key, schema.safeParse(property(group, key)).data])),
   };
-}
-
-/** A list of names, or a mapping whose keys are names. */
-function nodeNames(value: unknown): (string | undefined)[] | undefined {
-  return names(isMapping(value) ? Object.keys(value) : value);
 }
 
 function labelsOf(value: unknown): Parts['labels'] {
   if (!isMapping(value)) return {};
   const labels: Record<string, (string | undefined)[]> = {};
   for (const [name, node] of Object.entries(value)) {
-    const given = property(node, 'labels');
-    const read = Array.isArray(given) ? given.map((label) => labelSchema.safeParse(label).data) : [];
+    const read = itemsOf(property(node, 'labels'), labelSchema) ?? [];
     if (read.length > 0) labels[name] = read;
   }
   return labels;
 }
 
-function names(value: unknown): (string | undefined)[] | undefined {
-  return Array.isArray(value) ? value.map((name) => nameSchema.safeParse(name).data) : undefined;
+/** Parses each item of a list; a malformed item becomes undefined. @returns undefined unless the value is a list. */
+function itemsOf<Schema extends z.ZodType>(value: unknown, schema: Schema) {
+  return Array.isArray(value) ? value.map((item) => schema.safeParse(item).data) : undefined;
 }
 
 /** Turns numeric and boolean OCF parameters into their source text, so that `0080` and `1.10` keep their digits. */

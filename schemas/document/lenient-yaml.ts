@@ -57,7 +57,7 @@ export function normalizeTree(document: Document): void {
 }
 
 function visit(node: unknown, role: Role): void {
-  if (isScalar(node)) normalizeText(node);
+  if (isScalar(node) && typeof node.value === 'string') node.value = plainValue(node.value);
   else if (isSeq(node)) for (const item of node.items) visit(item, role);
   else if (isMap(node)) {
     const { places = {}, maps = [], lists = [] } = LAYOUTS[role];
@@ -90,10 +90,6 @@ function isUnset(value: unknown): boolean {
 /** Strips only the trailing newline that block scalars, files and templates leave on an OCF parameter. */
 function trimParameter(value: unknown): void {
   if (isScalar(value) && typeof value.value === 'string') value.value = value.value.replace(/[\r\n]+$/, '');
-}
-
-function normalizeText(scalar: Scalar): void {
-  if (typeof scalar.value === 'string') scalar.value = plainValue(scalar.value);
 }
 
 /** Normalizes a key. YAML 1.1 tools rewrite the key `on` as `true`. */

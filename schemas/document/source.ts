@@ -23,7 +23,7 @@ import { MAX_BODY_BYTES } from '../limits.ts';
 import { mistypedPair } from '../text.ts';
 import type { Incremental } from './incremental.ts';
 import { normalizeTree } from './lenient-yaml.ts';
-import { expandAliases, MERGE } from './yaml-aliases.ts';
+import { expandAliases, MAX_DEPTH, MERGE } from './yaml-aliases.ts';
 
 export type Path = readonly PropertyKey[];
 export interface Position {
@@ -49,8 +49,7 @@ export function property(value: unknown, key: string): unknown {
   return isMapping(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
-/** No valid document exceeds these limits, and parsing time grows quadratically with both. */
-const MAX_DEPTH = 100;
+/** No valid document exceeds this limit, and parsing time grows quadratically with the entries. */
 const MAX_ENTRIES = 250;
 /**
  * Limits lines, commas and brackets, which cost the parser the same whether valid or not. This many block a self-hosted
@@ -104,7 +103,7 @@ export function* readSource(text: string): Incremental<Reading> {
     return refused({ line: 1, column: 1, detail: 'the document must be YAML 1.2; leave the %YAML line out' });
   const structure = structureProblems(document, at);
   if (structure.length > 0) return { ok: false, errors: structure };
-  const aliasError = expandAliases(document, MAX_DEPTH);
+  const aliasError = expandAliases(document);
   if (aliasError !== undefined) return refused({ ...positionOf(aliasError.node, at), detail: aliasError.detail });
   normalizeTree(document);
   return { ok: true, source: located(document, withoutExtensions(document.toJS()), at) };

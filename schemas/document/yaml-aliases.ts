@@ -22,6 +22,8 @@ import { plainValue } from '../text.ts';
 
 export const MERGE = '<<';
 
+/** No valid document is nested deeper, and parsing time grows quadratically with the depth. */
+export const MAX_DEPTH = 100;
 /** Limits expanded keys and values to about the size of a document: a few nested aliases could expand to millions. */
 const MAX_EXPANDED = 50_000;
 
@@ -32,8 +34,8 @@ interface AliasError {
 }
 
 /** Expands the document in place. @returns the first error. */
-export function expandAliases(document: Document, maxDepth: number): AliasError | undefined {
-  const expander = new Expander(maxDepth);
+export function expandAliases(document: Document): AliasError | undefined {
+  const expander = new Expander();
   expander.expand(document.contents);
   return expander.problem;
 }
@@ -41,15 +43,10 @@ export function expandAliases(document: Document, maxDepth: number): AliasError 
 /** An anchor precedes its aliases, so its node is already expanded when an alias refers to it. */
 class Expander {
   problem: AliasError | undefined;
-  readonly #maxDepth: number;
   readonly #anchors = new Map<string, Node>();
   /** The ancestors of the current node. */
   readonly #ancestors = new Set<unknown>();
   #budget = MAX_EXPANDED;
-
-  constructor(maxDepth: number) {
-    this.#maxDepth = maxDepth;
-  }
 
   /** @returns the node with its aliases expanded. */
   expand(node: unknown): unknown {
@@ -107,7 +104,7 @@ class Expander {
 
   /** Charges the subtree to the expansion budget, and stops as soon as that is exhausted. */
   #charge(part: unknown, at: unknown, depth = 0): boolean {
-    if (depth > this.#maxDepth) this.#refuse(at, 'with its aliases expanded, the document is nested too deeply');
+    if (depth > MAX_DEPTH) this.#refuse(at, 'with its aliases expanded, the document is nested too deeply');
     else if (--this.#budget < 0)
       this.#refuse(at, `the aliases expand to more than ${MAX_EXPANDED} keys and values; write them out`);
     else if (isPair(part)) return this.#charge(part.value, at, depth);

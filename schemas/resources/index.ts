@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { type common, DEFAULT_POLICY } from './common.ts';
 import { drbd } from './drbd.ts';
-import type { Capability, Dependence, ExclusiveKey, Kind, Remainder, Teardown } from './kind.ts';
+import type { Capability, Dependence, ExclusiveKey, Kind, Remainder } from './kind.ts';
 import { mount } from './mount.ts';
 import { ocf } from './ocf.ts';
 import { promote } from './promote.ts';
@@ -16,8 +16,6 @@ export {
   type Dependence,
   type ExclusiveKey,
   type ProblemAt,
-  type Remainder,
-  type Teardown,
   TWICE_RISK,
 } from './kind.ts';
 export { FSCK_POLICIES, SHARED_DISK_RISK } from './mount.ts';
@@ -99,10 +97,6 @@ export type ExclusiveKeys = Readonly<Record<string, string>>;
 
 export function exclusiveKeysIn(resources: readonly (BareDeclaration & Pick<Common, 'id'>)[]): ExclusiveKeys {
   return Object.fromEntries(resources.flatMap((one) => exclusiveKeyNames(one).map((key) => [key, one.id])));
-}
-
-export function teardownsOf(type: ResourceKind): readonly Teardown[] {
-  return KINDS[type].teardowns;
 }
 
 /** Determines which resources restart together when the document changes. */
