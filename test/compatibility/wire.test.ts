@@ -47,6 +47,12 @@ const second = () =>
     'worker/decide/testing/cluster-with-agents.ts',
   );
 
+/** The second release's `StateFile`, with the current names of its methods. */
+async function secondStateFile(dir: string): Promise<StateFile> {
+  const files = new (await released(SECOND_RELEASE)).stateFile.StateFile(dir);
+  return Object.assign(files, { snapshot: Reflect.get(files, 'spare'), saveSnapshot: Reflect.get(files, 'saveSpare') });
+}
+
 function configOf(version: Version) {
   const parsed = version.parseDocument(document);
   ok(parsed.ok, JSON.stringify(parsed));
@@ -72,10 +78,9 @@ function exchange(coordinator: Version, agents: Version) {
     standings: [{ group: 'web', revision: 1, sinceMs: 0, unmet: [] }],
   };
   const reportRole = (node: string, role: Role, writes: AttributeWrite[] = []) => {
-    cluster.agent(node).reportFields = {
-      ...common,
-      roles: [{ group: 'postgres', session: 's1', role, prepared: 0, writes }],
-    };
+    const reportFields = { ...common, roles: [{ group: 'postgres', session: 's1', role, prepared: 0, writes }] };
+    // the second release's simulated agent names this property `told`
+    Object.assign(cluster.agent(node), { reportFields, told: reportFields });
   };
   let number = 0;
   const write = (node: string | null, name: string, value: string): AttributeWrite => {
@@ -179,7 +184,7 @@ for (const direction of ['downgrade', 'upgrade'] as const)
   }, async (t) => {
     const dir = mkdtempSync(join(tmpdir(), 'holdfast-state-'));
     t.after(() => rmSync(dir, { recursive: true }));
-    const [current, old] = [new StateFile(dir), new (await released(SECOND_RELEASE)).stateFile.StateFile(dir)];
+    const [current, old] = [new StateFile(dir), await secondStateFile(dir)];
     const [writer, reader] = direction === 'downgrade' ? [current, old] : [old, current];
     const { config } = direction === 'downgrade' ? exchange(today, today) : exchange(await second(), await second());
     const epochs: Epochs = {
