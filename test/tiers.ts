@@ -35,7 +35,7 @@ export const SLOW: Tier = {
     'worker/cluster/incident-records.test.ts',
     'worker/decide/instances/{chained-replication,documents}.test.ts',
     'worker/decide/forecast/forecast.test.ts',
-    'worker/routes/{bad-input,openapi}.test.ts',
+    'worker/routes/{bad-input,openapi,simulate}.test.ts',
     'scripts/{package,packaging/install}.test.ts',
     'node-agent/agent/hostile-coordinator.test.ts',
     'cli/completion/shells.test.ts',

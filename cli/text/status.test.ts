@@ -241,7 +241,7 @@ describe('a group whose owner is silent', () => {
     assert.equal(exit, 1);
     assert.match(
       line,
-      /alice has not answered for 2\.1s, 1 of 1 group not heard of \(db\); nobody knows whether db still runs/,
+      /alice has not answered for 2\.1s, 1 of 1 group without contact \(db\); nobody knows whether db still runs/,
     );
     assert.match(line, /if that lasts, bob takes it over .*groups_running=0 nodes=2 nodes_ready=1$/);
     assert.match(statusText(status, plain), /^db +unheard +alice .*\n\n.*\nalice +silent/m);

@@ -106,7 +106,7 @@ export const GROUP_FINDINGS = {
       cause: `it may run there still${until === undefined ? '' : `, and is not touched until ${until} (${reason})`}`,
       fix: run('why', name),
     }),
-    summary: 'not heard of',
+    summary: 'without contact',
     redundant: ({ owner }) => owner?.silent === true,
     doctor({ group }, { node, unheardMs }) {
       const silence = `which has not answered for ${(unheardMs / 1_000).toFixed(1)} s`;

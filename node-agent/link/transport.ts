@@ -191,7 +191,7 @@ export class Transport {
   #reopen(session: Session, why: string): void {
     if (this.#session !== session) return;
     this.#session = undefined;
-    session.socket.close(1000, 'opened anew');
+    session.socket.close(1000, 'reconnecting');
     this.#warnOnce('websocket', why);
     void this.#connect();
   }

@@ -114,7 +114,11 @@ function exchange(coordinator: Version, agents: Version) {
 const jsonSchema = (schema: z.ZodType) => z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as Schema;
 
 test('the document of the second release means the same to this version', { skip }, async () => {
-  partialDeepStrictEqual(sent(configOf(today)), sent(configOf(await second())));
+  const released = sent(configOf(await second()));
+  // after a list of addresses, that release applies `acceptRisk` to the wrong resource
+  deepEqual(released.groups.web.mayRunTwice, ['server', 'scripts']);
+  released.groups.web.mayRunTwice = ['docker', 'scripts'];
+  partialDeepStrictEqual(sent(configOf(today)), released);
 });
 
 test('an agent of the second release reads the replies of this coordinator', { skip }, async () => {

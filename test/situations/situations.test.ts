@@ -162,7 +162,7 @@ const SITUATIONS: Record<string, Situation> = {
       cluster.restart();
     },
     afterMs: 2_000,
-    status: 'DEGRADED: alice has not answered since the coordinator started, 1 of 1 group not heard of (…)…',
+    status: 'DEGRADED: alice has not answered since the coordinator started, 1 of 1 group without contact (…)…',
     check: '1 …; nobody knows whether db still runs on alice; if that lasts, bob takes it over',
     why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 2.0s; if that lasts, …',
     doctor: [
@@ -299,7 +299,7 @@ const SITUATIONS: Record<string, Situation> = {
   'the owner lost its power two seconds ago': {
     happens: (cluster) => cluster.kill('alice'),
     afterMs: 2_000,
-    status: 'DEGRADED: alice has not answered for 2.0s, 1 of 1 group not heard of (…)…',
+    status: 'DEGRADED: alice has not answered for 2.0s, 1 of 1 group without contact (…)…',
     check: '1 …; nobody knows whether db still runs on alice; if that lasts, bob takes it over',
     why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 2.0s; if that lasts, bob takes it over\n…',
     doctor: [
@@ -357,7 +357,7 @@ const SITUATIONS: Record<string, Situation> = {
       cluster.cutOff('alice');
     },
     afterMs: 60_000,
-    status: 'DEGRADED: 1 of 1 group not heard of (…), 1 of 1 group paused (…), 1 of 3 nodes lost (…)…',
+    status: 'DEGRADED: 1 of 1 group without contact (…), 1 of 1 group paused (…), 1 of 3 nodes lost (…)…',
     check: '1 …; db was left unmanaged on alice, which has not reported for 1m 00s: it may run there still, …',
     why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 1m 00s, and may run there still\n  paused until …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …may still run it; …'],
@@ -372,7 +372,7 @@ const SITUATIONS: Record<string, Situation> = {
       cluster.cutOff('alice');
     },
     afterMs: 60_000,
-    status: 'DEGRADED: 1 of 1 group not heard of (…), 1 of 3 nodes in maintenance (…), 1 of 3 nodes lost (…)…',
+    status: 'DEGRADED: 1 of 1 group without contact (…), 1 of 3 nodes in maintenance (…), 1 of 3 nodes lost (…)…',
     check: '1 …; db was left unmanaged on alice, …: it may run there still, and is not touched until … (a new disk)',
     why: 'db ran on alice, …, and may run there still\n  alice is in maintenance until … (a new disk): …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …'],

@@ -96,7 +96,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
 
   #freezeNote({ suspended }: DrbdResourceState): string {
     const why = suspended.includes('fencing')
-      ? 'it has lost a peer, and the coordinator has not been told yet'
+      ? 'it has lost a peer, and the coordinator has not stored that yet'
       : suspended.includes('quorum')
         ? 'it has no quorum'
         : suspended.includes('user')

@@ -55,7 +55,7 @@ export function stopOutcome(ended: ActionExit): Outcome {
  */
 export function monitorAfterStop(ended: ActionExit, mayBeOutside: boolean): Probe {
   if (ended.code !== 5 || !mayBeOutside) return monitorResult(ended, false);
-  const reason = `${ended.reason}; without its software nobody can tell whether it is gone`;
+  const reason = `${ended.reason}; without its software the stop cannot be verified`;
   return { state: 'failed', ...failureOf(ended), reason };
 }
 

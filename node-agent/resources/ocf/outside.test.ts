@@ -110,7 +110,7 @@ test('missing software proves a stop only if the resource never ran', async () =
   writeFileSync(`${it('removed')}.missing`, '');
   for (const how of ['stop', 'forceStop'] as const) {
     const outcome = await resource[how](signal());
-    assert.match(outcome.ok ? '' : outcome.reason, /without its software nobody can tell whether it is gone/);
+    assert.match(outcome.ok ? '' : outcome.reason, /without its software the stop cannot be verified/);
   }
   writeFileSync(`${it('never')}.missing`, '');
   const never = await outside('never');
