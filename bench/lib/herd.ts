@@ -51,7 +51,7 @@ export class HerdAgent {
         this.#on({ type: 'reply', reply });
       },
       onRefused: (problem) => this.#on({ type: 'refused', problem }),
-      onWake: () => this.#on({ type: 'news' }),
+      onWake: () => this.#on({ type: 'report-now' }),
       onTransportChange: () => this.#on({ type: 'transport-changed' }),
       onLost: (id) => this.#on({ type: 'lost-report', id }),
       onRenewals: (renewals) => this.#on({ type: 'renewals', renewals }),

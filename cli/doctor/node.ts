@@ -129,8 +129,8 @@ async function diagnoseAgent(
 ): Promise<Finding[]> {
   const { stateDir, declared, agentAnswers: answers } = options;
   const runsServices = declared !== undefined && wanted(declared, 'service').length > 0;
-  const agentPid = agentProcess(stateDir, seen)?.pid;
-  const agent = async () => ({ stateDir, answers, runsServices, ...(await readAgentProcess(agentPid, systemd)) });
+  const agentPid = () => agentProcess(stateDir, seen)?.pid;
+  const agent = async () => ({ stateDir, answers, runsServices, ...(await readAgentProcess(agentPid(), systemd)) });
   const membershipErrors = membershipFindings(joined, await membership(stateDir));
   // a removed node receives no peer list
   const peers = membershipErrors.length === 0 ? options.peers : undefined;
@@ -144,7 +144,7 @@ async function diagnoseAgent(
     ...(peers === undefined || declared === undefined
       ? []
       : await guarded('peers', 'peers', async () =>
-          peerFindings(await readPeers({ ...peers, stateDir, agentPid, seen }), declared),
+          peerFindings(await readPeers({ ...peers, stateDir, agentPid: agentPid(), seen }), declared),
         )),
     ...(await guarded('state-directory', stateDir, async () => stateDirFindings(await readStateDir(stateDir)))),
   ];

@@ -193,7 +193,6 @@ const healthy: MountFacts = {
 const line = (options: string) => [{ line: 4, spec: 'UUID=x', directory: '/srv/www', options: options.split(',') }];
 const mountTable: readonly (readonly [string, Partial<MountFacts>, ...(readonly [RegExp, RegExp?])[]])[] = [
   ['as declared', {}, [/^ok web\/mount-srv-www/]],
-  ['mounted in its place', { elsewhere: undefined }, [/^ok/]],
   ['ext3 may be mounted as ext4', { content: { type: 'ext3' } }, [/^ok/]],
   [
     'no device',

@@ -1,5 +1,5 @@
 /** Findings about one node. */
-import type { NodeStatus, Status } from '../../schemas/api/status.ts';
+import type { NodeNote, NodeStatus, Status } from '../../schemas/api/status.ts';
 import { formatElapsed } from '../../schemas/duration.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { run } from '../note.ts';
@@ -93,11 +93,11 @@ export const NODE_FINDINGS = {
     severity: 'error',
     find: ({ node }) => node.state === 'lost' && hasStarted(node) && { lastSeenMs: node.lastSeenMs, note: node.note },
     text({ lastSeenMs, note }, { name }) {
-      if (note === 'declared dead') {
+      if (note === ('declared dead' satisfies NodeNote)) {
         const advice = `${START_AGENT}, on ${name}, brings it back`;
         return { predicate: 'was declared dead and has not started again', fix: { advice } };
       }
-      if (note === 'agent ended') {
+      if (note === ('agent ended' satisfies NodeNote)) {
         const title = `the agent of ${name} ended and has not started again ${silence(lastSeenMs)}`;
         return { title, fix: { command: START_AGENT, on: name } };
       }

@@ -33,7 +33,7 @@ test('a stuck group is left to the guard, and noted for the next agent', () => {
   for (const phase of ['active', 'stuck', 'lost'] as const) {
     const { effects, asked, events, noted } = setUp({ epoch: 3, deadlineMs: bootMs() + 1_000, phase });
     effects.onStuck('db');
-    deepEqual([asked, events, noted], [[], ['stuck', 'news'], ['db 3']]);
+    deepEqual([asked, events, noted], [[], ['stuck', 'report-now'], ['db 3']]);
   }
 });
 

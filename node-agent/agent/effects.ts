@@ -239,7 +239,7 @@ export class Effects {
     const epoch = this.#deps.keep().leases[name]?.epoch;
     if (epoch !== undefined) this.#deps.stuck.note(name, epoch);
     this.#deps.decide({ type: 'stuck', group: name });
-    this.#deps.decide({ type: 'news' });
+    this.#deps.decide({ type: 'report-now' });
   }
 
   /**

@@ -193,7 +193,7 @@ export class AgentLoop {
   async leaveRenewed(): Promise<void> {
     this.#decide({ type: 'leaving' });
     // if this report goes unanswered, owners may soon need this node to abstain
-    this.#decide({ type: 'news' });
+    this.#decide({ type: 'report-now' });
     await this.#abstain();
     this.#keep = untilSuccessor(this.#keep);
     const fullMs = this.#clock.bootMs() + this.#keep.timing.leaseMs - 2 * CLOCK_GRANULARITY_MS;
@@ -202,7 +202,7 @@ export class AgentLoop {
       Object.values(this.#keep.leases).every(({ phase, deadlineMs }) => phase !== 'active' || deadlineMs >= fullMs);
     // the voters' promises extend the leases if the coordinator is unreachable
     this.#askVotersNow();
-    this.#decide({ type: 'news' });
+    this.#decide({ type: 'report-now' });
     while (!this.#hasExited && !isRenewed() && this.#clock.bootMs() < untilMs)
       await this.#clock.sleep(CLOCK_GRANULARITY_MS);
     // the guard answers in order: by then it has the new deadlines
@@ -407,9 +407,9 @@ export class AgentLoop {
     this.#parts.groups.onReply();
     void this.#parts.endedLeases.receive(reply);
     if (reply.problem === undefined && !this.#parts.reporting.isFoundKnown(this.#parts.groups.found()))
-      this.#decide({ type: 'news' });
+      this.#decide({ type: 'report-now' });
     this.#parts.drbd.answered(reply, request?.number);
-    if (this.#parts.journal.pending > 0 && reply.problem === undefined) this.#decide({ type: 'news' });
+    if (this.#parts.journal.pending > 0 && reply.problem === undefined) this.#decide({ type: 'report-now' });
     if (this.#ending !== undefined) this.#endWhenDown();
     else if (this.#upgradeLater && reply.problem === undefined && this.#holdsNothing() && this.#isAllReported())
       this.leave({ code: 0, reason: 'this node holds no more leases, so the next agent can replace the guard' });
@@ -434,7 +434,7 @@ export class AgentLoop {
       { group, resource: event.resource, event: event.kind },
     );
     this.#parts.journal.add({ ...event, group, epoch: this.#keep.leases[group]?.epoch ?? 0 });
-    this.#decide({ type: 'news' });
+    this.#decide({ type: 'report-now' });
   }
 
   #onGroupChange(name: string): void {
@@ -442,7 +442,7 @@ export class AgentLoop {
     if (this.#ending !== undefined && groups.everywhere.has(name)) this.#endWhenDown();
     const group = this.#keep.leases[name] === undefined ? groups.everywhere.get(name) : groups.get(name);
     if (group === undefined) {
-      if (groups.everywhere.mustReportGone(name)) this.#decide({ type: 'news' });
+      if (groups.everywhere.mustReportGone(name)) this.#decide({ type: 'report-now' });
       return;
     }
     void this.#parts.fixWatcher.waiting(name, group.waiting, (key) => group.tryAgain(key));
@@ -450,7 +450,7 @@ export class AgentLoop {
     if (report === undefined || (this.#keep.leases[name] !== undefined && isYetToStart(report))) return;
     this.#logState(report);
     if (report.state === 'running') this.#parts.fixWatcher.forget(name);
-    if (this.#parts.reporting.isUrgent(report)) this.#decide({ type: 'news' });
+    if (this.#parts.reporting.isUrgent(report)) this.#decide({ type: 'report-now' });
   }
 
   #logState({ group, state, epoch }: GroupReport): void {
@@ -473,6 +473,6 @@ export class AgentLoop {
       !reporting.isFoundKnown(groups.found()) ||
       !reporting.isKnown('fuse', fencing.report())
     )
-      this.#decide({ type: 'news' });
+      this.#decide({ type: 'report-now' });
   }
 }

@@ -67,7 +67,7 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
   const { clock, addresses, cgroups, files, saveHistory } = machine;
   const { guard, hello, peerKey, state, adopted, oldGuard } = start;
   const { incarnation } = state;
-  const reportNow = () => loop.decide({ type: 'news' });
+  const reportNow = () => loop.decide({ type: 'report-now' });
   const displayName = (group: string) => groups.labelOf(group);
   const journal = new Journal(clock.bootMs);
   const announcer = new Announcer(journal, log, displayName);

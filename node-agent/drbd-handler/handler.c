@@ -25,7 +25,7 @@ enum { PEER_IS_OUTDATED = 4, PEER_IS_PRIMARY = 6, UNDECIDED = 1 };
 
 enum { EXIT_USAGE = 64 }; /* same as `holdfast` */
 
-/* The agent probes DRBD and then waits for the coordinator, for at most FENCE_ANSWER_MS (schemas/limits.ts). */
+/* The agent probes DRBD and then waits for the coordinator, for at most FENCE_REPLY_MS (schemas/limits.ts). */
 #define ANSWER_TIMEOUT_MS 8000
 #define RETRY_MS 250
 /*

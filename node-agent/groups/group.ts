@@ -165,7 +165,7 @@ export class Group {
 
   /** Retries a resource now, because the cause of its failure may be fixed. */
   tryAgain(key: string): void {
-    this.#apply({ type: 'mended', key });
+    this.#apply({ type: 'blocker-cleared', key });
   }
 
   down(how: 'graceful' | 'forced'): void {

@@ -79,7 +79,9 @@ export class Slots extends Map<string, Slot> {
       const known = this.get(key);
       if (known !== undefined) known.declaration = planned.declaration;
       else {
-        const healthCheck = new HealthCheck((what) => (what === 'verdict' ? apply({ type: 'look', key }) : onChange()));
+        const healthCheck = new HealthCheck((what) =>
+          what === 'verdict' ? apply({ type: 'probe-now', key }) : onChange(),
+        );
         const slot = newSlot(planned, healthCheck);
         this.set(key, slot);
         slot.monitor = slot.resource.monitorReplica?.((facts) => {

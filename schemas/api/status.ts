@@ -282,7 +282,7 @@ export const statusSchema = z.object({
       /** The node's reports are overdue, but it is not lost yet. */
       silent: z.literal(true).optional(),
       joined: z.boolean(),
-      /** Why the node does not report, if known. */
+      /** Why the node does not report, if known: a `NodeNote`. */
       note: z.string().optional(),
       /** Present while the node is in maintenance. */
       maintenance: pausedSchema.optional(),
@@ -346,3 +346,6 @@ export const whySchema = z.object({
   refusals: z.array(decisionSchema),
 });
 export type Why = z.infer<typeof whySchema>;
+
+/** Codes, although they read as text: clients of every release compare them, so they never change. */
+export type NodeNote = 'declared dead' | 'agent ended' | 'shutting down' | 'joined, agent not started';

@@ -3,6 +3,7 @@
 import { refusalsShown } from '../../messages/refusals.ts';
 import type { NodeState, Part, Status, Why } from '../../schemas/api/api.ts';
 import type { Candidate, Decision } from '../../schemas/api/decisions.ts';
+import type { NodeNote } from '../../schemas/api/status.ts';
 import type { GroupConfig } from '../../schemas/document/config.ts';
 import { addressesOf, keyOf } from '../../schemas/resources/index.ts';
 import { OLD_GUARD } from '../../schemas/wire/capabilities.ts';
@@ -190,7 +191,7 @@ function orphansOf(state: ClusterState, name: string, now: number): Pick<Status[
 }
 
 /** Why a node does not report, if its state does not show that. */
-function nodeNote(state: ClusterState, name: string): Pick<Status['nodes'][string], 'note'> {
+function nodeNote(state: ClusterState, name: string): { note?: NodeNote } {
   const record = state.durable.nodes[name];
   if (record === undefined || record.removed) return {};
   if (isDeclaredDead(state, name)) return { note: 'declared dead' };

@@ -211,17 +211,17 @@ test('while the largest cluster is simulated, renewals are answered in between',
   await gone.catch(() => undefined);
   const askedAt = performance.now();
   let eachMs = 0;
-  let retries = 0;
+  const firstAttempts = new Set<string>();
   // read only afterwards, so that it is not measured
-  const page = async (): Promise<string> => {
+  const page = async (isRetry = false): Promise<string> => {
     const answer = await fetch(`${coordinator.origin}/v1/clusters/large/simulate`, { headers });
     const text = await answer.text();
     // on a busy machine the largest cluster takes its time; clients ask again
-    if (answer.status !== 429) return text;
-    retries += 1;
-    return await page();
+    if (answer.status === 429) return await page(true);
+    if (!isRetry) firstAttempts.add(text);
+    return text;
   };
-  const pages = Promise.all(Array.from({ length: 20 }, page)).then((answers) => {
+  const pages = Promise.all(Array.from({ length: 20 }, () => page())).then((answers) => {
     eachMs = performance.now() - askedAt;
     return answers;
   });
@@ -229,7 +229,9 @@ test('while the largest cluster is simulated, renewals are answered in between',
   while (eachMs === 0) times.push(await renew());
   const [text = '', ...others] = await pages;
   // simultaneous requests share one run; only a retry may start another
-  assert.ok(new Set([text, ...others]).size <= 1 + retries);
+  assert.ok(firstAttempts.size <= 1);
+  for (const other of new Set(others))
+    assert.equal(failuresSchema.parse(JSON.parse(other)).failures.length, MAX_NODES + 1);
   const first = failuresSchema.parse(JSON.parse(text));
   assert.deepEqual(
     first.failures.map(({ groups: interrupted }) => Object.keys(interrupted).length),

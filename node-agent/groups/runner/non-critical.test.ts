@@ -130,10 +130,10 @@ describe('a non-critical resource', () => {
     track.started('web', soft);
     track.stopped('web');
     equal(track.state.resources[1]?.tries, 2);
-    deepEqual(track.apply({ type: 'mended', key: 'web' }), ['start web']);
+    deepEqual(track.apply({ type: 'blocker-cleared', key: 'web' }), ['start web']);
     track.started('web', soft);
     equal(track.state.resources[1]?.tries, 1);
-    deepEqual(track.apply({ type: 'mended', key: 'web' }), [], 'it is being stopped');
+    deepEqual(track.apply({ type: 'blocker-cleared', key: 'web' }), [], 'it is being stopped');
   });
 
   test('is retried at once after a cleanup', () => {

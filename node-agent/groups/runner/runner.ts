@@ -145,12 +145,12 @@ function react(state: RunState, event: RunEvent, nowMs: number): RunOutcome {
       return onIdleProbed(state, resource, event.probe);
     case 'changed':
       return onChanged(state, resource, event.what, nowMs);
-    case 'look': {
+    case 'probe-now': {
       const { state: is, key } = resource;
       const isMonitored = is.is === 'running' || is.is === 'unhealthy';
       return { state: isMonitored ? set(state, key, { state: { ...is, checkAtMs: nowMs } }) : state, effects: [] };
     }
-    case 'mended': {
+    case 'blocker-cleared': {
       if (resource.state.is !== 'waiting') return { state, effects: [] };
       return { state: set(state, event.key, { tries: 0, state: { is: 'waiting', untilMs: nowMs } }), effects: [] };
     }

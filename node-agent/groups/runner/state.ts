@@ -167,7 +167,7 @@ export type RunEvent =
   /** An operator has ordered a restart. A repeated `count` is ignored. */
   | ({ readonly type: 'restart' } & Restart)
   /** The cause of the resource's failure may be fixed, so it is retried at once. */
-  | { readonly type: 'mended'; readonly key: string }
+  | { readonly type: 'blocker-cleared'; readonly key: string }
   /** `elsewhere`: keys of removed resources that had yet to arrive from another group. They cause no stop. */
   | {
       readonly type: 'declare';
@@ -197,7 +197,7 @@ export type RunEvent =
   /** The resource's watch reports a change: it may have stopped by itself. */
   | { readonly type: 'changed'; readonly key: string; readonly what: string }
   /** The verdict of the resource's check has changed, so its monitor is due now. */
-  | { readonly type: 'look'; readonly key: string }
+  | { readonly type: 'probe-now'; readonly key: string }
   | { readonly type: 'tick' };
 
 export type RunEffect =

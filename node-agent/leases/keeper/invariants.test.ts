@@ -10,7 +10,7 @@ const { state: idle } = new Keeper({ epochs: { db: 1 } });
 const owner = (lease = db) => ({ ...idle, leases: { db: lease } });
 const promises = { db: { owner: 'bob', epoch: 1, untilMs: START + 1_000 } };
 const abstentions = { db: { owner: 'bob', incarnation: 'bob-1', epoch: 1, number: 1 } };
-const news = { type: 'news' };
+const reportNow = { type: 'report-now' };
 const checked = (before, event, outcome, nowMs) => checkedStep(before, event, () => outcome, nowMs);
 const brokenBy = ({ effects }) => effects.findLast(({ kind }) => kind === 'invariant-broken')?.invariant;
 
@@ -36,7 +36,7 @@ for (const [invariant, before, change] of [
   ['releases-when-down', new Keeper({ promises }).state, { releases: { db: { group: 'db', epoch: 1 } } }],
 ])
   test(`${invariant}: a step that changes ${Object.keys(change)} wrongly keeps the previous state`, () => {
-    const outcome = checked(before, news, { state: { ...before, ...change }, effects: [] }, START);
+    const outcome = checked(before, reportNow, { state: { ...before, ...change }, effects: [] }, START);
     deepEqual([brokenBy(outcome), outcome.effects.length], [invariant, 1]);
     equal(outcome.state, before);
   });
@@ -71,7 +71,7 @@ test('the rest of a reply counts when only its grant is refused', () => {
 test('a promise that was counted under a longer timing may extend the lease', () => {
   const lease = { ...db, promised: { bob: START + 15_000 } };
   const state = owner({ ...lease, deadlineMs: START + 15_000 });
-  equal(brokenBy(checked(owner(lease), news, { state, effects: [] }, START)), undefined);
+  equal(brokenBy(checked(owner(lease), reportNow, { state, effects: [] }, START)), undefined);
 });
 
 test('a refused tick still ends an expired lease', () => {

@@ -91,7 +91,7 @@ function react(state: KeepState, event: KeepEvent, nowMs: number): KeepOutcome {
   switch (event.type) {
     case 'tick':
       return onTick(state, nowMs);
-    case 'news':
+    case 'report-now':
       return nothing(reportSoon(state, nowMs));
     case 'transport-changed':
       return nothing(onTransportChanged(state, nowMs));

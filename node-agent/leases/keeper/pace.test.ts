@@ -18,7 +18,7 @@ function crowded(keeper = new Keeper()) {
 const due = (keeper: Keeper) => reportDue(keeper.state, keeper.now);
 
 describe('with the maximum of reports in flight', () => {
-  for (const event of [{ type: 'news' }, { type: 'shutdown' }] as const satisfies readonly KeepEvent[])
+  for (const event of [{ type: 'report-now' }, { type: 'shutdown' }] as const satisfies readonly KeepEvent[])
     test(`${event.type} waits for an answer, and goes with the next report after it`, () => {
       const { keeper, reports } = crowded();
       keeper.does(event);
@@ -34,7 +34,7 @@ describe('with the maximum of reports in flight', () => {
 
   test('a pending change is sent by the timer if no reply arrives', () => {
     const { keeper } = crowded();
-    keeper.does({ type: 'news' });
+    keeper.does({ type: 'report-now' });
     keeper.now += T.retryMs;
     ok(due(keeper));
   });
@@ -76,7 +76,7 @@ describe('with the maximum of reports in flight', () => {
     keeper.does({ type: 'lost-report', id: reports[1]?.id ?? '' });
     ok(!due(keeper));
     keeper.does({ type: 'lost-report', id: 'of another process' });
-    keeper.does({ type: 'news' });
+    keeper.does({ type: 'report-now' });
     ok(due(keeper));
   });
 
@@ -93,7 +93,7 @@ describe('with the maximum of reports in flight', () => {
     const { keeper, reports } = crowded();
     keeper.answered(reports[1] ?? { id: '' });
     keeper.answered(reports[0] ?? { id: '' });
-    keeper.does({ type: 'news' });
+    keeper.does({ type: 'report-now' });
     ok(due(keeper));
   });
 });
@@ -107,7 +107,7 @@ test('a change with every reply causes one report at a time, however many retrie
     keeper.now += T.retryMs;
     if (due(keeper)) inFlight.push(keeper.sends());
     keeper.answered(inFlight.shift() ?? { id: '' });
-    keeper.does({ type: 'news' });
+    keeper.does({ type: 'report-now' });
     if (due(keeper)) inFlight.push(keeper.sends());
     most = Math.max(most, inFlight.length);
   }

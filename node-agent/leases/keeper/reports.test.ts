@@ -218,7 +218,7 @@ describe('the pace of reports', () => {
 
   test('a change makes a report due at once', () => {
     const keeper = new Keeper({ nextReportMs: START + 900 });
-    keeper.does({ type: 'news' });
+    keeper.does({ type: 'report-now' });
     ok(reportDue(keeper.state, keeper.now));
   });
 
@@ -420,7 +420,7 @@ describe('a change while a reply is in flight', () => {
     const keeper = new Keeper();
     const before = keeper.sends();
     keeper.now += 5;
-    keeper.does({ type: 'news' });
+    keeper.does({ type: 'report-now' });
     keeper.answered(before);
     ok(reportDue(keeper.state, keeper.now));
     keeper.answered(keeper.sends());

@@ -218,7 +218,7 @@ export type KeepEvent =
   /** The effect `rest` is done: the guard does not fire for the group before then; 0: it may fire again. */
   | { readonly type: 'rested'; readonly group: string; readonly epoch: number; readonly untilMs: number }
   /** A report is due at once: the coordinator has asked for one, or there is a change to report. */
-  | { readonly type: 'news' }
+  | { readonly type: 'report-now' }
   | { readonly type: 'reply'; readonly reply: Reply }
   /** Newer renewals of other owners, sent by the coordinator between reports. */
   | { readonly type: 'renewals'; readonly renewals: Renewals['renewals'] }

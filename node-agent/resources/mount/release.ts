@@ -197,7 +197,6 @@ export function lastLine(result: RunResult): string {
     .trim()
     .split('\n')
     .findLast((line) => !/^\s*dmesg\(1\)/.test(line))
-
     ?.trim();
   return last || `it ended with ${result.signal ?? `exit code ${result.code}`}`;
 }

@@ -5,7 +5,7 @@
  * In a coordinator outage, the operator's actions take effect first; then the coordinator and the nodes fail together.
  * From then on, an owner keeps its group if all voters promise to keep out, and stops it otherwise.
  *
- * The state that it starts from is not changed, so a forecast may run in slices (`advance`) while the cluster goes on.
+ * The state that it starts from is not changed, so a forecast may run in slices (`advance`) while the cluster changes.
  *
  * Bounds: HORIZON_MS of virtual time beyond what leases and known starts and stops take, and MAX_WORK reports × groups. The largest cluster that a
  * document can name (200 groups on 16 nodes) is decided in about 0.3 s; MAX_WORK ends whatever would take longer than about a second.
@@ -241,7 +241,7 @@ export class Forecast {
     return reason ?? `not all of its voters have given ${owner} a promise`;
   }
 
-  /** The coordinator goes away: groups go on if their voters promise to keep out, and stop with their leases otherwise. */
+  /** The coordinator goes away: groups survive if their voters promise to keep out, and stop with their leases otherwise. */
   #loseCoordinator(how: Ending['how']): void {
     const { leaseMs, stopMs } = timingOf(this.#state);
     const goneAt = this.#now;

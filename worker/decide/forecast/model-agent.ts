@@ -433,7 +433,7 @@ export class ModelAgent {
     this.#deferred.add(group);
   }
 
-  /** C8: resources that change their group and go on running on this node. */
+  /** C8: resources that change their group and keep running on this node. */
   #passedOn({ groups }: NodeConfig): ReadonlySet<ResourceDeclaration> {
     const passed = new Set<ResourceDeclaration>();
     if (this.#identity.abilities?.includes(TRANSFERS_RESOURCES) !== true) return passed;

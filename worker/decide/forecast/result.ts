@@ -218,7 +218,7 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
   ];
 }
 
-/** A1: warns where a group goes on only because a lost voter had the time to abstain. */
+/** A1: warns where a group survives only because a lost voter had the time to abstain. */
 function lostLater({ whatIf, after, outage }: Ending): string[] {
   const goOn = Object.values(after.durable.groups).filter(({ name }) => outage?.goesOn.has(name) === true);
   return whatIf.down.flatMap((node) => {
