@@ -1,7 +1,7 @@
 /** Texts of the warnings that `plan`, `status` and `doctor` share. */
 import type { Plan } from '../schemas/api/api.ts';
 import type { CoordinatorPlace, Doubt, Risk } from '../schemas/api/warnings.ts';
-import { namesText } from '../schemas/phrases.ts';
+import { firstNames, namesText } from '../schemas/phrases.ts';
 import { adviceOf, noteOf, type Style, TERMINAL, type Wording } from './note.ts';
 
 /** How many resources a sentence names. */
@@ -16,9 +16,8 @@ export function riskText(risk: Risk): { readonly what: string; readonly fix: str
 }
 
 export function riskWording({ name, manual, resources }: Risk): Wording {
-  const some = resources.slice(0, NAMED).map(({ id, why }) => `${id} (${why})`);
-  const more = resources.length - some.length;
-  const left = `${some.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const each = resources.map(({ id, why }) => `${id} (${why})`);
+  const left = firstNames(each, NAMED);
   if (manual === true)
     return {
       predicate: 'may run twice if it is moved now',

@@ -9,10 +9,14 @@ export function count(number: number, noun: string): string {
 const SHOWN = 8;
 
 /** The first names, and the number of the others. */
-export function someOf(names: readonly string[], separator = ' '): string {
-  const more = names.length - SHOWN;
-  return more <= 1 ? names.join(separator) : `${names.slice(0, SHOWN).join(separator)} and ${more} more`;
+export function firstNames(names: readonly string[], shown = SHOWN, separator = ', '): string {
+  const more = names.length - shown;
+  return `${names.slice(0, shown).join(separator)}${more > 0 ? ` and ${more} more` : ''}`;
 }
+
+/** Like {@link firstNames}, but a single further name is shown instead of counted. */
+export const someOf = (names: readonly string[], separator = ' ', shown = SHOWN): string =>
+  firstNames(names, names.length === shown + 1 ? names.length : shown, separator);
 
 /** `a, b and c`, or `a, b or c`. */
 export const namesText = (names: readonly string[], last: 'and' | 'or' = 'and'): string =>

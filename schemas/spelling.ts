@@ -1,4 +1,5 @@
 /** Suggestions for mistyped words. */
+import { someOf } from './phrases.ts';
 
 /** Number of single-character edits (insert, delete, replace, swap of neighbours) between two words. */
 function editDistance(a: string, b: string): number {
@@ -42,7 +43,6 @@ const NAMES_OFFERED = 12;
 /** The end of a message about an unknown name: `; did you mean db? there are: db, web`. */
 export function namesOffered(word: string, names: readonly string[]): string {
   const meant = nearest(word, names);
-  const more = names.length - NAMES_OFFERED;
-  const shown = more > 1 ? `${names.slice(0, NAMES_OFFERED).join(', ')} and ${more} more` : names.join(', ');
+  const shown = someOf(names, ', ', NAMES_OFFERED);
   return `; ${meant === undefined ? '' : `did you mean ${meant}? `}there are: ${shown || 'none'}`;
 }

@@ -187,7 +187,7 @@ export function localText(local: LocalStatus, only?: string): string {
   return parts.join('\n\n');
 }
 
-type LocalGroup = NonNullable<LocalStatus['groups']>[number];
+export type LocalGroup = NonNullable<LocalStatus['groups']>[number];
 
 function groupTable(groups: readonly LocalGroup[]): string {
   const votes = groups.some(({ voters = [] }) => voters.length > 0);

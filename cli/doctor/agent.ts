@@ -19,6 +19,7 @@ import {
 } from '../../node-agent/system/index.ts';
 import { orHealthy } from '../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LocalGroup } from '../client/local.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
 export interface AgentProcessFacts {
@@ -61,12 +62,7 @@ export function agentFindings(facts: AgentProcessFacts, timing: LeaseTiming | un
 }
 
 /** Reports orphans that the agent does not stop, or has not stopped yet. */
-export function orphanFindings(
-  groups: readonly {
-    readonly group: string;
-    readonly unleased?: readonly { readonly resource: string; readonly reason: string }[] | undefined;
-  }[],
-): Finding[] {
+export function orphanFindings(groups: readonly LocalGroup[]): Finding[] {
   return groups.flatMap(({ group, unleased = [] }) =>
     unleased.flatMap(({ resource, reason }) =>
       warning(

@@ -6,20 +6,15 @@ import { endianness } from 'node:os';
 import { basename } from 'node:path';
 import { StateFile } from '../../node-agent/state/index.ts';
 import { canonicalAddress, type SeenProcess, textAt, tolerating } from '../../node-agent/system/index.ts';
+import type { LanAddress } from '../machine/lan-address.ts';
 import { ownAddresses } from '../machine/own-addresses.ts';
 import type { Declared } from './declared.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
-/** The agent's configured listen address. Without `address` it listens on all addresses. */
-export interface ListenAt {
-  readonly address?: string | undefined;
-  readonly port: number;
-}
-
 export interface PeerFacts {
   readonly node: string;
   readonly stateDir: string;
-  readonly listen: ListenAt;
+  readonly listen: LanAddress;
   /** True if this machine has the listen address, or none is configured. */
   readonly addressHere: boolean;
   /** The holder of the port. `taken` names another program and its process id. */
@@ -159,7 +154,7 @@ interface UdpSocket {
 }
 
 /** True if this socket would prevent the agent from binding. A wildcard socket takes both address families. */
-export function collides(socket: UdpSocket, { address, port }: ListenAt): boolean {
+export function collides(socket: UdpSocket, { address, port }: LanAddress): boolean {
   if (socket.port !== port) return false;
   if (address === undefined || isWildcard(address) || isWildcard(socket.address)) return true;
   return canonical(socket.address) === canonical(address);

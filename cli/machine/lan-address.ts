@@ -8,7 +8,7 @@ import { ownAddresses } from './own-addresses.ts';
 
 export interface LanAddress {
   /** Undefined: every address. */
-  readonly address?: string;
+  readonly address?: string | undefined;
   readonly port: number;
 }
 

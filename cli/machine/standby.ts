@@ -7,22 +7,16 @@ import { VERSION } from '../../node-agent/version.ts';
 import { COPIED_PARTS, type CopiedPart, type CopyPage } from '../../schemas/api/copy.ts';
 import { RELEASE_HEADER, releaseHeader } from '../../schemas/api/versions.ts';
 import { Client, Refused } from '../client/client.ts';
+import type { Connection } from '../client/context.ts';
 
 export interface StandbyOptions {
-  /** The primary coordinator, and the local one. */
-  readonly from: Access;
-  readonly to: Access;
+  /** The primary coordinator, and the local one, each with its administrator's token. */
+  readonly from: Omit<Connection, 'cluster'>;
+  readonly to: Omit<Connection, 'cluster'>;
   /** The name of this standby in the primary's status. */
   readonly host: string;
   readonly log: (message: string) => void;
   readonly signal: AbortSignal;
-}
-
-interface Access {
-  readonly url: URL;
-  /** The administrator's token. */
-  readonly token: string;
-  readonly socketPath?: string;
 }
 
 /** The poll interval of the cluster list. */

@@ -4,18 +4,21 @@ import { drillVerdictText, withoutResult, wouldStop } from '../../messages/drill
 import { outageWindowsText } from '../../messages/outage.ts';
 import type { Drilled, Operation, RoundTrip } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
-import { count } from '../../schemas/phrases.ts';
+import { count, firstNames } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table, took } from './format.ts';
-import { named } from './simulation.ts';
 
 export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): string {
   const { forMs, groups, windows } = drilled;
   const [stopped, unknown] = [wouldStop(drilled), withoutResult(drilled)];
   const of = (names: readonly string[]) => `${names.length} of ${count(Object.keys(groups).length, 'group')}`;
   const verdict = [
-    ...(stopped.length === 0 ? [] : [`${paint('red', 'STOPS')}: ${of(stopped)} would have stopped: ${named(stopped)}`]),
-    ...(unknown.length === 0 ? [] : [`${paint('yellow', 'UNKNOWN')}: no result for ${of(unknown)}: ${named(unknown)}`]),
+    ...(stopped.length === 0
+      ? []
+      : [`${paint('red', 'STOPS')}: ${of(stopped)} would have stopped: ${firstNames(stopped)}`]),
+    ...(unknown.length === 0
+      ? []
+      : [`${paint('yellow', 'UNKNOWN')}: no result for ${of(unknown)}: ${firstNames(unknown)}`]),
   ];
   const rows = Object.entries(groups)
     .toSorted(([a], [b]) => rank(drilled, a) - rank(drilled, b))
@@ -51,7 +54,7 @@ export function roundTripText(
     times(starts),
   ]);
   const notes = [
-    ...(along.length === 0 || moves.length === 0 ? [] : [`interrupted with ${group}: ${named(along)}`]),
+    ...(along.length === 0 || moves.length === 0 ? [] : [`interrupted with ${group}: ${firstNames(along)}`]),
     `filed: holdfast op show ${id}`,
   ];
   const measured = rows.length === 0 ? [] : [table(['MOVE', 'OUTAGE AT MOST', 'STOPPED IN', 'STARTED IN'], rows)];

@@ -3,7 +3,7 @@
 import { outageWindowsText } from '../../messages/outage.ts';
 import type { Failures, SimulatedEnd, Simulation } from '../../schemas/api/api.ts';
 import { formatElapsed } from '../../schemas/duration.ts';
-import { count } from '../../schemas/phrases.ts';
+import { count, firstNames } from '../../schemas/phrases.ts';
 import type { Io } from '../io.ts';
 import { oneLine, table } from './format.ts';
 import { candidateTable } from './status.ts';
@@ -63,7 +63,7 @@ function outageLines({ absence, down }: Simulation): string[] {
   const lines: string[] = [];
   if (goesOn.length > 0)
     lines.push(
-      `${named(goesOn)} ${goesOn.length === 1 ? 'keeps' : 'keep'} running while the voters see each other, and until the coordinator is back nothing fails over`,
+      `${firstNames(goesOn)} ${goesOn.length === 1 ? 'keeps' : 'keep'} running while the voters see each other, and until the coordinator is back nothing fails over`,
     );
   if (windows !== undefined) lines.push(...outageWindowsText(windows));
   // an older coordinator sends no windows
@@ -73,15 +73,6 @@ function outageLines({ absence, down }: Simulation): string[] {
       `${goesOn.length === 0 ? 'an' : 'of the others an'} absence of less than ${formatElapsed(absence.unnoticedMs)} is not noticed; after ${stopped} at the latest ${goesOn.length === 0 ? 'everything has' : 'they have'} been stopped`,
     );
   return lines;
-}
-
-/** Further names are only counted. */
-const NAMES_SHOWN = 8;
-
-/** The first names, and how many more there are. */
-export function named(names: readonly string[]): string {
-  const more = names.length - NAMES_SHOWN;
-  return more > 0 ? `${names.slice(0, NAMES_SHOWN).join(', ')} and ${more} more` : names.join(', ');
 }
 
 function assumptions({ assumed }: Simulation): string {
@@ -131,7 +122,7 @@ export function failuresText({ cluster, failures }: Failures, { paint }: Paint):
       failure.node ?? 'the coordinator',
       takersIn(failure) || '-',
       outageIn(failure),
-      lost.length === 0 ? '-' : paint('red', named(lost)),
+      lost.length === 0 ? '-' : paint('red', firstNames(lost)),
     ];
   });
   const reasons = severe.flatMap(reasonsIn);
@@ -152,15 +143,14 @@ const lostIn = ({ groups }: Failure): readonly string[] =>
 function reasonsIn(failure: Failure): readonly string[] {
   const byReason = Map.groupBy(lostIn(failure), (name) => failure.groups[name]?.reason ?? 'no reason is known');
   const without = failure.node ?? 'the coordinator';
-  return [...byReason].map(([reason, names]) => `! ${named(names)} without ${without}: ${oneLine(reason)}`);
+  return [...byReason].map(([reason, names]) => `! ${firstNames(names)} without ${without}: ${oneLine(reason)}`);
 }
 
 /** `bob: db, web; carol: mail` */
 function takersIn({ groups }: Failure): string {
-  const takers = new Map<string, string[]>();
-  for (const [name, { to }] of Object.entries(groups))
-    if (to !== null) takers.set(to, [...(takers.get(to) ?? []), name]);
-  return [...takers].map(([node, taken]) => `${node}: ${named(taken)}`).join('; ');
+  const takers = Map.groupBy(Object.keys(groups), (name) => groups[name]?.to);
+  takers.delete(null);
+  return [...takers].map(([node, taken]) => `${node}: ${firstNames(taken)}`).join('; ');
 }
 
 /** The longest outage of any group. */

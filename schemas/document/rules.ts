@@ -3,7 +3,7 @@
  * `failover`). Unsatisfiable rules are rejected here, so that placement can trust the configuration.
  */
 import { MAX_PREFERENCES, MAX_RELATED_GROUPS } from '../limits.ts';
-import { namesText } from '../phrases.ts';
+import { firstNames, namesText } from '../phrases.ts';
 import { checkRange } from '../resources/conditions.ts';
 import { nearest } from '../spelling.ts';
 import { type GroupConfig, labelSchema, type Nearness, type Order } from './config.ts';
@@ -99,9 +99,7 @@ function checkNames(part: PartsOfGroup, relation: Relation, { groups, source, re
 }
 
 function known(others: readonly string[]): string {
-  if (others.length === 0) return 'there is no other group';
-  const more = others.length > NAMES_SHOWN ? ` and ${others.length - NAMES_SHOWN} more` : '';
-  return `other groups: ${others.slice(0, NAMES_SHOWN).join(', ')}${more}`;
+  return others.length === 0 ? 'there is no other group' : `other groups: ${firstNames(others, NAMES_SHOWN)}`;
 }
 
 /** `prefer`, `failback` and `failover` of one group. */

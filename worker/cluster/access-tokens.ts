@@ -1,8 +1,8 @@
 /** The API tokens of one cluster. */
 import { type AccessToken, type CreateAccessToken, MAX_ACCESS_TOKENS } from '../../schemas/api/access.ts';
 import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
+import { iso } from '../decide/index.ts';
 import { isSameHash } from './encoding.ts';
-import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
 import type { NewSecret, Presented } from './secrets.ts';
 import { insert, type Sql, select } from './sql.ts';
@@ -97,5 +97,5 @@ export class AccessTokens {
 }
 
 function toToken({ id, name, role, groups, createdAt, expiresAt }: StoredToken): AccessToken {
-  return { id, name, role, groups, createdAt: timestamp(createdAt), expiresAt: timestamp(expiresAt) };
+  return { id, name, role, groups, createdAt: iso(createdAt), expiresAt: iso(expiresAt) };
 }

@@ -11,7 +11,7 @@ import type { Report } from '../../schemas/wire/report.ts';
 import { type Member, memberText, SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
 import { dispatch } from '../../schemas/wire/tasks.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
-import { memberSince, membersOf } from '../decide/index.ts';
+import { iso, memberSince, membersOf } from '../decide/index.ts';
 import {
   type AgentAnswer,
   type AgentRequest,
@@ -26,10 +26,9 @@ import { utf8 } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import { type Enrolled, type Enrolment, enrol, rekey } from './enrolment.ts';
 import { Preflights } from './preflights.ts';
-import { timestamp } from './records.ts';
 import { RecoverySnapshots } from './recovery-snapshots.ts';
 import { problemReply, readReport, type Sender } from './reports.ts';
-import { done, type Result, refuse } from './result.ts';
+import { done, mapResult, type Result, refuse } from './result.ts';
 import { newSecret } from './secrets.ts';
 import { AgentSockets, CLOSE, type Received } from './sockets.ts';
 import type { Sql } from './sql.ts';
@@ -137,15 +136,14 @@ export class Agents extends RpcTarget {
     const secret = newSecret(`hfj1_${this.#keys.fingerprint}`);
     const at = now();
     const expiresAt = at + ttlMs;
-    const event = newEvent(at, 'node.token-created', { node, until: timestamp(expiresAt) });
+    const event = newEvent(at, 'node.token-created', { node, until: iso(expiresAt) });
     open.value.engine.note(event, () => this.#tokens.add(secret, node, expiresAt, at));
     return done({ token: secret.text, expiresAt });
   }
 
   /** The keys by which nodes know this cluster, newest first. */
   async keys(): Promise<Result<ListedKeys['keys']>> {
-    const open = this.#open();
-    return open.ok ? done(this.#keys.list()) : open;
+    return mapResult(this.#open(), () => this.#keys.list());
   }
 
   /** Generates the next key. The current key signs it, so that nodes accept it. */
@@ -170,8 +168,7 @@ export class Agents extends RpcTarget {
   }
 
   async urlProgress(): Promise<Result<Omit<UrlProgress, 'schema'>>> {
-    const open = this.#open();
-    return open.ok ? done(this.#urlOrders.progress(open.value.engine.state.durable)) : open;
+    return mapResult(this.#open(), (open) => this.#urlOrders.progress(open.engine.state.durable));
   }
 
   async enrol(request: Enrolment): Promise<Result<Enrolled>> {

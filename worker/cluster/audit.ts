@@ -4,7 +4,7 @@
  */
 import { type AuditEntry, MAX_STORED_AUDIT } from '../../schemas/api/access.ts';
 import { type AuditLine, auditHash } from '../../schemas/api/audit-chain.ts';
-import { timestamp } from './records.ts';
+import { iso } from '../decide/index.ts';
 import { insert, type Sql, select } from './sql.ts';
 
 const TRIM_BATCH = 128;
@@ -77,7 +77,7 @@ export class Audit {
 
   async #add(content: Omit<AuditLine, 'seq' | 'prev' | 'at' | 'hash'>, now: number, by: Unhashed): Promise<number> {
     const [last] = select<LineRow>(this.#sql, `SELECT ${LINE} FROM audit ORDER BY seq DESC LIMIT 1`);
-    const line = { seq: (last?.seq ?? 0) + 1, prev: last?.hash ?? null, at: timestamp(now), ...content };
+    const line = { seq: (last?.seq ?? 0) + 1, prev: last?.hash ?? null, at: iso(now), ...content };
     const hash = await auditHash(line);
     insert(this.#sql, 'audit', {
       ...line,
@@ -121,13 +121,13 @@ export class Audit {
       limit,
     );
     if (after === null) rows.reverse();
-    return rows.map((row) => ({ ...row, at: timestamp(row.at) }));
+    return rows.map((row) => ({ ...row, at: iso(row.at) }));
   }
 
   /** The raw lines after line `after`, oldest first. */
   lines(after: number, limit: number): AuditLine[] {
     const query = `SELECT ${LINE} FROM audit WHERE seq > ? ORDER BY seq LIMIT ?`;
     const rows = select<LineRow>(this.#sql, query, after, limit);
-    return rows.map((row) => ({ ...row, at: timestamp(row.at) }));
+    return rows.map((row) => ({ ...row, at: iso(row.at) }));
   }
 }

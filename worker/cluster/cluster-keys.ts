@@ -5,7 +5,7 @@
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { ClusterKeys as Listed } from '../../schemas/api/api.ts';
 import { fingerprintOf, rawPublicKey, type Successor, signText, successionText } from '../../schemas/wire/session.ts';
-import { timestamp } from './records.ts';
+import { iso } from '../decide/index.ts';
 import { insert, type Sql, select } from './sql.ts';
 
 type KeyRow = {
@@ -72,7 +72,7 @@ export class ClusterKeys {
     return this.#rows().map(({ fingerprint, public_key, made_at }) => ({
       fingerprint,
       publicKey: public_key,
-      madeAt: timestamp(made_at),
+      madeAt: iso(made_at),
     }));
   }
 

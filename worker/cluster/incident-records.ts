@@ -3,6 +3,7 @@
 import type { Decision } from '../../schemas/api/decisions.ts';
 import { type Incident, incidentIdPattern, MAX_INCIDENTS_LISTED } from '../../schemas/api/incident.ts';
 import { INCIDENT_TOGETHER_MS, MAX_GROUPS } from '../../schemas/limits.ts';
+import { iso } from '../decide/index.ts';
 import {
   beginningOf,
   type Ended,
@@ -12,7 +13,7 @@ import {
   type TimedSpan,
 } from './incident-spans.ts';
 import { incidentOf, mergeOutages, type Span, type Story, timelineOf } from './incidents.ts';
-import { type Records, timestamp } from './records.ts';
+import type { Records } from './records.ts';
 import { type Sql, select } from './sql.ts';
 
 /** How many events before the opening event are searched for the incident's cause. */
@@ -180,7 +181,7 @@ export class Incidents {
     const decisions = this.#records.decisionsBetween(group, begunAt, row.closed_at ?? now, MAX_DECISIONS);
     const span: Span = {
       group,
-      signAt: signAt === null ? null : timestamp(signAt),
+      signAt: signAt === null ? null : iso(signAt),
       opening: opened,
       closing: closing === null ? null : (events.get(closing) ?? null),
       servedBy: this.#records.servedBy(opened.group ?? group, opening),

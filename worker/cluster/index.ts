@@ -1,4 +1,4 @@
-export type { Schedulable } from '../decide/index.ts';
+export { iso, type Schedulable } from '../decide/index.ts';
 export type { Action, InstantAction } from './actions.ts';
 export { type AgentAnswer, type AgentRequest, agentRequest } from './authentication.ts';
 export { shiftClock } from './clock.ts';
@@ -13,7 +13,6 @@ export { latestVersion, type Migration, migrate, versionOf } from './migrations/
 export { Cluster, type ClusterEnv } from './object.ts';
 export type { AcceptedRisk } from './preflights.ts';
 export { eventPage, incidentList } from './reads.ts';
-export { timestamp } from './records.ts';
 export { done, type Refused, type Result, refuse } from './result.ts';
 export { readSecret } from './secrets.ts';
 export { type Database, insert, keysOf, type Sql, select } from './sql.ts';

@@ -15,6 +15,7 @@ import type { Adoption } from '../../schemas/wire/recovery-snapshot.ts';
 import {
   coordinatorPlace,
   emptyState,
+  iso,
   leaseNameOf,
   type NewEvent,
   statusOf,
@@ -39,7 +40,7 @@ import { Lifecycle } from './lifecycle.ts';
 import { People } from './people.ts';
 import type { AcceptedRisk } from './preflights.ts';
 import { answerRead } from './reads.ts';
-import { type RecordedEvent, Records, timestamp } from './records.ts';
+import { type RecordedEvent, Records } from './records.ts';
 import { type Adopted, adopt } from './recovery-snapshots.ts';
 import { done, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
@@ -254,7 +255,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const extended = {
       ...status,
       ...this.#records.drilled(state.durable.operations),
-      createdAt: timestamp(this.#storage.createdAt()),
+      createdAt: iso(this.#storage.createdAt()),
       ...(disabled.length === 0 ? {} : { disabledWebhooks: [...disabled] }),
       ...(standbys.length === 0 ? {} : { standbys }),
       ...(usage === undefined ? {} : { usage }),

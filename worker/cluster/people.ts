@@ -6,7 +6,7 @@ import type { AuditLine } from '../../schemas/api/audit-chain.ts';
 import { AccessTokens } from './access-tokens.ts';
 import { Audit, type Begun, type Ended, type Given } from './audit.ts';
 import { now } from './clock.ts';
-import { done, type Result, refuse } from './result.ts';
+import { done, mapResult, type Result, refuse } from './result.ts';
 import { newSecret, type Presented } from './secrets.ts';
 import type { Sql } from './sql.ts';
 
@@ -32,8 +32,7 @@ export class People extends RpcTarget {
 
   /** The token that was presented; null: it is not valid. */
   async holderOf(presented: Presented): Promise<Result<AccessToken | null>> {
-    const open = this.#open();
-    return open.ok ? done(this.#access.check(presented, now())) : open;
+    return mapResult(this.#open(), () => this.#access.check(presented, now()));
   }
 
   async createAccessToken(wanted: CreateAccessToken): Promise<Result<{ token: AccessToken; secret: string }>> {
@@ -46,8 +45,7 @@ export class People extends RpcTarget {
   }
 
   async accessTokens(): Promise<Result<AccessToken[]>> {
-    const open = this.#open();
-    return open.ok ? done(this.#access.list()) : open;
+    return mapResult(this.#open(), () => this.#access.list());
   }
 
   async revokeAccessToken(which: string): Promise<Result<AccessToken>> {
@@ -99,13 +97,11 @@ export class People extends RpcTarget {
   }
 
   async audit(after: number | null, limit: number): Promise<Result<AuditEntry[]>> {
-    const open = this.#open();
-    return open.ok ? done(this.#audit.page(after, limit)) : open;
+    return mapResult(this.#open(), () => this.#audit.page(after, limit));
   }
 
   /** The lines as they are kept, each with the hash of the one before. */
   async auditLines(after: number, limit: number): Promise<Result<AuditLine[]>> {
-    const open = this.#open();
-    return open.ok ? done(this.#audit.lines(after, limit)) : open;
+    return mapResult(this.#open(), () => this.#audit.lines(after, limit));
   }
 }

@@ -7,7 +7,7 @@ import type { ClusterEvent } from '../../schemas/events.ts';
 import { LONG_POLL_MS, MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { type Read, readSchema } from '../../schemas/wire/read.ts';
 import { jsonIn } from './encoding.ts';
-import { done, type Result, refuse } from './result.ts';
+import { done, mapResult, type Result, refuse } from './result.ts';
 
 /** The cluster's object. */
 interface Readable {
@@ -22,16 +22,14 @@ export async function answerRead(cluster: Readable, body: Uint8Array): Promise<R
   const asked = readSchema.safeParse(jsonIn(body));
   if (!asked.success)
     return refuse('malformed-body', `this is not a valid read request: ${asked.error.issues[0]?.message}`);
-  const answered = await answer(cluster, asked.data);
-  return answered.ok ? done(JSON.stringify(answered.value)) : answered;
+  return mapResult(await answer(cluster, asked.data), (answered) => JSON.stringify(answered));
 }
 
 async function answer(cluster: Readable, { path, after, limit, wait = 0 }: Read): Promise<Result<unknown>> {
   const [what, name, more, ...rest] = path.split('/');
   if (path === 'status') {
     // the object signs this response, so the Worker cannot add the findings as it does for a token
-    const status = await cluster.status();
-    return status.ok ? done(withFindings(status.value)) : status;
+    return mapResult(await cluster.status(), withFindings);
   }
   if (path === 'events') {
     const waitMs = Math.min(wait * 1_000, LONG_POLL_MS);
@@ -39,8 +37,7 @@ async function answer(cluster: Readable, { path, after, limit, wait = 0 }: Read)
     return events.ok ? done(eventPage(events.value, after ?? null)) : events;
   }
   if (path === 'incidents') {
-    const incidents = await cluster.incidents();
-    return incidents.ok ? done(incidentList(incidents.value)) : incidents;
+    return mapResult(await cluster.incidents(), incidentList);
   }
   if (name !== undefined && rest.length === 0) {
     if (what === 'incidents' && more === undefined) return await cluster.incident(name);

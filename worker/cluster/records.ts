@@ -6,7 +6,7 @@ import type { Operation, Revision, Status } from '../../schemas/api/api.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
 import type { ClusterEvent, EventKind, EventSeverity } from '../../schemas/events.ts';
-import type { NewDecision } from '../decide/index.ts';
+import { iso, type NewDecision } from '../decide/index.ts';
 import { type Sql, select } from './sql.ts';
 
 /** How many operations are listed. */
@@ -119,7 +119,7 @@ export class Records {
       `$.groups."${group}"`,
     );
     if (row === undefined) return null;
-    return { revision: row.revision, at: timestamp(row.at), by: this.#authors().get(row.revision) ?? null };
+    return { revision: row.revision, at: iso(row.at), by: this.#authors().get(row.revision) ?? null };
   }
 
   /** Decisions about a group between two times, both included, oldest first. */
@@ -168,7 +168,7 @@ export class Records {
     const authors = this.#authors();
     return rows.map(({ revision, at, lines }) => {
       const by = authors.get(revision);
-      return { revision, at: timestamp(at), lines, ...(by === undefined ? {} : { by }) };
+      return { revision, at: iso(at), lines, ...(by === undefined ? {} : { by }) };
     });
   }
 
@@ -218,11 +218,6 @@ export class Records {
   }
 }
 
-/** RFC 3339 in UTC: the form of all times in the API. */
-export function timestamp(milliseconds: number): string {
-  return new Date(milliseconds).toISOString();
-}
-
 function toDrill({ id, startedAt, finishedAt, state, progress }: Operation): Status['lastDrill'] {
   return { operation: id, at: finishedAt ?? startedAt, passed: state === 'succeeded', detail: progress };
 }
@@ -230,7 +225,7 @@ function toDrill({ id, startedAt, finishedAt, state, progress }: Operation): Sta
 function toEvent(row: EventRow): ClusterEvent {
   return withCode({
     seq: row.seq,
-    at: timestamp(row.at),
+    at: iso(row.at),
     kind: row.kind,
     severity: row.severity,
     ...(row.node === null ? {} : { node: row.node }),
@@ -255,12 +250,12 @@ function toDecision(row: DecisionRow): Decision {
     epoch: rest.epoch,
     ...(rest.cause === undefined ? {} : { cause: rest.cause }),
     ...(rest.from === undefined ? {} : { from: rest.from }),
-    at: timestamp(at),
+    at: iso(at),
     reasons: withCodes(reasons),
     candidates: candidates.map((one) => ({ ...one, reasons: withCodes(one.reasons) })),
-    lastRenewalAt: lastRenewalAt === null ? null : timestamp(lastRenewalAt),
-    runningAt: row.running_at === null ? null : timestamp(row.running_at),
-    ...(lastServedAt === undefined ? {} : { lastServedAt: timestamp(lastServedAt) }),
+    lastRenewalAt: lastRenewalAt === null ? null : iso(lastRenewalAt),
+    runningAt: row.running_at === null ? null : iso(row.running_at),
+    ...(lastServedAt === undefined ? {} : { lastServedAt: iso(lastServedAt) }),
     ...(rest.lastServedBy === undefined ? {} : { lastServedBy: rest.lastServedBy }),
     ...(isEmpty(rest.stops) ? {} : { stops: [...rest.stops] }),
     ...(isEmpty(rest.starts) ? {} : { starts: [...rest.starts] }),

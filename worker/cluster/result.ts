@@ -16,5 +16,10 @@ export function refuse(code: ProblemCode, detail: string): { readonly ok: false;
   return { ok: false, problem: { code, detail } };
 }
 
+/** Transforms the value of a result, and passes a refusal on. */
+export function mapResult<T, U>(result: Result<T>, map: (value: T) => U): Result<U> {
+  return result.ok ? done(map(result.value)) : result;
+}
+
 /** Runs `use` with a value that may be unavailable, such as the engine of a cluster; otherwise returns why it is. */
 export type With<Value> = <T>(use: (value: Value) => Result<T> | Promise<Result<T>>) => Promise<Result<T>>;

@@ -4,8 +4,8 @@
  */
 import { shortJoinToken } from '../../schemas/wire/join-token.ts';
 import { fingerprintIn } from '../../schemas/wire/session.ts';
+import { iso } from '../decide/index.ts';
 import { isSameHash } from './encoding.ts';
-import { timestamp } from './records.ts';
 import { done, type Result, refuse } from './result.ts';
 import { type NewSecret, type Presented, readSecret } from './secrets.ts';
 import { insert, type Sql, select } from './sql.ts';
@@ -58,11 +58,11 @@ export class JoinTokens {
       if (row.used_key === publicKey) return done({ firstUse: false });
       return refuse(
         'token-used',
-        `this join token was used at ${timestamp(row.used_at)}: create another one; if that was not you, remove node ${node}`,
+        `this join token was used at ${iso(row.used_at)}: create another one; if that was not you, remove node ${node}`,
       );
     }
     if (row.expires_at <= now)
-      return refuse('token-expired', `this join token expired at ${timestamp(row.expires_at)}: create another one`);
+      return refuse('token-expired', `this join token expired at ${iso(row.expires_at)}: create another one`);
     return done({ firstUse: true });
   }
 

@@ -7,8 +7,8 @@ import { findLost, livenessTimes, lostSince } from './leases/liveness.ts';
 import { endPauses, pauseTimes } from './leases/maintenance.ts';
 import { updateVoters, voterTimes } from './leases/voters.ts';
 import type { Effect, Outcome } from './model/events.ts';
-import { withDurable } from './model/records.ts';
-import type { ClusterState } from './model/state.ts';
+import { mapGroups, withDurable } from './model/records.ts';
+import type { ClusterState, GroupRecord } from './model/state.ts';
 import { followGroupDrills, groupDrillTimes } from './operations/group-drill.ts';
 import { dropAcceptedLosses } from './operations/move.ts';
 import { endOperations } from './operations/operations.ts';
@@ -22,7 +22,7 @@ import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './recon
 import { failBack, failBackTimes } from './reconcile/failback.ts';
 import { followDatabases, handoverTimes } from './reconcile/handover.ts';
 import { failOverForNeeds, holdDownTimes } from './reconcile/needs-failover.ts';
-import { activateRolloutSlots, assignRolloutSlots, rolloutTimes } from './reconcile/rollout.ts';
+import { activateRolloutSlot, assignRolloutSlot, rolloutTimes } from './reconcile/rollout.ts';
 import { concernsOthers } from './reconcile/wakeups.ts';
 import { updateGroupStates } from './status/group-state.ts';
 
@@ -47,6 +47,11 @@ function whileNodesLive(dueAt: DueAt): DueAt {
   };
 }
 
+/** A step that updates each group from the same state, and has no effects. */
+function eachGroup(update: (state: ClusterState, group: GroupRecord, now: number) => GroupRecord): Controller['step'] {
+  return (state, now) => ({ state: mapGroups(state, (group) => update(state, group, now)), effects: [] });
+}
+
 const doubtTimes: DueAt = (state, now) => (inDoubt(state, now) ? [state.volatile.doubtUntil] : []);
 const retryTimes: DueAt = ({ durable }, now) => Object.values(durable.groups).flatMap((one) => failureTimes(one, now));
 
@@ -63,19 +68,19 @@ const CONTROLLERS: readonly Controller[] = [
   { step: dropRemovedGroups, dueAt: noTimer },
   { step: updateCoveredKeys, dueAt: doubtTimes },
   { step: updateVoters, dueAt: voterTimes },
-  { step: updateInstances, dueAt: noTimer },
-  { step: updatePrerequisites, dueAt: noTimer },
-  { step: assignRolloutSlots, dueAt: whileNodesLive(rolloutTimes) },
+  { step: eachGroup(updateInstances), dueAt: noTimer },
+  { step: eachGroup(updatePrerequisites), dueAt: noTimer },
+  { step: eachGroup(assignRolloutSlot), dueAt: whileNodesLive(rolloutTimes) },
   { step: failUnclaimed, dueAt: whileNodesLive(claimDeadlines) },
   { step: endTargets, dueAt: noTimer },
   { step: failOverForNeeds, dueAt: holdDownTimes },
-  { step: activateRolloutSlots, dueAt: noTimer },
+  { step: eachGroup(activateRolloutSlot), dueAt: noTimer },
   { step: emitNeedsEvents, dueAt: whileNodesLive(unmetTimes) },
   { step: failBack, dueAt: failBackTimes },
   { step: beginScheduled, dueAt: scheduleTimes, isDeadline: true },
   { step: followDatabases, dueAt: whileNodesLive(handoverTimes) },
   { step: updateGroupStates, dueAt: noTimer },
-  { step: expireFailures, dueAt: whileNodesLive(retryTimes) },
+  { step: eachGroup(expireFailures), dueAt: whileNodesLive(retryTimes) },
   { step: advanceGroupDrills, dueAt: groupDrillTimes, isDeadline: true },
   { step: endOperations, dueAt: noTimer },
 ];

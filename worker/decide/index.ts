@@ -19,7 +19,7 @@ export { allHeldAt, timingOf } from './leases/lease.ts';
 export { shortLeaseErrors } from './leases/short.ts';
 export type * from './model/events.ts';
 export { leaseNameOf } from './model/group-names.ts';
-export { memberSince, membersOf } from './model/records.ts';
+export { iso, memberSince, membersOf } from './model/records.ts';
 export type * from './model/state.ts';
 export { adoptsSnapshot, lostOperationEvents, timedOf } from './operations/adoption.ts';
 export { restoredFrom } from './operations/backup.ts';

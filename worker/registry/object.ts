@@ -1,7 +1,7 @@
 /** The list of clusters, in one object of its own. */
 import { DurableObject } from 'cloudflare:workers';
 import { type Deletion, MAX_DELETIONS } from '../../schemas/api/backup.ts';
-import { insert, keysOf, type Migration, migrate, select, timestamp, versionOf } from '../cluster/index.ts';
+import { insert, iso, keysOf, type Migration, migrate, select, versionOf } from '../cluster/index.ts';
 
 const migrations: readonly Migration[] = [
   {
@@ -38,7 +38,7 @@ export class Registry extends DurableObject<unknown> {
       const { seq } = insert<{ seq: number }>(sql, 'deletion', { name, at, who }, 'RETURNING seq').one();
       sql.exec('DELETE FROM deletion WHERE seq <= ?', seq - MAX_DELETIONS);
     });
-    return { name, deletedAt: timestamp(at), by: who };
+    return { name, deletedAt: iso(at), by: who };
   }
 
   /** Newest first. */
@@ -46,7 +46,7 @@ export class Registry extends DurableObject<unknown> {
     const { sql } = this.ctx.storage;
     if (!keysOf(sql).has('deletion')) return [];
     const rows = select<{ name: string; at: number; who: string }>(sql, 'SELECT * FROM deletion ORDER BY seq DESC');
-    return rows.map(({ name, at, who }) => ({ name, deletedAt: timestamp(at), by: who }));
+    return rows.map(({ name, at, who }) => ({ name, deletedAt: iso(at), by: who }));
   }
 
   async has(name: string): Promise<boolean> {

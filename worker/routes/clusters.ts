@@ -1,5 +1,5 @@
 import type { Deletion } from '../../schemas/api/backup.ts';
-import { type Result, timestamp } from '../cluster/index.ts';
+import { iso, type Result } from '../cluster/index.ts';
 import { register, registryOf, unregister } from '../registry/index.ts';
 import { auditIfRejected, auditLineOf } from './audit.ts';
 import { callCluster, clusterStub, type Handlers, nameIn, type RequestContext } from './context.ts';
@@ -45,7 +45,7 @@ export const clusters = {
     const listed = await registryOf(c.env).list();
     const deleted = await registryOf(c.env).deletions();
     return {
-      clusters: listed.map(({ name, createdAt }) => ({ name, createdAt: timestamp(createdAt) })),
+      clusters: listed.map(({ name, createdAt }) => ({ name, createdAt: iso(createdAt) })),
       ...(deleted.length === 0 ? {} : { deleted }),
     };
   },
@@ -63,7 +63,7 @@ export const clusters = {
     await register(c.env, name, created.createdAt);
     if (created.existed) throw problem('cluster-exists', `there is a cluster ${name} already`);
     c.header('location', `/v1/clusters/${name}`);
-    return { name, createdAt: timestamp(created.createdAt) };
+    return { name, createdAt: iso(created.createdAt) };
   },
 
   async deleteCluster(c, { query }) {

@@ -3,7 +3,7 @@ import type { Plan } from '../../schemas/api/api.ts';
 import { parseIncrementally } from '../../schemas/document/document.ts';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
-import { type AcceptedRisk, type ReadDocument, type Result, timestamp } from '../cluster/index.ts';
+import { type AcceptedRisk, iso, type ReadDocument, type Result } from '../cluster/index.ts';
 import { Queue } from '../time-slices.ts';
 import { readDocumentText, YAML } from './body.ts';
 import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
@@ -23,7 +23,7 @@ export const config = {
     if (known === 'any' || known?.includes(revision)) return c.body(null, 304, headers);
     const type = documentType(c);
     if (type !== JSON_TYPE) return c.body(document, 200, { ...headers, 'content-type': type });
-    return c.json({ revision, at: stored === null ? null : timestamp(stored.at), document }, 200, headers);
+    return c.json({ revision, at: stored === null ? null : iso(stored.at), document }, 200, headers);
   },
 
   async listRevisions(c) {

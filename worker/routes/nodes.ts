@@ -1,7 +1,7 @@
 import { JOIN_TOKEN_DEFAULT_TTL_MS, JOIN_TOKEN_MAX_TTL_MS, PAUSE_DEFAULT_MS } from '../../schemas/limits.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
-import { timestamp } from '../cluster/index.ts';
+import { iso } from '../cluster/index.ts';
 import { callCluster, clusterOf, type Handlers, nameIn, originOf, type RequestContext, webhooksOf } from './context.ts';
 import { perform, startAt } from './operations.ts';
 import { invalidValue, problem, unwrap } from './problem.ts';
@@ -29,7 +29,7 @@ export const nodes = {
     const { data: node, error } = nameSchema.safeParse(params.node);
     if (error !== undefined) throw problem('invalid-value', `not the name of a node: ${error.issues[0]?.message}`);
     const { token, expiresAt } = await callCluster(c, ({ agents }) => agents.createToken(node, ttlMs));
-    return { token, node, expiresAt: timestamp(expiresAt), takesLongForm: true };
+    return { token, node, expiresAt: iso(expiresAt), takesLongForm: true };
   },
 
   async setNodeUrl(c, { body }) {

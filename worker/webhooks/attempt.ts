@@ -6,8 +6,8 @@ import {
   WEBHOOK_TIMEOUT_MS,
 } from '../../schemas/api/webhook.ts';
 import { signedHeaders } from '../../schemas/api/webhook-signature.ts';
-import { timestamp } from '../cluster/index.ts';
-import { authorization, FORMATS } from './formats/index.ts';
+import { iso } from '../cluster/index.ts';
+import { authorization, CREDENTIALS, FORMATS } from './formats/index.ts';
 import { isPermanentError, retryAfterMs } from './schedule.ts';
 import type { Subscription } from './store.ts';
 
@@ -40,10 +40,10 @@ export async function attempt(
   const body = JSON.stringify(format.body(message.notice, webhook, at));
   const headers = {
     ...(format.signed ? await signedHeaders(message.id, at, body, secretsOf(webhook, at)) : {}),
-    ...(format.authorizes && webhook.key !== null ? { authorization: authorization(webhook.key) } : {}),
+    ...(format.key === CREDENTIALS && webhook.key !== null ? { authorization: authorization(webhook.key) } : {}),
   };
   const url = format.endpoint?.(new URL(webhook.url), message.notice.kind) ?? webhook.url;
-  const common = { id: message.id, seq: message.notice.seq, kind: message.notice.kind, at: timestamp(at) };
+  const common = { id: message.id, seq: message.notice.seq, kind: message.notice.kind, at: iso(at) };
   try {
     const response = await outbound(env, webhook.allowPrivate)(url, {
       method: 'POST',

@@ -25,10 +25,10 @@ import {
   Copies,
   CopySource,
   done,
+  iso,
   type Result,
   randomHex,
   refuse,
-  timestamp,
   type WebhooksToRestore,
 } from '../cluster/index.ts';
 import { addressProblem, originOfLinks } from './address.ts';
@@ -232,7 +232,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       const now = Date.now();
       const previousUntil = now + SECRET_OVERLAP_MS;
       this.#store.rotate(id, secret, now, previousUntil);
-      return done({ secret, previousUntil: timestamp(previousUntil) });
+      return done({ secret, previousUntil: iso(previousUntil) });
     });
   }
 
@@ -243,7 +243,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     if (!known.ok || source === null) return known.ok ? refuse('internal', 'there is no source') : known;
     const { delivery } = await attempt(this.env, known.value, {
       id: `msg_${randomHex(12)}`,
-      notice: testNotice(source.cluster, source.origin, timestamp(Date.now())),
+      notice: testNotice(source.cluster, source.origin, iso(Date.now())),
     });
     if (this.#store.webhook(id) !== null) this.#store.record(id, delivery);
     return done(delivery);
@@ -311,7 +311,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
         for (const recorded of events) {
           const notice = noticeOf(source.cluster, recorded, source.origin);
           for (const webhook of webhooks) {
-            if (!wants(webhook.events, notice.kind) || !FORMATS[webhook.format].takes(notice)) continue;
+            if (!wants(webhook.events, notice.kind) || FORMATS[webhook.format].takes?.(notice) === false) continue;
             this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
           }
           if (isAsked) this.#enqueue(trackEvent(this.#store.deferred, notice, ended, Date.now()));
@@ -339,7 +339,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   #enqueue(addressed: readonly Addressed[]): void {
     for (const { notice, isFor } of addressed)
       for (const webhook of this.#store.webhooks()) {
-        if (!isFor(webhook) || !FORMATS[webhook.format].takes(notice)) continue;
+        if (!isFor(webhook) || FORMATS[webhook.format].takes?.(notice) === false) continue;
         this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
         this.#store.trim(webhook.id);
       }

@@ -13,6 +13,7 @@ import {
 import {
   type Database,
   insert,
+  iso,
   keysOf,
   latestVersion,
   type Migration,
@@ -21,7 +22,6 @@ import {
   type Sql,
   select,
   takePages,
-  timestamp,
   versionOf,
   type WebhooksToRestore,
   writeChanges,
@@ -368,12 +368,12 @@ export class WebhookStore {
       ...formatFields(webhook.format),
       events: [...webhook.events],
       allowPrivate: webhook.allowPrivate,
-      createdAt: timestamp(webhook.createdAt),
+      createdAt: iso(webhook.createdAt),
       state: webhook.disabled === null ? 'active' : 'disabled',
       ...(webhook.disabled === null ? {} : { reason: webhook.disabled }),
       ...this.#sql.exec<{ pending: number }>(pending, webhook.id).one(),
       dropped: webhook.dropped,
-      nextAttemptAt: head === null ? null : timestamp(head.nextAt),
+      nextAttemptAt: head === null ? null : iso(head.nextAt),
       last: last === undefined ? null : { at: last.at, ok: last.ok, detail: last.detail },
     };
   }

@@ -2,7 +2,7 @@
 import { RpcTarget } from 'cloudflare:workers';
 import { type CopyPage, takenPagesSchema } from '../../../schemas/api/copy.ts';
 import type { Release } from '../../../schemas/api/versions.ts';
-import { done, type Result, refuse } from '../result.ts';
+import { done, mapResult, type Result, refuse } from '../result.ts';
 import type { KnownStandbys } from './known-standbys.ts';
 import type { CopySource } from './source.ts';
 
@@ -43,8 +43,7 @@ export class Copies extends RpcTarget {
 
   /** The next page without a wait, for a backup. */
   async pageNow(after: string | null): Promise<Result<string>> {
-    const readable = this.#options.readable();
-    return readable.ok ? done(JSON.stringify(this.#source.page(after))) : readable;
+    return mapResult(this.#options.readable(), () => JSON.stringify(this.#source.page(after)));
   }
 
   /** Writes pages of a copy. */

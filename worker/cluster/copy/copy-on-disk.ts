@@ -2,8 +2,8 @@
 import { type CopyPage, rowsIn } from '../../../schemas/api/copy.ts';
 import { MAX_STORED_EVENTS } from '../../../schemas/limits.ts';
 import { isLaterSnapshot, type RecoverySnapshot } from '../../../schemas/wire/recovery-snapshot.ts';
+import { iso } from '../../decide/index.ts';
 import { clusterMigrations, latestVersion } from '../migrations/index.ts';
-import { timestamp } from '../records.ts';
 import { done, type Result, refuse } from '../result.ts';
 import { type Database, keysOf, type Sql, select } from '../sql.ts';
 import { takePages } from './target.ts';
@@ -26,7 +26,7 @@ export function copyIn(sql: Sql): Copy | null {
 
 /** Why a standby refuses other requests. */
 export function standbyText(at: number): string {
-  return `this coordinator is a standby: it has a copy of the cluster, of ${timestamp(at)}, answers no node and changes nothing. If the other coordinator is lost for good: \`holdfast coordinator adopt\` with this URL, on a node`;
+  return `this coordinator is a standby: it has a copy of the cluster, of ${iso(at)}, answers no node and changes nothing. If the other coordinator is lost for good: \`holdfast coordinator adopt\` with this URL, on a node`;
 }
 
 /** Writes pages. Refuses to replace the copy with older data, or with another cluster. */

@@ -4,7 +4,7 @@ import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
 import { declaredKeys, recordCoveredKeys } from '../leases/exclusive-keys.ts';
 import { hasOlderConfig, nextRevision } from '../leases/history.ts';
 import type { Outcome } from '../model/events.ts';
-import { freeLeaseName, leaseName } from '../model/group-names.ts';
+import { freeLeaseName, freeName, leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { mapValues, newGroup, withDurable, withVolatile } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord } from '../model/state.ts';
@@ -161,13 +161,6 @@ function renameRecord(record: GroupRecord, name: string): GroupRecord {
   const { id: _same, ...rest } = record;
   const id = leaseName(record);
   return id === name ? { ...rest, name } : { ...rest, name, id }; // mutant: lease-name
-}
-
-export function freeName(wanted: string, taken: Set<string>): string {
-  let name = wanted;
-  for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`;
-  taken.add(name);
-  return name;
 }
 
 /** Renames groups in everything but their own records. */

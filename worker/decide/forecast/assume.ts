@@ -12,7 +12,7 @@ import { needsDecision } from '../instances/messages.ts';
 import { timingOf } from '../leases/lease.ts';
 import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
 import { memoized } from '../model/memo.ts';
-import { membersOf, withDurable, withGroup, withoutKeys } from '../model/records.ts';
+import { mapGroups, membersOf, withDurable, withoutKeys } from '../model/records.ts';
 import type { Member } from '../model/role-state.ts';
 import type { ClusterState } from '../model/state.ts';
 
@@ -108,17 +108,16 @@ export function liveness(state: ClusterState, now: number): ReadonlyMap<string, 
 
 /** Model agents report no probes, so each database instance is assumed to stay as promotable as it is now. */
 export function withoutProbes(before: ClusterState, now: number): ClusterState {
-  let state = before;
-  for (const database of Object.values(before.durable.groups).filter(isDatabase)) {
+  return mapGroups(before, (database) => {
+    if (!isDatabase(database)) return database;
     const promoter = promoterOf(before, database.name);
-    if (isMultiPrimary(before, database.name) || promoter === undefined) continue;
+    if (isMultiPrimary(before, database.name) || promoter === undefined) return database;
     const members = Object.entries(database.roles.members).map(([node, member]): [string, Member] => {
       if (member.probe === undefined) return [node, member];
       const violation = promotionViolation({ state: before, promoter, database, node, now });
       const isFit = violation === undefined || !needsDecision(violation);
       return [node, { ...member, probe: undefined, standing: isFit ? member.standing && 'current' : 'stale' }];
     });
-    state = withGroup(state, { ...database, roles: { ...database.roles, members: Object.fromEntries(members) } });
-  }
-  return state;
+    return { ...database, roles: { ...database.roles, members: Object.fromEntries(members) } };
+  });
 }

@@ -3,6 +3,7 @@
 import { isServed, lacksSuccessor } from '../../../messages/takeover.ts';
 import type { SimulatedEnd, Simulation, Status } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
+import { firstNames } from '../../../schemas/phrases.ts';
 import { statusOf } from '../cluster-status.ts';
 import { changedMembers } from '../documents/members.ts';
 import { timingOf } from '../leases/lease.ts';
@@ -123,13 +124,6 @@ function endOf(before: Shown | undefined, after: Shown | undefined, entry: Downt
   return entry.lastGrant?.cause === 'released' ? 'moves' : 'fails-over';
 }
 
-const LISTED = 8;
-
-function listed(names: readonly string[]): string {
-  const more = names.length - LISTED;
-  return `${names.slice(0, LISTED).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
-}
-
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 
 function starts({ startsKnown, startedMs }: Downtime): string {
@@ -239,7 +233,9 @@ function lastNodes(groups: Simulation['groups'], after: Status['groups']): strin
     if (group === undefined || group.owner === null || !lacksSuccessor(group)) continue;
     byOwner.set(group.owner, [...(byOwner.get(group.owner) ?? []), name]);
   }
-  return [...byOwner].map(([owner, names]) => `${owner} would be the last node for ${listed(names)}: no takeover left`);
+  return [...byOwner].map(
+    ([owner, names]) => `${owner} would be the last node for ${firstNames(names)}: no takeover left`,
+  );
 }
 
 function notYetJoined({ whatIf, before }: Ending): string[] {
@@ -260,7 +256,7 @@ function unknownPolicies({ whatIf, before }: Ending): string[] {
     );
   });
   if (changed.length === 0) return [];
-  const names = listed(changed.map(({ name }) => name));
+  const names = firstNames(changed.map(({ name }) => name));
   return [`whether the nodes allow and can run the changes to ${names} is unknown until they are applied`];
 }
 

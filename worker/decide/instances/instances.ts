@@ -21,7 +21,7 @@ import { droppedPrimary } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
-import { isEqual, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
+import { isEqual, mapGroups, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../model/state.ts';
 
 /** True if the document declares the group `everywhere`. */
@@ -191,32 +191,28 @@ export function recordStartedInstances(before: ClusterState, report: Report, now
 }
 
 /** Reconciles the recorded instances with the document and the reports. */
-export function updateInstances(before: ClusterState, now: number): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    const isConcerned = group.everywhere !== undefined || runsEverywhere(before, group.name);
-    if (!isConcerned && unknownOn(before, group.name, now).length === 0) continue;
-    const wanted = wantedOn(before, group, now);
-    const old = group.everywhere?.nodes ?? {};
-    const added = [...wanted, ...unknownOn(before, group.name, now)].filter((node) => old[node] === undefined);
-    const left = Object.keys(old).filter(
-      (node) => !wanted.includes(node) && isFullyStopped(before, group.name, node, now),
-    );
-    const current = Object.entries(old).filter(
-      ([node, { things }]) => things !== undefined && hasLatestRevision(before, group.name, node, now),
-    );
-    if (added.length + left.length + current.length === 0) continue;
-    const fresh: Instance = {};
-    const nodes = {
-      ...old,
-      ...Object.fromEntries([...current.map(([node]) => node), ...added].map((node) => [node, fresh])),
-    };
-    const everywhere = { turn: group.everywhere?.turn ?? null, nodes: withoutKeys(nodes, left) };
-    const { everywhere: _over, ...plain } = group;
-    const isOver = !runsEverywhere(before, group.name) && Object.keys(everywhere.nodes).length === 0;
-    state = withGroup(state, isOver ? plain : { ...group, everywhere });
-  }
-  return { state, effects: [] };
+export function updateInstances(state: ClusterState, group: GroupRecord, now: number): GroupRecord {
+  const isConcerned = group.everywhere !== undefined || runsEverywhere(state, group.name);
+  if (!isConcerned && unknownOn(state, group.name, now).length === 0) return group;
+  const wanted = wantedOn(state, group, now);
+  const old = group.everywhere?.nodes ?? {};
+  const added = [...wanted, ...unknownOn(state, group.name, now)].filter((node) => old[node] === undefined);
+  const left = Object.keys(old).filter(
+    (node) => !wanted.includes(node) && isFullyStopped(state, group.name, node, now),
+  );
+  const current = Object.entries(old).filter(
+    ([node, { things }]) => things !== undefined && hasLatestRevision(state, group.name, node, now),
+  );
+  if (added.length + left.length + current.length === 0) return group;
+  const fresh: Instance = {};
+  const nodes = {
+    ...old,
+    ...Object.fromEntries([...current.map(([node]) => node), ...added].map((node) => [node, fresh])),
+  };
+  const everywhere = { turn: group.everywhere?.turn ?? null, nodes: withoutKeys(nodes, left) };
+  const { everywhere: _over, ...plain } = group;
+  const isOver = !runsEverywhere(state, group.name) && Object.keys(everywhere.nodes).length === 0;
+  return isOver ? plain : { ...group, everywhere };
 }
 
 /** The nodes that must run the group. A node that holds its lease releases that first. */
@@ -268,13 +264,10 @@ export function instancesOn(state: ClusterState, node: string, now: number): str
 
 /** Records that these groups no longer run on the node. */
 export function withoutInstances(before: ClusterState, node: string, groups: readonly string[]): ClusterState {
-  let state = before;
-  for (const name of groups) {
-    const group = before.durable.groups[name];
-    if (group?.everywhere === undefined) continue;
+  return mapGroups(before, (group) => {
+    if (group.everywhere === undefined || !groups.includes(group.name)) return group;
     const { nodes, turn } = group.everywhere;
     const everywhere = { nodes: withoutKeys(nodes, [node]), turn: turn?.node === node ? null : turn };
-    state = withGroup(state, { ...group, everywhere });
-  }
-  return state;
+    return { ...group, everywhere };
+  });
 }

@@ -11,7 +11,7 @@ import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { groupOfLease, leaseName, leaseNameOf } from '../model/group-names.ts';
 import { computedOnce } from '../model/memo.ts';
-import { isDeclaredDead, isEqual, supports, withGroup, withLive } from '../model/records.ts';
+import { isDeclaredDead, isEqual, mapGroups, supports, withGroup, withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 import { isHeldBy } from './lease.ts';
 import { liveNode, ownerReports } from './liveness.ts';
@@ -202,13 +202,11 @@ export function onAbstained(before: ClusterState, report: Report, now: number): 
  */
 function endAlone(before: ClusterState, { node, incarnation }: Report): ClusterState {
   const hasCopies = before.volatile.nodes[node]?.hasReportedReplicas === true;
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    if (group.alone?.owner !== node) continue;
+  return mapGroups(before, (group) => {
+    if (group.alone?.owner !== node) return group;
     if (group.alone.incarnation !== incarnation && (!hasCopies || lacksReplicaReport(before, group.name, node)))
-      continue;
+      return group;
     const { alone: _over, ...known } = group;
-    state = withGroup(state, known);
-  }
-  return state;
+    return known;
+  });
 }

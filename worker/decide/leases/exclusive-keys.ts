@@ -11,7 +11,7 @@ import { nodeRevision } from '../../../schemas/wire/revisions.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { computedOnce, memoized } from '../model/memo.ts';
-import { mapValues, supports, withGroup } from '../model/records.ts';
+import { mapGroups, mapValues, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, GroupRun } from '../model/state.ts';
 import { staleDataBlocker } from './history.ts';
 import { currentOwner, freeAtOnce, isHeldBy } from './lease.ts';
@@ -223,11 +223,10 @@ const sameKeys = (a: ExclusiveKeys, b: ExclusiveKeys) => missingIn(a, b).length 
  * while the data may be stale, an owner gets only keys that it holds under another lease.
  */
 export function updateCoveredKeys(before: ClusterState, now: number): Outcome {
-  let state = before;
   const mayBeOld = staleDataBlocker(before, now) !== undefined; // mutant: old-data/nothing-new
-  for (const group of Object.values(before.durable.groups)) {
+  const after = mapGroups(before, (group, state) => {
     const keys = group.lease?.things;
-    if (group.lease === null || group.lease.released || keys === undefined) continue;
+    if (group.lease === null || group.lease.released || keys === undefined) return group;
     const { owner } = group.lease;
     const declared = declaredOn(state, group, owner);
     const held = new Set(coveredElsewhere(state, group, now, owner).map(({ key }) => declared[key]));
@@ -236,10 +235,9 @@ export function updateCoveredKeys(before: ClusterState, now: number): Outcome {
     const free = Object.entries(declared).filter(
       ([key, resource]) => !lost && keys[key] === undefined && !held.has(resource) && running?.has(resource) !== false,
     );
-    const next = covering(state, group, free.length === 0 ? keys : { ...keys, ...Object.fromEntries(free) });
-    if (next !== group) state = withGroup(state, next);
-  }
-  return { state, effects: [] };
+    return covering(state, group, free.length === 0 ? keys : { ...keys, ...Object.fromEntries(free) });
+  });
+  return { state: after, effects: [] };
 }
 
 /** True if the owner's last report lacks new resources. False for an unmanaged group, whose owner starts nothing. */
@@ -304,14 +302,11 @@ export function onKeysReleased(
 /** Older agents report a group only when it changes, so their last report still applies. */
 export function onUnchangedGroups(before: ClusterState, report: Report): ClusterState {
   if (report.abilities !== undefined) return before;
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  return mapGroups(before, (group, state) => {
     const { lease, run } = group;
-    if (!isHeldBy(lease, report) || lease.things === undefined || run?.epoch !== lease.epoch) continue;
-    const next = onKeysReleased(state, group, { resources: run.resources }, report);
-    if (next !== group) state = withGroup(state, next);
-  }
-  return state;
+    if (!isHeldBy(lease, report) || lease.things === undefined || run?.epoch !== lease.epoch) return group;
+    return onKeysReleased(state, group, { resources: run.resources }, report);
+  });
 }
 
 /**

@@ -9,7 +9,7 @@ import { ABANDONED_MS } from '../../../schemas/limits.ts';
 import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';
 import { leaseName } from '../model/group-names.ts';
-import { supports, withGroup } from '../model/records.ts';
+import { mapGroups, supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { currentOwner, waitOrigin } from './lease.ts';
 import { frozenUntil } from './maintenance.ts';
@@ -85,21 +85,16 @@ function supportsExtension({ durable }: ClusterState, node: string): boolean {
  * @param isOld a later report may have arrived already.
  */
 export function endPauseExtensions(before: ClusterState, report: Report, isOld: boolean, now: number): ClusterState {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  return mapGroups(before, (group) => {
     const { name, lease } = group;
-    if (lease?.rest === undefined || lease.owner !== report.node) continue;
+    if (lease?.rest === undefined || lease.owner !== report.node) return group;
     // mutant: rest/new-machine, rest/lost
     const isOver =
       lease.incarnation === report.incarnation
         ? !isOld && !report.leases.some((held) => held.group === name && held.epoch === lease.epoch)
         : (report.epochs?.[leaseName(group)] ?? 0) >= lease.epoch;
     // mutant: rest/new-incarnation
-    if (isOver)
-      state = withGroup(state, {
-        ...group,
-        lease: { ...withPauseExtension(lease, undefined, false), suspectSince: now },
-      });
-  }
-  return state;
+    if (isOver) return { ...group, lease: { ...withPauseExtension(lease, undefined, false), suspectSince: now } };
+    return group;
+  });
 }

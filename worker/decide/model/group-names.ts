@@ -22,6 +22,13 @@ export function freeLeaseName(wanted: string, groups: readonly GroupRecord[]): s
   return name;
 }
 
+export function freeName(wanted: string, taken: Set<string>): string {
+  let name = wanted;
+  for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`;
+  taken.add(name);
+  return name;
+}
+
 interface Names {
   /** By the name of the lease. */
   readonly groupByLease: ReadonlyMap<string, string>;
@@ -81,9 +88,7 @@ export function withGroupNames(durable: Durable, report: Report): Report {
 export function unknownLease({ groups }: Durable, called: string): Pick<GroupRecord, 'name' | 'id'> {
   if (!called.startsWith(NO_GROUP)) return { name: called };
   const id = called.slice(1);
-  let name = `${id.slice(0, 50)}-unknown`;
-  for (let number = 2; groups[name] !== undefined; number++) name = `${id.slice(0, 50)}-unknown-${number}`;
-  return { name, id };
+  return { name: freeName(`${id.slice(0, 50)}-unknown`, new Set(Object.keys(groups))), id };
 }
 
 /** Resolves the name of a group that was recorded after the report was translated. */

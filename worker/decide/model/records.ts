@@ -14,6 +14,14 @@ export function withGroup(state: ClusterState, group: GroupRecord): ClusterState
   return withDurable(state, { groups: { ...state.durable.groups, [group.name]: group } });
 }
 
+/** Updates each group in turn. `update` gets the state so far, and returns the same record to leave it unchanged. */
+export function mapGroups(before: ClusterState, update: (group: GroupRecord, state: ClusterState) => GroupRecord) {
+  return Object.values(before.durable.groups).reduce((state, group) => {
+    const next = update(group, state);
+    return next === group ? state : withGroup(state, next);
+  }, before);
+}
+
 export function withLease(state: ClusterState, group: GroupRecord, change: Partial<Lease>): ClusterState {
   if (group.lease === null) return state;
   return withGroup(state, { ...group, lease: { ...group.lease, ...change } });
@@ -146,6 +154,7 @@ export function newGroup(name: string, now: number): GroupRecord {
   };
 }
 
+/** RFC 3339 in UTC: the form of all times in the API. */
 export function iso(ms: number): string {
   return new Date(ms).toISOString();
 }

@@ -3,11 +3,10 @@
  * Nothing is granted until every node has reported.
  */
 import { nextTerm } from '../../../schemas/wire/recovery-snapshot.ts';
-import { freeName } from '../documents/successors.ts';
 import { recordCoveredKeys } from '../leases/exclusive-keys.ts';
 import { isAwaitingNodes } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { groupOfLease, leaseName } from '../model/group-names.ts';
+import { freeName, groupOfLease, leaseName } from '../model/group-names.ts';
 import { memberSince, newGroup, withDurable, withGroup, withNode, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord, Restored } from '../model/state.ts';
 import { keepPrerequisites } from '../placement/prerequisites.ts';

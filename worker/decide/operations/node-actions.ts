@@ -22,6 +22,7 @@ import { event, refuse, unknownNode } from '../model/outcome.ts';
 import {
   deadIncarnations,
   iso,
+  mapGroups,
   memberSince,
   membersOf,
   newNode,
@@ -90,15 +91,13 @@ function changedAfter(node: NodeRecord, now: number): number {
 
 /** Excludes the node as a voter: a new machine with this name does not know its predecessor's promises. */
 export function withBarred(before: ClusterState, name: string): ClusterState {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  return mapGroups(before, (group) => {
     const { lease } = group;
-    if (lease === null || lease.released) continue;
+    if (lease === null || lease.released) return group;
     const base = lease.confirmedAt === null ? (lease.eligibleBase ?? []) : [];
-    if ([...newestVoters(lease).names, ...lease.voters.names, ...base].includes(name))
-      state = withLease(state, group, { barred: excludeVoter(lease, name) });
-  }
-  return state;
+    const isVoter = [...newestVoters(lease).names, ...lease.voters.names, ...base].includes(name);
+    return isVoter ? { ...group, lease: { ...lease, barred: excludeVoter(lease, name) } } : group;
+  });
 }
 
 export function onStandby(state: ClusterState, record: NodeRecord, id: string, now: number): Outcome {

@@ -5,7 +5,6 @@ import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { holdsFor } from '../../../schemas/document/relations.ts';
 import { FAILURE_WINDOW_MS, RETRY_FORGET_MS, retryMs } from '../../../schemas/limits.ts';
 import type { Release, Report } from '../../../schemas/wire/report.ts';
-import type { Outcome } from '../model/events.ts';
 import { isEqual, mapValues, withGroup, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Failure, GroupRecord } from '../model/state.ts';
 
@@ -48,20 +47,16 @@ export function clearRepairedFailures(before: ClusterState, { node, mended = [] 
   return state;
 }
 
-export function expireFailures(before: ClusterState, now: number): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    const expired = Object.entries(group.failures)
-      .filter(([node, failure]) => now >= expiresAt(group, node, failure))
-      .map(([node]) => node);
-    const failures = expired.length > 0 ? withoutKeys(group.failures, expired) : group.failures;
-    const upSince = dependenciesUpSince(before, group.name);
-    const isRepaired = ({ at, until }: Failure) => now < until && at < upSince;
-    if (expired.length === 0 && !Object.values(failures).some(isRepaired)) continue;
-    const ended = mapValues(failures, (failure) => (isRepaired(failure) ? { ...failure, until: now } : failure));
-    state = withGroup(state, { ...group, failures: ended });
-  }
-  return { state, effects: [] };
+export function expireFailures(state: ClusterState, group: GroupRecord, now: number): GroupRecord {
+  const expired = Object.entries(group.failures)
+    .filter(([node, failure]) => now >= expiresAt(group, node, failure))
+    .map(([node]) => node);
+  const failures = expired.length > 0 ? withoutKeys(group.failures, expired) : group.failures;
+  const upSince = dependenciesUpSince(state, group.name);
+  const isRepaired = ({ at, until }: Failure) => now < until && at < upSince;
+  if (expired.length === 0 && !Object.values(failures).some(isRepaired)) return group;
+  const ended = mapValues(failures, (failure) => (isRepaired(failure) ? { ...failure, until: now } : failure));
+  return { ...group, failures: ended };
 }
 
 /** When the group's last dependency came up. Its absence may have caused earlier failures, so their backoff ends. */

@@ -13,8 +13,7 @@ import { runOn } from '../instances/instances.ts';
 import { coveredElsewhere, declaredKeys } from '../leases/exclusive-keys.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
-import type { Outcome } from '../model/events.ts';
-import { supports, withGroup } from '../model/records.ts';
+import { supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { projectionOf } from './projection.ts';
 import { plannedNodes, relationsOf } from './related.ts';
@@ -47,17 +46,13 @@ function removedPrerequisites({ resources }: GroupConfig, next: GroupConfig): st
   });
 }
 
-export function updatePrerequisites(before: ClusterState, now: number): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    if (group.lease?.pendingPrerequisites === undefined) continue;
-    const { pendingPrerequisites: recorded, ...lease } = group.lease;
-    const pendingPrerequisites = recorded.filter((key) => awaitedGroup(before, group, key, now) !== undefined);
-    if (pendingPrerequisites.length === recorded.length) continue;
-    const next = pendingPrerequisites.length === 0 ? lease : { ...lease, pendingPrerequisites };
-    state = withGroup(state, { ...group, lease: next });
-  }
-  return { state, effects: [] };
+export function updatePrerequisites(state: ClusterState, group: GroupRecord, now: number): GroupRecord {
+  if (group.lease?.pendingPrerequisites === undefined) return group;
+  const { pendingPrerequisites: recorded, ...lease } = group.lease;
+  const pendingPrerequisites = recorded.filter((key) => awaitedGroup(state, group, key, now) !== undefined);
+  if (pendingPrerequisites.length === recorded.length) return group;
+  const next = pendingPrerequisites.length === 0 ? lease : { ...lease, pendingPrerequisites };
+  return { ...group, lease: next };
 }
 
 /**

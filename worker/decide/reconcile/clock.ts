@@ -9,9 +9,9 @@ import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import {
   iso,
+  mapGroups,
   mapValues,
   withDurable,
-  withGroup,
   withLease,
   withNode,
   withUpdatedOperation,
@@ -24,18 +24,16 @@ const CLOCK_STEP_MS = 10;
 
 /** Starts T_C of every lease now. @param again also for leases that are already suspect, after a step back. */
 export function suspectAll(before: ClusterState, now: number, { again }: { again: boolean }): ClusterState {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  return mapGroups(before, (group) => {
     const { lease } = group;
-    if (lease === null || lease.released) continue;
+    if (lease === null || lease.released) return group;
     // a time in the future was written before the clock stepped back, perhaps while no instance ran
     const ahead = lease.provenDeadAt === null ? 0 : lease.provenDeadAt - now;
     const proof = ahead <= 0 ? {} : { provenDeadAt: now };
     const doubted = lease.suspectSince !== null && lease.suspectSince <= now && !again;
-    if (doubted && ahead <= 0) continue;
-    state = withLease(state, group, { ...proof, suspectSince: doubted ? lease.suspectSince : now });
-  }
-  return state;
+    if (doubted && ahead <= 0) return group;
+    return { ...group, lease: { ...lease, ...proof, suspectSince: doubted ? lease.suspectSince : now } };
+  });
 }
 
 /** C7: only this clock measures the wait for leases missing from restored data, so any clock anomaly restarts it. */
@@ -128,16 +126,15 @@ export function shiftTimes(before: ClusterState, backMs: (since: number) => numb
     const ms = pause === null ? 0 : backMs(pause.since);
     return pause === null || ms === 0 ? pause : { ...pause, since: pause.since - ms, until: pause.until - ms };
   };
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  let state = mapGroups(before, (group) => {
     const pause = moved(group.pause);
-    if (pause === group.pause && !Object.values(group.failures).some(({ at }) => backMs(at) > 0)) continue;
+    if (pause === group.pause && !Object.values(group.failures).some(({ at }) => backMs(at) > 0)) return group;
     const failures = mapValues(group.failures, (failure) => {
       const ms = backMs(failure.at);
       return ms > 0 ? { ...failure, at: failure.at - ms, until: failure.until - ms } : failure;
     });
-    state = withGroup(state, { ...group, pause, failures });
-  }
+    return { ...group, pause, failures };
+  });
   for (const node of Object.values(before.durable.nodes)) {
     const maintenance = moved(node.maintenance);
     if (maintenance !== node.maintenance) state = withNode(state, { ...node, maintenance });

@@ -9,7 +9,7 @@ import { maintenance } from '../leases/maintenance.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
-import { withDurable, withGroup, withLease, withoutKeys, withVolatile } from '../model/records.ts';
+import { mapGroups, withDurable, withLease, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import { activeFailure } from '../placement/failure.ts';
 import { projectionOf } from '../placement/projection.ts';
@@ -72,10 +72,9 @@ export function dropRemovedGroups(state: ClusterState, now: number): Outcome {
 
 /** Clears the target of a move that has completed or become impossible. Normal placement then applies. */
 export function endTargets(before: ClusterState, now: number): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  const after = mapGroups(before, (group, state) => {
     const { target, lease } = group;
-    if (target === null) continue;
+    if (target === null) return group;
     // the lease alone is no proof: an expired lease from before the move may name the target
     const arrived = currentOwner(state, group, now) === target.node && isServed(group.run?.state);
     const elsewhere = lease !== null && lease.owner !== target.node && lease.epoch > target.aboveEpoch;
@@ -89,7 +88,7 @@ export function endTargets(before: ClusterState, now: number): Outcome {
       !(state.durable.config?.groups[group.name]?.on.includes(target.node) ?? false) ||
       constraintViolations(state, group, target.node, now, { asked: true, projection: projectionOf(state, now) })
         .length > 0;
-    if (arrived || elsewhere || impossible) state = withGroup(state, { ...group, target: null });
-  }
-  return { state, effects: [] };
+    return arrived || elsewhere || impossible ? { ...group, target: null } : group;
+  });
+  return { state: after, effects: [] };
 }

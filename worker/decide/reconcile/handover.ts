@@ -29,7 +29,7 @@ import { isReporting, isRunning } from '../leases/role-presence.ts';
 import { type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf, promoterOf } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
-import { isEqual, withGroup, withNode } from '../model/records.ts';
+import { isEqual, mapGroups, withNode } from '../model/records.ts';
 import type { Handover } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { catchUpOf, needsHandover, successorsOf } from '../placement/succession.ts';
@@ -142,11 +142,10 @@ function mayBeScoredLater({ promoter, database: { roles } }: Subject, node: stri
 
 /** Aborts the moves and the drain that wait for the handover, which fails their operations. */
 function abortOperations({ state: before, promoter, now }: Subject, drained: string): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
+  const state = mapGroups(before, (group) => {
     const isWaiting = group.name === promoter.name || waitsFor(before, group.name, promoter.name, now);
-    if (isWaiting && group.target !== null) state = withGroup(state, { ...group, target: null });
-  }
+    return isWaiting && group.target !== null ? { ...group, target: null } : group;
+  });
   const node = state.durable.nodes[drained];
   if (node?.mode !== 'standby') return { state, effects: [] };
   return {

@@ -14,48 +14,38 @@ import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { isRefusedBy } from '../model/conditions.ts';
-import type { Outcome } from '../model/events.ts';
-import { withGroup } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, InstanceReport } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { hasActiveSlot, hasAppliedChanges, hasLeavingFollower, hasRestarted, orderFor } from './instance-orders.ts';
 
 type RolloutSlot = NonNullable<Everywhere['turn']>;
 
-export function assignRolloutSlots(before: ClusterState, now: number): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    if (group.everywhere === undefined) continue;
-    const { turn } = group.everywhere;
-    const kept = turn !== null && !isOver(before, group, turn, now) ? turn : null;
-    const node = kept === null ? nextNode(before, group, now) : undefined;
-    const next = node === undefined ? kept : { node, since: now };
-    if (next !== turn) state = withGroup(state, { ...group, everywhere: { ...group.everywhere, turn: next } });
-  }
-  return { state, effects: [] };
+export function assignRolloutSlot(state: ClusterState, group: GroupRecord, now: number): GroupRecord {
+  if (group.everywhere === undefined) return group;
+  const { turn } = group.everywhere;
+  const kept = turn !== null && !isOver(state, group, turn, now) ? turn : null;
+  const node = kept === null ? nextNode(state, group, now) : undefined;
+  const next = node === undefined ? kept : { node, since: now };
+  return next === turn ? group : { ...group, everywhere: { ...group.everywhere, turn: next } };
 }
 
 /**
- * Activates assigned slots for all current changes. The node may then stop resources, and keeps the slot until it is
+ * Activates an assigned slot for all current changes. The node may then stop resources, and keeps the slot until it is
  * done. A later change joins the slot only if the node is unhealthy anyway, or all other nodes are healthy.
  */
-export function activateRolloutSlots(before: ClusterState, now: number): Outcome {
-  let state = before;
-  for (const group of Object.values(before.durable.groups)) {
-    const { everywhere } = group;
-    const turn = everywhere?.turn ?? null;
-    if (everywhere === undefined || turn === null || hasActiveSlot(before, group, turn.node)) continue;
-    const { node } = turn;
-    if (staleDataBlocker(before, now) !== undefined || instanceOn(before, group.name, node, now) === undefined)
-      continue;
-    // groups that run `with` this one have their release order by now
-    if (hasLeavingFollower(before, group, node, now) || orderFor(before, group, node, now) !== 'run') continue;
-    if (!mayChange(before, group, node, now) || awaitsSuccessor(before, group, node, now)) continue;
-    if (promoterInMemory(before, group, node, now) !== undefined) continue;
-    const begun = { revision: before.durable.revision, restarts: group.restart?.count ?? 0 };
-    state = withGroup(state, { ...group, everywhere: { ...everywhere, turn: { ...turn, begun } } });
-  }
-  return { state, effects: [] };
+export function activateRolloutSlot(state: ClusterState, group: GroupRecord, now: number): GroupRecord {
+  const { everywhere } = group;
+  const turn = everywhere?.turn ?? null;
+  if (everywhere === undefined || turn === null || hasActiveSlot(state, group, turn.node)) return group;
+  const { node } = turn;
+  if (staleDataBlocker(state, now) !== undefined || instanceOn(state, group.name, node, now) === undefined)
+    return group;
+  // groups that run `with` this one have their release order by now
+  if (hasLeavingFollower(state, group, node, now) || orderFor(state, group, node, now) !== 'run') return group;
+  if (!mayChange(state, group, node, now) || awaitsSuccessor(state, group, node, now)) return group;
+  if (promoterInMemory(state, group, node, now) !== undefined) return group;
+  const begun = { revision: state.durable.revision, restarts: group.restart?.count ?? 0 };
+  return { ...group, everywhere: { ...everywhere, turn: { ...turn, begun } } };
 }
 
 /** @returns when the slot holders will have been stable for long enough, ms of the coordinator's clock. */

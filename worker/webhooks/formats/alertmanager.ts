@@ -73,10 +73,8 @@ export const alertmanager: Format = {
     if (endsAlarm(notice.kind)) return [ends('critical'), ends('warning')];
     return notice.kind === 'group.degraded' && present === 'warning' ? [ends('critical'), begins] : [begins];
   },
-  signed: false,
   keepsAlarms: true,
   key: CREDENTIALS,
-  authorizes: true,
   endpoint: (url) => {
     const base = url.pathname.replace(/\/+$/, '');
     return new URL(`${base.endsWith(PATH) ? base : base + PATH}${url.search}`, url).href;

@@ -9,20 +9,18 @@ export interface Recipient {
 
 /** The encoding of notices for one kind of receiver. Pure. */
 export interface Format {
-  /** Whether this event is sent in this format. */
-  readonly takes: (notice: Pick<Notice, 'kind' | 'severity'>) => boolean;
+  /** Whether this event is sent in this format. Default: every event is. */
+  readonly takes?: (notice: Pick<Notice, 'kind' | 'severity'>) => boolean;
   /** The JSON body. `now` is in milliseconds. */
   readonly body: (notice: Notice, to: Recipient, now: number) => unknown;
   /** The receiver keeps an alarm open until it is resolved, and gets one for each group. Others show messages. */
   readonly keepsAlarms?: true;
   /** Whether requests are signed. */
-  readonly signed: boolean;
+  readonly signed?: true;
   /** The URL is a credential, so the API hides it. */
   readonly urlIsSecret?: true;
-  /** The rules for `key`. Absent if the format takes none. */
+  /** The rules for `key`. Absent if the format takes none. {@link CREDENTIALS} are sent as authorization. */
   readonly key?: { readonly needed: boolean; readonly pattern: RegExp; readonly is: string };
-  /** Whether the key is sent as authorization: a token, or `user:password`. */
-  readonly authorizes?: true;
   /** The URL to post a notice of this kind to, if it differs from the configured one. Null: the URL is invalid. */
   readonly endpoint?: (url: URL, kind?: string) => string | null;
   /** Describes a valid URL, for the error when `endpoint` returns null. */

@@ -8,7 +8,7 @@ import { standard } from './standard.ts';
 import { teams } from './teams.ts';
 
 export { endsAlarm, isUnattended, subjectOf } from './alarm.ts';
-export { authorization } from './format.ts';
+export { authorization, CREDENTIALS } from './format.ts';
 export { outageText, readable, textOf, titleOf } from './title.ts';
 
 export const FORMATS: Readonly<Record<WebhookFormat, Format>> = {

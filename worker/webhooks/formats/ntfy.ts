@@ -15,7 +15,6 @@ const STYLES = {
 } as const satisfies Record<Notice['severity'], object>;
 
 export const ntfy: Format = {
-  takes: () => true,
   body: (notice, { url }) => ({
     topic: TOPIC.exec(new URL(url).pathname)?.[1],
     title: titleOf(notice),
@@ -23,11 +22,9 @@ export const ntfy: Format = {
     ...STYLES[notice.severity],
     ...(notice.links.page === undefined ? {} : { click: notice.links.page }),
   }),
-  signed: false,
   // Anyone who knows a topic can read and write it.
   urlIsSecret: true,
   key: CREDENTIALS,
-  authorizes: true,
   // JSON goes to the server, not to the topic; `?auth=` stays
   endpoint: (url) => (TOPIC.test(url.pathname) ? new URL(`/${url.search}`, url).href : null),
   urlIs: 'that of a topic: https://ntfy.sh/TOPIC',

@@ -47,7 +47,6 @@ export const pagerduty: Format = {
     };
   },
   endpoint: (url, kind) => (kind === FAILOVER ? changesAt(url) : undefined) ?? url.href,
-  signed: false,
   keepsAlarms: true,
   key: {
     needed: true,

@@ -32,7 +32,6 @@ function fields(notice: Notice): string {
 }
 
 export const slack: Format = {
-  takes: () => true,
   body: (notice) => {
     const text = `${SIGNS[notice.severity]} ${escaped(notice.summary)}`.slice(0, MAX_SECTION);
     return {
@@ -43,6 +42,5 @@ export const slack: Format = {
       ],
     };
   },
-  signed: false,
   urlIsSecret: true,
 };

@@ -2,7 +2,6 @@
 import type { Format } from './format.ts';
 
 export const standard: Format = {
-  takes: () => true,
   body: (notice) => ({ type: notice.kind.replaceAll('-', '_'), timestamp: notice.at, data: notice }),
   signed: true,
 };

@@ -25,7 +25,6 @@ function factsOf({ from, to, group, groups, node, at }: Notice): { title: string
 }
 
 export const teams: Format = {
-  takes: () => true,
   body: (notice) => ({
     type: 'message',
     attachments: [
@@ -50,6 +49,5 @@ export const teams: Format = {
       },
     ],
   }),
-  signed: false,
   urlIsSecret: true,
 };
