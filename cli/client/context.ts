@@ -11,7 +11,7 @@ import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { IdentityError, Reader, readNodeFile } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
-import { errnoOf, handshakeWith, parseJson } from '../../node-agent/system/index.ts';
+import { errnoOf, handshakeWith, ignoring, parseJson } from '../../node-agent/system/index.ts';
 import { plainValue, readText } from '../../schemas/text.ts';
 import { pinIn, withPin } from '../../schemas/wire/pin.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
@@ -66,13 +66,12 @@ export function contextPath(env: Io['env']): string {
 /** @returns the saved context; an empty one if nothing was saved. */
 export async function readContext(env: Io['env']): Promise<SavedContext> {
   const path = contextPath(env);
-  let text: string;
-  try {
-    text = await readFile(path, 'utf8');
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT' || errnoOf(error) === 'ENOTDIR') return {};
-    throw new CliError(EXIT.notSetUp, `cannot read ${path}: ${whyUnreadable(error)}`);
-  }
+  const text = await readFile(path, 'utf8')
+    .catch(ignoring(['ENOENT', 'ENOTDIR']))
+    .catch((error: unknown) => {
+      throw new CliError(EXIT.notSetUp, `cannot read ${path}: ${whyUnreadable(error)}`);
+    });
+  if (text === undefined) return {};
   const parsed = savedSchema.safeParse(parseJson(text));
   if (parsed.success) return parsed.data;
   throw new CliError(EXIT.notSetUp, `${path} is not a saved context`, {

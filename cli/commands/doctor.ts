@@ -5,7 +5,6 @@ import { IdentityError, type NodeFile, readNodeFile } from '../../node-agent/lin
 import { DEFAULT_STATE_DIR, StateFile } from '../../node-agent/state/index.ts';
 import { errnoOf } from '../../node-agent/system/index.ts';
 import type { Status } from '../../schemas/api/api.ts';
-import type { Webhook } from '../../schemas/api/webhook.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { riskOf } from '../../schemas/document/risk.ts';
@@ -14,14 +13,14 @@ import { documentRevision } from '../../schemas/wire/revisions.ts';
 import { Client } from '../client/client.ts';
 import { type Connection, connectionFrom } from '../client/context.ts';
 import { askLocalAgent, type LocalStatus } from '../client/local.ts';
-import type { Declared, Finding, Owner, UpgradePlan } from '../doctor/index.ts';
+import type { ClusterFacts, Declared, Finding, Owner, UpgradePlan } from '../doctor/index.ts';
 import { CliError, EXIT, orUndefined } from '../exit.ts';
 import { besideExecutable } from '../installed.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 import { doctorText } from '../text/doctor.ts';
 import { problemLines } from '../text/plan.ts';
 import { readDocument } from './document-file.ts';
-import { fetchEvents, type ShownEvent } from './events.ts';
+import { fetchEvents } from './events.ts';
 import { fetchConfig, fetchUpgradePlan } from './upgrade.ts';
 
 interface DoctorOptions {
@@ -32,13 +31,9 @@ interface DoctorOptions {
   readonly clusterOnly?: boolean;
 }
 
-interface ClusterFacts {
-  readonly status: Status;
+interface FetchedFacts extends ClusterFacts {
   readonly config: Config | undefined;
-  readonly events: readonly ShownEvent[];
   readonly upgrade: UpgradePlan;
-  /** Undefined if the token may not read webhooks. */
-  readonly webhooks: readonly Webhook[] | undefined;
 }
 
 async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
@@ -99,11 +94,8 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
       findings.push(...riskFinding(name, risk));
   }
   if ('status' in facts) {
-    const { status, events, webhooks } = facts;
-    findings.push(
-      ...clusterFindings({ status, timing: facts.config?.timing, events, webhooks }),
-      ...versionFindings(facts.upgrade),
-    );
+    const { status, webhooks } = facts;
+    findings.push(...clusterFindings(facts), ...versionFindings(facts.upgrade));
     head.push(`cluster ${status.cluster}, as its coordinator sees it (revision ${status.revision})`);
     if (webhooks === undefined) head.push('its webhooks were not checked: that needs an admin token');
   } else findings.push(...facts.findings);
@@ -169,7 +161,7 @@ async function connectionOf(
 /** A coordinator that does not answer becomes a finding; the node is checked all the same. */
 async function fetchClusterFacts(
   connection: Connection,
-): Promise<ClusterFacts | { readonly findings: readonly Finding[] }> {
+): Promise<FetchedFacts | { readonly findings: readonly Finding[] }> {
   const client = new Client(connection);
   const isForbidden = ({ exit }: CliError) => exit === EXIT.notAllowed;
   const { findingMaker } = await import('../doctor/index.ts');
@@ -180,6 +172,7 @@ async function fetchClusterFacts(
     return {
       status,
       config,
+      timing: config?.timing,
       upgrade: await fetchUpgradePlan(client, status, config),
       events: events.map(({ event }) => event),
       webhooks: (await orUndefined(client.call('listWebhooks'), isForbidden))?.value.webhooks,
@@ -215,7 +208,7 @@ async function declaredFor(
   name: string,
   document: Config | undefined,
   { stateDir, document: file }: DoctorOptions,
-  facts: ClusterFacts | undefined,
+  facts: FetchedFacts | undefined,
 ): Promise<Declared | undefined> {
   const { fromDocument, fromNodeConfig } = await import('../doctor/index.ts');
   if (document !== undefined) return fromDocument(document, name, file ?? 'the document');

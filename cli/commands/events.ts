@@ -10,7 +10,7 @@ import type { Io } from '../io.ts';
 import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
-export type ShownEvent = ValueOf<'listEvents'>['events'][number];
+type ShownEvent = ValueOf<'listEvents'>['events'][number];
 
 type EventPage = Awaited<ReturnType<typeof fetchEvents>>;
 

@@ -1,7 +1,7 @@
 /** `holdfast doctor`. Functions named read… collect facts, and pure functions evaluate them. Each problem has a fix. */
 export type { Owner } from '../../node-agent/resources/index.ts';
 export { orphanFindings } from './agent.ts';
-export { clusterFindings, riskFinding } from './cluster.ts';
+export { type ClusterFacts, clusterFindings, riskFinding } from './cluster.ts';
 export { type Declared, fromDocument, fromNodeConfig } from './declared.ts';
 export { exitOf, type Finding, findingMaker, type Level, worst } from './finding.ts';
 export { diagnoseNode } from './node.ts';

@@ -4,7 +4,7 @@ import { basename, dirname, isAbsolute, join, normalize } from 'node:path';
 import { decode, MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES, type Source } from '../../importer/index.ts';
 import { tolerating } from '../../node-agent/system/index.ts';
 import { CliError, EXIT, unreadable } from '../exit.ts';
-import type { Io } from '../io.ts';
+import { type Io, readAtMost } from '../io.ts';
 
 export interface NamedFile {
   /** `-` is standard input. */
@@ -60,26 +60,20 @@ export class Sources {
         next: 'name the files in it, such as cib.xml, keepalived.conf, or haresources and ha.cf',
       });
     this.#refuseBeyond(found?.size ?? 0, name);
-    const parts: Uint8Array[] = [];
-    let length = 0;
-    try {
-      // the length of a pipe is known only at its end
-      for await (const part of path === '-' ? io.stdinBytes() : createReadStream(path, { highWaterMark: 1 << 20 })) {
-        length += part.byteLength;
-        this.#refuseBeyond(length, name);
-        parts.push(part);
-      }
-    } catch (error) {
-      throw error instanceof CliError ? error : unreadable(name, error);
-    }
-    return Buffer.concat(parts);
+    // the length of a pipe is known only at its end
+    const stream = path === '-' ? io.stdinBytes() : createReadStream(path, { highWaterMark: 1 << 20 });
+    const bytes = await readAtMost(stream, MAX_IMPORT_BYTES - this.#bytes).catch((error: unknown) => {
+      throw unreadable(name, error);
+    });
+    if (bytes === undefined) throw this.#tooLarge(name);
+    return bytes;
   }
 
   #refuseBeyond(bytes: number, name: string): void {
-    if (this.#bytes + bytes > MAX_IMPORT_BYTES) throw this.#tooLarge(name, `${MAX_IMPORT_BYTES / 2 ** 20} MiB`);
+    if (this.#bytes + bytes > MAX_IMPORT_BYTES) throw this.#tooLarge(name);
   }
 
-  #tooLarge(name: string, limit: string): CliError {
+  #tooLarge(name: string, limit = `${MAX_IMPORT_BYTES / 2 ** 20} MiB`): CliError {
     const what = this.#texts.size === 0 ? `${name} is too large` : `with ${name} the files are too large`;
     return new CliError(EXIT.badConfiguration, `${what}: an import reads at most ${limit}`, { next: SMALLER });
   }

@@ -15,7 +15,14 @@ import { delimiter, dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errnoOf, machineIdentity, notifyServiceManager, shellWord, textOf } from '../../node-agent/system/index.ts';
+import {
+  errnoOf,
+  ignoring,
+  machineIdentity,
+  notifyServiceManager,
+  shellWord,
+  textOf,
+} from '../../node-agent/system/index.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { printable } from '../text/format.ts';
 import { DEFAULT_DATA_DIR, type Endpoint, lacksName, urlsOf, writeEndpoint } from './endpoint.ts';
@@ -199,15 +206,12 @@ async function requirePrograms(names: readonly string[]): Promise<void> {
 async function requireBuild(coordinatorDir: string): Promise<void> {
   for (const file of ['workerd', 'index.js', 'config.capnp', 'page/index.html']) {
     const found = await stat(join(coordinatorDir, file)).catch(missing);
-    if (found === null) throw new CliError(EXIT.refused, `${join(coordinatorDir, file)} is missing: npm run build`);
+    if (found === undefined)
+      throw new CliError(EXIT.refused, `${join(coordinatorDir, file)} is missing: npm run build`);
   }
 }
 
-/** Turns "no such file" into null and lets every other error through. */
-function missing(error: NodeJS.ErrnoException): null {
-  if (error.code === 'ENOENT') return null;
-  throw error;
-}
+const missing = ignoring(['ENOENT']);
 
 /** Turns errors of the system about the data directory into messages for the administrator. */
 async function usable<T>(dir: string, work: () => Promise<T>): Promise<T> {
@@ -241,17 +245,15 @@ async function prepareDirectory(dir: string): Promise<void> {
 
 /** Like `mkdir -p`. Node's `recursive` never returns where a file system answers ENOENT below an existing directory, as /proc does. */
 async function makeDirectory(dir: string): Promise<void> {
-  if ((await stat(dir).catch(missing)) !== null) return;
+  if ((await stat(dir).catch(missing)) !== undefined) return;
   const parent = dirname(dir);
   if (parent !== dir) await makeDirectory(parent);
-  await mkdir(dir, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EEXIST') throw error;
-  });
+  await mkdir(dir, { mode: 0o700 }).catch(ignoring(['EEXIST']));
 }
 
 /** Reads the administrator's token, creating it at the first start. @param first on a standby, the primary's token. */
 async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toString('base64url')): Promise<string> {
-  if ((await lstat(file).catch(missing)) === null) await writeOnce(file, `${first}\n`);
+  if ((await lstat(file).catch(missing)) === undefined) await writeOnce(file, `${first}\n`);
   const { mode, uid } = await lstat(file);
   if ((mode & constants.S_IFMT) !== constants.S_IFREG || uid !== process.getuid?.())
     throw new CliError(
@@ -275,9 +277,7 @@ async function writeOnce(file: string, content: string): Promise<void> {
   await rm(draft, { force: true });
   await writeFile(draft, content, { flag: 'wx', mode: 0o600, flush: true });
   try {
-    await link(draft, file);
-  } catch (error) {
-    if (errnoOf(error) !== 'EEXIST') throw error;
+    await link(draft, file).catch(ignoring(['EEXIST']));
   } finally {
     await rm(draft);
   }

@@ -1,5 +1,6 @@
 /** The agent's interface to processes, /proc, the kernel and systemd. */
 
+export { parseJson } from '../../schemas/json.ts';
 export { LEASE_METRIC } from './address-monitor.ts';
 export {
   Addresses,
@@ -21,7 +22,6 @@ export { FileWriteError, readIfThere, syncDirectory, watchForFile, whyUnwritable
 export { type Followed, followLines } from './follow.ts';
 export { connectInTime, readAnswer } from './http.ts';
 export { journalLog } from './journal-log.ts';
-export { parseJson } from './json.ts';
 export { type Log, logLine, silent, withLogFields } from './log.ts';
 export {
   containerKind,

@@ -12,10 +12,8 @@ import type { Waiters } from './waiters.ts';
 /** An event that starts an operation, without the operation's id. */
 export type Action =
   | Schedulable
-  | { readonly type: 'schedule'; readonly action: Schedulable; readonly at: number }
-  | { readonly type: 'group-stop' | 'group-start'; readonly group: string }
-  | { readonly type: 'group-restart'; readonly group: string; readonly resource?: string }
-  | { readonly type: 'drill'; readonly forMs: number };
+  | WithoutId<EventOf<'schedule' | 'group-stop' | 'group-start' | 'group-restart' | 'drill'>>;
+type WithoutId<Event> = Event extends unknown ? Omit<Event, 'operation'> : never;
 type GroupAction = 'cleanup' | 'pause' | 'resume';
 type NodeAction = 'node-maintenance' | 'node-ready' | 'node-remove' | 'confirm-dead';
 export type InstantAction = EventOf<GroupAction | NodeAction | 'confirm-history'>;

@@ -11,7 +11,7 @@ import type { Report } from '../../schemas/wire/report.ts';
 import { type Member, memberText, SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
 import { dispatch } from '../../schemas/wire/tasks.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
-import { iso, memberSince, membersOf } from '../decide/index.ts';
+import { emptyReply, iso, memberSince, membersOf } from '../decide/index.ts';
 import {
   type AgentAnswer,
   type AgentRequest,
@@ -27,7 +27,7 @@ import type { Engine } from './engine.ts';
 import { type Enrolled, type Enrolment, enrol, rekey } from './enrolment.ts';
 import { Preflights } from './preflights.ts';
 import { RecoverySnapshots } from './recovery-snapshots.ts';
-import { problemReply, readReport, type Sender } from './reports.ts';
+import { readReport, type Sender } from './reports.ts';
 import { done, mapResult, type Result, refuse } from './result.ts';
 import { newSecret } from './secrets.ts';
 import { AgentSockets, CLOSE, type Received } from './sockets.ts';
@@ -354,7 +354,7 @@ export class Agents extends RpcTarget {
       return;
     }
     const { kind: code, id, detail } = read;
-    if (id !== null) this.#sockets.send(socket, problemReply(open.engine.state, id, { code, detail }));
+    if (id !== null) this.#sockets.send(socket, { ...emptyReply(open.engine.state, id), problem: { code, detail } });
     if (code === 'version-unsupported') this.#sockets.closeOne(socket, CLOSE.versionUnsupported, detail);
     else if (id === null) this.#sockets.closeOne(socket, CLOSE.notUnderstood, detail);
   }

@@ -1,5 +1,6 @@
 /** Bytes and text: random identifiers, comparison of hashes, CRC-32. */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { parseJson } from '../../schemas/json.ts';
 
 const encoder = new TextEncoder();
 
@@ -28,12 +29,6 @@ export function checksum(text: string): string {
 }
 
 /** @returns undefined for invalid JSON. */
-export function jsonIn(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder().decode(body));
-  } catch {
-    return undefined;
-  }
-}
+export const jsonIn = (body: Uint8Array): unknown => parseJson(new TextDecoder().decode(body));
 
 export const operationId = (): string => `op_${randomHex(8)}`;

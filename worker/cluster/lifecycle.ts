@@ -13,6 +13,7 @@ import {
 } from '../../schemas/api/backup.ts';
 import type { Versions } from '../../schemas/api/versions.ts';
 import { ESTIMATES } from '../../schemas/cloudflare.ts';
+import { parseJson } from '../../schemas/json.ts';
 import { deletionProblem, membersOf } from '../decide/index.ts';
 import type { Begun } from './audit.ts';
 import { now } from './clock.ts';
@@ -227,12 +228,9 @@ async function readBackup(body: ReadableStream<Uint8Array>): Promise<Result<Back
     if (bytes > MAX_BACKUP_BYTES) return refuse('body-too-large', `at most ${MAX_BACKUP_BYTES} bytes`);
     text += decoder.decode(chunk, { stream: true });
   }
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
+  const value = parseJson(text);
+  if (value === undefined)
     return refuse('malformed-body', 'the body is not JSON; `holdfast cluster restore FILE` unpacks a backup file');
-  }
   const read = backupSchema.safeParse(value);
   if (read.success) return done(read.data);
   const [issue] = read.error.issues;

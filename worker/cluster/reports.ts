@@ -1,9 +1,7 @@
 /** Parses agents' reports. The version is checked first, so that agents of any release understand the reply. */
 import * as z from 'zod';
-import { MAX_AGENT_MESSAGE_BYTES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
-import type { Reply } from '../../schemas/wire/reply.ts';
+import { MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import { type Report, reportSchema, versionProblem, versionSchema } from '../../schemas/wire/report.ts';
-import { type ClusterState, timingOf } from '../decide/index.ts';
 import { utf8 } from './encoding.ts';
 
 /** The sender of a verified request. */
@@ -51,22 +49,4 @@ export function readReport(text: string, sender: Sender): ReadReport {
 export function isTooLarge(text: string): boolean {
   if (text.length > MAX_AGENT_MESSAGE_BYTES) return true;
   return text.length * 3 > MAX_AGENT_MESSAGE_BYTES && utf8(text).byteLength > MAX_AGENT_MESSAGE_BYTES;
-}
-
-/** The reply to a report that could not be read. It extends no lease. */
-export function problemReply(state: ClusterState, id: string, problem: NonNullable<Reply['problem']>): Reply {
-  return {
-    type: 'reply',
-    version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
-    id,
-    history: state.durable.history,
-    instance: state.volatile.instance,
-    generation: state.durable.generation,
-    problem,
-    renewInMs: timingOf(state).renewMs,
-    leases: [],
-    grants: [],
-    refused: [],
-    observed: [],
-  };
 }

@@ -130,7 +130,7 @@ export class ClusterStorage {
       migrate(this.sql, clusterMigrations);
       const { cluster: name, history, generation, revision } = durable;
       insert(this.sql, 'cluster', { id: 1, name, history, generation, revision, created_at: createdAt });
-      this.#addEvent(event);
+      this.addEvent(event);
     });
   }
 
@@ -169,10 +169,6 @@ export class ClusterStorage {
       if (change.document !== undefined) this.#addRevision(after, change.document.text, change.document.at);
       else if (after.revision !== before.revision) this.#repeatRevision(before.revision, after.revision, null);
     });
-  }
-
-  addEvent(event: NewEvent): void {
-    this.#storage.transactionSync(() => this.#addEvent(event));
   }
 
   #load(): Durable | null {
@@ -245,7 +241,7 @@ export class ClusterStorage {
   #record(effect: Effect, { groups }: Durable): void {
     switch (effect.kind) {
       case 'event':
-        this.#addEvent(effect.event, groups[effect.event.group ?? '']?.lastServedAt);
+        this.addEvent(effect.event, groups[effect.event.group ?? '']?.lastServedAt);
         return;
       case 'decision':
         this.#addDecision(effect.decision);
@@ -302,7 +298,8 @@ export class ClusterStorage {
     );
   }
 
-  #addEvent(event: NewEvent, lastServedAt?: number): void {
+  /** Call it in a transaction. */
+  addEvent(event: NewEvent, lastServedAt?: number): void {
     const { at, kind, severity, node = null, group = null, resource = null, epoch = null, detail, id = null } = event;
     const code = event.code ?? null;
     const params = event.params === undefined ? null : JSON.stringify(event.params);

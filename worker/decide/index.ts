@@ -26,5 +26,5 @@ export { restoredFrom } from './operations/backup.ts';
 export { deletionProblem } from './operations/deletion.ts';
 export { isNewerProof } from './operations/recall.ts';
 export { onTrial } from './operations/trial.ts';
-export { buildReply, newestRenewals } from './reply.ts';
+export { buildReply, emptyReply, newestRenewals } from './reply.ts';
 export { coordinatorPlace, withPlace } from './status/coordinator-place.ts';

@@ -43,20 +43,31 @@ import { rolesFor } from './reconcile/role-view.ts';
 /** Every profile has at least this many renewals per lease period. */
 const RENEWALS_IN_A_LEASE = 4;
 
-/** Called after the commit, which may hold several reports: so every node learns of the same renewals. */
-export function buildReply(state: ClusterState, report: Report, verdicts: Verdicts, now: number): Reply {
-  const reply: Reply = {
+/** A reply that extends no lease, as to a report that could not be read. */
+export function emptyReply(state: ClusterState, id: string): Reply {
+  return {
     type: 'reply',
     version: [PROTOCOL_MAJOR, PROTOCOL_MINOR],
-    id: report.id,
+    id,
     history: state.durable.history,
     instance: state.volatile.instance,
     generation: state.durable.generation,
+    renewInMs: timingOf(state).renewMs,
+    leases: [],
+    grants: [],
+    refused: [],
+    observed: [],
+  };
+}
+
+/** Called after the commit, which may hold several reports: so every node learns of the same renewals. */
+export function buildReply(state: ClusterState, report: Report, verdicts: Verdicts, now: number): Reply {
+  const reply: Reply = {
+    ...emptyReply(state, report.id),
     renewInMs: nextRenewalMs(timingOf(state).renewMs, state.durable.history, now),
     leases: [...verdicts.leases],
     grants: [...verdicts.grants],
     refused: [...verdicts.refused],
-    observed: [],
   };
   if (verdicts.problem !== undefined) return { ...reply, problem: verdicts.problem };
   if (isAwaitingNodes(state)) return { ...reply, tellEpochs: true };

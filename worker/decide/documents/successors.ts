@@ -4,7 +4,7 @@ import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
 import { declaredKeys, recordCoveredKeys } from '../leases/exclusive-keys.ts';
 import { hasOlderConfig, nextRevision } from '../leases/history.ts';
 import type { Outcome } from '../model/events.ts';
-import { freeLeaseName, freeName, leaseName } from '../model/group-names.ts';
+import { freeLeaseName, freeName, groupRenamer, leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import { mapValues, newGroup, withDurable, withVolatile } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord } from '../model/state.ts';
@@ -123,7 +123,7 @@ export function withDocumentNames(state: ClusterState, next: Config | null): Clu
     const epoch = state.durable.highestEpochs[leaseName(group)];
     return epoch === undefined ? [] : [[nameOf(group.name), epoch] as const];
   });
-  const withName = <T extends { readonly group: string }>(entry: T) => ({ ...entry, group: nameOf(entry.group) });
+  const lists = groupRenamer(nameOf);
   const configured = Object.values(config?.groups ?? {}).map((group) => ({
     ...group,
     name: nameOf(group.name),
@@ -131,8 +131,8 @@ export function withDocumentNames(state: ClusterState, next: Config | null): Clu
     with: group.with.map(nameOf),
     apart: group.apart.map(nameOf),
     ...(group.givesWayTo && { givesWayTo: group.givesWayTo.map(nameOf) }),
-    ...(group.looselyAfter && { looselyAfter: group.looselyAfter.map(withName) }),
-    ...(group.near && { near: group.near.map(withName) }),
+    ...(group.looselyAfter && { looselyAfter: lists(group.looselyAfter) }),
+    ...(group.near && { near: lists(group.near) }),
   }));
   const byName = <T extends { readonly name: string }>(list: readonly T[]) =>
     Object.fromEntries(list.map((item) => [item.name, item]));
@@ -169,8 +169,7 @@ function withNames(state: ClusterState, renamed: Names): ClusterState {
   const nameOf = (name: string) => renamed.get(name) ?? name;
   const keys = <T>(record: Readonly<Record<string, T>>) =>
     Object.fromEntries(Object.entries(record).map(([name, value]) => [nameOf(name), value]));
-  const lists = <T extends { readonly group: string }>(list: readonly T[]) =>
-    list.map((item) => ({ ...item, group: nameOf(item.group) }));
+  const lists = groupRenamer(nameOf);
   const { durable, volatile } = state;
   const nodes = mapValues(durable.nodes, (node) => ({
     ...node,

@@ -1,7 +1,7 @@
 /** Validates the assumptions of a forecast and applies them to the state. */
 
 import { isUpcoming } from '../../../messages/operations.ts';
-import type { ProblemCode, Status } from '../../../schemas/api/api.ts';
+import type { Status } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import { nearest } from '../../../schemas/spelling.ts';
 import { statusOf } from '../cluster-status.ts';
@@ -11,6 +11,7 @@ import { promotionViolation } from '../instances/eligibility.ts';
 import { needsDecision } from '../instances/messages.ts';
 import { timingOf } from '../leases/lease.ts';
 import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
+import type { Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
 import { mapGroups, membersOf, withDurable, withoutKeys } from '../model/records.ts';
 import type { Member } from '../model/role-state.ts';
@@ -33,10 +34,7 @@ export interface WhatIf {
   readonly preflight?: PreflightResults;
 }
 
-export interface Rejection {
-  readonly code: ProblemCode;
-  readonly detail: string;
-}
+export type Rejection = NonNullable<Outcome['refused']>;
 
 const cachedStatus = memoized((state, _all, now) => statusOf(state, now));
 

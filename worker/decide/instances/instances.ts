@@ -21,7 +21,7 @@ import { droppedPrimary } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
-import { isEqual, mapGroups, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
+import { isEqual, mapGroups, nodesOf, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../model/state.ts';
 
 /** True if the document declares the group `everywhere`. */
@@ -122,8 +122,7 @@ const culpritOf = ({ resources }: InstanceReport) =>
 /** The nodes that serve it, in the order of `on`. */
 export const servingNodes = memoized((state, name, now): readonly string[] => {
   const group = state.durable.groups[name];
-  const { on = [] } = state.durable.config?.groups[name] ?? {};
-  return group === undefined ? [] : on.filter((node) => isServedOn(state, group, node, now));
+  return group === undefined ? [] : nodesOf(state, name).filter((node) => isServedOn(state, group, node, now));
 });
 
 type ReportedState = Pick<GroupReport, 'state' | 'resources'>;
@@ -218,9 +217,8 @@ export function updateInstances(state: ClusterState, group: GroupRecord, now: nu
 /** The nodes that must run the group. A node that holds its lease releases that first. */
 function wantedOn(state: ClusterState, group: GroupRecord, now: number): string[] {
   if (!runsEverywhere(state, group.name)) return [];
-  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
   const owner = currentOwner(state, group, now);
-  return [...on, ...droppedPrimary(state, group)].filter((node) => {
+  return [...nodesOf(state, group.name), ...droppedPrimary(state, group)].filter((node) => {
     const record = state.durable.nodes[node];
     if (record === undefined || record.removed || record.declaredDead !== null) return false;
     return node !== owner && canRunEverywhere(state, node);

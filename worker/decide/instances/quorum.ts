@@ -6,7 +6,7 @@ import { isReporting } from '../leases/role-presence.ts';
 import { attributeOf, type Database, scoreAttribute } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
-import { withGroup, withOperation } from '../model/records.ts';
+import { nodesOf, withGroup, withOperation } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 
 export interface Quorum {
@@ -25,7 +25,7 @@ const hasScore = (state: ClusterState, { name, roles }: Database, node: string) 
 
 export function quorumOf(state: ClusterState, database: Database, now: number): Quorum {
   const { members } = database.roles;
-  const { on = [] } = state.durable.config?.groups[database.name] ?? {};
+  const on = nodesOf(state, database.name);
   const present = on.filter((node) => isReporting(state, database, node, now));
   const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
   const promoted = present.filter((node) => members[node]?.role === 'promoted');

@@ -5,6 +5,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
 import { isRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { promotionViolation } from './eligibility.ts';
 import { compareReplicas } from './replicas.ts';
@@ -35,7 +36,7 @@ export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node
   if (isOwner && unmanagedReason(state, promoter, now) !== undefined) return true;
   const isLast = node === writer && promotion?.hasEnded === true && members[node]?.standing === 'current';
   if (!isOwner && !(isLast && promoter.desired === 'started')) return false;
-  const standbys = (state.durable.config?.groups[promoter.name]?.on ?? []).filter(
+  const standbys = nodesOf(state, promoter.name).filter(
     (other) => other !== node && isRunning(state, database, other, now),
   );
   if (standbys.length === 0) return isOnlyInMemory(database.roles, node);

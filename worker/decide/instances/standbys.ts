@@ -8,6 +8,7 @@ import { mayBeLate } from '../leases/role-presence.ts';
 import { conditionsOf } from '../model/conditions.ts';
 import { primaryOf, promoterOf, withMember } from '../model/databases.ts';
 import { leaseName } from '../model/group-names.ts';
+import { nodesOf } from '../model/records.ts';
 import type { Member, Probed, ReplicaStatus, Roles } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { withoutSynchronous, withPromotion } from './promotions.ts';
@@ -66,11 +67,10 @@ export function withPromotionOnDisk(state: ClusterState, instances: GroupRecord,
 
 /** Records which nodes were removed or dropped by the document, and whether a primary has continued without them. */
 export function withDropped(state: ClusterState, instances: GroupRecord, before: Roles, now: number): Roles {
-  const { on = [] } = state.durable.config?.groups[instances.name] ?? {};
   const primary = primaryOf(before);
   const healthyAt = primary === undefined ? undefined : lastHealthyAt(state, instances, before, primary);
   return Object.entries(before.members).reduce((roles, [node, { dropped = { at: now } }]) => {
-    if (on.includes(node) && state.durable.nodes[node]?.removed === false)
+    if (nodesOf(state, instances.name).includes(node) && state.durable.nodes[node]?.removed === false)
       return withMember(roles, node, { dropped: undefined });
     const isOutdated = healthyAt !== undefined && healthyAt > dropped.at;
     return withMember(roles, node, { dropped: isOutdated ? { ...dropped, isOutdated } : dropped });

@@ -48,14 +48,19 @@ const namesIn = computedOnce((groups: Durable['groups']): Names | null => {
 /** Marks a lease that is no longer on record, and whose name another group has now. No name of a group has this character. */
 const NO_GROUP = '?';
 
+/** @returns a function that renames the group in each item of a list that names one. */
+export function groupRenamer(nameOf: (group: string) => string) {
+  return <T extends { readonly group?: string | undefined }>(list: readonly T[]): T[] =>
+    list.map((item) => (item.group === undefined ? item : { ...item, group: nameOf(item.group) }));
+}
+
 /** Translates a report's lease names to the document's group names. `epochs` stays keyed by lease. */
 export function withGroupNames(durable: Durable, report: Report): Report {
   const names = namesIn(durable.groups);
   if (names === null) return report;
   const called = (lease: string) =>
     names.groupByLease.get(lease) ?? (names.leaseByGroup.has(lease) ? `${NO_GROUP}${lease}` : lease);
-  const renamed = <T extends { readonly group: string }>(list: readonly T[]) =>
-    list.map((item) => ({ ...item, group: called(item.group) }));
+  const renamed = groupRenamer(called);
   const { groups, things, refusals, hindered, lacks, leftovers, mended, copies, found, events } = report;
   const { promised, abstained, standings, drill } = report;
   return {
@@ -76,11 +81,7 @@ export function withGroupNames(durable: Durable, report: Report): Report {
     ...(promised === undefined ? {} : { promised: renamed(promised) }),
     ...(drill === undefined ? {} : { drill: { ...drill, stops: renamed(drill.stops) } }),
     ...(abstained === undefined ? {} : { abstained: renamed(abstained) }),
-    ...(events === undefined
-      ? {}
-      : {
-          events: events.map((event) => (event.group === undefined ? event : { ...event, group: called(event.group) })),
-        }),
+    ...(events === undefined ? {} : { events: renamed(events) }),
   };
 }
 
@@ -110,8 +111,7 @@ export function leaseNameOf(durable: Durable, group: string): string {
 
 export function verdictsForNodes(durable: Durable, verdicts: Verdicts): Verdicts {
   if (namesIn(durable.groups) === null) return verdicts;
-  const renamed = <T extends { readonly group: string }>(list: readonly T[]) =>
-    list.map((item) => ({ ...item, group: leaseNameOf(durable, item.group) }));
+  const renamed = groupRenamer((group) => leaseNameOf(durable, group));
   return {
     ...verdicts,
     leases: renamed<LeaseVerdict>(verdicts.leases),

@@ -118,6 +118,9 @@ export function newNode(name: string, publicKey: string, now: number): NodeRecor
   };
 }
 
+/** The group's `on` list. Empty if the document does not have the group. */
+export const nodesOf = ({ durable }: ClusterState, group: string) => durable.config?.groups[group]?.on ?? [];
+
 export function membersOf({ durable }: ClusterState): string[] {
   return Object.values(durable.nodes).flatMap(({ name, removed }) => (removed ? [] : [name]));
 }

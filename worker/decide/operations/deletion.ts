@@ -3,7 +3,7 @@ import { someOf } from '../../../schemas/phrases.ts';
 import { nodesWith } from '../instances/instances.ts';
 import { isOver } from '../leases/exclusive-keys.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
-import { membersOf } from '../model/records.ts';
+import { membersOf, nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 
 const NODES_ARE_OFF = 'If every node is off for good: --accept-risk=not-really-off';
@@ -48,6 +48,6 @@ function whyMayRun(state: ClusterState, group: GroupRecord, now: number): string
   const nodes = [...new Set([...owner, ...nodesWith(group)])];
   if (nodes.length > 0) return `on ${nodes.join(' and ')}`;
   // A started group briefly runs nowhere between two owners.
-  const on = state.durable.config?.groups[group.name]?.on ?? [];
+  const on = nodesOf(state, group.name);
   return group.desired === 'started' && on.some((node) => members.includes(node)) ? 'not stopped' : undefined;
 }

@@ -17,7 +17,7 @@ import { promisingNodes } from '../leases/voters.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event, failed, type Progress, running, succeeded } from '../model/outcome.ts';
-import { iso, withDurable, withoutKeys, withUpdatedOperation } from '../model/records.ts';
+import { iso, nodesOf, withDurable, withoutKeys, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Pause } from '../model/state.ts';
 import { activeFailure } from '../placement/failure.ts';
 import { rank } from '../placement/ranking.ts';
@@ -108,7 +108,7 @@ function instancesProgress(state: ClusterState, group: GroupRecord, operation: O
     const restarting = restart && restartProgress(state, group, now);
     if (restarting !== undefined) return restarting;
     if (!isServed(shown)) return shown === 'failed' ? failed(reason) : running(reason || 'starting');
-    const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+    const on = nodesOf(state, group.name);
     const serving = servingNodes(state, group.name, now);
     return succeeded(`runs on ${serving.length} of ${on.length} nodes${because(reason || undefined)}`);
   }

@@ -6,6 +6,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { yieldingOn } from '../placement/displacement.ts';
 import { projectionOf } from '../placement/projection.ts';
@@ -13,8 +14,6 @@ import { rank } from '../placement/ranking.ts';
 import { leadersOf, relationsOf } from '../placement/relations.ts';
 import { nodeViolations } from '../placement/rules.ts';
 import { violationsText, waitReasons } from '../status/group-state.ts';
-
-const nodesOf = ({ durable }: ClusterState, group: string) => durable.config?.groups[group]?.on ?? [];
 
 /**
  * Explains why a group that runs `with` the leader cannot follow it, or why a preempted group has no other node.

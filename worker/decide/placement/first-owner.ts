@@ -7,6 +7,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import { INITIAL_PROBE_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { runsEverywhere } from '../instances/instances.ts';
 import { lostSince } from '../leases/liveness.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitsNeedsReport } from './needs.ts';
 import { precedenceOf } from './precedence.ts';
@@ -26,7 +27,7 @@ export function initialProbeBlocker(state: ClusterState, group: GroupRecord, now
   const remainingMs = group.since + INITIAL_PROBE_TIMEOUT_MS - now;
   if (group.lease !== null || group.target !== null || remainingMs <= 0 || remainingMs > INITIAL_PROBE_TIMEOUT_MS)
     return undefined;
-  const waitingFor = (state.durable.config?.groups[group.name]?.on ?? []).filter((node) => {
+  const waitingFor = nodesOf(state, group.name).filter((node) => {
     const live = state.volatile.nodes[node];
     if (live?.found === undefined || state.durable.nodes[node]?.removed !== false) return false;
     const isProbing = live.found[group.name] === undefined || awaitsNeedsReport(state, group.name, node);

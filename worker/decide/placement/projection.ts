@@ -14,6 +14,7 @@ import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { inForce, maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { memoized } from '../model/memo.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { apartOn, canYield, claimantOf, missingDependencies } from './displacement.ts';
@@ -112,7 +113,7 @@ function isPreempted(
 function nextInstances(state: ClusterState, group: GroupRecord, now: number): string[] {
   if (group.desired === 'stopped') return [];
   const mayStart = (node: string) => inForce(group.pause, now) === null && maintenance(state, node, now) === null;
-  return (state.durable.config?.groups[group.name]?.on ?? []).filter(
+  return nodesOf(state, group.name).filter(
     (node) => isServedOn(state, group, node, now) || (mayStart(node) && canRunInstance(state, group.name, node, now)),
   );
 }

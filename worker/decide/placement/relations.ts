@@ -5,6 +5,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { ownerReports } from '../leases/liveness.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { memoized } from '../model/memo.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { projectionOf } from './projection.ts';
@@ -48,7 +49,7 @@ function hasReportingOwner(state: ClusterState, group: GroupRecord, now: number)
 /** True if the group runs, with a lease or before its first one. It then has no start to be ordered. */
 function runsAlready(state: ClusterState, name: string, now: number): boolean {
   const group = state.durable.groups[name];
-  const { on = [] } = state.durable.config?.groups[name] ?? {};
+  const on = nodesOf(state, name);
   if (group === undefined) return false;
   return hasReportingOwner(state, group, now) || on.some((node) => alreadyRunning(state, group, node, now).length > 0);
 }

@@ -7,6 +7,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { liveNode, lostSince } from '../leases/liveness.ts';
 import { voterViolation } from '../leases/voters.ts';
 import { conditionsOf, isDeclaredOn } from '../model/conditions.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
 import { fallbackOwner, isNeedsViolation } from './needs.ts';
@@ -37,7 +38,7 @@ export function rankBy(
   // an owner that reports releases the group before a takeover, so its successor need not be a voter
   const orderly =
     ownerLives && currentOwner(state, group, now) !== undefined && lostSince(state, lease.owner, now) === undefined;
-  const evaluated = (state.durable.config?.groups[group.name]?.on ?? []).map((node, index) => {
+  const evaluated = nodesOf(state, group.name).map((node, index) => {
     const against = nodeViolations(state, group, node, now);
     if (isConstrained) against.push(...constraintViolations(state, group, node, now, options));
     const byVoters = orderly ? undefined : voterViolation(lease, node);

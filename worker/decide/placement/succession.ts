@@ -8,6 +8,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { isRunning } from '../leases/role-presence.ts';
 import { type Database, databasesOf, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { projectionOf } from './projection.ts';
 import { placementViolations } from './rules.ts';
@@ -16,7 +17,7 @@ import { placementViolations } from './rules.ts';
 export function successorsOf(state: ClusterState, promoter: GroupRecord, primary: string, now: number): string[] {
   const { target } = promoter;
   if (target !== null && target.node !== primary) return [target.node];
-  const inService = (state.durable.config?.groups[promoter.name]?.on ?? []).filter((node) => {
+  const inService = nodesOf(state, promoter.name).filter((node) => {
     const record = state.durable.nodes[node];
     return node !== primary && record?.removed === false && record.mode === 'ready' && !isGone(state, node, now);
   });

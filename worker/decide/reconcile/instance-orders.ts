@@ -11,7 +11,7 @@ import { liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import { leaseNameOf } from '../model/group-names.ts';
-import { supports } from '../model/records.ts';
+import { nodesOf, supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn, isStopping } from '../placement/instance-order.ts';
 import { relationsOf } from '../placement/relations.ts';
@@ -69,7 +69,7 @@ export function hasRestarted({ durable }: ClusterState, node: string, ordered: n
 export function orderFor(state: ClusterState, group: GroupRecord, node: string, now: number): EverywhereOrder['order'] {
   if (liveNode(state, node)?.leaving === true) return stopAfterOthers(state, group, node, now);
   if (inForce(group.pause, now) !== null || maintenance(state, node, now) !== null) return 'pause';
-  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+  const on = nodesOf(state, group.name);
   if (!runsEverywhere(state, group.name) || ![...on, ...droppedPrimary(state, group)].includes(node)) return 'stop';
   if (stopsLater(state, group, node, now)) return 'run';
   if (group.desired === 'stopped') return 'stop';

@@ -14,6 +14,7 @@ import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { inForce, maintenance } from '../leases/maintenance.ts';
 import { isRefusedBy } from '../model/conditions.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, Everywhere, GroupRecord, InstanceReport } from '../model/state.ts';
 import { relationsOf } from '../placement/relations.ts';
 import { hasActiveSlot, hasAppliedChanges, hasLeavingFollower, hasRestarted, orderFor } from './instance-orders.ts';
@@ -65,8 +66,7 @@ function isOver(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now:
   const { nodes = {} } = group.everywhere ?? {};
   if (!runsEverywhere(state, group.name) || group.desired === 'stopped' || nodes[node] === undefined) return true;
   const record = state.durable.nodes[node];
-  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
-  if (record === undefined || record.removed || !on.includes(node)) return true;
+  if (record === undefined || record.removed || !nodesOf(state, group.name).includes(node)) return true;
   if (isDone(state, group, turn, now) || isUnused(state, group, turn, now)) return true;
   // neither a drained node nor a node that refuses the change blocks the rollout
   const isStopped = instanceOn(state, group.name, node, now)?.state === 'stopped';
@@ -104,7 +104,7 @@ function mayChange(state: ClusterState, group: GroupRecord, node: string, now: n
 
 /** The nodes whose health gates a rollout. Excludes lost and out-of-service nodes, and stopped ones that refuse. */
 export function countedNodes(state: ClusterState, group: GroupRecord, now: number): string[] {
-  return (state.durable.config?.groups[group.name]?.on ?? []).filter((node) => {
+  return nodesOf(state, group.name).filter((node) => {
     const record = state.durable.nodes[node];
     if (record === undefined || record.removed || record.mode === 'standby' || record.agentVersion === null)
       return false;

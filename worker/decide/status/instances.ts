@@ -20,7 +20,7 @@ import {
 } from '../instances/instances.ts';
 import { awaitsFirstReport, isGone } from '../leases/liveness.ts';
 import { inForce } from '../leases/maintenance.ts';
-import { iso } from '../model/records.ts';
+import { iso, nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn } from '../placement/instance-order.ts';
 import { canRunInstance, instanceViolations, OUT_OF_SERVICE } from '../placement/rules.ts';
@@ -67,7 +67,7 @@ function problemOn(state: ClusterState, group: GroupRecord, node: string, now: n
 /** Describes the node that blocks a rollout, and the fix. Undefined if no node is waiting. */
 export function rolloutBlockerText(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { turn = null } = group.everywhere ?? {};
-  const waiting = (state.durable.config?.groups[group.name]?.on ?? []).filter(
+  const waiting = nodesOf(state, group.name).filter(
     (node) => node !== turn?.node && instanceOn(state, group.name, node, now)?.waits === true,
   );
   const blocked = turn === null ? undefined : successorProblem(state, group, turn.node, now);
@@ -156,8 +156,7 @@ function stoppingText(state: ClusterState, group: GroupRecord, node: string, now
 
 /** Each node with its violations. */
 export function nodesAsCandidates(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
-  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
-  return on.map((node, index) => {
+  return nodesOf(state, group.name).map((node, index) => {
     const reasons = instanceViolations(state, group, node, now);
     return {
       node,
@@ -172,7 +171,7 @@ type Nodes = NonNullable<Status['groups'][string]['everywhere']>;
 
 /** The status of each instance. */
 export function nodesShown(state: ClusterState, group: GroupRecord, now: number): Nodes {
-  const { on = [] } = state.durable.config?.groups[group.name] ?? {};
+  const on = nodesOf(state, group.name);
   const serving = servingNodes(state, group.name, now);
   const { turn = null } = group.everywhere ?? {};
   const held = rolloutBlockerText(state, group, now);

@@ -11,6 +11,7 @@ import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voters.ts';
 import { conditionsOf, isRefusedBy } from '../model/conditions.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 
 /** The node that holds the lease, or keeps running the group on promises without reaching the coordinator. */
@@ -167,8 +168,7 @@ function whyNoTakeover(
 
 /** Why the owner is the only voter. */
 function whyAlone(state: ClusterState, { name }: GroupRecord, { owner }: Lease, now: number): string {
-  const { on = [] } = state.durable.config?.groups[name] ?? {};
-  const others = on.filter((node) => node !== owner);
+  const others = nodesOf(state, name).filter((node) => node !== owner);
   if (others.length === 0) return `it may run on ${owner} alone, as its \`on\` list says`;
   const outdated =
     state.durable.restored === null
