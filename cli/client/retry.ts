@@ -30,3 +30,10 @@ export async function withBackoff<T>(
     }
   }
 }
+
+/** Ignores the error that the abort itself causes. */
+export async function untilAborted(running: Promise<void>, signal: AbortSignal): Promise<void> {
+  await running.catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
+}

@@ -20,20 +20,20 @@ async function list(setting: Setting, { since }: { readonly since?: string }): P
   const { io } = setting;
   const from = since === undefined ? undefined : sinceMs(since, io.now());
   const client = await setting.connect();
-  const entries =
-    from === undefined ? (await client.call('listAudit')).value.entries : await entriesSince(client, from);
+  const page = async (query = {}) => (await client.call('listAudit', { query })).value.entries;
+  const entries = from === undefined ? await page() : (await readAll(page)).filter(({ at }) => Date.parse(at) >= from);
   if (setting.json) printJson(io, { schema: 'holdfast/audit/v1', entries, next: entries.at(-1)?.seq ?? 0 });
   else if (entries.length > 0) io.data(auditTable(entries));
   else io.note(`nothing was changed by the API ${from === undefined ? 'yet' : 'since then'}`);
 }
 
-async function entriesSince(client: Client, from: number): Promise<AuditEntry[]> {
-  const entries: AuditEntry[] = [];
-  for (let after = 0; ; ) {
-    const { value: page } = await client.call('listAudit', { query: { after, limit: MAX_AUDIT_PER_PAGE } });
-    entries.push(...page.entries.filter(({ at }) => Date.parse(at) >= from));
-    if (page.entries.length < MAX_AUDIT_PER_PAGE) return entries;
-    after = page.next;
+/** Reads the audit from its beginning, page by page. */
+async function readAll<T extends { seq: number }>(pageOf: (query: { after: number; limit: number }) => Promise<T[]>) {
+  const all: T[] = [];
+  for (;;) {
+    const page = await pageOf({ after: all.at(-1)?.seq ?? 0, limit: MAX_AUDIT_PER_PAGE });
+    all.push(...page);
+    if (page.length < MAX_AUDIT_PER_PAGE) return all;
   }
 }
 
@@ -57,15 +57,8 @@ function change({ before, after }: AuditEntry): string {
   return oneLine(after === null ? before : `${before} -> ${after}`);
 }
 
-async function chain(client: Client): Promise<AuditLine[]> {
-  const lines: AuditLine[] = [];
-  for (let after = 0; ; ) {
-    const query = { after, limit: MAX_AUDIT_PER_PAGE };
-    const { value } = await client.call('listAuditChain', { query });
-    lines.push(...value.lines);
-    if (value.lines.length < MAX_AUDIT_PER_PAGE) return lines;
-    after = value.next;
-  }
+function chain(client: Client): Promise<AuditLine[]> {
+  return readAll(async (query) => (await client.call('listAuditChain', { query })).value.lines);
 }
 
 /** Prints one JSON object per line, in the form that was hashed. */

@@ -4,7 +4,7 @@ import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { plainValue } from '../../schemas/text.ts';
 import type { Client, ValueOf } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
-import { withBackoff } from '../client/retry.ts';
+import { untilAborted, withBackoff } from '../client/retry.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
@@ -46,15 +46,14 @@ async function events(setting: Setting, options: { follow: boolean; since?: stri
   let { next } = stored;
   const signal = io.interrupted;
   const page = () => fetchEvents(client, { after: next, wait: WAIT_SECONDS }, signal);
-  try {
+  const follow = async () => {
     for (;;) {
       const more = await withBackoff(page, signal, (reason) => io.note(connectionLost(io, reason)));
       show(more);
       next = more.next;
     }
-  } catch (error) {
-    if (!signal.aborted) throw error;
-  }
+  };
+  await untilAborted(follow(), signal);
 }
 
 /** Printed on standard error when a stream has to reconnect. */

@@ -5,7 +5,7 @@ import { serviceOf } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Client } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
-import { withBackoff } from '../client/retry.ts';
+import { untilAborted, withBackoff } from '../client/retry.ts';
 import type { Io } from '../io.ts';
 import { NODE_HERE, printJson, type Register, type Setting } from '../setting.ts';
 import { oneLine, printableInColour } from '../text/format.ts';
@@ -18,13 +18,7 @@ const HEADER_LINES = 2;
 
 async function watch(setting: Setting, client: Client): Promise<void> {
   const view = viewOf(setting);
-  try {
-    await follow(setting.io, client, view);
-  } catch (error) {
-    if (!setting.io.interrupted.aborted) throw error;
-  } finally {
-    view.end?.();
-  }
+  await untilAborted(follow(setting.io, client, view), setting.io.interrupted).finally(view.end);
 }
 
 /** Renders a changing status. */

@@ -8,6 +8,7 @@ import { COPIED_PARTS, type CopiedPart, type CopyPage } from '../../schemas/api/
 import { RELEASE_HEADER, releaseHeader } from '../../schemas/api/versions.ts';
 import { Client, Refused } from '../client/client.ts';
 import type { Connection } from '../client/context.ts';
+import { untilAborted } from '../client/retry.ts';
 
 export interface StandbyOptions {
   /** The primary coordinator, and the local one, each with its administrator's token. */
@@ -52,13 +53,6 @@ export async function standBy(options: StandbyOptions): Promise<void> {
   const following: Promise<void>[] = [];
   await untilAborted(new Standby(options).run(following), options.signal);
   await Promise.all(following);
-}
-
-/** Ignores the error that the abort itself causes. */
-async function untilAborted(running: Promise<void>, signal: AbortSignal): Promise<void> {
-  await running.catch((error: unknown) => {
-    if (!signal.aborted) throw error;
-  });
 }
 
 const hasChanges = (pages: readonly CopyPage[]) => pages.some(({ anew, changes }) => anew || changes.length > 0);

@@ -6,7 +6,7 @@ import { Follower, type Following } from './follower.ts';
 async function woken(answer: unknown): Promise<Follower> {
   const work: Promise<unknown>[] = [];
   const ctx = { waitUntil: (promise: Promise<unknown>) => work.push(promise) } as unknown as DurableObjectState;
-  const webhooks = { idFromName: () => '', get: () => ({ wake: async () => answer }) };
+  const webhooks = { getByName: () => ({ wake: async () => answer }) };
   const follower = new Follower(ctx, { WEBHOOKS: webhooks } as unknown as Following);
   follower.set('shop');
   follower.wake();

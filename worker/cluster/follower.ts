@@ -51,7 +51,7 @@ export class Follower {
   async alertsOf(cluster: string, timeline: IncidentStory['timeline']): Promise<IncidentStory['alerts']> {
     const [first, last] = [timeline[0], timeline.at(-1)];
     if (first === undefined || last === undefined) return [];
-    const deliveries = await this.#env.WEBHOOKS.get(this.#env.WEBHOOKS.idFromName(cluster)).told(first.seq, last.seq);
+    const deliveries = await this.#env.WEBHOOKS.getByName(cluster).told(first.seq, last.seq);
     const own = new Set(timeline.map(({ seq }) => seq));
     // the receiver's answer is shown to administrators alone
     return deliveries.filter(({ seq }) => own.has(seq)).map(({ said: _, ...alert }) => alert);
@@ -73,7 +73,7 @@ export class Follower {
       this.#more = false;
       this.#meter?.add(ESTIMATES.webhooksWoken);
       try {
-        const disabled = await this.#env.WEBHOOKS.get(this.#env.WEBHOOKS.idFromName(cluster)).wake();
+        const disabled = await this.#env.WEBHOOKS.getByName(cluster).wake();
         if (this.#cluster !== null) this.#disabled = disabled ?? [];
       } catch (error) {
         console.warn('webhooks cannot be woken:', error instanceof Error ? error.message : error);

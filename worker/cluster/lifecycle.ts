@@ -92,7 +92,7 @@ export class Lifecycle extends RpcTarget {
     const { database: storage } = this.#parts;
     const remaining = dryRun ? await this.#remainingRows(cluster) : null;
     const webhooks = webhooksIn(backup.value.webhooks);
-    const removed = await this.#webhooks(cluster).planRestore(webhooks);
+    const removed = await this.#env.WEBHOOKS.getByName(cluster).planRestore(webhooks);
     return await this.#ctx.blockConcurrencyWhile(async () => {
       const plan = planRestore(storage, cluster, backup.value.cluster);
       if (!plan.ok) return plan;
@@ -163,7 +163,7 @@ export class Lifecycle extends RpcTarget {
     if (!keysOf(sql).has('unfinished_restore')) return null;
     const [row] = select<{ record: string }>(sql, 'SELECT record FROM unfinished_restore');
     const rest = JSON.parse(row?.record ?? 'null') as Unfinished;
-    await this.#webhooks(rest.result.cluster).restore(rest.webhooks);
+    await this.#env.WEBHOOKS.getByName(rest.result.cluster).restore(rest.webhooks);
     await this.#parts.people.auditCompleted(rest.line, 200, { after: `rev-${rest.result.revision}` });
     sql.exec('DROP TABLE unfinished_restore');
     return rest;
@@ -195,7 +195,7 @@ export class Lifecycle extends RpcTarget {
       const allowed = this.deletable(nodesAreOff);
       if (!allowed.ok) return allowed;
       // erase the webhooks first, so that after a crash no later cluster of this name inherits them
-      await this.#webhooks(cluster).erase();
+      await this.#env.WEBHOOKS.getByName(cluster).erase();
       this.#parts.usage?.meter.wrote(rowsOfDeletion(this.#parts.database.sql));
       // this deletes the alarm too
       await this.#ctx.storage.deleteAll();
@@ -212,10 +212,6 @@ export class Lifecycle extends RpcTarget {
     const reason = `${cluster} ${what}`;
     this.#ctx.abort(reason);
     throw new Error(reason);
-  }
-
-  #webhooks(cluster: string) {
-    return this.#env.WEBHOOKS.get(this.#env.WEBHOOKS.idFromName(cluster));
   }
 }
 

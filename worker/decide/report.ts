@@ -24,7 +24,7 @@ import { startsOf, withPlannedStops } from './model/durations.ts';
 import type { Effect, Outcome } from './model/events.ts';
 import { resolveGroupName } from './model/group-names.ts';
 import { event } from './model/outcome.ts';
-import { isEqual, withDurable, withGroup, withLease, withLive, withRenewal, withVolatile } from './model/records.ts';
+import { isEqual, withDurable, withEnded, withGroup, withLease, withRenewal, withVolatile } from './model/records.ts';
 import type { ClusterState, GroupRecord, Halt, Lease } from './model/state.ts';
 import { replyAwaitingNodes } from './operations/adoption.ts';
 import { restartOrderOf, withRestartReported } from './operations/restart.ts';
@@ -113,15 +113,8 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   // stored once for all claims, because no claim depends on it
   if (Object.keys(recorded).some((key) => recorded[key] !== state.volatile.lastRefusals[key]))
     state = withVolatile(state, { lastRefusals: recorded });
-  if (report.retiring === true) state = retired(state, report.node);
+  if (report.retiring === true) state = withEnded(state, report.node, 'retired');
   return { state, effects, verdicts: { problem: undefined, leases, grants, refused } };
-}
-
-/** The incarnation has ended and left nothing behind. The next one is asked for its epochs. */
-function retired(state: ClusterState, node: string): ClusterState {
-  const live = state.volatile.nodes[node];
-  if (live === undefined) return state;
-  return withLive(state, node, { ...live, ended: 'retired', epochsKnown: false, rival: null });
 }
 
 /** O5: a release frees the lease at once, whatever the clocks say. */

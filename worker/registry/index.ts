@@ -14,7 +14,7 @@ const REGISTRY_NAME = 'registry';
 const registered = new Set<string>();
 
 export function registryOf(env: RegistryEnv): DurableObjectStub<Registry> {
-  return env.REGISTRY.get(env.REGISTRY.idFromName(REGISTRY_NAME));
+  return env.REGISTRY.getByName(REGISTRY_NAME);
 }
 
 export async function register(env: RegistryEnv, name: string, createdAt = Date.now()): Promise<void> {

@@ -57,7 +57,7 @@ export const clusters = {
         `this coordinator is a standby: create the cluster at ${c.env.STANDBY_OF}. If that one is lost for good, serve without --standby-of from now on`,
       );
     const hint = location === undefined ? {} : { locationHint: location };
-    const cluster = c.env.CLUSTER.get(c.env.CLUSTER.idFromName(name), hint);
+    const cluster = c.env.CLUSTER.getByName(name, hint);
     const created = unwrap(await cluster.create(name));
     // Registered last, so that a registered cluster always exists. After a failure in between, a retry registers it.
     await register(c.env, name, created.createdAt);

@@ -34,10 +34,12 @@ type Handler<R extends Route> = (c: RequestContext, input: Input<R>) => Promise<
 export type Handlers = { readonly [Id in RouteId]?: Handler<Routes[Id]> };
 
 export const DONE = { done: true } as const;
+/** The response to a change that has no result. */
+export const doneAfter = (change: Promise<unknown>) => change.then(() => DONE);
 
 /** A stub stays broken once its instance has ended, so a call after a restore or deletion needs a new one. */
-export const clusterStub = ({ env }: RequestContext, name: string) => env.CLUSTER.get(env.CLUSTER.idFromName(name));
-export const webhooksStub = ({ env }: RequestContext, name: string) => env.WEBHOOKS.get(env.WEBHOOKS.idFromName(name));
+export const clusterStub = ({ env }: RequestContext, name: string) => env.CLUSTER.getByName(name);
+export const webhooksStub = ({ env }: RequestContext, name: string) => env.WEBHOOKS.getByName(name);
 
 export const clusterOf = async (c: RequestContext) => clusterStub(c, await registeredName(c));
 export const webhooksOf = async (c: RequestContext) => webhooksStub(c, await registeredName(c));

@@ -2,7 +2,7 @@ import type { Operation } from '../../schemas/api/api.ts';
 import { DRILL_DEFAULT_MS } from '../../schemas/limits.ts';
 import type { Action, InstantAction, Schedulable } from '../cluster/index.ts';
 import { permitGroup } from './authorise.ts';
-import { callCluster, clusterOf, DONE, type Handlers, nameIn, type RequestContext } from './context.ts';
+import { callCluster, clusterOf, doneAfter, type Handlers, nameIn, type RequestContext } from './context.ts';
 import { unwrap } from './problem.ts';
 import { longPollMs } from './query.ts';
 
@@ -40,7 +40,6 @@ export function startAt(c: RequestContext, action: Schedulable, at: string | und
 }
 
 /** Performs an action that completes at once. */
-export async function perform(c: RequestContext, action: InstantAction) {
-  await callCluster(c, ({ actions }) => actions.perform(action));
-  return DONE;
+export function perform(c: RequestContext, action: InstantAction) {
+  return doneAfter(callCluster(c, ({ actions }) => actions.perform(action)));
 }

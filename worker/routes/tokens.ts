@@ -1,6 +1,6 @@
 /** Access tokens and the audit log. */
 import { MAX_AUDIT_PER_PAGE } from '../../schemas/api/access.ts';
-import { callCluster, DONE, type Handlers, registeredName } from './context.ts';
+import { callCluster, doneAfter, type Handlers, registeredName } from './context.ts';
 
 export const tokens = {
   async me(c) {
@@ -20,10 +20,7 @@ export const tokens = {
     return { schema: 'holdfast/access-token-created/v1', ...created };
   },
 
-  async revokeToken(c, { params }) {
-    await callCluster(c, ({ people }) => people.revokeAccessToken(params.token));
-    return DONE;
-  },
+  revokeToken: (c, { params }) => doneAfter(callCluster(c, ({ people }) => people.revokeAccessToken(params.token))),
 
   async listAudit(c, { query: { after = null, limit = MAX_AUDIT_PER_PAGE } }) {
     const entries = await callCluster(c, ({ people }) => people.audit(after, limit));

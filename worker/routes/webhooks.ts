@@ -2,7 +2,7 @@
 import type { Result } from '../cluster/index.ts';
 import type { Webhooks } from '../webhooks/index.ts';
 import { ADMINISTRATOR } from './authorise.ts';
-import { DONE, type Handlers, originOf, type RequestContext, webhooksOf } from './context.ts';
+import { doneAfter, type Handlers, originOf, type RequestContext, webhooksOf } from './context.ts';
 import { problem, unwrap } from './problem.ts';
 
 async function callWebhooks<T>(c: RequestContext, call: (object: DurableObjectStub<Webhooks>) => Promise<Result<T>>) {
@@ -27,20 +27,15 @@ export const webhooks = {
     return { schema: 'holdfast/webhook-created/v1', ...created };
   },
 
-  async deleteWebhook(c, { params }) {
-    await callWebhooks(c, (object) => object.remove(params.webhook));
-    return DONE;
-  },
+  deleteWebhook: (c, { params }) => doneAfter(callWebhooks(c, (object) => object.remove(params.webhook))),
 
   async listDeliveries(c, { params }) {
     const deliveries = await callWebhooks(c, (object) => object.deliveries(params.webhook));
     return { schema: 'holdfast/webhook-deliveries/v1', deliveries };
   },
 
-  async replayWebhook(c, { params, body }) {
-    await callWebhooks(c, (object) => object.replay(params.webhook, body.id));
-    return DONE;
-  },
+  replayWebhook: (c, { params, body }) =>
+    doneAfter(callWebhooks(c, (object) => object.replay(params.webhook, body.id))),
 
   async rotateWebhookSecret(c, { params }) {
     const rotated = await callWebhooks(c, (object) => object.rotate(params.webhook));

@@ -460,6 +460,6 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   }
 
   #cluster(name: string): DurableObjectStub<Cluster> {
-    return this.env.CLUSTER.get(this.env.CLUSTER.idFromName(name));
+    return this.env.CLUSTER.getByName(name);
   }
 }

@@ -37,7 +37,7 @@ export function reporterOf(ctx: DurableObjectState, env: UsageEnv, engine: () =>
       const opened = engine();
       const cluster = named ?? (opened.ok ? opened.value.state.durable.cluster : undefined);
       if (cluster === undefined) return undefined;
-      return ledger.get(ledger.idFromName(LEDGER_NAME)).enter(cluster, amounts, countedMs);
+      return ledger.getByName(LEDGER_NAME).enter(cluster, amounts, countedMs);
     },
     onUsage: (usage) => {
       const opened = engine();

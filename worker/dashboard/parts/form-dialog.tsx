@@ -17,7 +17,7 @@ interface Props {
   readonly isReady?: boolean | undefined;
   readonly onFill?: (form: Form) => void;
   /** @returns true to keep the dialog open, to show a result. */
-  readonly onSend?: (form: Form) => Promise<boolean | undefined> | Promise<void>;
+  readonly onSend?: () => Promise<boolean | undefined> | Promise<void>;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
@@ -37,10 +37,9 @@ export function FormDialog({ title, go, isDangerous, isReady = true, onFill, onS
   const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
     event.preventDefault();
     if (isSent === true || onSend === undefined) return;
-    const form = formOf(event.currentTarget);
     setState({ isSent: true });
     try {
-      if ((await onSend(form)) !== true) onClose();
+      if ((await onSend()) !== true) onClose();
     } catch (error) {
       setState({ problem: errorText(error) });
     }

@@ -1,4 +1,6 @@
 /** Compares database replicas: the later promotion is newer, then the higher position. */
+
+import { definedFields } from '../../../schemas/resources/kind.ts';
 import type { Sample } from '../../../schemas/wire/replication.ts';
 import type { DatabaseReplica, Member, Origin, Promotion, Roles } from '../model/role-state.ts';
 
@@ -39,12 +41,7 @@ export function replicaFromSample(
 }
 
 export function knownReplica(promotion: number, timeline: string | undefined, position?: number): DatabaseReplica {
-  return {
-    is: 'known',
-    promotion,
-    ...(timeline === undefined ? {} : { timeline }),
-    ...(position === undefined ? {} : { position }),
-  };
+  return { is: 'known', promotion, ...definedFields({ timeline, position }) };
 }
 
 /** For a replica that may have changed since it was probed. */

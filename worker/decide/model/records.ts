@@ -35,6 +35,12 @@ export function withLive(state: ClusterState, name: string, live: NodeLive): Clu
   return withVolatile(state, { nodes: { ...state.volatile.nodes, [name]: live } });
 }
 
+/** The node's incarnation has ended and left nothing behind. The next one is asked for its epochs. */
+export function withEnded(state: ClusterState, node: string, ended: NonNullable<NodeLive['ended']>): ClusterState {
+  const live = state.volatile.nodes[node];
+  return live === undefined ? state : withLive(state, node, { ...live, ended, epochsKnown: false, rival: null });
+}
+
 /**
  * Records a renewal under a new id. A duplicated request renews twice, so that claimants, which count from the last id
  * they saw, restart their wait.

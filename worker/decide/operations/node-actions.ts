@@ -26,6 +26,7 @@ import {
   memberSince,
   membersOf,
   newNode,
+  withEnded,
   withLease,
   withLive,
   withNode,
@@ -220,14 +221,12 @@ function withDead(
   const known = [...incarnations, ...deadIncarnations(record)];
   // '' means that no incarnation is known, so any that reports is new.
   const [incarnation = '', ...others] = new Set(known.flatMap((one) => one || []));
-  const live = before.volatile.nodes[record.name];
   const state = withNode(before, {
     ...record,
     lost: !record.removed,
     declaredDead: { incarnation, at: now, ...(others.length === 0 ? {} : { others }) },
   });
-  if (live === undefined) return state;
-  return withLive(state, record.name, { ...live, ended: 'declared-dead', epochsKnown: false, rival: null });
+  return withEnded(state, record.name, 'declared-dead');
 }
 
 /** The groups that are now free, and the blocker of each other: a pause, or the owner before an unconfirmed lease. */
