@@ -1,11 +1,10 @@
 /** Predicates on a group's status: service, failover, and survival of a coordinator outage. */
 import type { GroupState, Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
+import type { GroupStatus } from '../schemas/api/status.ts';
 import type { GroupReport } from '../schemas/wire/report.ts';
 import { isViolation } from './reasons.ts';
 import { hasCode } from './refusals.ts';
-
-type Group = Status['groups'][string];
 
 /** @returns whether all critical resources are up, by the state of a group or of its run on a node. */
 export function isServed(state: GroupState | GroupReport['state'] | undefined): boolean {
@@ -15,7 +14,7 @@ export function isServed(state: GroupState | GroupReport['state'] | undefined): 
 /** `unheard`: the group was served at its owner's last report, and its state has been unknown since. */
 export type Service = 'served' | 'unheard' | 'down' | 'changing' | 'stopped';
 
-export function serviceOf({ state, down, unheardMs }: Pick<Group, 'state' | 'down' | 'unheardMs'>): Service {
+export function serviceOf({ state, down, unheardMs }: Pick<GroupStatus, 'state' | 'down' | 'unheardMs'>): Service {
   if (down !== undefined) return 'down';
   switch (state) {
     case 'running':
@@ -36,7 +35,7 @@ export function serviceOf({ state, down, unheardMs }: Pick<Group, 'state' | 'dow
   }
 }
 
-export function successor(group: Group): string | undefined {
+export function successor(group: GroupStatus): string | undefined {
   if (group.takeoverWaitsFor !== undefined) return undefined;
   if (group.successor !== undefined && mayTakeOver(group, group.successor)) return group.successor;
   return group.candidates.find(({ node, eligible }) => eligible && node !== group.owner && mayTakeOver(group, node))
@@ -44,18 +43,18 @@ export function successor(group: Group): string | undefined {
 }
 
 /** Only a voter that does not abstain may take over from a lost owner. */
-function mayTakeOver({ owner, outage }: Group, node: string): boolean {
+function mayTakeOver({ owner, outage }: GroupStatus, node: string): boolean {
   if (owner === null || outage === undefined) return true;
   return outage.takeover && outage.voters.includes(node) && outage.abstaining?.includes(node) !== true;
 }
 
 /** True if the group has other nodes, but none can take over, because each is no voter or still abstains. */
-export function hasNoTakeover({ owner, candidates, outage }: Group): boolean {
+export function hasNoTakeover({ owner, candidates, outage }: GroupStatus): boolean {
   return owner !== null && candidates.length > 1 && outage?.takeover === false;
 }
 
 /** True if the candidates are not known yet: the coordinator has just started, or the voters are changing. */
-export function areCandidatesUnknown(group: Group): boolean {
+export function areCandidatesUnknown(group: GroupStatus): boolean {
   const { settling, abstaining } = group.outage ?? {};
   if (settling === true && (hasNoTakeover(group) || abstaining !== undefined)) return true;
   return group.candidates.some(
@@ -65,7 +64,7 @@ export function areCandidatesUnknown(group: Group): boolean {
 }
 
 /** A node that could run the group if it were not drained. */
-export function drainedFor({ candidates }: Pick<Group, 'candidates'>): string | undefined {
+export function drainedFor({ candidates }: Pick<GroupStatus, 'candidates'>): string | undefined {
   return candidates.find(({ reasons }) => {
     const against = reasons.filter(isViolation);
     return against.length > 0 && against.every(({ rule }) => rule === 'standby');
@@ -73,17 +72,17 @@ export function drainedFor({ candidates }: Pick<Group, 'candidates'>): string | 
 }
 
 /** True if the owner cannot reach the coordinator, but keeps running the group on its peers' promises. */
-export const runsOnPromises = ({ owner, state }: Group, nodes: Status['nodes']): boolean =>
+export const runsOnPromises = ({ owner, state }: GroupStatus, nodes: Status['nodes']): boolean =>
   state === 'degraded' && owner !== null && nodes[owner]?.state === 'lost';
 
 /** True if a pause or maintenance prevents failover. */
-export function isFailoverSuspended(group: Group, nodes: Status['nodes']): boolean {
+export function isFailoverSuspended(group: GroupStatus, nodes: Status['nodes']): boolean {
   const owner = group.owner === null ? undefined : nodes[group.owner];
   return group.paused !== undefined || owner?.maintenance !== undefined;
 }
 
 /** True if no other node can take over, unless the group has only one node or its own rules are the cause. */
-export function lacksSuccessor(group: Group): boolean {
+export function lacksSuccessor(group: GroupStatus): boolean {
   if (group.candidates.length < 2 || successor(group) !== undefined || areCandidatesUnknown(group)) return false;
   return ruledOut(group) === undefined;
 }
@@ -92,14 +91,14 @@ export function lacksSuccessor(group: Group): boolean {
  * True if a coordinator outage would stop the group, and the document does not ask for that (`requires: uplink`). False
  * while the group does not run, and while the answer is unknown or about to change.
  */
-export function isExposed(group: Group): boolean {
+export function isExposed(group: GroupStatus): boolean {
   const { outage } = group;
   if (outage === undefined || group.owner === null || !isServed(group.state)) return false;
   return !outage.survives && outage.requires === undefined && outage.settling !== true;
 }
 
 /** The group's own rule against failover, if any: `with GROUP`, `not without GROUP`, `the next leader`, `by hand`. */
-export function ruledOut(group: Group): string | undefined {
+export function ruledOut(group: GroupStatus): string | undefined {
   // Without another voter, a manual move is impossible too.
   if (hasNoTakeover(group)) return undefined;
   if (group.takeoverWaitsFor !== undefined) return `not without ${group.takeoverWaitsFor}`;
@@ -116,7 +115,7 @@ export function ruledOut(group: Group): string | undefined {
 const isLeaderOnly = (reason: Reason) => hasCode(reason, 'not-leader');
 
 /** True if the node is ineligible only because of `with`, `failover: manual` or a leader-only condition. */
-function isExcludedByRule({ reasons }: Group['candidates'][number]): boolean {
+function isExcludedByRule({ reasons }: GroupStatus['candidates'][number]): boolean {
   const byRule = (reason: Reason) =>
     reason.rule === 'not-with' || reason.rule === 'manual-failover' || isLeaderOnly(reason);
   const inFavour = (reason: Reason) => 'weight' in reason;

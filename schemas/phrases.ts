@@ -27,3 +27,8 @@ export const stateText = (state: string) => (state === 'failed' ? 'has failed' :
 
 /** A reason as a suffix, `: no disk`. Empty without a reason. */
 export const because = (reason: string | undefined) => (reason === undefined ? '' : `: ${reason}`);
+
+/** Reformats the ISO 8601 timestamps inside a text. */
+export function withTimestamps(text: string, format: (at: string) => string): string {
+  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, format);
+}

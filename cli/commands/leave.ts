@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { Option } from 'commander';
-import type { LeaveResult } from '../../node-agent/agent/leave.ts';
 import { DEFAULT_STATE_DIR, identityFiles } from '../../node-agent/state/index.ts';
 import { textOf } from '../../node-agent/system/index.ts';
 import { formatDuration } from '../../schemas/duration.ts';
@@ -63,8 +62,14 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
     setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
 }
 
+interface LeftRunning {
+  readonly groups: readonly { readonly group: string; readonly pauseLeftMs: number }[];
+  readonly addresses: readonly string[];
+  readonly reportError?: string;
+}
+
 /** Resources may be running even if `groups` is empty: the guard may be gone, or an earlier run released them. */
-export function leftText({ groups, addresses, reportError }: Extract<LeaveResult, { outcome: 'left' }>): string {
+export function leftText({ groups, addresses, reportError }: LeftRunning): string {
   const why = reportError === undefined ? '' : `the coordinator has not acknowledged this (${reportError}). `;
   return [
     'left: agent and guard have ended, and do not start at boot',

@@ -12,13 +12,11 @@ export function drillText(drilled: Drilled, { paint }: Pick<Io, 'paint'>): strin
   const { forMs, groups, windows } = drilled;
   const [stopped, unknown] = [wouldStop(drilled), withoutResult(drilled)];
   const of = (names: readonly string[]) => `${names.length} of ${count(Object.keys(groups).length, 'group')}`;
+  const line = (names: readonly string[], text: string) =>
+    names.length === 0 ? [] : [`${text}: ${firstNames(names)}`];
   const verdict = [
-    ...(stopped.length === 0
-      ? []
-      : [`${paint('red', 'STOPS')}: ${of(stopped)} would have stopped: ${firstNames(stopped)}`]),
-    ...(unknown.length === 0
-      ? []
-      : [`${paint('yellow', 'UNKNOWN')}: no result for ${of(unknown)}: ${firstNames(unknown)}`]),
+    ...line(stopped, `${paint('red', 'STOPS')}: ${of(stopped)} would have stopped`),
+    ...line(unknown, `${paint('yellow', 'UNKNOWN')}: no result for ${of(unknown)}`),
   ];
   const rows = Object.entries(groups)
     .toSorted(([a], [b]) => rank(drilled, a) - rank(drilled, b))

@@ -1,4 +1,5 @@
 /** Unwraps documents that a client has wrapped in JSON. */
+import { parseJson } from '../json.ts';
 
 /**
  * Extracts the document from a JSON string, as generated clients send it, or from a `GET config` response. Neither can
@@ -7,12 +8,8 @@
  */
 export function unwrappedDocument(text: string): string {
   if (!/^\s*["{]/.test(text)) return text;
-  try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value === 'string') return value;
-    if (typeof value !== 'object' || value === null || 'cluster' in value || !('revision' in value)) return text;
-    return 'document' in value && typeof value.document === 'string' ? value.document : text;
-  } catch {
-    return text;
-  }
+  const value = parseJson(text);
+  if (typeof value === 'string') return value;
+  if (typeof value !== 'object' || value === null || 'cluster' in value || !('revision' in value)) return text;
+  return 'document' in value && typeof value.document === 'string' ? value.document : text;
 }

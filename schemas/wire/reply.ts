@@ -229,7 +229,6 @@ export const replySchema = z.object({
 export type Reply = z.infer<typeof replySchema>;
 
 const nudgeSchema = z.object({ type: z.literal('nudge') });
-export type WakeMessage = z.infer<typeof nudgeSchema>;
 
 /**
  * The newest renewals, for nodes that had no part in the commit that recorded them: they start their wait (C2) at once instead of at

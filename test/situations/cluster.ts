@@ -20,8 +20,7 @@ import { needsOf } from '../../worker/dashboard/words/needs.ts';
 import { coordinatorPlace, statusOf, whyOf, withPlace } from '../../worker/decide/index.ts';
 import type { CoordinatorEvent, Outcome } from '../../worker/decide/model/events.ts';
 import { ClusterWithAgents, ruled } from '../../worker/decide/testing/cluster-with-agents.ts';
-import { wants } from '../../worker/webhooks/filter.ts';
-import { failoverNotice, noticeOf } from '../../worker/webhooks/notice.ts';
+import { failoverNotice, noticeOf, wants } from '../../worker/webhooks/notice.ts';
 
 export const plain = { paint: (_: unknown, text: string) => text };
 

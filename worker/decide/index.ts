@@ -14,7 +14,9 @@ export {
   planPreflight,
 } from './documents/preflight.ts';
 export { roleChangeBlocker } from './documents/role-changes.ts';
-export { basisOfFailures, beginForecast, type Forecast, failures, simulated, type WhatIf } from './forecast/index.ts';
+export type { WhatIf } from './forecast/assume.ts';
+export { basisOfFailures, failures, simulated } from './forecast/failures.ts';
+export { beginForecast, type Forecast } from './forecast/forecast.ts';
 export { allHeldAt, timingOf } from './leases/lease.ts';
 export { shortLeaseErrors } from './leases/short.ts';
 export type * from './model/events.ts';

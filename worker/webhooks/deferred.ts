@@ -6,9 +6,8 @@ import type { Ended } from '../cluster/incident-spans.ts';
 import type { Result } from '../cluster/result.ts';
 import { joined, judge, messageKey, resolvedNotice } from './attention.ts';
 import type { DeferredStore } from './deferred-store.ts';
-import { wants } from './filter.ts';
 import { FORMATS } from './formats/index.ts';
-import { failoverNotice } from './notice.ts';
+import { failoverNotice, wants } from './notice.ts';
 import type { Source, Subscription } from './store.ts';
 
 /** The cluster that the webhooks belong to. */

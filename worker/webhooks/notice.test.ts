@@ -3,8 +3,7 @@ import { test } from 'node:test';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import { noticeSchema } from '../../schemas/api/webhook.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
-import { wants } from './filter.ts';
-import { noticeOf } from './notice.ts';
+import { noticeOf, wants } from './notice.ts';
 
 const event: ClusterEvent = {
   seq: 7,

@@ -147,3 +147,11 @@ export function refusedNotice(webhook: string, refused: Notice, { detail: answer
   const detail = `this receiver refused a notice (${answer}): ${what}. See: holdfast webhook deliveries ${webhook}`;
   return { schema, cluster, seq, kind: 'test.ping', severity, summary: `${cluster}: ${detail}`, detail, at, links };
 }
+
+/** The event filter of a webhook. @param patterns event kinds, prefixes such as `group.*`, or `*`. */
+export function wants(patterns: readonly string[], kind: string): boolean {
+  return patterns.some(
+    (pattern) =>
+      pattern === '*' || pattern === kind || (pattern.endsWith('.*') && kind.startsWith(pattern.slice(0, -1))),
+  );
+}

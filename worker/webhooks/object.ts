@@ -34,9 +34,8 @@ import {
 import { addressProblem, originOfLinks } from './address.ts';
 import { attempt, type Networks } from './attempt.ts';
 import { type Addressed, sendDeferred, trackEvent, valueIn } from './deferred.ts';
-import { wants } from './filter.ts';
 import { FORMATS } from './formats/index.ts';
-import { noticeOf, refusedNotice, testNotice } from './notice.ts';
+import { noticeOf, refusedNotice, testNotice, wants } from './notice.ts';
 import { pauseAfter, refusals } from './schedule.ts';
 import { type Message, type Source, type Subscription, WebhookStore } from './store.ts';
 

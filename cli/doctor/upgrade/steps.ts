@@ -1,7 +1,7 @@
 /** The steps of an upgrade in order, each with its commands and its impact. Pure. */
 
+import { runsOn } from '../../../messages/refusals.ts';
 import { ruledOut, successor } from '../../../messages/takeover.ts';
-import type { Status } from '../../../schemas/api/api.ts';
 import { formatElapsed } from '../../../schemas/duration.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import { someOf } from '../../../schemas/phrases.ts';
@@ -44,7 +44,7 @@ export function stepsFor(parts: readonly Part[], facts: UpgradeFacts): Step[] {
   const of = (kind: Part['kind']) => parts.filter((part) => part.kind === kind);
   const agents = of('agent').map(({ name }) => name ?? '');
   // the nodes with the fewest groups come first, so that a bad release shows there
-  const inOrder = agents.toSorted((a, b) => groupsOn(a, status).length - groupsOn(b, status).length);
+  const inOrder = agents.toSorted((a, b) => runsOn(a, status.groups).length - runsOn(b, status.groups).length);
   return [
     // before the command: on the coordinator's machine, apt upgrades both together
     ...(of('coordinator').length > 0 ? [backupStep(facts)] : []),
@@ -60,10 +60,6 @@ export function stepsFor(parts: readonly Part[], facts: UpgradeFacts): Step[] {
 
 function upgradeStep(part: Pick<Part, 'kind' | 'name'>, commands: readonly string[], costs: readonly string[]): Step {
   return { kind: part.kind, name: part.name, title: `upgrade ${partText(part)}`, commands, costs };
-}
-
-function groupsOn(node: string, { groups }: Status): string[] {
-  return Object.keys(groups).filter((name) => groups[name]?.owner === node);
 }
 
 function backupStep({ versions, platform, status }: UpgradeFacts): Step {
@@ -107,7 +103,7 @@ function coordinatorStep(part: Part, facts: UpgradeFacts): Step {
 }
 
 function agentStep(node: string, { status, timing = LEASE_PROFILES.default }: UpgradeFacts): Step {
-  const groups = groupsOn(node, status);
+  const groups = runsOn(node, status.groups);
   const leftMs = timing.leaseMs - timing.stopMs;
   const stranded = Object.entries(status.groups).flatMap(([name, group]) =>
     group.owner === node && (successor(group) ?? ruledOut(group)) === undefined ? [name] : [],

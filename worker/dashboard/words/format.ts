@@ -1,7 +1,6 @@
 /** Formats names, addresses, durations and times. Times are in the reader's time zone. */
 
-import { withTimestamps } from '../../../messages/free-text.ts';
-import { namesText } from '../../../schemas/phrases.ts';
+import { namesText, withTimestamps } from '../../../schemas/phrases.ts';
 import type { Group, View } from '../view.ts';
 
 /** A heading with more names does not fit on a phone. */

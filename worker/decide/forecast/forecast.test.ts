@@ -5,11 +5,11 @@ import type { Simulation } from '../../../schemas/api/api.ts';
 import { LEASE_PROFILES, MAX_GROUPS, MAX_NODES } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
 import { cpuMs } from '../../../test/cost.ts';
+import { beginForecast, type WhatIf } from '../index.ts';
 import { violationsIn } from '../placement/testing/reasons.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
 import { db, measured, nothing, running, simulate } from '../testing/forecast.ts';
-import { beginForecast, type WhatIf } from './index.ts';
 
 const T = LEASE_PROFILES.default;
 

@@ -19,7 +19,7 @@ import { liveNode, lostSince } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
 import { droppedPrimary } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
-import { memoized } from '../model/memo.ts';
+import { memoizedByGroup } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
 import { isEqual, mapGroups, nodesOf, supports, withGroup, withLive, withoutKeys } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Instance, InstanceReport } from '../model/state.ts';
@@ -120,10 +120,9 @@ const culpritOf = ({ resources }: InstanceReport) =>
   resources.find((one) => one.state === 'failed') ?? resources.find((one) => one.reason !== undefined);
 
 /** The nodes that serve it, in the order of `on`. */
-export const servingNodes = memoized((state, name, now): readonly string[] => {
-  const group = state.durable.groups[name];
-  return group === undefined ? [] : nodesOf(state, name).filter((node) => isServedOn(state, group, node, now));
-});
+export const servingNodes = memoizedByGroup([], (state, group, now): readonly string[] =>
+  nodesOf(state, group.name).filter((node) => isServedOn(state, group, node, now)),
+);
 
 type ReportedState = Pick<GroupReport, 'state' | 'resources'>;
 

@@ -1,5 +1,5 @@
 /** Caches what is derived from a state. A state is never changed in place, so each derived value is computed once for it. */
-import type { ClusterState } from './state.ts';
+import type { ClusterState, GroupRecord } from './state.ts';
 
 /** @returns the same function, which computes the value of each object once. */
 export function computedOnce<K extends object, T>(compute: (of: K) => Exclude<T, undefined>): (of: K) => T {
@@ -13,7 +13,7 @@ export function computedOnce<K extends object, T>(compute: (of: K) => Exclude<T,
   };
 }
 
-type Derive<T> = (state: ClusterState, name: string, now: number) => T;
+type Derive<T, Of = string> = (state: ClusterState, of: Of, now: number) => T;
 
 /** @returns the same function, with its results cached by name for the latest state and moment. */
 export function memoized<T>(derive: Derive<T>): Derive<T> {
@@ -33,4 +33,12 @@ export function memoized<T>(derive: Derive<T>): Derive<T> {
     of.values.set(name, { value });
     return value;
   };
+}
+
+/** Like {@link memoized}, for a value of a group. @param absent the value for a group that does not exist. */
+export function memoizedByGroup<T>(absent: NoInfer<T>, derive: Derive<T, GroupRecord>): Derive<T> {
+  return memoized((state, name, now) => {
+    const group = state.durable.groups[name];
+    return group === undefined ? absent : derive(state, group, now);
+  });
 }

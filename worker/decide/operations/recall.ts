@@ -7,7 +7,7 @@ import { markDataStale } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
-import { memberSince, newNode, withNode, withoutKeys, withVolatile } from '../model/records.ts';
+import { memberSince, membersOf, newNode, withNode, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { withBarred } from './node-actions.ts';
 
@@ -22,7 +22,7 @@ export function isNewerProof(known: NodeRecord | undefined, { publicKey, since }
 export function onRecall(before: ClusterState, { node, publicKey, since }: EventOf<'recall'>, now: number): Outcome {
   const known = before.durable.nodes[node];
   if (!isNewerProof(known, { publicKey, since })) return { state: before, effects: [] };
-  const others = Object.values(before.durable.nodes).filter(({ name, removed }) => !removed && name !== node);
+  const others = membersOf(before).filter((name) => name !== node);
   if (others.length >= MAX_NODES)
     return refuse(
       before,

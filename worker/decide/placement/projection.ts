@@ -13,7 +13,7 @@ import { hasBegun, isServedOn, runsEverywhere } from '../instances/instances.ts'
 import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { inForce, maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
-import { memoized } from '../model/memo.ts';
+import { memoized, memoizedByGroup } from '../model/memo.ts';
 import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
@@ -141,10 +141,9 @@ function possibleOwners(state: ClusterState, group: GroupRecord, projection: Pro
 }
 
 /** True if the best node is not eligible yet, so that the next owner depends on which node is ready first. */
-export const isUndecided = memoized((state, name, now): boolean => {
-  const group = state.durable.groups[name];
+export const isUndecided = memoizedByGroup(false, (state, group, now): boolean => {
   const projection = projectionOf(state, now);
-  if (group === undefined || plannedNodes(projection, name).length === 0 || steadyNode(state, name, now) !== undefined)
+  if (plannedNodes(projection, group.name).length === 0 || steadyNode(state, group.name, now) !== undefined)
     return false;
   const [best, other] = possibleOwners(state, group, projection, now).toSorted(
     (a, b) => (b.score ?? 0) - (a.score ?? 0),

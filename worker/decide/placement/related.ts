@@ -9,7 +9,7 @@ import { currentOwner } from '../leases/lease.ts';
 import { awaitsFirstReport, isGone, ownerReports } from '../leases/liveness.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import { computedOnce, memoized } from '../model/memo.ts';
+import { computedOnce, memoizedByGroup } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { needsMoveOf } from './needs.ts';
 
@@ -63,17 +63,16 @@ export function leadersOf(state: ClusterState, name: string): readonly string[] 
 }
 
 /** True if the group is about to leave its node for a reason other than preemption. */
-export const isLeavingAnyway = memoized((state, name, now): boolean => {
-  const group = state.durable.groups[name];
-  const owner = group === undefined ? undefined : currentOwner(state, group, now);
-  if (group === undefined || owner === undefined || isPinnedToOwner(state, group, now)) return false;
-  const config = state.durable.config?.groups[name];
+export const isLeavingAnyway = memoizedByGroup(false, (state, group, now): boolean => {
+  const owner = currentOwner(state, group, now);
+  if (owner === undefined || isPinnedToOwner(state, group, now)) return false;
+  const config = state.durable.config?.groups[group.name];
   if (config === undefined || group.desired === 'stopped' || !config.on.includes(owner)) return true;
   const node = state.durable.nodes[owner];
   if (node === undefined || node.removed || node.mode === 'standby') return true;
   if (state.volatile.nodes[owner]?.leaving === true || needsMoveOf(state, group) !== undefined) return true;
   if (group.target !== null && group.target.node !== owner) return true;
-  return leadersOf(state, name).some(
+  return leadersOf(state, group.name).some(
     (leader) => isAway(state, leader, owner, now) || isLeavingAnyway(state, leader, now),
   );
 });

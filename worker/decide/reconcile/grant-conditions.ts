@@ -13,7 +13,7 @@ import { missingSinceRestore, unreportedSinceStart } from '../leases/history.ts'
 import { claimProblem, currentOwner, freeAtOnce, isSuperseded, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
 import { promisingNodes, voterViolation } from '../leases/voters.ts';
-import { memoized } from '../model/memo.ts';
+import { memoizedByGroup } from '../model/memo.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { apartOn } from '../placement/displacement.ts';
 import { firstOwnerBlocker, initialProbeBlocker, precedenceBlocker } from '../placement/first-owner.ts';
@@ -90,10 +90,7 @@ export function successors(state: ClusterState, group: GroupRecord, now: number)
 }
 
 /** Memoized: every reply covers every group, so the replies of one commit share the ranking. */
-const successorsOf = memoized((state, name, now): readonly Candidate[] => {
-  const group = state.durable.groups[name];
-  return group === undefined ? [] : successors(state, group, now);
-});
+const successorsOf = memoizedByGroup<readonly Candidate[]>([], successors);
 
 /** @returns why the claim is refused; empty: it is granted. */
 export function claimRefusal(claimant: Claimant): ReturnType<Condition> {

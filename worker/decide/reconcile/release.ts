@@ -4,7 +4,7 @@ import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
-import { memoized } from '../model/memo.ts';
+import { memoized, memoizedByGroup } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { isStoppingAnywhere } from '../placement/instance-order.ts';
 import { chosen, ownReasonToLeave, rank } from '../placement/ranking.ts';
@@ -39,14 +39,13 @@ export function leavingFirst(state: ClusterState, name: string, now: number): st
 }
 
 /** @returns why the group must leave its owner, now or after its dependants; undefined if it stays. */
-export const reasonToLeave = memoized((state, name, now): string | undefined => {
-  const group = state.durable.groups[name];
-  if (group === undefined || group.lease === null || isPinnedToOwner(state, group, now)) return undefined;
+export const reasonToLeave = memoizedByGroup(undefined, (state, group, now): string | undefined => {
+  if (group.lease === null || isPinnedToOwner(state, group, now)) return undefined;
   return (
     ownReasonToLeave(state, group, now) ??
     followed(state, group, now) ??
     displaced(state, group, now) ??
-    separated(state, name, now)
+    separated(state, group.name, now)
   );
 });
 
@@ -112,14 +111,10 @@ function isTaken(state: ClusterState, group: GroupRecord, place: string, now: nu
   });
 }
 
-const nextPlace = memoized((state, name, now): string | undefined => {
-  const group = state.durable.groups[name];
-  return group === undefined ? undefined : chosen(rank(state, group, now));
-});
+const nextPlace = memoizedByGroup(undefined, (state, group, now) => chosen(rank(state, group, now)));
 
-const elsewhere = memoized((state, name, now): string | undefined => {
-  const group = state.durable.groups[name];
-  if (group === undefined || notReady(state, name, now).length > 0) return undefined;
+const elsewhere = memoizedByGroup(undefined, (state, group, now): string | undefined => {
+  if (notReady(state, group.name, now).length > 0) return undefined;
   // `failover: manual` applies to failures, and this would be a clean release
   const candidates = rank(state, group, now, { asked: true });
   const free = ({ node, eligible }: Candidate) => eligible && coveredElsewhere(state, group, now, node).length === 0;

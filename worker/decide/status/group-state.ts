@@ -17,7 +17,7 @@ import { frozenUntil, haltedReason, startBlocker, unmanagedReason } from '../lea
 import { isAbandoned } from '../leases/paused.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { Effect, Outcome } from '../model/events.ts';
-import { memoized } from '../model/memo.ts';
+import { memoized, memoizedByGroup } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
 import { iso, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
@@ -227,10 +227,7 @@ function chainText(state: ClusterState, first: string, now: number): string | un
   return `for ${shown.join(', which waits for ')}, which ${stateText(end.state)}${why}`;
 }
 
-const shownOf = memoized((state, name, now): Shown => {
-  const group = state.durable.groups[name];
-  return group === undefined ? { state: 'stopped' } : groupState(state, group, now);
-});
+const shownOf = memoizedByGroup({ state: 'stopped' }, groupState);
 
 /** Why an expired lease of a removed group is still on record. */
 function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {

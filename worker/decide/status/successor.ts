@@ -5,7 +5,7 @@ import type { Candidate } from '../../../schemas/api/decisions.ts';
 import { runsEverywhere } from '../instances/instances.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
-import { memoized } from '../model/memo.ts';
+import { memoized, memoizedByGroup } from '../model/memo.ts';
 import { mapValues, withVolatile } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { precedenceOf } from '../placement/precedence.ts';
@@ -48,13 +48,12 @@ function missingPrerequisite(state: ClusterState, name: string, now: number): st
 }
 
 /** True if the group stays on its node, or can fail over without an operator. */
-const isGoingToRun = memoized((state, name, now): boolean => {
-  const group = state.durable.groups[name];
-  if (group === undefined || group.desired === 'stopped') return false;
-  if (runsEverywhere(state, name)) return isUpAnyway(state, name, now);
+const isGoingToRun = memoizedByGroup(false, (state, group, now): boolean => {
+  if (group.desired === 'stopped') return false;
+  if (runsEverywhere(state, group.name)) return isUpAnyway(state, group.name, now);
   if (holderOf(state, group, now) !== undefined) return true;
-  if (isPinnedToOwner(state, group, now) || missingPrerequisite(state, name, now) !== undefined) return false;
-  if (!leadersOf(state, name).every((leader) => isGoingToRun(state, leader, now))) return false;
+  if (isPinnedToOwner(state, group, now) || missingPrerequisite(state, group.name, now) !== undefined) return false;
+  if (!leadersOf(state, group.name).every((leader) => isGoingToRun(state, leader, now))) return false;
   return rank(state, group, now, { exceptOwner: true }).some(({ reasons }) =>
     reasons.every((reason) => reason.rule === 'not-with' || !isViolation(reason)),
   );

@@ -3,7 +3,7 @@ import { deepEqual, ok } from 'node:assert/strict';
 import { type Simulation, simulationSchema } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ResourceReport } from '../../../schemas/wire/report.ts';
-import { beginForecast, type WhatIf } from '../forecast/index.ts';
+import { beginForecast, type WhatIf } from '../index.ts';
 import type { ClusterState } from '../model/state.ts';
 import { TestCluster } from './cluster.ts';
 

@@ -1,9 +1,8 @@
 /** The short title of a notice, for a phone. */
 
-import { withTimestamps } from '../../../messages/free-text.ts';
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import { formatElapsed } from '../../../schemas/duration.ts';
-import { someOf } from '../../../schemas/phrases.ts';
+import { someOf, withTimestamps } from '../../../schemas/phrases.ts';
 import { operationResult } from './alarm.ts';
 
 type Phrase = (notice: Notice & { readonly what: string; readonly is: string; readonly where: string }) => string;
