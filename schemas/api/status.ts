@@ -29,6 +29,8 @@ export type GroupState = (typeof groupStates)[number];
 export const nodeStates = ['ready', 'standby', 'lost', 'removed'] as const;
 export type NodeState = (typeof nodeStates)[number];
 
+/** The cause behind `reason`. Absent from 0.1.0; later versions may add codes. */
+const reasonCodeSchema = z.string();
 /** A pause of a group or the maintenance of a node. */
 const pausedSchema = z.object({ since: at, until: at, reason: z.string() });
 /** A resource failure that waits for an operator. `hold`: the group is unmanaged. `stop`: it is stopped everywhere. */
@@ -77,6 +79,7 @@ const outageSchema = z.object({
   settling: z.literal(true).optional(),
   /** Why `survives` or `takeover` is false, as text. */
   reason: z.string().optional(),
+  reasonCode: reasonCodeSchema.optional(),
 });
 export type Outage = z.infer<typeof outageSchema>;
 
@@ -239,6 +242,7 @@ export const statusSchema = z.object({
       since: at,
       /** Why the group does not run. */
       reason: z.string().optional(),
+      reasonCode: reasonCodeSchema.optional(),
       reasonParts: reasonPartsSchema.optional(),
       /** When it was last served, as far as is known. Present while it is not served although it should be. */
       unservedSince: at.optional(),
@@ -332,6 +336,7 @@ export const whySchema = z.object({
   owner: nameSchema.nullable(),
   epoch: z.int(),
   reason: z.string().optional(),
+  reasonCode: reasonCodeSchema.optional(),
   reasonParts: reasonPartsSchema.optional(),
   ...serviceFields,
   paused: pausedSchema.optional(),

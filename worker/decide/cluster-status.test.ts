@@ -93,17 +93,16 @@ test('status shows the nodes that a restored coordinator waits for', () => {
   cluster.wait(TAKEOVER_MS);
   cluster.askForEpochs(['bob']);
   deepEqual(statusOf(cluster.state, cluster.now).restored?.waitingFor, ['alice', 'carol']);
-  match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /waiting for alice, carol/);
+  equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'restored');
+  match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /alice, carol/);
 });
 
 test('why names the successor of a lost owner, or the lack of one', () => {
   const stored = { lastGrant: null, refusals: [] };
   const cluster = TestCluster.running('alice');
   cluster.wait(leaseMs + 1, ['bob']);
-  match(
-    whyOf(cluster.state, 'db', cluster.now, stored)?.reason ?? '',
-    /alice is lost; when its lease has expired, bob takes over/,
-  );
+  equal(whyOf(cluster.state, 'db', cluster.now, stored)?.reasonCode, 'owner-lost');
+  match(whyOf(cluster.state, 'db', cluster.now, stored)?.reason ?? '', /^alice .*bob takes over/);
   cluster.handle({ type: 'node-standby', node: 'bob', operation: 'o' });
   match(whyOf(cluster.state, 'db', cluster.now, stored)?.reason ?? '', /no other node can take it/);
 });

@@ -108,10 +108,8 @@ const partsOf = computedOnce(({ resources }: GroupConfig): Part[] =>
 
 /** The fields that `status` and `why` share. */
 function summaryOf(state: ClusterState, group: GroupRecord, now: number) {
-  const shown = groupState(state, group, now);
   return {
-    ...shown,
-    ...(shown.reason !== undefined && { reasonParts: shown.reasonParts ?? [] }),
+    ...groupState(state, group, now),
     owner: ownerOf(state, group, now) ?? null,
     epoch: group.lease?.epoch ?? 0,
     ...doubtsOf(state, group, now),

@@ -2,6 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Operation } from '../../schemas/api/api.ts';
 import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { statusOf } from './cluster-status.ts';
 import { nextTick } from './controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 import { ruled } from './testing/cluster-with-agents.ts';
@@ -315,7 +316,8 @@ describe('the state that is shown', () => {
     const cluster = new TestCluster();
     for (const node of ['alice', 'bob', 'carol']) cluster.handle({ type: 'node-standby', node, operation: node });
     equal(shown(cluster), 'waiting');
-    match(cluster.events.find(({ kind }) => kind === 'group.waiting')?.detail ?? '', /carol is drained/);
+    equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'standby');
+    equal(cluster.eventParams('group.waiting')?.reason, statusOf(cluster.state, cluster.now).groups.db?.reason);
   });
 
   test('is stopping, not stopped, while a lost owner may still run it', () => {

@@ -9,6 +9,7 @@ import { statusOf, whyOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import {
   ClusterWithAgents,
+  reasonCodeOf,
   reasonOf,
   ruled,
   SOON_MS,
@@ -72,7 +73,8 @@ test('an agent without the capability is not sent the group, and status shows th
   cluster.agent('bob').reportFields = { abilities: [] };
   cluster.runFor(SOON_MS);
   equal(stateOf(cluster, 'web'), 'degraded');
-  match(reasonOf(cluster, 'web'), /bob .*agent is too old/);
+  equal(reasonCodeOf(cluster, 'web'), 'instances-down');
+  match(reasonOf(cluster, 'web'), /bob .*too old/);
 });
 
 test('a leased group keeps running if no agent can run it without a lease', () => {
@@ -324,7 +326,8 @@ describe('by a new document', () => {
     apply(cluster, { web: leased });
     cluster.runFor(10 * SOON_MS);
     deepEqual([cluster.place('web'), stateOf(cluster, 'web')], ['', 'waiting']);
-    match(reasonOf(cluster, 'web'), /carol still has web of web without a lease .*confirm-dead carol/);
+    equal(reasonCodeOf(cluster, 'web'), 'refuses');
+    match(reasonOf(cluster, 'web'), /^carol .*web of web.*confirm-dead carol/);
     cluster.cutOff('carol', false);
     cluster.runFor(SOON_MS);
     deepEqual([servedOn(cluster), cluster.place('web')], [[], 'alice']);
@@ -350,7 +353,8 @@ describe('by a new document', () => {
     apply(cluster, {});
     cluster.runFor(SOON_MS);
     equal(stateOf(cluster, 'web'), 'stopping');
-    match(reasonOf(cluster, 'web'), /removed from the configuration; carol is lost .*confirm-dead carol/);
+    equal(reasonCodeOf(cluster, 'web'), 'group-removed');
+    match(reasonOf(cluster, 'web'), /confirm-dead carol/);
     cluster.handle({ type: 'confirm-dead', node: 'carol' });
     equal(stateOf(cluster, 'web'), undefined);
   });
@@ -363,7 +367,8 @@ describe('by a new document', () => {
     apply(cluster, { web: everywhere, app: { resources: [{ ...unit('app'), id: 'app' }] } });
     cluster.runFor(10 * SOON_MS);
     deepEqual([cluster.place('app'), stateOf(cluster, 'app')], ['', 'waiting']);
-    match(reasonOf(cluster, 'app'), /carol has not released its unit app.*confirm-dead carol/);
+    equal(reasonCodeOf(cluster, 'app'), 'waits-for');
+    match(reasonOf(cluster, 'app'), /carol .*unit app.*confirm-dead carol/);
     cluster.cutOff('carol', false);
     cluster.runFor(SOON_MS);
     equal(cluster.place('app'), 'alice');

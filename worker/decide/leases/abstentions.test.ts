@@ -191,7 +191,8 @@ describe('a node that still abstains although the owner reports', () => {
   test('is named if that lasts', () => {
     const { outage } = renewed(['bob', 'carol'], 12);
     deepEqual([outage?.takeover, outage?.settling], [false, undefined]);
-    match(outage?.reason ?? '', /^bob and carol abstain since a coordinator outage, until alice reaches them/);
+    equal(outage?.reasonCode, 'abstains');
+    match(outage?.reason ?? '', /^bob and carol .* alice /);
   });
 
   test('leaves the takeover to another voter, and status warns when that one is drained', () => {

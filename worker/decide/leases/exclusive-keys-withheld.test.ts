@@ -101,7 +101,8 @@ describe('a group that gains a resource', () => {
     }
     equal(shown(cluster, 'web').state, 'degraded');
     cluster.handle({ type: 'apply', config: more });
-    match(shown(cluster, 'web').reason ?? '', /^bob does not reach the coordinator and keeps running it on/);
+    equal(shown(cluster, 'web').reasonCode, 'lives-on-promises');
+    match(shown(cluster, 'web').reason ?? '', /^bob /);
     // another node may have it at once
     cluster.handle({ type: 'apply', config: documentOf({ ...BEFORE, db: 'alice: disk mysql ftp' }) });
     deepEqual(unitsOf(cluster.report('alice', { leases: renewals(['db']), revision: 1 }), 'db'), [

@@ -47,7 +47,8 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
     equal(shown().state, 'running');
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', web: 'bob: nginx mysql' }) });
     equal(shown().state, 'starting');
-    match(shown().reason ?? '', /waits for db.*alice has not released its unit mysql\.service yet/);
+    equal(shown().reasonCode, 'waits-for');
+    match(shown().reason ?? '', /db.*alice .*unit mysql\.service/);
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
     equal(shown().state, 'starting', 'bob has yet to start it');
     cluster.reportWithoutEpochs('bob', { leases: renewals(['web']), groups: [runs(cluster, 'bob', 'web')] });

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
@@ -160,11 +160,13 @@ describe('no node is granted a group', () => {
     const { cluster } = runs();
     cluster.handle(pause());
     cluster.wait(TAKEOVER_MS - 1, ['bob', 'carol']);
-    match(shown(cluster)?.reason ?? '', /^alice is lost; the group is paused until/);
+    equal(shown(cluster)?.reasonCode, 'group-paused');
+    match(shown(cluster)?.reason ?? '', /^alice /);
     cluster.wait(TAKEOVER_MS, ['bob', 'carol']);
     equal(claim(cluster, 'bob'), 'never');
     equal(shown(cluster)?.state, 'waiting');
-    match(shown(cluster)?.reason ?? '', /^the group is paused until/);
+    equal(shown(cluster)?.reasonCode, 'group-paused');
+    equal(shown(cluster)?.reason?.includes('alice'), false);
     cluster.handle(resume());
     equal(claim(cluster, 'bob'), 'after');
   });
@@ -199,7 +201,8 @@ describe('no node is granted a group', () => {
           detail: 'new kernel',
         },
       ]);
-      match(shown(cluster)?.reason ?? '', /alice, which has it, is in maintenance/);
+      equal(shown(cluster)?.reasonCode, 'maintenance');
+      match(shown(cluster)?.reason ?? '', /alice/);
     }
     equal(claim(forced.cluster, 'alice'), 'never');
     forced.cluster.handle(ready());
@@ -222,10 +225,8 @@ describe('a node in maintenance', () => {
     equal(claim(cluster, 'alice'), 'never');
     equal(claim(cluster, 'bob'), 'now');
     const reason = shown(cluster)?.candidates.find(({ node }) => node === 'alice')?.reasons[0];
-    match(
-      reasonText(reason ?? { rule: 'owner' }),
-      /^is in maintenance until .*\(new kernel\); `holdfast node ready NODE` ends it/,
-    );
+    partialDeepStrictEqual(reason, { rule: 'maintenance', detail: 'new kernel' });
+    match(reasonText(reason ?? { rule: 'owner' }), /`holdfast node ready NODE`/);
     equal(statusOf(cluster.state, cluster.now).nodes.alice?.maintenance?.reason, 'new kernel');
   });
 
@@ -303,7 +304,9 @@ describe('a pause', () => {
   });
 
   test('needs a group', () => {
-    match(new TestCluster().handle(pause('web')).refused?.detail ?? '', /no group web .*there are: db/);
+    const { refused } = new TestCluster().handle(pause('web'));
+    equal(refused?.code, 'group-unknown');
+    match(refused?.detail ?? '', /web .* db/);
     equal(new TestCluster(config({})).handle(pause(null)).refused?.code, 'not-possible');
     equal(new TestCluster().handle(resume('web')).refused?.code, 'group-unknown');
   });

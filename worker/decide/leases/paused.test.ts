@@ -121,14 +121,8 @@ describe('after the end of a pause nobody is granted the group', () => {
     cluster.now += leaseMs + 1;
     cluster.handle(resume);
     equal(cluster.isGranted(2 * TAKEOVER_MS), false);
-    match(
-      cluster.shown?.reason ?? '',
-      /^alice is lost and may still run it, as it does not know that the pause is over/,
-    );
-    match(
-      cluster.shown?.reason ?? '',
-      /`holdfast confirm-dead alice` \(only if it is switched off\); then bob takes over/,
-    );
+    equal(cluster.shown?.reasonCode, 'pause-extension');
+    match(cluster.shown?.reason ?? '', /^alice .*pause is over.*`holdfast confirm-dead alice`.*switched off.* bob /);
     equal(cluster.isGranted(1.01 * HOUR), true);
   });
 
@@ -238,38 +232,41 @@ describe('for a silent owner that is unaware of the end of the pause, status sho
     cluster.wait(TAKEOVER_MS + 1, ['bob', 'carol']);
     cluster.handle(resume);
     then(cluster);
-    return [cluster.shown?.state, cluster.shown?.reason ?? ''] as const;
+    return { reason: '', ...cluster.shown };
   };
-  const until = /its lease expires at 20\S+Z, or at once after `holdfast confirm-dead alice`/;
+  const until = /20\S+Z.*`holdfast confirm-dead alice`/;
 
   test('until when a stopped or removed group may still run there', () => {
     const stopped = silent((cluster) => cluster.handle({ type: 'group-stop', group: 'db', operation: 'o1' }));
     const removed = silent((cluster) => cluster.handle({ type: 'apply', config: config({ web: ['bob'] }) }));
-    for (const [state, reason] of [stopped, removed]) {
+    for (const { state, reason } of [stopped, removed]) {
       equal(state, 'stopping');
       match(reason, until);
     }
-    match(removed[1], /^removed from the configuration/);
+    deepEqual([stopped.reasonCode, removed.reasonCode], ['pause-extension', 'group-removed']);
   });
 
   test('that no node takes over a group that may run nowhere else', () => {
-    const [state, reason] = silent((cluster) => cluster.handle({ type: 'apply', config: config({ db: ['alice'] }) }));
+    const { state, reason, reasonCode } = silent((cluster) =>
+      cluster.handle({ type: 'apply', config: config({ db: ['alice'] }) }),
+    );
     equal(state, 'waiting');
     match(reason, until);
+    equal(reasonCode, 'pause-extension');
     match(reason, /then no other node can take it/);
   });
 
   test('that the machine which reports under its name is another one', () => {
-    const [, reason] = silent((cluster) => {
+    const { reason, reasonCode } = silent((cluster) => {
       cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'of another disk' });
       cluster.report('alice', { ...able, incarnation: 'alice-2', epochs: {} });
     });
-    match(reason, /^another machine reports as alice; the one before is lost and may still run it/);
+    equal(reasonCode, 'owner-replaced');
     match(reason, until);
   });
 
   test('that its machine has rebooted, and is not lost', () => {
-    const [, reason] = silent((cluster) =>
+    const { reason, reasonCode } = silent((cluster) =>
       cluster.report('alice', {
         ...able,
         incarnation: 'alice-2',
@@ -277,23 +274,23 @@ describe('for a silent owner that is unaware of the end of the pause, status sho
         quarantineMs: TAKEOVER_MS,
       }),
     );
-    match(reason, /^alice has restarted; when its lease has expired, bob takes over/);
+    equal(reasonCode, 'owner-restarted');
+    match(reason, /^alice .* bob /);
   });
 
   test('the remaining wait of the claimant after the extension has expired', () => {
-    const [state, reason] = silent((cluster) => cluster.wait(1.01 * HOUR, ['bob', 'carol']));
+    const { state, reason, reasonCode } = silent((cluster) => cluster.wait(1.01 * HOUR, ['bob', 'carol']));
     equal(state, 'waiting');
-    match(
-      reason,
-      /bob takes over when it has waited as long by its own clock, or at once after `holdfast confirm-dead/,
-    );
+    equal(reasonCode, 'claimant-waits');
+    match(reason, /^bob .*`holdfast confirm-dead alice`/);
   });
 
   test('during the pause that the owner may still run the group', () => {
     const cluster = new Paused();
     cluster.names(HOUR);
     cluster.wait(leaseMs + 1, ['bob', 'carol']);
-    match(cluster.shown?.reason ?? '', /^alice is lost and may still run it; the group is paused until/);
+    equal(cluster.shown?.reasonCode, 'group-paused');
+    match(cluster.shown?.reason ?? '', /^alice .*may still run it;/);
   });
 });
 

@@ -1,4 +1,4 @@
-import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
@@ -123,11 +123,9 @@ describe('a group is granted where its data is complete', () => {
     aliceDies(cluster);
     deepEqual(rules(cluster, 'bob'), ['copy-behind']);
     equal(cluster.claim('bob').grants.length, 0);
-    match(
-      reasonText(against(cluster, 'bob')[0] ?? { rule: 'removed' }, { group: 'db', node: 'bob' }),
-      /may lack writes: alice.*Connecting, DUnknown.*--accept-risk=lose-newer-writes/,
-    );
-    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /bob may lack writes/);
+    partialDeepStrictEqual(against(cluster, 'bob'), [{ owner: 'alice', connection: 'Connecting', disk: 'DUnknown' }]);
+    equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'no-eligible-node');
+    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /bob .*--accept-risk=lose-newer-writes/);
     cluster.restart();
     cluster.report('bob');
     deepEqual(rules(cluster, 'bob'), ['copy-behind'], 'it is kept');
@@ -319,7 +317,10 @@ describe('newer writes are discarded only on explicit request', () => {
   it('but not for a disk that has no complete data at all', () => {
     const cluster = running();
     aliceDies(cluster, { disk: 'Inconsistent' });
-    match(cluster.handle(forced).refused?.detail ?? '', /has no complete replica: drbd-r0 is Inconsistent here/);
+    partialDeepStrictEqual(against(cluster, 'bob'), [
+      { rule: 'copy-unfit', resource: 'drbd-r0', disk: 'Inconsistent' },
+    ]);
+    match(cluster.handle(forced).refused?.detail ?? '', /drbd-r0 .*Inconsistent/);
   });
 });
 

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
@@ -120,7 +120,10 @@ describe('C2, C3: a takeover', () => {
     deepEqual(cluster.claim('carol').grants, []);
     deepEqual(cluster.decision?.reasons, [{ rule: 'not-voter', voters: ['alice', 'bob'] }]);
     equal(statusOf(cluster.state, cluster.now).groups.db?.state, 'waiting');
-    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /carol was not a voter/);
+    equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'no-eligible-node');
+    partialDeepStrictEqual(statusOf(cluster.state, cluster.now).groups.db?.candidates, [
+      { node: 'carol', reasons: [{ rule: 'not-voter' }] },
+    ]);
     cluster.report('bob');
     equal(cluster.claim('bob').grants.length, 1);
   });
@@ -289,7 +292,8 @@ describe('a group whose owner runs on promises', () => {
     }
     const shown = statusOf(cluster.state, cluster.now).groups.db;
     equal(shown?.state, 'degraded');
-    match(shown?.reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);
+    equal(shown?.reasonCode, 'lives-on-promises');
+    match(shown?.reason ?? '', /^alice .* bob/);
     deepEqual(cluster.state.volatile.awaited, {});
     equal(cluster.renew('alice', 1).leases[0]?.verdict, 'renewed', 'it goes on when its owner is heard of again');
     cluster.report('bob');
@@ -336,10 +340,8 @@ describe('a group whose owner runs on promises', () => {
       cluster.tickAfter(renewMs, ['carol']);
     }
     equal(cluster.group().lease?.epoch, 1);
-    match(
-      statusOf(cluster.state, cluster.now).groups.db?.reason ?? '',
-      /removed from the configuration; alice is lost/,
-    );
+    equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'group-removed');
+    match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /alice is lost/);
     cluster.handle({ type: 'apply', config: config({ db: ['alice', 'bob', 'carol'] }) });
     cluster.report('carol');
     deepEqual(cluster.claim('carol').grants, []);

@@ -207,7 +207,8 @@ describe('a failure with the policy stop', () => {
     const cluster = stopped();
     equal(cluster.eventKinds.includes('group.failed'), true);
     deepEqual([shown(cluster)?.state, shown(cluster)?.halted?.kind], ['failed', 'stop']);
-    match(shown(cluster)?.reason ?? '', /ip failed on alice .*: no carrier; .*`holdfast group cleanup db`/);
+    equal(shown(cluster)?.reasonCode, 'group-halted');
+    match(shown(cluster)?.reason ?? '', /ip .*alice .*no carrier.*`holdfast group cleanup db`/);
     equal(cluster.report('bob').observed[0]?.claim, 'never');
     cluster.claim('bob');
     partialDeepStrictEqual(cluster.decision, {
@@ -372,7 +373,7 @@ describe('a failure with the policy hold', () => {
     lost.cluster.report('bob');
     lost.cluster.wait(5_000, ['bob', 'carol']);
     equal(shown(lost.cluster)?.halted, undefined);
-    match(shown(lost.cluster)?.state ?? '', /starting/);
+    equal(shown(lost.cluster)?.state, 'starting');
     const renewal = lost.cluster.report('bob').observed[0]?.renewal ?? null;
     const reply = lost.cluster.report('bob', { claims: [{ group: 'db', renewal, seenForMs: 5_000 }] });
     equal(reply.grants.length, 1);
@@ -415,7 +416,7 @@ describe('a group that is up without all of its resources', () => {
     reported(cluster, epoch, 'degraded');
     equal(cluster.state.durable.operations.start, undefined);
     partialDeepStrictEqual(eventOf(cluster, 'operation.finished'), { params: { type: 'start', state: 'succeeded' } });
-    match(eventOf(cluster, 'operation.finished')?.detail ?? '', /degraded/);
+    match(String(cluster.eventParams('operation.finished')?.progress), /degraded/);
 
     cluster.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });

@@ -4,7 +4,7 @@ import { NEEDS_CALM_MS, NEEDS_FORGET_MS, NEEDS_STEADY_MS } from '../../../schema
 import { REPORTS_NEEDS } from '../../../schemas/wire/capabilities.ts';
 import { nextTick } from '../controllers.ts';
 import { TAKEOVER_MS } from '../testing/cluster.ts';
-import { reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
+import { reasonCodeOf, reasonOf, SOON_MS, stateOf } from '../testing/cluster-with-agents.ts';
 import { Conditions, unmet } from '../testing/conditions.ts';
 import { random } from '../testing/random.ts';
 import { violationsOf } from './testing/reasons.ts';
@@ -72,7 +72,8 @@ describe('needs of a group', () => {
     const answer = cluster.renew('alice', epoch, fields).leases[0];
     equal(answer?.verdict === 'renewed' && answer.order, 'release');
     equal(stateOf(cluster, 'db'), 'moving');
-    match(reasonOf(cluster, 'db'), /^alice does not meet `service haproxy`: it is inactive; bob does$/);
+    equal(reasonCodeOf(cluster, 'db'), 'releasing');
+    match(reasonOf(cluster, 'db'), /^alice .*`service haproxy`: it is inactive; bob /);
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'bob');
   });
@@ -91,7 +92,8 @@ describe('needs of a group', () => {
     }
     deepEqual(cluster.log, []);
     equal(stateOf(cluster, 'db'), 'degraded');
-    match(reasonOf(cluster, 'db'), /alice does not meet .*; it stays there until another node can take it/);
+    equal(reasonCodeOf(cluster, 'db'), 'need-unmet');
+    match(reasonOf(cluster, 'db'), /alice .*stays there/);
     equal(kinds.filter((kind) => kind === 'group.degraded').length, 1);
   });
 
@@ -140,7 +142,8 @@ describe('needs of a group', () => {
     const { cluster } = conditions;
     conditions.set({ carol: true });
     cluster.runFor(1_000);
-    match(reasonOf(cluster, 'db'), /carol takes it at 20.*, if it meets them until then/);
+    equal(reasonCodeOf(cluster, 'db'), 'need-unmet');
+    match(reasonOf(cluster, 'db'), /carol .* 20\S+Z/);
     cluster.runFor(NEEDS_STEADY_MS - 1_500);
     equal(cluster.place('db'), 'bob');
     cluster.runFor(1_500);

@@ -60,7 +60,8 @@ test('the owner defers its starts until the other group runs the volume, and the
   aliceStopsVolume(cluster);
   equal(isDeferred(cluster), true);
   equal(shown(cluster)?.state, 'starting');
-  match(shown(cluster)?.reason ?? '', /^waits for data, which is starting \(a resource that has moved there from db/);
+  equal(shown(cluster)?.reasonCode, 'waits-for');
+  match(shown(cluster)?.reason ?? '', /data, .*starting .*from db/);
   const deferring = revisionFor(cluster.state, 'alice');
   bobStartsVolume(cluster);
   equal(isDeferred(cluster), false);
@@ -81,7 +82,8 @@ test('a paused group without the volume keeps the other one waiting, and status 
   aliceStopsVolume(cluster);
   equal(isDeferred(cluster), true);
   equal(shown(cluster)?.state, 'waiting');
-  match(shown(cluster)?.reason ?? '', /waits for data.*paused/);
+  equal(shown(cluster)?.reasonCode, 'waits-for');
+  match(shown(cluster)?.reason ?? '', /data.*paused/);
 });
 
 test('a group that is released meanwhile is not granted again', () => {

@@ -1,7 +1,15 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { whyOf } from '../cluster-status.ts';
-import { reasonOf, ruled, SOON_MS, settled, stateOf, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import {
+  reasonCodeOf,
+  reasonOf,
+  ruled,
+  SOON_MS,
+  settled,
+  stateOf,
+  TAKEOVERS_MS,
+} from '../testing/cluster-with-agents.ts';
 import { violationsOf } from './testing/reasons.ts';
 
 describe('with', () => {
@@ -39,7 +47,8 @@ describe('with', () => {
     cluster.runFor(SOON_MS);
     deepEqual(cluster.log.slice(2), ['-web alice', '-db alice']);
     equal(stateOf(cluster, 'web'), 'waiting');
-    match(reasonOf(cluster, 'web'), /^waits for db, which is stopped \(stopped by an operator\)$/);
+    equal(reasonCodeOf(cluster, 'web'), 'waits-for');
+    match(reasonOf(cluster, 'web'), /db, .*stopped .*operator/);
     cluster.handle({ type: 'group-start', group: 'db', operation: 's2' });
     cluster.runFor(SOON_MS);
     deepEqual(cluster.places, { web: 'alice', db: 'alice' });

@@ -6,6 +6,7 @@ import { statusOf } from '../cluster-status.ts';
 import { config, TAKEOVER_MS } from '../testing/cluster.ts';
 import {
   ClusterWithAgents,
+  reasonCodeOf,
   reasonOf,
   ruled,
   SOON_MS,
@@ -160,7 +161,8 @@ describe('the order of leaving', () => {
     cluster.standby('alice');
     cluster.runFor(TAKEOVERS_MS);
     equal(cluster.place('db'), 'alice');
-    equal(reasonOf(cluster, 'db'), 'the node is drained; web stops first');
+    equal(reasonCodeOf(cluster, 'db'), 'releasing');
+    match(reasonOf(cluster, 'db'), /drained; web /);
     cluster.hangingStops.clear();
     cluster.runFor(SOON_MS);
     deepEqual(cluster.log.slice(2), ['-web alice', '-db alice', '+db bob', '+web bob']);

@@ -3,6 +3,7 @@ import type { Status } from '../../../schemas/api/api.ts';
 import type { CoordinatorPlace } from '../../../schemas/api/warnings.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ClusterState } from '../model/state.ts';
+import { outageCause } from './reason-codes.ts';
 
 /**
  * @param machine the coordinator's machine id, if it has one.
@@ -35,8 +36,8 @@ export function withPlace(status: Status, place: CoordinatorPlace | undefined): 
     const dies = owner !== null && (owner === place.node || owner === status.groups[place.address?.group ?? '']?.owner);
     if (!dies || outage === undefined) return [name, group];
     // The reason why the group would not survive an outage takes precedence.
-    const reason = outage.survives ? `the coordinator dies with ${owner}` : outage.reason;
-    return [name, { ...group, outage: { ...outage, takeover: false, ...(reason === undefined ? {} : { reason }) } }];
+    const cause = outage.survives && outageCause('hosts-coordinator', `the coordinator dies with ${owner}`);
+    return [name, { ...group, outage: { ...outage, takeover: false, ...cause } }];
   });
   return { ...status, coordinator: place, groups: Object.fromEntries(groups) };
 }

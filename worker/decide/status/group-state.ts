@@ -5,6 +5,7 @@ import { clauses, type Phrase, quote, reasonFrom } from '../../../messages/reaso
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
+import type { GroupState } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS, NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { because, namesText, stateText } from '../../../schemas/phrases.ts';
@@ -30,12 +31,13 @@ import { movedResourceWaits, type Wait, waitsOf } from '../reconcile/grant-condi
 import { handoverProblem } from '../reconcile/handover.ts';
 import { replacement } from '../reconcile/needs-failover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
-import { everywhereState, type Shown } from './instances.ts';
+import { everywhereState } from './instances.ts';
 import { mayRunOnPromises } from './outage.ts';
+import { type Shown, shownAs } from './reason-codes.ts';
 import { needsOperator, withReplicationState } from './roles.ts';
 import { downWhileUnmanaged, lastServed } from './served.ts';
 
-/** The state of a group, and the reason in words. */
+/** The state of a group, and the reason as a code and a text. */
 export function groupState(state: ClusterState, group: GroupRecord, now: number): Shown {
   const everywhere = everywhereState(state, group, now);
   if (everywhere !== undefined) return withReplicationState(state, group, everywhere, now);
@@ -45,64 +47,68 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return { state: group.shown };
   const reports = group.lease !== null && ownerReports(state, group.lease, now);
   const voters = reports ? [] : promisingNodes(state, group, now);
-  if (voters.length > 0 && group.lease !== null && isServed(group.run?.state))
-    return {
-      state: 'degraded',
-      reason: `${group.lease.owner} does not reach the coordinator and keeps running it on the promise of ${voters.join(', ')}`,
-    };
+  if (voters.length > 0 && group.lease !== null && isServed(group.run?.state)) {
+    const reason = `${group.lease.owner} does not reach the coordinator and keeps running it on the promise of ${voters.join(', ')}`;
+    return shownAs('degraded', 'lives-on-promises', reason);
+  }
   if (owner !== undefined && reports) return ownedGroupState(state, group, now);
   const last = owner === undefined ? undefined : lastOwner(state, group, owner, now);
   if (state.durable.config?.groups[group.name] === undefined && group.lease !== null) {
     const ending = last?.ending ?? unreleased(state, group, group.lease, now);
-    return { state: 'stopping', reason: `removed from the configuration; ${ending}` };
+    return shownAs('stopping', 'group-removed', `removed from the configuration; ${ending}`);
   }
   if (group.desired === 'stopped') {
-    if (last === undefined) return { state: 'stopped', reason: `stopped by an operator${noContactText(state, group)}` };
-    return { state: 'stopping', reason: last.ending };
+    const code = mayRunOnPromises(state, group) ? 'stop-unconfirmed' : 'group-stopped';
+    if (last === undefined) return shownAs('stopped', code, `stopped by an operator${noContactText(state, group)}`);
+    return shownAs('stopping', last.code, last.ending);
   }
   const blocker = startBlocker(state, group, now) ?? firstOwnerBlocker(state, group, now);
   if (blocker !== undefined) {
     const lost = last === undefined ? '' : `${isAbandoned(group.lease) ? last.ending : last.is}; `;
-    return {
-      state: blocker.rule === 'group-halted' ? 'failed' : 'waiting',
-      ...reasonFrom(quote(lost, blocker, { group: group.name })),
-    };
+    const shown = blocker.rule === 'group-halted' ? 'failed' : 'waiting';
+    return shownAs(shown, blocker.rule, quote(lost, blocker, { group: group.name }));
   }
   const orphan = orphanViolation(state, group, now);
-  if (owner === undefined && orphan !== undefined)
-    return {
-      state: 'waiting',
-      reason: `${orphan.holder} ${reasonText(orphan, { group: group.name, node: orphan.holder })}`,
-    };
+  if (owner === undefined && orphan !== undefined) {
+    const reason = `${orphan.holder} ${reasonText(orphan, { group: group.name, node: orphan.holder })}`;
+    return shownAs('waiting', orphan.rule, reason);
+  }
   const candidates = rank(state, group, now, { exceptOwner: true });
   const best = candidates.find((candidate) => candidate.chosen)?.node;
   if (state.durable.restored !== null)
-    return { state: 'waiting', reason: reasonText({ rule: 'restored', ...missingSinceRestore(state) }) };
+    return shownAs('waiting', 'restored', reasonText({ rule: 'restored', ...missingSinceRestore(state) }));
   const waits = waitReasons(state, group.name, now);
   const wait = waits.map((reason) => reasonText(reason)).join('; ');
-  if (last !== undefined && wait !== '') return { state: 'waiting', reason: `${last.after} it ${wait}` };
+  if (last !== undefined && wait !== '') return shownAs('waiting', last.code, `${last.after} it ${wait}`);
   const changing = group.target === null ? 'starting' : 'moving';
   if (wait !== '')
-    return { state: best !== undefined && isHandedOver(group, waits) ? changing : 'waiting', reason: wait };
+    return shownAs(best !== undefined && isHandedOver(group, waits) ? changing : 'waiting', 'waits-for', wait);
   if (owner !== undefined && last !== undefined) {
     const caveat = mayRunOnPromises(state, group) ? `, unless the voters still have contact with ${owner}` : '';
-    if (best !== undefined) return { state: 'waiting', reason: `${last.after} ${best} takes over${caveat}` };
+    if (best !== undefined) return shownAs('waiting', last.code, `${last.after} ${best} takes over${caveat}`);
     const violations = firstViolations(candidates, group.name);
-    return { state: 'waiting', ...reasonFrom(`${last.after} no other node can take it (`, ...violations, ')') };
+    return shownAs('waiting', last.code, `${last.after} no other node can take it (`, ...violations, ')');
   }
   if (best !== undefined && group.lease?.rest !== undefined && !freeAtOnce(group.lease)) {
     const once = atOnceIfOff(group.lease.owner);
-    return { state: 'waiting', reason: `${best} takes over when it has waited as long by its own clock, ${once}` };
+    const reason = `${best} takes over when it has waited as long by its own clock, ${once}`;
+    return shownAs('waiting', 'claimant-waits', reason);
   }
   if (best !== undefined) return { state: changing };
   const awaitsReport = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'unheard'));
   if (awaitsReport && (group.shown === 'starting' || group.shown === 'moving'))
-    return { state: group.shown, ...reasonFrom(...firstViolations(candidates, group.name)) };
+    return unplaced(group.shown, candidates, group.name);
   const failed = candidates.some((candidate) => candidate.reasons.some((reason) => reason.rule === 'failed-here'));
   // mutant: promotion/needs-person
   if (needsOperator(state, group, candidates, now))
-    return { state: 'failed', ...reasonFrom(...firstViolations(candidates.map(withPromotionFirst), group.name)) };
-  return { state: failed ? 'failed' : 'waiting', ...reasonFrom(...firstViolations(candidates, group.name)) };
+    return unplaced('failed', candidates.map(withPromotionFirst), group.name);
+  return unplaced(failed ? 'failed' : 'waiting', candidates, group.name);
+}
+
+/** A group that no node can take. If one rule excludes every node, that rule is the code. */
+function unplaced(shown: GroupState, candidates: readonly Candidate[], group: string): Shown {
+  const [rule = 'not-listed', ...others] = new Set(candidates.map(({ reasons }) => reasons[0]?.rule));
+  return shownAs(shown, others.length === 0 ? rule : 'no-eligible-node', ...firstViolations(candidates, group));
 }
 
 /** Lists `not-promotable` first, because its text has the command that the operator needs. */
@@ -132,7 +138,7 @@ function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: 
   if (isAbandoned(group.lease)) {
     const is = `${owner} has left the cluster and may still run it`;
     const ending = `${is}; when it is stopped there, \`holdfast confirm-dead ${owner}\``;
-    return { is, ending, after: `${ending}; then` };
+    return { code: 'owner-left', is, ending, after: `${ending}; then` } as const;
   }
   const lost = goneText(state, owner);
   // An older agent reports the pause extension as its lease duration.
@@ -140,14 +146,15 @@ function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: 
   const another = liveNode(state, owner) !== undefined && lostSince(state, owner, now) === undefined;
   if (!isLong || group.lease?.provenDeadAt !== null) {
     const is = another ? `${owner} has restarted` : lost;
-    return { is, ending: `${is}; its lease must expire`, after: `${is}; when its lease has expired,` };
+    const code = another ? 'owner-restarted' : 'owner-lost';
+    return { code, is, ending: `${is}; its lease must expire`, after: `${is}; when its lease has expired,` } as const;
   }
   const who = another ? `another machine reports as ${owner}; the one before is lost` : lost;
   const isFrozen = frozenUntil(state, group, now) !== undefined;
   const is = `${who} and may still run it${isFrozen ? '' : ', as it does not know that the pause is over'}`;
   const at = iso(now + remainingMs(state, group, now));
   const ending = `${is}; its lease expires at ${at}, ${atOnceIfOff(owner)}`;
-  return { is, ending, after: `${ending}; then` };
+  return { code: another ? 'owner-replaced' : 'pause-extension', is, ending, after: `${ending}; then` } as const;
 }
 
 /** Describes the wait for a silent owner. Undefined if the owner reports, or there is none. */
@@ -287,7 +294,7 @@ function failedAlike(candidates: readonly Candidate[], group: string): Phrase | 
 function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): Shown {
   const run = group.run?.epoch === group.lease?.epoch ? group.run : null;
   if (group.halt?.kind === 'hold')
-    return { state: 'failed', ...reasonFrom(quote('', haltedReason(group.halt), { group: group.name })) };
+    return shownAs('failed', 'group-halted', quote('', haltedReason(group.halt), { group: group.name }));
   const order = reasonToLeave(state, group.name, now);
   const others = order === undefined ? [] : leavingFirst(state, group.name, now);
   const until = others.length === 0 ? '' : `; ${others.join(', ')} ${others.length === 1 ? 'stops' : 'stop'} first`;
@@ -295,31 +302,34 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   if (order !== undefined && isServed(run?.state) && awaitsStandby(state, group.name, now)) {
     const problem = handoverProblem(state, group.name);
     const waits = `${order}, but it keeps running here until a standby has caught up${because(problem)}`;
-    return { state: problem === undefined && run?.state === 'running' ? 'running' : 'degraded', reason: waits };
+    return shownAs(problem === undefined && run?.state === 'running' ? 'running' : 'degraded', 'awaits-standby', waits);
   }
-  if (order !== undefined) return { state: moves ? 'moving' : 'stopping', reason: `${order}${until}` };
+  if (order !== undefined) return shownAs(moves ? 'moving' : 'stopping', 'releasing', `${order}${until}`);
   if (run === null) return { state: group.target === null ? 'starting' : 'moving' };
   const by = isRestarting(state, group, now) ? 'an operator restarts it' : undefined;
   const why = run.reason ?? by;
-  const reason = why === undefined ? {} : { reason: why };
+  const code = run.reason === undefined ? 'restarting' : 'owner-reported';
+  const reported = (shown: GroupState) => (why === undefined ? { state: shown } : shownAs(shown, code, why));
   switch (run.state) {
     case 'running':
     case 'degraded': {
       const missing = stillMissing(state, group, now);
-      if (missing !== undefined) return { state: 'starting', reason: missing };
+      if (missing !== undefined) return missing;
       if (isIncomplete(state, group, now)) return { state: 'starting' };
       const reason = run.reason ?? firstFailingCheckText(run.resources);
-      return unmetNeedsState(state, group, now) ?? { state: run.state, ...(reason !== undefined && { reason }) };
+      const cause = run.reason === undefined ? 'check-failing' : 'owner-reported';
+      const shown = reason === undefined ? { state: run.state } : shownAs(run.state, cause, reason);
+      return unmetNeedsState(state, group, now) ?? shown;
     }
     case 'held':
       // The hold was cleared, and the owner learns that at its next renewal.
       return { state: 'starting' };
     case 'starting':
-      return deferredStart(state, group, now) ?? { state: group.target === null ? 'starting' : 'moving', ...reason };
+      return deferredStart(state, group, now) ?? reported(group.target === null ? 'starting' : 'moving');
     case 'stopping':
     case 'stopped':
     case 'failed':
-      return { state: 'stopping', ...reason };
+      return reported('stopping');
     default:
       return run.state satisfies never;
   }
@@ -330,7 +340,7 @@ function deferredStart(state: ClusterState, group: GroupRecord, now: number): Sh
   const waits = movedResourceWaits(state, group.name, now).map((wait) => explainWait(state, wait, now));
   if (waits.length === 0) return undefined;
   const reason = waits.map((wait) => reasonText(wait)).join('; ');
-  return { state: areChanging(waits) ? 'starting' : 'waiting', reason };
+  return shownAs(areChanging(waits) ? 'starting' : 'waiting', 'waits-for', reason);
 }
 
 /** The state of a group whose owner does not meet its needs. It is degraded after `NEEDS_STEADY_MS`. */
@@ -349,19 +359,18 @@ function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): 
     return { text: unmetText([need]), brief: `\`${need.resource}\``, quotes };
   });
   const since = { text: `since ${iso(found.since)} `, brief: '', quotes: needs[0]?.quotes };
-  return {
-    state: isDegraded ? 'degraded' : 'running',
-    ...reasonFrom(since, `${owner} does not meet `, ...clauses([...needs, then])),
-  };
+  const phrases = [since, `${owner} does not meet `, ...clauses([...needs, then])];
+  return shownAs(isDegraded ? 'degraded' : 'running', 'need-unmet', ...phrases);
 }
 
 /** Why the owner does not run the whole group yet: another lease covers the rest. */
-function stillMissing(state: ClusterState, group: GroupRecord, now: number): string | undefined {
+function stillMissing(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
   if (group.lease?.things === undefined) return undefined;
   const held = coveredElsewhere(state, group, now, group.lease.owner);
-  if (held.length > 0) return held.map((one) => reasonText(heldText(state, one, now))).join('; ');
+  if (held.length > 0)
+    return shownAs('starting', 'waits-for', held.map((one) => reasonText(heldText(state, one, now))).join('; '));
   const blocker = withheld(state, group).size === 0 ? undefined : staleDataBlocker(state, now);
-  return blocker === undefined ? undefined : reasonText(blocker);
+  return blocker === undefined ? undefined : shownAs('starting', blocker.rule, reasonText(blocker));
 }
 
 export function updateGroupStates(before: ClusterState, now: number): Outcome {

@@ -1,11 +1,10 @@
 /** The state of an `everywhere` group and of each instance, for `status` and `why`. */
 
-import { clauses, quote, reasonFrom } from '../../../messages/reason-parts.ts';
+import { clauses, quote } from '../../../messages/reason-parts.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
-import type { GroupState, Status } from '../../../schemas/api/api.ts';
+import type { Status } from '../../../schemas/api/api.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import type { ReasonPart } from '../../../schemas/api/status.ts';
 import { because, namesText } from '../../../schemas/phrases.ts';
 import {
   instanceOn,
@@ -26,12 +25,7 @@ import { awaitedOn } from '../placement/instance-order.ts';
 import { canRunInstance, instanceViolations, OUT_OF_SERVICE } from '../placement/rules.ts';
 import { successorProblem } from '../reconcile/handover.ts';
 import { countedNodes } from '../reconcile/rollout.ts';
-
-export interface Shown {
-  readonly state: GroupState;
-  readonly reason?: string;
-  readonly reasonParts?: ReasonPart[];
-}
+import { type Shown, shownAs } from './reason-codes.ts';
 
 /** The `after` groups that block the start on the node. */
 function waitsOn(state: ClusterState, group: GroupRecord, node: string, now: number): Reason[] {
@@ -99,7 +93,7 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   const config = state.durable.config?.groups[name];
   if (config === undefined && nodesWith(group).length > 0) {
     const left = nodesWith(group).map((node) => stoppingText(state, group, node, now));
-    return { state: 'stopping', reason: `removed from the configuration; ${left.join('; ')}` };
+    return shownAs('stopping', 'group-removed', `removed from the configuration; ${left.join('; ')}`);
   }
   if (config === undefined || !runsEverywhere(state, name)) return undefined;
   // After a coordinator start, a node that has not reported yet may be running the group.
@@ -107,8 +101,8 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
   const serving = servingNodes(state, name, now);
   if (group.desired === 'stopped') {
     const up = nodesWith(group).filter((node) => instanceOn(state, name, node, now)?.state !== 'stopped');
-    if (up.length === 0 && serving.length === 0) return { state: 'stopped', reason: 'stopped by an operator' };
-    return { state: 'stopping', reason: up.map((node) => stoppingText(state, group, node, now)).join('; ') };
+    if (up.length === 0 && serving.length === 0) return shownAs('stopped', 'group-stopped', 'stopped by an operator');
+    return shownAs('stopping', 'group-stopped', up.map((node) => stoppingText(state, group, node, now)).join('; '));
   }
   const missing = config.on.filter((node) => !serving.includes(node));
   const problems = missing.map((node) => ({ node, text: problemOn(state, group, node, now)?.sentence ?? node }));
@@ -124,17 +118,17 @@ export function everywhereState(state: ClusterState, group: GroupRecord, now: nu
     outsideOfQuorum(group, node) !== 'partitioned' &&
     waitsOn(state, group, node, now).every(isBrief);
   if (serving.length === 0) {
-    if (missing.some(starts)) return { state: 'starting', ...reasonFrom(...causes) };
+    if (missing.some(starts)) return shownAs('starting', 'instances-down', ...causes);
     const failed = missing.some((node) => ['failed', 'held'].includes(instanceOn(state, name, node, now)?.state ?? ''));
-    return { state: failed ? 'failed' : 'waiting', ...reasonFrom(...causes) };
+    return shownAs(failed ? 'failed' : 'waiting', 'instances-down', ...causes);
   }
   if (unexpected.length === 0) return { state: 'running' };
   const isBeginning = group.shown === 'starting' || group.shown === 'waiting';
   if (isBeginning && unexpected.every(({ node }) => starts(node)))
-    return { state: 'starting', ...reasonFrom(...causes) };
+    return shownAs('starting', 'instances-down', ...causes);
   const others =
     unexpected.some(({ node }) => node === turn?.node) && rolloutBlockerText(state, group, now) !== undefined;
-  return { state: 'degraded', ...reasonFrom(...causes, ...(others ? ['; a change waits for that'] : [])) };
+  return shownAs('degraded', 'instances-down', ...causes, ...(others ? ['; a change waits for that'] : []));
 }
 
 const isBrief = (reason: Reason) => reason.rule === 'waits-for' && ['starting', 'moving'].includes(reason.state);

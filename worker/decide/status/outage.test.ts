@@ -1,4 +1,4 @@
-import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ANY_START } from '../../../messages/refusals.ts';
 import type { Outage } from '../../../schemas/api/api.ts';
@@ -48,28 +48,26 @@ test('a group whose voters have all promised would survive, and any of them may 
 
 test('a lease with a superseded epoch gets no promises: the reason names the command that begins a new epoch', () => {
   const cluster = running(TestCluster.running('alice'), false);
-  doesNotMatch(outage(cluster).reason ?? '', /later epoch/);
+  equal(outage(cluster).reasonCode, 'not-promised');
   cluster.report('bob', { endpoint, epochs: { db: 4 } });
   renews(cluster, false);
   equal(outage(cluster).survives, false);
-  match(
-    outage(cluster).reason ?? '',
-    /a later epoch than 1 promises nothing for it; `holdfast move db`, or a stop and a start, begins a new one/,
-  );
+  equal(outage(cluster).reasonCode, 'epoch-superseded');
+  match(outage(cluster).reason ?? '', /\b1\b.*`holdfast move db`/);
 });
 
 test('without promises, the reason names the voters that are lost or do not listen for peers', () => {
   const cluster = TestCluster.running('alice');
   cluster.wait(leaseMs + 1_000, ['bob', 'carol']);
   renews(cluster, false);
-  match(outage(cluster).reason ?? '', /^bob and carol do not listen for peers$/);
+  equal(outage(cluster).reasonCode, 'not-listening');
+  match(outage(cluster).reason ?? '', /^bob and carol /);
   for (const node of ['bob', 'carol']) cluster.report(node, { endpoint });
-  match(
-    outage(cluster).reason ?? '',
-    /^not all of bob and carol have promised alice not to take over: do they reach each other/,
-  );
+  equal(outage(cluster).reasonCode, 'not-promised');
+  match(outage(cluster).reason ?? '', /bob and carol .*alice/);
   running(cluster, false, 6, ['carol']);
-  match(outage(cluster).reason ?? '', /^bob is lost \(after 30s the group does without it\)$/);
+  equal(outage(cluster).reasonCode, 'voter-lost');
+  match(outage(cluster).reason ?? '', /^bob (?!.*carol).*\b30s/);
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, undefined]);
 });
 
@@ -79,7 +77,8 @@ test('a voter with a full disk is named as the cause, even after a coordinator s
   cluster.report('bob', { endpoint, refusals: [{ ...ANY_START, reason, ofNode: true }] });
   cluster.restart();
   running(cluster, false);
-  deepEqual([outage(cluster).survives, outage(cluster).reason], [false, `bob cannot store a promise: ${reason}`]);
+  deepEqual([outage(cluster).survives, outage(cluster).reasonCode], [false, 'voter-unavailable']);
+  match(outage(cluster).reason ?? '', new RegExp(`^bob .*: ${reason}$`));
 });
 
 test('a lost voter that still promises does not endanger the group', () => {
@@ -90,12 +89,9 @@ test('a lost voter that still promises does not endanger the group', () => {
 test('when all others were lost for a minute the owner is its only voter: no automatic takeover, and why', () => {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice', 'bob'] })), true);
   running(cluster, true, VOTER_LOST_MS / 1_000 + 3, ['carol']);
-  deepEqual(outage(cluster), {
-    survives: true,
-    takeover: false,
-    voters: ['alice'],
-    reason: 'alice is its only voter, so no other node may take it over (bob is lost)',
-  });
+  const { reason: whileLost, ...fields } = outage(cluster);
+  deepEqual(fields, { survives: true, takeover: false, voters: ['alice'], reasonCode: 'only-voter' });
+  match(whileLost ?? '', /^alice .*bob is lost/);
   // The node is back, and votes once the owner has received the new voters.
   cluster.report('bob', { endpoint });
   const { takeover, settling, reason } = outage(cluster);
@@ -107,20 +103,17 @@ test('when all others were lost for a minute the owner is its only voter: no aut
 
 test('a group with one node needs no voters, and has no takeover', () => {
   const cluster = running(TestCluster.running('alice', config({ db: ['alice'] })), true);
-  deepEqual(outage(cluster), {
-    survives: true,
-    takeover: false,
-    voters: ['alice'],
-    reason: 'it may run on alice alone, as its `on` list says',
-  });
+  const { reason, ...fields } = outage(cluster);
+  deepEqual(fields, { survives: true, takeover: false, voters: ['alice'], reasonCode: 'single-node' });
+  match(reason ?? '', /alice.*`on`/);
 });
 
 test('a group that requires the uplink is meant to stop', () => {
   const wanted = ruled({ db: { on: ['alice', 'bob'], requires: 'uplink' } });
   const cluster = running(TestCluster.running('alice', wanted), true);
-  const { survives, takeover, requires, settling, reason } = outage(cluster);
+  const { survives, takeover, requires, settling, reasonCode } = outage(cluster);
   deepEqual([survives, takeover, requires, settling], [false, true, 'uplink', undefined]);
-  match(reason ?? '', /`requires: uplink`/);
+  equal(reasonCode, 'requires-uplink');
 });
 
 test('the result is `settling` just after the coordinator or the group has started', () => {
@@ -129,20 +122,22 @@ test('the result is `settling` just after the coordinator or the group has start
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, true]);
   running(cluster, true);
   cluster.restart();
-  const { survives, settling, voters, reason } = outage(cluster);
+  const { survives, settling, voters, reasonCode } = outage(cluster);
   deepEqual([survives, settling, voters], [false, true, ['alice', 'bob', 'carol']]);
-  match(reason ?? '', /not known yet/);
+  equal(reasonCode, 'not-renewed');
   renews(cluster, true);
   deepEqual([outage(cluster).survives, outage(cluster).settling], [true, undefined]);
 });
 
 test('a group without an owner, or with a silent one, would not survive', () => {
   const cluster = new TestCluster();
-  deepEqual(outage(cluster), { survives: false, takeover: true, voters: [], reason: 'nobody runs it' });
+  const { reason: _, ...fields } = outage(cluster);
+  deepEqual(fields, { survives: false, takeover: true, voters: [], reasonCode: 'no-owner' });
   cluster.runOn('alice');
   running(cluster, true);
   cluster.wait(leaseMs + 1, ['bob', 'carol']);
-  match(outage(cluster).reason ?? '', /^alice does not report$/);
+  equal(outage(cluster).reasonCode, 'owner-silent');
+  match(outage(cluster).reason ?? '', /^alice /);
 });
 
 /** alice stops reporting, and bob reports his promise to her. */
@@ -156,14 +151,15 @@ function ownerWithoutContact(): TestCluster {
 
 test('an owner that runs on promises is shown with the promising voter and successor', () => {
   const cluster = ownerWithoutContact();
-  const { state, owner, candidates, reason } = statusOf(cluster.state, cluster.now).groups.db ?? {};
+  const { state, owner, candidates, reason, reasonCode } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   deepEqual([state, owner], ['degraded', 'alice']);
-  match(reason ?? '', /alice does not reach the coordinator and keeps running it on the promise of bob/);
+  equal(reasonCode, 'lives-on-promises');
+  match(reason ?? '', /^alice .* bob$/);
   const bob = candidates?.find(({ node }) => node === 'bob');
   deepEqual(bob?.reasons[0], { rule: 'promised', owner: 'alice', epoch: 1 });
   equal(bob?.eligible, true);
   const why = whyOf(cluster.state, 'db', cluster.now, { lastGrant: null, refusals: [] });
-  deepEqual([why?.owner, why?.candidates], ['alice', candidates]);
+  deepEqual([why?.owner, why?.reasonCode, why?.candidates], ['alice', reasonCode, candidates]);
   deepEqual([outage(cluster).survives, outage(cluster).takeover], [true, true]);
   cluster.report('bob');
   equal(statusOf(cluster.state, cluster.now).groups.db?.owner, null);
@@ -173,11 +169,12 @@ test('status warns that a stopped group may still run on a silent owner', () => 
   const cluster = running(TestCluster.running('alice', config({ db: ['alice', 'bob'] })), true);
   cluster.handle({ type: 'group-stop', group: 'db', operation: 'op' });
   cluster.wait(takeoverMs + 1_000, ['bob', 'carol']);
-  const { state, reason } = statusOf(cluster.state, cluster.now).groups.db ?? {};
+  const { state, reason, reasonCode } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   equal(state, 'stopped');
-  match(reason ?? '', /stopped by an operator; alice has not reported since, and stops it as soon as/);
+  equal(reasonCode, 'stop-unconfirmed');
+  match(reason ?? '', /alice/);
   cluster.report('alice', { incarnation: 'alice-2' });
-  equal(statusOf(cluster.state, cluster.now).groups.db?.reason, 'stopped by an operator');
+  equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'group-stopped');
 });
 
 test('status shows where each node listens for its peers', () => {
@@ -211,7 +208,8 @@ test('a briefly silent voter makes the result `settling`', () => {
 test('a voter that has just returned makes the result `settling`', () => {
   const cluster = running(TestCluster.running('alice'), true);
   running(cluster, false, takeoverMs / 1_000 + 2, []);
-  match(outage(cluster).reason ?? '', /^bob and carol are lost/);
+  equal(outage(cluster).reasonCode, 'voter-lost');
+  match(outage(cluster).reason ?? '', /^bob and carol /);
   equal(outage(cluster).settling, undefined);
   for (const node of ['bob', 'carol']) cluster.report(node, { endpoint });
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, true]);

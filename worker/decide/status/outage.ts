@@ -13,6 +13,7 @@ import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voter
 import { conditionsOf, isRefusedBy } from '../model/conditions.ts';
 import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
+import { type OutageCause, outageCause } from './reason-codes.ts';
 
 /** The node that holds the lease, or keeps running the group on promises without reaching the coordinator. */
 export function ownerOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
@@ -35,14 +36,14 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   const { on = [], requires = null } = state.durable.config?.groups[group.name] ?? {};
   const uplink = requires === null ? {} : { requires };
   if (lease === null || lease.released || ownerOf(state, group, now) === undefined) {
-    const takers = eligibleVoters(lease) ?? on;
-    return { survives: false, takeover: takers.length > 1, voters: [], ...uplink, reason: 'nobody runs it' };
+    const takeover = (eligibleVoters(lease) ?? on).length > 1;
+    return { survives: false, takeover, voters: [], ...uplink, ...outageCause('no-owner', 'nobody runs it') };
   }
   const missing = hasConfirmedPause(state, group, now)
     ? undefined
     : requires === null
       ? whyExposed(state, group, lease, now)
-      : 'it is configured to stop without the coordinator (`requires: uplink`)';
+      : outageCause('requires-uplink', 'it is configured to stop without the coordinator (`requires: uplink`)');
   const takers = (eligibleVoters(lease) ?? on).filter((node) => node !== lease.owner);
   const abstaining = abstainingNodes(state, group, now).filter((node) => takers.includes(node));
   const takeover = takers.length > abstaining.length && !isAbandoned(lease);
@@ -52,7 +53,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     (isYoung(state, group, lease, now) || hasVoterInFlux(state, lease, now));
   const reasons = [missing, takeover ? undefined : whyNoTakeover(state, group, lease, abstaining, now)];
   const settling = young || isSettling(state, group, lease) || isRevokedSoon(state, abstaining, now);
-  const reason = reasons.filter((one) => one !== undefined).join('; ');
+  const causes = reasons.filter((one) => one !== undefined);
   const { windows } =
     requires === null && !hasConfirmedPause(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
   return {
@@ -64,7 +65,7 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
     ...(abstaining.length === 0 ? {} : { abstaining }),
     ...uplink,
     ...(settling ? { settling } : {}),
-    ...(reason === '' ? {} : { reason }),
+    ...(causes[0] && outageCause(causes[0].reasonCode, causes.map(({ reason }) => reason).join('; '))),
   };
 }
 
@@ -109,17 +110,18 @@ function isRevokedSoon({ volatile }: ClusterState, abstaining: readonly string[]
 }
 
 /** @returns why the group would not survive an outage, or undefined if it would. */
-function whyExposed(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string | undefined {
+function whyExposed(state: ClusterState, group: GroupRecord, lease: Lease, now: number): OutageCause | undefined {
   // The group already runs on promises.
   if (promisingNodes(state, group, now).length > 0) return undefined;
   const renewal = state.volatile.renewals[group.name];
-  if (renewal === undefined) return 'not known yet: its owner has not renewed it since the coordinator started';
-  if (!ownerReports(state, lease, now)) return `${lease.owner} does not report`;
+  if (renewal === undefined)
+    return outageCause('not-renewed', 'not known yet: its owner has not renewed it since the coordinator started');
+  if (!ownerReports(state, lease, now)) return outageCause('owner-silent', `${lease.owner} does not report`);
   return renewal.backed ? undefined : whyUnbacked(state, group, lease, now);
 }
 
 /** Only the owner knows which voter has not promised, so this lists the known problems of all voters. */
-function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
+function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now: number): OutageCause {
   const others = lease.voters.names.filter((node) => node !== lease.owner);
   const lost = others.filter((node) => isGone(state, node, now));
   const notListening = [lease.owner, ...others].filter(
@@ -135,18 +137,19 @@ function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now:
       ? []
       : [`${list(notListening)} ${notListening.length === 1 ? 'does' : 'do'} not listen for peers`]),
   ];
-  if (known.length > 0) return known.join('; ');
+  if (known.length > 0) return outageCause(lost.length > 0 ? 'voter-lost' : 'not-listening', known.join('; '));
   // A voter with a full disk cannot store a promise.
   const full = others.flatMap((node) => {
     const refusal = conditionsOf(state, node).find(({ code, transient }) => code === 'node-unavailable' && !transient);
     return refusal === undefined ? [] : [`${node} cannot store a promise: ${refusal.reason}`];
   });
-  if (full.length > 0) return full.join('; ');
+  if (full.length > 0) return outageCause('voter-unavailable', full.join('; '));
   const who = others.length === 1 ? `${list(others)} has not promised` : `not all of ${list(others)} have promised`;
   const superseded = isSuperseded(state, group)
     ? ` A node that has seen a later epoch than ${lease.epoch} promises nothing for it; \`holdfast move ${group.name}\`, or a stop and a start, begins a new one`
     : '';
-  return `${who} ${lease.owner} not to take over: do they reach each other?${superseded}`;
+  const code = isSuperseded(state, group) ? 'epoch-superseded' : 'not-promised';
+  return outageCause(code, `${who} ${lease.owner} not to take over: do they reach each other?${superseded}`);
 }
 
 function whyNoTakeover(
@@ -155,21 +158,21 @@ function whyNoTakeover(
   lease: Lease,
   abstaining: readonly string[],
   now: number,
-): string {
-  if (isAbandoned(lease))
-    return `${lease.owner} has left the cluster; only \`holdfast confirm-dead ${lease.owner}\` frees the group`;
+): OutageCause {
+  const fix = `only \`holdfast confirm-dead ${lease.owner}\` frees the group`;
+  if (isAbandoned(lease)) return outageCause('owner-left', `${lease.owner} has left the cluster; ${fix}`);
   if (abstaining.length === 0) return whyAlone(state, group, lease, now);
   const [abstain, them] = abstaining.length === 1 ? ['abstains', 'it'] : ['abstain', 'them'];
   // With `requires: uplink` the owner never contacts its voters.
   const requiresUplink = state.durable.config?.groups[group.name]?.requires === 'uplink';
   const end = requiresUplink ? 'the group is stopped or moved' : `${lease.owner} reaches ${them}`;
-  return `${list(abstaining)} ${abstain} since a coordinator outage, until ${end}`;
+  return outageCause('abstains', `${list(abstaining)} ${abstain} since a coordinator outage, until ${end}`);
 }
 
 /** Why the owner is the only voter. */
-function whyAlone(state: ClusterState, { name }: GroupRecord, { owner }: Lease, now: number): string {
+function whyAlone(state: ClusterState, { name }: GroupRecord, { owner }: Lease, now: number): OutageCause {
   const others = nodesOf(state, name).filter((node) => node !== owner);
-  if (others.length === 0) return `it may run on ${owner} alone, as its \`on\` list says`;
+  if (others.length === 0) return outageCause('single-node', `it may run on ${owner} alone, as its \`on\` list says`);
   const outdated =
     state.durable.restored === null
       ? 'has yet to store the current list of peers'
@@ -177,7 +180,8 @@ function whyAlone(state: ClusterState, { name }: GroupRecord, { owner }: Lease, 
   const away = hasCurrentPeers(state, owner)
     ? others.map((node) => `${node} ${absence(state, name, node, now)}`)
     : [`${owner} ${outdated}`];
-  return `${owner} is its only voter, so no other node may take it over (${away.join(', ')})`;
+  const reason = `${owner} is its only voter, so no other node may take it over (${away.join(', ')})`;
+  return outageCause('only-voter', reason);
 }
 
 function absence(state: ClusterState, group: string, node: string, now: number): string {

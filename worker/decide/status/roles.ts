@@ -1,6 +1,5 @@
 /** Role, promotion score and replication state of promotable instances, and their effect on group states. */
 
-import { reasonFrom } from '../../../messages/reason-parts.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Candidate } from '../../../schemas/api/decisions.ts';
 import type { EverywhereShown, ReplicationShown } from '../../../schemas/api/status.ts';
@@ -14,7 +13,7 @@ import { canDetach, instanceNodes, isReporting, isRunning } from '../leases/role
 import { attributeOf, type Database, databasesOf, isDatabase, isMultiPrimary, primaryOf } from '../model/databases.ts';
 import type { Member, ReplicaStatus } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import type { Shown } from './instances.ts';
+import { type Shown, shownAs } from './reason-codes.ts';
 
 export function withRolesShown(state: ClusterState, database: GroupRecord, shown: EverywhereShown): EverywhereShown {
   if (!isDatabase(database)) return shown;
@@ -96,12 +95,13 @@ export function withReplicationState(state: ClusterState, database: GroupRecord,
   const problems = nodes.flatMap((node) => problemOn(state, database, node, now) ?? []);
   if (problems.length === 0) return shown;
   const earlier = shown.reasonParts?.length ? shown.reasonParts : [shown.reason ?? ''];
-  const reason = reasonFrom(...(shown.reason === undefined ? [] : [...earlier, '; ']), problems.join('; '));
-  if (isServed(shown.state)) return { state: 'degraded', ...reason };
+  const phrases = [...(shown.reason === undefined ? [] : [...earlier, '; ']), problems.join('; ')];
+  const code = shown.reasonCode ?? 'replication-unhealthy';
+  if (isServed(shown.state)) return shownAs('degraded', code, ...phrases);
   const hasCrashed = (node: string) => database.roles.members[node]?.probe?.condition?.kind === 'crashed';
   const isDrained = (node: string) => state.durable.nodes[node]?.mode === 'standby';
   const hasFailed = nodes.some(hasCrashed) && nodes.every((node) => hasCrashed(node) || isDrained(node));
-  return { state: hasFailed ? 'failed' : shown.state, ...reason };
+  return shownAs(hasFailed ? 'failed' : shown.state, code, ...phrases);
 }
 
 function problemOn(state: ClusterState, database: Database, node: string, now: number): string | undefined {
@@ -143,7 +143,7 @@ function withQuorumState(state: ClusterState, database: Database, shown: Shown, 
     return shown;
   const waits = `no instance has a quorum, and ${namesText(absent)} may have newer writes, so the others wait`;
   const anyway = `if ${absent.length === 1 ? 'it does' : 'they do'} not return, bootstrap the cluster by hand: ${acceptRiskCommand(name, newest)}`;
-  return { state: 'failed', reason: `${waits}; ${anyway}` };
+  return shownAs('failed', 'no-quorum', `${waits}; ${anyway}`);
 }
 
 /** heartbeat:galera stores the last commit of a stopped server in a node attribute. */

@@ -213,6 +213,8 @@ export function settled(...rules: Parameters<typeof ruled>): ClusterWithAgents {
 /** The group's reason in the status. */
 export const reasonOf = (cluster: ClusterWithAgents, group: string) =>
   statusOf(cluster.state, cluster.now).groups[group]?.reason ?? '';
+export const reasonCodeOf = (cluster: ClusterWithAgents, group: string) =>
+  statusOf(cluster.state, cluster.now).groups[group]?.reasonCode;
 export const stateOf = (cluster: ClusterWithAgents, group: string) =>
   statusOf(cluster.state, cluster.now).groups[group]?.state;
 
