@@ -8,7 +8,6 @@ import { ownedName } from '../tools/owner.ts';
 import { repoRoot } from '../tools/paths.ts';
 
 const limits = join(repoRoot, 'schemas/limits.ts');
-/** Two directories below the repository, as the sources are: an agent that is no executable looks for its guard in ../../dist. */
 const variantsDir = join(repoRoot, '.cache/variants');
 
 /** Changes the two constants and nothing else. */
@@ -36,7 +35,8 @@ export async function agentOfVersion(major: number, minor: number): Promise<stri
     platform: 'node',
     target: 'node24',
     format: 'cjs',
-    define: { 'import.meta.dirname': '__dirname', 'import.meta.main': 'false' },
+    // cli/installed.ts finds dist/ relative to its own directory
+    define: { 'import.meta.dirname': JSON.stringify(join(repoRoot, 'cli')), 'import.meta.main': 'false' },
     logLevel: 'warning',
     absWorkingDir: repoRoot,
     plugins: [protocol(major, minor)],
