@@ -21,8 +21,14 @@ type InstanceFault =
   | { readonly kind: 'crashed'; readonly group: string; readonly source: string | undefined }
   | { readonly kind: 'not-replicating' };
 
+/** The base-backup source and the cleanup group, as an operator reads them. A wrong source would lose writes. */
+function advisedRepair(reason: string, node: string) {
+  const [, steps = ''] = new RegExp(`the instance on ${node} has probably crashed[^:]*: ([^;]*)`).exec(reason) ?? [];
+  return { source: /base backup of (\w+)/.exec(steps)?.[1], group: /group cleanup ([\w-]+)/.exec(steps)?.[1] };
+}
+
 /** The instance faults that `status` reports, by node, read from the records behind its text. */
-function instanceFaults({ cluster: { coordinator } }: Database): Map<string, InstanceFault> {
+function instanceFaults({ cluster: { coordinator, world } }: Database): Map<string, InstanceFault> {
   const faults = new Map<string, InstanceFault>();
   const { state } = coordinator;
   if (state === undefined) return faults;
@@ -36,9 +42,13 @@ function instanceFaults({ cluster: { coordinator } }: Database): Map<string, Ins
       if (!instanceNodes(state, record).includes(node) || !isReporting(state, record, node, now)) continue;
       const isStale = standing === 'stale' && probe?.error === undefined;
       // the command is the simulated driver's own text (pgsql.ts), which `status` has to pass on
-      if (probe?.condition?.kind === 'crashed' && reason.includes(`rm ${LOCK}`))
-        faults.set(node, { kind: 'crashed', group, source: writer === node ? undefined : writer });
-      else if (isStale && hasPrimary && isRunning(state, record, node, now))
+      if (probe?.condition?.kind === 'crashed' && reason.includes(`rm ${LOCK}`)) {
+        const source = writer === node ? undefined : writer;
+        const advised = advisedRepair(reason, node);
+        if (advised.source !== source || advised.group !== group)
+          throw world.violated(`status advises the wrong repair for ${node}: ${reason}`);
+        faults.set(node, { kind: 'crashed', group, source });
+      } else if (isStale && hasPrimary && isRunning(state, record, node, now))
         faults.set(node, { kind: 'not-replicating' });
     }
   }
