@@ -39,7 +39,7 @@ export function linesOf({ name: file, text }: Source, blank: Span[]): Line[] {
   for (const [token] of `${text}\n\n`.matchAll(TOKEN)) {
     if (token.startsWith('#')) continue;
     const at = { file, line, lastLine: line };
-    if (token === '\n' && words.length > 0) {
+    if (token === '\n') {
       const [first, ...rest] = words;
       if (first !== undefined)
         lines.push({ first, rest, at: { ...first.at, lastLine: (rest.at(-1) ?? first).at.line } });

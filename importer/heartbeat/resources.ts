@@ -5,7 +5,7 @@
 
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftBuilder } from '../draft-builder.ts';
-import { type AgentCall, carried, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
+import { carried, fromAgent, fromUnit, impossible, type Translation } from '../resources/index.ts';
 import type { Word } from '../source.ts';
 
 export interface Context {
@@ -51,14 +51,11 @@ export function fromWord({ text, at }: Word, context: Context): Resource {
   // an IPv6 address has `::` of its own
   const argument = whole.slice(name.length + 2);
   const values = argument.split('::').filter((value) => value !== '');
-  const call = (provider: string, type: string, params: Record<string, string | undefined>, old = text): AgentCall => ({
-    provider,
-    type,
-    old,
-    at,
-    params: Object.entries(params).flatMap(([key, value]) => (value === undefined ? [] : [{ name: key, value, at }])),
-  });
-  if (/^IP(addr2?|v6addr)$/i.test(name)) return fromAgent(call('heartbeat', 'IPaddr2', addressOf(argument)));
+  const agent = (provider: string, type: string, given: Record<string, string | undefined>, old = text) => {
+    const params = Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value, at }]));
+    return fromAgent({ provider, type, old, at, params });
+  };
+  if (/^IP(addr2?|v6addr)$/i.test(name)) return agent('heartbeat', 'IPaddr2', addressOf(argument));
   if (name === 'drbdupper')
     return impossible(
       { old: text, at },
@@ -66,12 +63,12 @@ export function fromWord({ text, at }: Word, context: Context): Resource {
     );
   if (name === 'drbddisk' && (values[0] ?? 'all') === 'all')
     return impossible({ old: text, at }, 'it means all DRBD resources: write drbddisk::NAME for each and import again');
-  if (name === 'drbddisk') return fromAgent(call('linbit', 'drbd', { drbd_resource: values[0] }));
+  if (name === 'drbddisk') return agent('linbit', 'drbd', { drbd_resource: values[0] });
   if (name === 'IProute' && values.length === 1)
-    return fromAgent(call('heartbeat', 'Route', { destination: 'default', gateway: values[0] }));
+    return agent('heartbeat', 'Route', { destination: 'default', gateway: values[0] });
   if (name === 'SendArp') {
     const [ip, nic] = argument.split('/');
-    return fromAgent(call('heartbeat', name, { ip, nic }));
+    return agent('heartbeat', name, { ip, nic });
   }
   const keys = WRAPPERS.get(name);
   if (keys === undefined || (name === 'ldirectord' && values.length === 0))
@@ -80,7 +77,7 @@ export function fromWord({ text, at }: Word, context: Context): Resource {
   if (name === 'ldirectord' && !argument.startsWith('/')) params.configfile = `/etc/ha.d/${values[0]}`;
   // the options of a network file system may hold a password
   const old = name === 'Filesystem' ? [name, ...values.slice(0, 3)].join('::') : text;
-  return fromAgent(call('heartbeat', name, params, old));
+  return agent('heartbeat', name, params, old);
 }
 
 /** `ADDRESS[/MASK[/INTERFACE[:LABEL]][/BROADCAST]]`. Heartbeat skips empty parts. */

@@ -94,14 +94,13 @@ function checkerFile({ top, globals }: Machine, reported: Set<Statement>, draft:
 
 function syncDaemonsOf({ top, globals }: Machine): { statement: Statement; instance: Statement | undefined }[] {
   const instances = instancesOf(top);
+  const local = instances.flatMap((instance) =>
+    (instance.block ?? []).filter(isSyncDaemon).map((statement) => ({ statement, instance })),
+  );
   const global = lastOf(globals, 'lvs_sync_daemon');
-  const name = global && (after(global.values, 'inst') ?? global.values[1]);
-  return [
-    ...(global === undefined ? [] : [{ statement: global, instance: instances.find((one) => nameOf(one) === name) }]),
-    ...instances.flatMap((instance) =>
-      (instance.block ?? []).filter(isSyncDaemon).map((statement) => ({ statement, instance })),
-    ),
-  ];
+  if (global === undefined) return local;
+  const name = after(global.values, 'inst') ?? global.values[1];
+  return [{ statement: global, instance: instances.find((one) => nameOf(one) === name) }, ...local];
 }
 
 /** Every node sends and receives. Only the address's owner has connections to send, so a failover changes nothing. */

@@ -68,18 +68,15 @@ function matchRouters(machines: readonly Machine[]): Map<Statement, Router> {
   const indexes = KEYS.map((keysOf) => ({ keysOf, known: new Map<string, Set<Router>>() }));
   for (const machine of machines) {
     const instances = instancesOf(machine.top);
-    const take = (instance: Statement, router: Router) => routers.set(instance, router.add(machine));
     for (const { keysOf, known } of indexes)
-      for (const instance of instances.filter((one) => !routers.has(one)))
-        for (const key of keysOf(instance)) {
-          const router = [...(known.get(key) ?? [])].find((one) => !one.has(machine));
-          if (router === undefined) continue;
-          take(instance, router);
-          break;
-        }
+      for (const instance of instances.filter((one) => !routers.has(one))) {
+        const candidates = keysOf(instance).flatMap((key) => [...(known.get(key) ?? [])]);
+        const router = candidates.find((one) => !one.has(machine));
+        if (router !== undefined) routers.set(instance, router.add(machine));
+      }
     for (const instance of instances) {
       const router = routers.get(instance) ?? new Set();
-      take(instance, router);
+      routers.set(instance, router.add(machine));
       for (const { keysOf, known } of indexes)
         for (const key of keysOf(instance)) known.set(key, (known.get(key) ?? new Set()).add(router));
     }
@@ -100,21 +97,18 @@ export function bundlesOf(machines: readonly Machine[]): Bundle[] {
       for (const other of others) together.join(first, other);
     }
   }
-  const parts = new Map<
-    Router[],
-    Map<Machine, { machine: Machine; instances: Statement[]; syncGroups: Statement[] }>
-  >();
-  for (const machine of machines)
-    for (const statement of [...instancesOf(machine.top), ...machine.top.filter(isSyncGroup)]) {
+  const parts = new Map<Router[], Part[]>();
+  for (const machine of machines) {
+    const byBundle = Map.groupBy([...instancesOf(machine.top), ...machine.top.filter(isSyncGroup)], (statement) => {
       const router = routers.get(statement);
-      if (router === undefined) continue;
-      const ofBundle = parts.get(together.of(router)) ?? new Map();
-      const part = ofBundle.get(machine) ?? { machine, instances: [], syncGroups: [] };
-      (isSyncGroup(statement) ? part.syncGroups : part.instances).push(statement);
-      parts.set(together.of(router), ofBundle.set(machine, part));
+      return router && together.of(router);
+    });
+    for (const [bundle, statements] of byBundle) {
+      const part = { machine, instances: instancesOf(statements), syncGroups: statements.filter(isSyncGroup) };
+      if (bundle !== undefined) parts.set(bundle, [...(parts.get(bundle) ?? []), part]);
     }
-  return [...parts.values()].flatMap((byMachine) => {
-    const all = [...byMachine.values()];
+  }
+  return [...parts.values()].flatMap((all) => {
     const head = all.flatMap(({ syncGroups }) => syncGroups)[0] ?? all[0]?.instances[0];
     return head === undefined ? [] : [{ old: nameOf(head), head, parts: all }];
   });

@@ -4,18 +4,14 @@ import { shellWord } from '../../node-agent/system/index.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_MONITORS_IN_A_ROW, MAX_OPERATION_MS, NEED_PACE } from '../../schemas/limits.ts';
 import { needSchema, readNeed } from '../../schemas/resources/conditions.ts';
+import { keywordMap } from '../collections.ts';
 import { shellLine } from '../commands.ts';
-import type { Judgement } from '../draft.ts';
+import type { Judgement, WrittenNeed } from '../draft.ts';
 import type { Machine } from './machines.ts';
 import { commandOf, matchesOwnShell, needsShell, runnerOf, type Target, targetOf, unitOfProcess } from './scripts.ts';
 import { lastOf, numberOf, type Statement, settingOf } from './syntax.ts';
 
-export interface Timing {
-  readonly every?: string;
-  readonly timeout?: string;
-  readonly fall?: number;
-  readonly rise?: number;
-}
+export type Timing = Pick<WrittenNeed, 'every' | 'timeout' | 'fall' | 'rise'>;
 
 export interface Check {
   /** The built-in probe that is equivalent to `command`, if there is one. */
@@ -151,39 +147,34 @@ function bfdCheck(block: readonly Statement[]): Check | undefined {
   };
 }
 
+const TARGET: Judgement = ['over', 'the target of the need'];
+const DELAY = `\`fall\` and \`rise\` of the need: up to ${MAX_MONITORS_IN_A_ROW} probes, one a second`;
+const IN_SCRIPT = keywordMap<Judgement>({
+  script: TARGET,
+  init_fail: ['not needed', 'a node always has to meet a need before it gets the group'],
+  user: ['over', 'a policy script switches to this user; built-in probes run no command'],
+});
+const IN_PROCESS = keywordMap<Judgement>({
+  'process param_match full_command quorum quorum_max': TARGET,
+  'delay fork_delay terminate_delay': ['differently', DELAY],
+});
+const IN_FILE = keywordMap<Judgement>({
+  file: TARGET,
+  init_file: ['differently', 'the file is not created; this value applies while it is missing'],
+});
+
 /** The verdict on a setting other than `weight`. Undefined if the keyword is not valid in this block. */
 export function verdictInDefinition(kind: string, { word, values }: Statement): Judgement | undefined {
   if (kind === 'bfd_instance') return ['differently', 'a ping replaces BFD'];
-  switch (`${kind.replace(/^vrrp_/, '')} ${word}`) {
-    case 'script interval':
-    case 'script timeout':
-      return Number(values[0]) > MAX_SECONDS
-        ? ['differently', `at most ${formatDuration(MAX_OPERATION_MS)}`]
-        : ['over', `\`${word === 'interval' ? 'every' : word}\` of the need; systemd reports a unit’s state at once`];
-    case 'script fall':
-    case 'script rise':
-      return Number(values[0]) > MAX_MONITORS_IN_A_ROW
-        ? ['differently', `${word}: ${MAX_MONITORS_IN_A_ROW}, the maximum`]
-        : ['over', `\`${word}\` of the need`];
-    case 'script init_fail':
-      return ['not needed', 'a node always has to meet a need before it gets the group'];
-    case 'script user':
-      return ['over', 'a policy script switches to this user; built-in probes run no command'];
-    case 'track_process delay':
-    case 'track_process fork_delay':
-    case 'track_process terminate_delay':
-      return ['differently', `\`fall\` and \`rise\` of the need: up to ${MAX_MONITORS_IN_A_ROW} probes, one a second`];
-    case 'track_file init_file':
-      return ['differently', 'the file is not created; this value applies while it is missing'];
-    case 'script script':
-    case 'track_process process':
-    case 'track_process param_match':
-    case 'track_process full_command':
-    case 'track_process quorum':
-    case 'track_process quorum_max':
-    case 'track_file file':
-      return ['over', 'the target of the need'];
-    default:
-      return undefined;
-  }
+  if (kind === 'vrrp_track_process') return IN_PROCESS.get(word);
+  if (kind.endsWith('track_file')) return IN_FILE.get(word);
+  if (word === 'interval' || word === 'timeout')
+    return Number(values[0]) > MAX_SECONDS
+      ? ['differently', `at most ${formatDuration(MAX_OPERATION_MS)}`]
+      : ['over', `\`${word === 'interval' ? 'every' : word}\` of the need; systemd reports a unit’s state at once`];
+  if (word === 'fall' || word === 'rise')
+    return Number(values[0]) > MAX_MONITORS_IN_A_ROW
+      ? ['differently', `${word}: ${MAX_MONITORS_IN_A_ROW}, the maximum`]
+      : ['over', `\`${word}\` of the need`];
+  return IN_SCRIPT.get(word);
 }

@@ -133,7 +133,6 @@ export class Expander {
 
   /** One pass. A multi-line value is inserted verbatim, because its lines may define parameters for each other. */
   #substitute(text: string, at: Span): string {
-    if (!text.includes('$')) return text;
     return text.replace(/\$\{(\w+)\}|\$(\w+)(?=\s|$)/g, (whole, braced?: string, bare?: string) => {
       const value = this.#values.get(braced ?? bare ?? '') ?? whole;
       this.#budget.characters(Math.max(value.length, LEAST_SUBSTITUTED), at);

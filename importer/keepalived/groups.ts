@@ -107,7 +107,7 @@ const isMeant = ({ word }: Statement) => !/^(127\.|169\.254\.|0\.0\.0\.0|fe80:)/
 
 function vipOf(one: Address, { ofAddress }: Routing): DraftResource {
   const { ip, prefix, interfaces, isUntracked, old, at } = one;
-  const { route = [], rule = [] } = ofAddress.get(one) ?? {};
+  const { route, rule } = ofAddress(one);
   const address = `${ip}/${prefix}`;
   const more = {
     interface: interfaces && oneOrEach(interfaces),

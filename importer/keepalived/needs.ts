@@ -216,13 +216,11 @@ function reportDefinition({ definition, weight }: Tracked, definitions: Definiti
   definitions.reported.add(definition);
   for (const statement of definition.block ?? []) {
     const { word, at } = statement;
-    const [verdict, what] =
-      word === 'weight'
-        ? (['over', weight === 0 ? 'a failing node is ineligible' : 'part of the need'] as const)
-        : (verdictInDefinition(definition.word, statement) ?? unknownKeyword(statement));
-    // a command may hold a password
-    if (word !== 'weight' || weight === 0 || definition.word.endsWith('track_file'))
-      draft.note(at, word, verdict, what);
+    // Quote only the keyword, because a command may hold a password.
+    if (word !== 'weight')
+      draft.note(at, word, ...(verdictInDefinition(definition.word, statement) ?? unknownKeyword(statement)));
+    else if (weight === 0) draft.note(at, word, 'over', 'a failing node is ineligible');
+    else if (definition.word.endsWith('track_file')) draft.note(at, word, 'over', 'part of the need');
   }
 }
 

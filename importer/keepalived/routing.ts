@@ -2,6 +2,7 @@
 import ipaddr from 'ipaddr.js';
 import { MAX_ROUTES_OR_RULES } from '../../schemas/limits.ts';
 import { readRoute, readRule, routeText, ruleText } from '../../schemas/resources/routing.ts';
+import { memoized } from '../collections.ts';
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftResource } from '../draft.ts';
 import { type Address, realInterface } from './addresses.ts';
@@ -18,7 +19,7 @@ interface IpEntry {
 }
 
 export interface Routing {
-  readonly ofAddress: ReadonlyMap<Address, Readonly<Record<Kind, string[]>>>;
+  readonly ofAddress: (address: Address) => Record<Kind, string[]>;
   readonly unit: DraftResource | undefined;
 }
 
@@ -65,7 +66,7 @@ export function addLine(kind: Kind, entry: Statement, words: readonly string[]):
 export function readRouting(context: Context, addresses: readonly Address[], used: Map<string, number>): Routing {
   const { bundle, group, draft, note } = context;
   const ofPart = new Map(bundle.parts.map((part) => [part, ipEntriesOf(part, context)]));
-  const ofAddress = new Map<Address, Record<Kind, string[]>>();
+  const ofAddress: Routing['ofAddress'] = memoized(() => ({ route: [], rule: [] }));
   /** The report text for each route or rule that is attached to an address. */
   const carried = new Map<string, string | undefined>();
   const [first = new Map<string, IpEntry>(), ...others] = ofPart.values();
@@ -127,17 +128,12 @@ function ipEntriesOf(part: Part, { note }: Context): Map<string, IpEntry> {
 function attach(
   { kind, words }: IpEntry,
   addresses: readonly Address[],
-  ofAddress: Map<Address, Record<Kind, string[]>>,
+  ofAddress: Routing['ofAddress'],
   used: Map<string, number>,
   { draft }: Context,
 ): string | undefined {
   const text = words.join(' ');
-  const add = (address: Address, written: string) => {
-    const own = ofAddress.get(address) ?? { route: [], rule: [] };
-    ofAddress.set(address, own);
-    own[kind].push(written);
-  };
-  const withRoom = addresses.filter((address) => (ofAddress.get(address)?.[kind].length ?? 0) < MAX_ROUTES_OR_RULES);
+  const withRoom = addresses.filter((address) => ofAddress(address)[kind].length < MAX_ROUTES_OR_RULES);
   if (kind === 'rule') {
     // Without a selector, `rule:` matches only the address, whereas keepalived's rule matches all packets.
     const whole = words.some((word) => /^(from|to|iif|oif|fwmark)$/.test(word)) ? text : `from all ${text}`;
@@ -146,7 +142,7 @@ function attach(
     const address = read.ok ? withRoom.find(({ ip }) => ip === read.source) : undefined;
     if (!read.ok || address === undefined) return undefined;
     const written = ruleText({ from: 'all', ...read.fields });
-    add(address, written);
+    ofAddress(address).rule.push(written);
     return `rule: ${written}`;
   }
   const address = carrierOf(words, withRoom);
@@ -157,7 +153,7 @@ function attach(
   const before = used.get(place) ?? 0;
   used.set(place, before + 1);
   const written = routeText(before === 0 ? read.fields : { ...read.fields, metric: metric + before });
-  add(address, written);
+  ofAddress(address).route.push(written);
   if (to === 'default' && table === 'main')
     draft.step(
       `keepalived put its default route before the host’s. Holdfast does not start ${address.ip} if a default route with the same metric exists: give the host’s route a higher metric, such as 2000`,

@@ -22,6 +22,8 @@ interface Open extends Statement {
 /** A brace, or a word with optional quoted parts and `${NAME}`. An unclosed quote ends with the line. */
 const TOKEN = /[{}]|(?:\$\{\w+\}|[^\s{}"']|"(?:[^"\\]|\\.?)*"?|'[^']*'?)+/gs;
 
+/** Jinja and ERB. */
+const PLACEHOLDER = /\{\{|^\{%|<%/;
 /** keepalived 1 needed no blank before a quote. */
 const GLUED = /^(?:script|notify(?:_\w+)?)(?=")/;
 
@@ -48,7 +50,8 @@ export function parse(lines: readonly Word[], budget: Budget): Statement[] {
     return statement;
   };
   for (const { text, at } of lines) {
-    if (text.includes('{{') || text.startsWith('{%') || text.includes('<%')) refuseTemplate(text, at);
+    if (PLACEHOLDER.test(text) && PLACEHOLDER.test(text.replace(/"[^"]*"|'[^']*'/g, '')))
+      throw new ImportError('this is a template with placeholders', 'import the file that is deployed on the node', at);
     if (/^(<{7}|>{7}) /.test(text))
       throw new ImportError('this is a merge conflict marker', 'import the file that is deployed on the node', at);
     let tokens: string[] = [];
@@ -82,11 +85,6 @@ export function parse(lines: readonly Word[], budget: Budget): Statement[] {
       unclosed.at,
     );
   return top;
-}
-
-function refuseTemplate(text: string, at: Span): void {
-  if (!/\{\{|^\{%|<%/.test(text.replace(/"[^"]*"|'[^']*'/g, ''))) return;
-  throw new ImportError('this is a template with placeholders', 'import the file that is deployed on the node', at);
 }
 
 /** If a keyword is repeated, the last occurrence wins. */

@@ -1,5 +1,6 @@
 /** From a draft to the document, the policies and the report. */
 import type { Finding } from '../draft.ts';
+import type { Passage } from './lines.ts';
 import { type Output, redacted } from './output.ts';
 import { reportText } from './report.ts';
 import { DOCUMENT_NAME, fileName, policyName } from './steps.ts';
@@ -28,14 +29,11 @@ export function jsonOf(output: Output): object {
   const indexes = new Map<Finding, number>();
   const indexOf = (finding: Finding) => indexes.get(finding) ?? indexes.set(finding, indexes.size).size - 1;
   for (const finding of output.findings) indexOf(finding);
-  const sources = output.sources.map(({ name, passages }) => {
-    const judged: object[] = [];
-    for (const { lines, verdict, findings: own } of passages) {
-      const findings = own.map(indexOf);
-      for (const line of lines) judged.push({ line, verdict, findings });
-    }
-    return { file: name, lines: judged };
-  });
+  const linesOf = ({ lines, verdict, findings: own }: Passage) => {
+    const findings = own.map(indexOf);
+    return lines.map((line) => ({ line, verdict, findings }));
+  };
+  const sources = output.sources.map(({ name, passages }) => ({ file: name, lines: passages.flatMap(linesOf) }));
   return {
     whole: output.whole,
     cluster: output.config.cluster,

@@ -38,16 +38,15 @@ export function judged(source: Source, findings: readonly Finding[], isWhole: bo
   const covering = coveringFindings(statementsOf(findings, significant.length - 1), significant);
   const unknown = [NOT_UNDERSTOOD];
   const passages: Passage[] = [];
-  let open: { readonly lines: number[]; readonly findings: readonly Finding[] } | undefined;
+  let open: (Passage & { readonly lines: number[] }) | undefined;
   for (let line = 1; line < significant.length; line++) {
     if (significant[line] === 0) continue;
     const own = covering[line] ?? (isWhole ? unknown : undefined);
     if (own === undefined) open = undefined;
     else if (open !== undefined && areSame(open.findings, own)) open.lines.push(line);
     else {
-      const passage = { lines: [line], verdict: worstOf(own), findings: own };
-      passages.push(passage);
-      open = passage;
+      open = { lines: [line], verdict: worstOf(own), findings: own };
+      passages.push(open);
     }
   }
   return { name: source.name, passages };

@@ -38,7 +38,9 @@ export function summaryText({ whole, config, groups, lines, sources }: Output): 
     `Carried over ${whole ? 'whole' : 'in part'}: ${made} (cluster: ${config.cluster}).`,
     `Lines: ${counts.join(', ')}.`,
     ...sources.flatMap(({ name, passages }) => {
-      const ranges = rangesThatAreNotPossible(passages);
+      const ranges = runsOf(passages, ({ verdict }) => verdict)
+        .filter(([{ verdict }]) => verdict === 'not possible')
+        .map((run) => rangeText(run.flatMap(({ lines }) => lines)));
       const more = ranges.length > MAX_IN_SUMMARY ? ' and more' : '';
       return ranges.length === 0
         ? []
@@ -50,20 +52,17 @@ export function summaryText({ whole, config, groups, lines, sources }: Output): 
   return text.map((line) => wrapped(oneLine(line), WIDTH - 2).join('\n  ')).join('\n');
 }
 
-const rangeText = (first = 0, last = first) => (first === last ? `${first}` : `${first}-${last}`);
+const rangeText = (lines: readonly number[]) => (lines.length === 1 ? `${lines[0]}` : `${lines[0]}-${lines.at(-1)}`);
 
-function rangesThatAreNotPossible(passages: readonly Passage[]): string[] {
-  const ranges: string[] = [];
-  let first: number | undefined;
-  for (let index = 0; index < passages.length && ranges.length <= MAX_IN_SUMMARY; index++) {
-    const { verdict, lines = [] } = passages[index] ?? {};
-    if (verdict !== 'not possible') continue;
-    first ??= lines[0];
-    if (passages[index + 1]?.verdict === verdict) continue;
-    ranges.push(rangeText(first, lines.at(-1)));
-    first = undefined;
+/** Splits the passages into runs of neighbours with the same key. A passage without a key is a run of its own. */
+function runsOf(passages: readonly Passage[], keyOf: (passage: Passage) => string | undefined) {
+  const runs: [Passage, ...Passage[]][] = [];
+  for (const passage of passages) {
+    const [run, key] = [runs.at(-1), keyOf(passage)];
+    if (run !== undefined && key !== undefined && key === keyOf(run[0])) run.push(passage);
+    else runs.push([passage]);
   }
-  return ranges;
+  return runs;
 }
 
 const sentence = ({ old, what }: Finding) => `${old}: ${what}`;
@@ -71,7 +70,6 @@ const sentence = ({ old, what }: Finding) => `${old}: ${what}`;
 function row(start: string, { verdict }: Pick<Finding, 'verdict'>, text: string): string {
   const head = start + verdict.padEnd(VERDICT_WIDTH);
   const line = oneLine(text, MAX_FINDING_LENGTH);
-  if (head.length + line.length <= WIDTH) return head + line;
   return head + wrapped(line, WIDTH - head.length).join(`\n${' '.repeat(head.length)}`);
 }
 
@@ -83,7 +81,7 @@ function fileText({ name, passages }: JudgedFile): string {
   for (const { lines, verdict, findings } of joined(passages)) {
     const first = lines[0] ?? 0;
     const isEarlier = (one: Finding) => one !== NOT_UNDERSTOOD && (one.at?.line ?? first) < first;
-    const start = `  ${rangeText(first, lines.at(-1)).padEnd(width)}`;
+    const start = `  ${rangeText(lines).padEnd(width)}`;
     const earlier = findings.filter(isEarlier);
     const entries = findings.flatMap((one) => (isEarlier(one) ? [] : { verdict: one.verdict, text: sentence(one) }));
     if (earlier.length > 0) entries.push({ verdict: worstOf(earlier), text: `as line ${earlier[0]?.at?.line}` });
@@ -93,26 +91,17 @@ function fileText({ name, passages }: JudgedFile): string {
   return rows.join('\n');
 }
 
-/** Merges adjacent passages that are not needed for the same reason. `lines` keeps only the first and last. */
+/** Merges adjacent passages that are not needed for the same reason. */
 function joined(passages: readonly Passage[]): Passage[] {
-  const needless = (index: number) => {
-    const { verdict, findings } = passages[index] ?? {};
-    return verdict === 'not needed' && findings?.length === 1 ? findings[0] : undefined;
-  };
-  const rows: Passage[] = [];
-  for (let index = 0; index < passages.length; index++) {
-    const [passage, first] = [passages[index], needless(index)];
-    if (passage === undefined) continue;
-    if (first === undefined || needless(index + 1)?.what !== first.what) {
-      rows.push(passage);
-      continue;
-    }
-    const olds = new Set([first.old]);
-    while (needless(index + 1)?.what === first.what) olds.add(needless(++index)?.old ?? '');
-    const finding = { verdict: first.verdict, old: someOf([...olds], ', '), what: first.what };
-    rows.push({ ...passage, lines: [passage.lines[0] ?? 0, passages[index]?.lines.at(-1) ?? 0], findings: [finding] });
-  }
-  return rows;
+  const reasonOf = ({ verdict, findings }: Passage) =>
+    verdict === 'not needed' && findings.length === 1 ? findings[0]?.what : undefined;
+  return runsOf(passages, reasonOf).map((run) => {
+    const [{ verdict }] = run;
+    const what = reasonOf(run[0]);
+    if (what === undefined || run.length === 1) return run[0];
+    const old = someOf([...new Set(run.flatMap(({ findings }) => findings.map((one) => one.old)))], ', ');
+    return { verdict, lines: run.flatMap(({ lines }) => lines), findings: [{ verdict, old, what }] };
+  });
 }
 
 function stepLines(number: number, { nodes, why, commands }: Instruction, all: readonly string[]): string[] {

@@ -3,6 +3,7 @@
  * `rsc-pattern`, legacy spellings and command sequences. `translate/` interprets the result.
  */
 import type { Finding } from '../draft.ts';
+import type { Parameter } from '../resources/index.ts';
 import type { Span } from '../source.ts';
 
 /** `Master` is `Promoted`, `Slave` is `Unpromoted`. */
@@ -28,10 +29,7 @@ export function addScores(one: Score, other: Score): Score {
   return Math.abs(sum) >= HIGHEST_SCORE ? Math.sign(sum) * Infinity : sum;
 }
 
-export interface Pair {
-  readonly name: string;
-  readonly value: string;
-  readonly at: Span;
+export interface Pair extends Parameter {
   /** The pair applies only where or when this rule holds. */
   readonly rule?: Rule;
 }

@@ -1,7 +1,7 @@
 /** A TOML file with the line numbers of its keys, which the TOML library does not report. */
 import { parse, TomlError } from 'smol-toml';
 import { splitWords } from '../commands.ts';
-import { ImportError, type Source, type Span } from '../source.ts';
+import { ImportError, type Source, type Span, type Word } from '../source.ts';
 
 /** Strings, brackets and other tokens per file. */
 const MAX_TOKENS = 50_000;
@@ -48,12 +48,6 @@ export function readToml(source: Source): Toml {
   }
 }
 
-interface Token {
-  readonly text: string;
-  readonly line: number;
-  readonly lastLine: number;
-}
-
 const WORD = /[^\s#"'[\]{}=,]+/y;
 
 /** @returns the index after the token that begins at `start`. */
@@ -74,7 +68,7 @@ function endOf(text: string, start: number): number {
   return index + quote.length;
 }
 
-function* tokensOf({ name: file, text }: Source): Generator<Token> {
+function* tokensOf({ name: file, text }: Source): Generator<Word> {
   for (let index = 0, line = 1, count = 0; index < text.length; ) {
     const char = text.charAt(index);
     if (char === '#') index = text.includes('\n', index) ? text.indexOf('\n', index) : text.length;
@@ -90,7 +84,7 @@ function* tokensOf({ name: file, text }: Source): Generator<Token> {
           { file, line },
         );
       const lastLine = line + token.split('\n').length - 1;
-      yield { text: token, line, lastLine };
+      yield { text: token, at: { file, line, lastLine } };
       index += token.length;
       line = lastLine;
     }
@@ -98,11 +92,11 @@ function* tokensOf({ name: file, text }: Source): Generator<Token> {
 }
 
 /** A statement ends with its line unless a bracket is open. */
-function* statementsIn(source: Source): Generator<Token[]> {
-  let tokens: Token[] = [];
+function* statementsIn(source: Source): Generator<Word[]> {
+  let tokens: Word[] = [];
   let depth = 0;
   for (const token of tokensOf(source)) {
-    if (depth <= 0 && token.line > (tokens.at(-1)?.lastLine ?? token.line)) {
+    if (depth <= 0 && token.at.line > (tokens.at(-1) ?? token).at.lastLine) {
       yield tokens;
       tokens = [];
     }
@@ -112,9 +106,9 @@ function* statementsIn(source: Source): Generator<Token[]> {
   if (tokens.length > 0) yield tokens;
 }
 
-const nesting = ({ text }: Token) => (text === '[' || text === '{' ? 1 : text === ']' || text === '}' ? -1 : 0);
+const nesting = ({ text }: Word) => (text === '[' || text === '{' ? 1 : text === ']' || text === '}' ? -1 : 0);
 
-const keysOf = (tokens: readonly Token[]): string[] =>
+const keysOf = (tokens: readonly Word[]): string[] =>
   tokens.flatMap(({ text }) => (/^["']/.test(text) ? splitWords(text) : text.split('.').filter((key) => key !== '')));
 
 function locate(source: Source): { statements: Statement[]; spans: Map<string, Span> } {
@@ -122,12 +116,11 @@ function locate(source: Source): { statements: Statement[]; spans: Map<string, S
   const spans = new Map<string, Span>();
   /** The index of the latest `[[table]]` of each name at the top. */
   const latest = new Map<string, number>();
-  const spanOf = (first: Token, last = first) => ({ file: source.name, line: first.line, lastLine: last.lastLine });
   let header: Path = [];
   for (const tokens of statementsIn(source)) {
     const [first] = tokens;
     if (first === undefined) continue;
-    const at = spanOf(first, tokens.at(-1));
+    const at = { ...first.at, lastLine: (tokens.at(-1) ?? first).at.lastLine };
     const equals = tokens.findIndex(({ text }) => text === '=');
     const isHeader = first.text === '[';
     const keys = keysOf(
@@ -150,7 +143,7 @@ function locate(source: Source): { statements: Statement[]; spans: Map<string, S
     if (!isHeader && !spans.has(outer)) spans.set(outer, at);
     if (path.at(-1) !== 'start' || tokens[equals + 1]?.text !== '[') continue;
     const strings = tokens.slice(equals).filter(({ text }) => /^["']/.test(text));
-    for (const [index, token] of strings.entries()) spans.set(JSON.stringify([...path, index]), spanOf(token));
+    for (const [index, token] of strings.entries()) spans.set(JSON.stringify([...path, index]), token.at);
   }
   return { statements, spans };
 }

@@ -1,6 +1,6 @@
 /** Command parsing, and the changes that both crmsh and `pcs` can make. */
 import type { Span, Word } from '../../source.ts';
-import type { Pair } from '../model.ts';
+import type { Other, Pair } from '../model.ts';
 import type { Statements } from './statements.ts';
 import { type Options, shown, Unreadable, type WrittenConstraint, type WrittenResource } from './written.ts';
 
@@ -134,4 +134,9 @@ export function clearLocations(command: Command): void {
 
 export function changed(resource: WrittenResource, { old, at }: Command): void {
   if (resource.at !== at) resource.changes.push({ old, at });
+}
+
+/** Records a statement that no resource depends on. */
+export function other(kind: Other['kind']): Handler {
+  return ({ statements, old, at }) => statements.others.push({ kind, text: old, at });
 }

@@ -22,11 +22,8 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
   const guarded = protection(completed.resources, plan.everywhere ? 1 : plan.on.length, ownDrbd.size > 0);
   const returns = failbackReason(cluster, plan, all);
-  const isUsual =
-    plan.on.length === 0 ||
-    (plan.scoredBy.size === 0 &&
-      plan.on.length === cluster.nodes.length &&
-      plan.on.every((node, index) => node === cluster.nodes[index]));
+  const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;
+  const isUsual = plan.on.length === 0 || (isSpread && plan.on.every((node, index) => node === cluster.nodes[index]));
   const rules: WrittenRules = {
     everywhere: plan.everywhere || undefined,
     on: isUsual ? undefined : plan.on.map(({ name }) => name),
@@ -35,7 +32,6 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
     fence: guarded.fenceReason === undefined ? undefined : 'watchdog',
     needs: plan.needs.size === 0 ? undefined : [...plan.needs.values()],
   };
-  const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;
   const on = isSpread ? 'as Pacemaker spread the groups' : [...plan.scoredBy].slice(0, 4).join(', ');
   const findings = [members.findings, completed.findings, guarded.findings, differencesOf(cluster, plan, all, returns)];
   for (const finding of findings.flat()) cluster.findings.push({ ...finding, group: plan.name });

@@ -14,7 +14,7 @@ import { nodesOf } from './nodes.ts';
 import { MOVES_BY_DEFAULT } from './operations.ts';
 import { type Part, Parts } from './parts.ts';
 import { orderNodes } from './placement.ts';
-import { isPreference, relate } from './relations.ts';
+import { phaseOf, relate } from './relations.ts';
 import { translationOf } from './resource.ts';
 import { ofCluster } from './settings.ts';
 import { valueIn } from './values.ts';
@@ -30,9 +30,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
     if (instances !== undefined) plan.promotes.add(instances);
     if (missing.has(part)) plan.leftOut ??= `it lacks ${missing.get(part)}`;
   }
-  const { mandatory = [], preferred = [] } = Object.groupBy(links, (link) =>
-    isPreference(link) ? 'preferred' : 'mandatory',
-  );
+  const { mandatory = [], preferred = [] } = Object.groupBy(links, phaseOf);
   relate(cluster, plans, mandatory);
   locate(cluster, plans);
   relate(cluster, plans, preferred);
@@ -79,7 +77,7 @@ function clusterOf(configuration: Configuration, given: Given): Cluster {
   narrowClones(configuration, parts);
   const context = { nodes: nodes.length, constrained: new Set(configuration.constraints.flatMap(resourcesIn)) };
   const translations = new Map(parts.all.map((part) => [part, translationOf(part, context)]));
-  return { configuration, nodes, remote, parts, translations, findings: [...findings], scripts: new Map() };
+  return { configuration, nodes, remote, parts, translations, findings, scripts: new Map() };
 }
 
 /** Dependencies first, otherwise by name, so that every notation of a cluster gives the same order. */

@@ -36,7 +36,6 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
     const own = part.runs === 'role' ? (wrapper ?? primitive) : primitive;
     const id = ids.take(own.id);
     if (instances !== undefined) return [{ written: { promote: instances.name, id }, old: [own.id], at: own.at }];
-    const { comment } = translation;
     const { written, findings: ofName } = renamed(primitive, translation.written, id);
     const operations = new Operations(part, written, cluster);
     findings.push(...ofName, ...operations.findings);
@@ -45,7 +44,7 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
       part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [wrapper];
     const old = new Set([own, ...others].flatMap((one) => one?.id ?? []));
     const whole = { ...written, ...(written.service === id ? {} : { id }), ...operations.keys };
-    return [{ written: whole, old: [...old], at: primitive.at, comment }];
+    return [{ written: whole, old: [...old], at: primitive.at, comment: translation.comment }];
   });
   return { resources, findings };
 }

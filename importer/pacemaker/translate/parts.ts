@@ -113,8 +113,7 @@ export const isPromotableInstance = ({ runs, wrapper }: Part) =>
 
 /** A numeric clone option. */
 export function cloneNumber({ meta, params }: Clone, name: string): number | undefined {
-  const names = [name, name.replace('promoted', 'master')];
-  const [value] = names.flatMap((one) => [valueIn(meta, one), valueIn(params, one)]).filter((one) => one !== undefined);
+  const value = valueIn(meta, name) ?? valueIn(params, name);
   return value !== undefined && /^\d+$/.test(value) ? Number(value) : undefined;
 }
 

@@ -12,9 +12,9 @@ interface Ends {
   readonly other: Plan;
 }
 
-/** True for links that depend on location scores, directly or through `near`, and must be applied after them. */
-export const isPreference = (link: Link) =>
-  link.kind === 'colocation' ? Number.isFinite(link.score) : link.mixed === true;
+/** `preferred` links depend on location scores, directly or through `near`, and must be applied after them. */
+export const phaseOf = (link: Link) =>
+  (link.kind === 'colocation' ? Number.isFinite(link.score) : link.mixed) ? 'preferred' : 'mandatory';
 
 export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): void {
   const orders = links.filter((link) => link.kind === 'order');

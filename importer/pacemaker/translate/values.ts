@@ -1,10 +1,11 @@
 /** Evaluates values and rules as Pacemaker does. */
+import { keywordMap } from '../../collections.ts';
 import type { Finding, Verdict } from '../../draft.ts';
 import type { Expression, Location, Pair, Pairs, Primitive, Rule, Score } from '../model.ts';
 
-/** The effective pair: the first one without a rule, ignoring `#default`. */
+/** The effective pair: the first one without a rule. */
 export function pairIn(pairs: Pairs, name: string): Pair | undefined {
-  return pairs.find((pair) => pair.name === name && pair.rule === undefined && pair.value !== '#default');
+  return pairs.find((pair) => pair.name === name && pair.rule === undefined);
 }
 
 export const valueIn = (pairs: Pairs, name: string) => pairIn(pairs, name)?.value;
@@ -15,19 +16,8 @@ export function judged({ name, value, at }: Pair, verdict: Verdict, what: string
 
 export const scoreText = (score: Score) => (Number.isFinite(score) ? `${score}` : `${score < 0 ? '-' : ''}INFINITY`);
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  '': 1_000,
-  s: 1_000,
-  sec: 1_000,
-  ms: 1,
-  msec: 1,
-  us: 0.001,
-  usec: 0.001,
-  m: 60_000,
-  min: 60_000,
-  h: 3_600_000,
-  hr: 3_600_000,
-};
+/** Units other than the second, which is the default. */
+const UNIT_MS = keywordMap({ 'us usec': 0.001, 'ms msec': 1, 'm min': 60_000, 'h hr': 3_600_000 });
 
 /** Parses `30`, `30s`, `1min` or `PT30S`. @returns milliseconds, or undefined if the text is not a duration. */
 export function durationOf(text: string | undefined): number | undefined {
@@ -35,7 +25,7 @@ export function durationOf(text: string | undefined): number | undefined {
   const [, amount, unit = ''] =
     /^(\d+(?:\.\d+)?) ?(msec|ms|usec|us|sec|s|min|m|hr|h|)(?:onds?|utes?|ours?|s)?$/.exec(text.trim().toLowerCase()) ??
     [];
-  if (amount !== undefined) return Math.round(Number(amount) * (UNIT_MS[unit] ?? 1_000));
+  if (amount !== undefined) return Math.round(Number(amount) * (UNIT_MS.get(unit) ?? 1_000));
   const iso = /^P(?=.)(?:(\d+)W)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$/.exec(text.trim());
   if (iso === null) return undefined;
   return [604_800, 86_400, 3_600, 60, 1].reduce(

@@ -26,7 +26,7 @@ import { type Element, parseXml } from './xml.ts';
 /** Before Pacemaker 1.0 names had underscores. */
 const hyphenated = (name: string) => name.replaceAll('_', '-');
 
-export function optionsOf({ attributes }: Element): Options {
+function optionsOf({ attributes }: Element): Options {
   return new Map(Object.entries(attributes).map(([name, value]) => [hyphenated(name), value]));
 }
 
@@ -39,10 +39,9 @@ function attribute({ tag, attributes }: Element, name: string): string {
 
 /** An element's attributes as pairs, except the `known` ones. */
 function attributePairs({ attributes, at, opened }: Element, known: readonly string[]): PairSet[] {
-  const pairs: Pair[] = [];
   const tag = at.lastLine === opened ? at : { ...at, lastLine: opened };
-  for (const name in attributes)
-    if (!known.includes(name)) pairs.push({ name: hyphenated(name), value: attributes[name] ?? '', at: tag });
+  const others = Object.entries(attributes).filter(([name]) => !known.includes(name));
+  const pairs = others.map(([name, value]): Pair => ({ name: hyphenated(name), value, at: tag }));
   return pairs.length === 0 ? [] : [{ pairs, at: tag }];
 }
 
@@ -81,7 +80,7 @@ function expressionOf(statements: Statements, element: Element): Expression {
 }
 
 /** @throws Unreadable */
-export function readRule(statements: Statements, element: Element): WrittenRule {
+function readRule(statements: Statements, element: Element): WrittenRule {
   const options = optionsOf(element);
   const join = options.get('boolean-op')?.toLowerCase() === 'or' ? 'or' : 'and';
   const rule: Rule = { kind: 'rule', join, expressions: element.children.map((one) => expressionOf(statements, one)) };
@@ -113,7 +112,7 @@ function readPair(statements: Statements, element: Element): WrittenPair | undef
  * @param names `options`: the names are Pacemaker's own, which old versions spell with underscores.
  * @throws Unreadable
  */
-export function readSet(statements: Statements, element: Element, names: 'options' | 'free'): PairSet {
+function readSet(statements: Statements, element: Element, names: 'options' | 'free'): PairSet {
   const { id, score, 'id-ref': ref } = element.attributes;
   const set: PairSet = { pairs: [], id, ref, score: score === undefined ? 0 : scoreOf(score), at: element.at };
   const old = isOldSet(element);

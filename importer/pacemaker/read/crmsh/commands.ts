@@ -2,7 +2,6 @@
 
 import { keywordMap, wordSet } from '../../../collections.ts';
 import type { Span, Word } from '../../../source.ts';
-import type { Other } from '../../model.ts';
 import { readCib } from '../cib/index.ts';
 import {
   applied,
@@ -13,6 +12,7 @@ import {
   leaveLocation,
   noEffect,
   notNeeded,
+  other,
   setMeta,
   setNodeAttribute,
   texts,
@@ -32,12 +32,6 @@ function readOptions({ statements, words, at, old }: Command, sets: PairSet[]): 
   statements.spend(sets.length, at);
   if (isPlain && same.length > 0 && (same === sets || same[0]?.rule === undefined)) statements.assign(same, set.pairs);
   else sets.push(set);
-}
-
-function other(kind: Other['kind']): Handler {
-  return ({ statements, words, old, at }) => {
-    statements.others.push({ kind, text: kind === 'acl' ? `${old} ${shown(words[0]?.text ?? '')}` : old, at });
-  };
 }
 
 function readAlert({ statements, words, at }: Command): void {
@@ -117,7 +111,8 @@ const DECLARATIONS = keywordMap<Handler>({
   tag: ({ statements, words, at }) =>
     statements.tag(wordAt(words, 0, 'a name').replace(/:$/, ''), texts(words.slice(1)), at),
   fencing_topology: other('fencing-level'),
-  'role user acl_target acl_group': other('acl'),
+  'role user acl_target acl_group': ({ statements, words, old, at }) =>
+    statements.others.push({ kind: 'acl', text: `${old} ${shown(words[0]?.text ?? '')}`, at }),
   alert: readAlert,
   xml: ({ statements, words, at }) => readCib(statements, texts(words).join(' '), at),
   'delete del rm': remove,

@@ -78,10 +78,7 @@ export function readSet(statements: Statements, words: readonly Word[], at: Span
   }
   const { rules, end } = readRules(statements, words, index);
   set.rule = eitherRule(rules);
-  for (const word of words.slice(end)) {
-    const pair = readPair(statements, word);
-    if (pair !== undefined) set.pairs.push(pair);
-  }
+  set.pairs = words.slice(end).flatMap((word) => readPair(statements, word) ?? []);
   if (set.id !== undefined) statements.named.sets.set(set.id, set);
   return set;
 }

@@ -132,7 +132,7 @@ function readEntry(statements: Statements, { label }: Entry, entry: Entry, optio
     if (entry.children.length === 0 && text === '') statements.frame(at, entry.label);
     else statements.others.push({ kind: 'quorum', text: `quorum ${entry.label.toLowerCase()}`.trim(), at });
   } else if (entry.label === 'Alert') {
-    const recipients = [...descendants(entry)].flatMap((child) =>
+    const recipients = descendants(entry).flatMap((child) =>
       child.label === 'Recipient' ? (annotated(child.text).notes.get('value') ?? []) : [],
     );
     statements.alert(annotated(text).notes.get('path') ?? text, recipients, at);

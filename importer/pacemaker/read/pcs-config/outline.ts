@@ -67,11 +67,8 @@ export function leaf(entry: Entry): Entry {
   return entry;
 }
 
-export function* descendants({ children }: Entry): Generator<Entry> {
-  for (const child of children) {
-    yield child;
-    if (child.children.length > 0) yield* descendants(child);
-  }
+export function descendants({ children }: Entry): Entry[] {
+  return children.flatMap((child) => [child, ...descendants(child)]);
 }
 
 /** Splits off trailing annotations: `(score:50) (id: x) (non-symmetrical) (Options: a=b)`. */

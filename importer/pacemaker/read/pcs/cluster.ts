@@ -1,6 +1,5 @@
 /** The commands of `pcs` for the whole cluster: nodes, properties, defaults, tags and alerts. */
 
-import type { Other } from '../../model.ts';
 import {
   applied,
   type Handler,
@@ -101,12 +100,6 @@ export function changeSet(list: Lists, verb: 'update' | 'delete'): Handler<PcsCo
       statements.assign([{ pairs: set.pairs, at }], pairs);
     }
     applied(command);
-  };
-}
-
-export function other(kind: Other['kind']): Handler<PcsCommand> {
-  return ({ statements, old, at }) => {
-    statements.others.push({ kind, text: old, at });
   };
 }
 

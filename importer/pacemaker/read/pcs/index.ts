@@ -2,7 +2,7 @@
 
 import { keywordMap, wordSet } from '../../../collections.ts';
 import type { Span, Word } from '../../../source.ts';
-import { changed, type Handler, noEffect, notNeeded, texts, wordAt } from '../command.ts';
+import { changed, type Handler, noEffect, notNeeded, other, texts, wordAt } from '../command.ts';
 import { type Statements, USE_THE_CIB } from '../statements.ts';
 import { type ConstraintKind, shown } from '../written.ts';
 import * as cluster from './cluster.ts';
@@ -65,8 +65,8 @@ const PCS: Tree = {
   stonith: {
     ...RESOURCE,
     create: (command) => resources.create(command, 'stonith'),
-    level: cluster.other('fencing-level'),
-    sbd: cluster.other('sbd'),
+    level: other('fencing-level'),
+    sbd: other('sbd'),
   },
   constraint: {
     location: { '': constraints.locate, add: constraints.addLocation, 'delete remove': constraints.removeById },
@@ -101,9 +101,9 @@ const PCS: Tree = {
     },
   },
   tag: { create: cluster.createTag, update: cluster.updateTag, 'delete remove': cluster.removeTags },
-  alert: { '': cluster.other('alert'), create: cluster.addAlert, recipient: { add: cluster.addRecipient } },
-  acl: cluster.other('acl'),
-  'quorum qdevice': cluster.other('quorum'),
+  alert: { '': other('alert'), create: cluster.addAlert, recipient: { add: cluster.addRecipient } },
+  acl: other('acl'),
+  'quorum qdevice': other('quorum'),
   'host pcsd client': ofTheStack,
   status: noEffect,
 };

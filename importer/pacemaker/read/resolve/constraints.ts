@@ -116,13 +116,13 @@ function* colocations(scope: Scope, written: WrittenConstraint): Generator<Coloc
   const score = scoreOf(options.get('score') ?? '0');
   // Pacemaker ignores `node-attribute` where there are sets.
   const attribute = written.sets.length === 0 ? options.get('node-attribute') : undefined;
-  const colocation = (link: Link, strength: number): Colocation => ({
+  const colocation = ([one, other]: Link, strength: number): Colocation => ({
     kind: 'colocation',
     id,
-    resource: link.one,
-    role: roleIn(link.oneSet.options),
-    with: link.other,
-    withRole: roleIn(link.otherSet.options),
+    resource: one.id,
+    role: roleIn(one.options),
+    with: other.id,
+    withRole: roleIn(other.options),
     score: strength,
     ...(attribute !== undefined && attribute !== '#uname' && { attribute }),
     ...(isFalse(options.get('influence')) && { influence: false }),
@@ -140,7 +140,8 @@ function* colocations(scope: Scope, written: WrittenConstraint): Generator<Coloc
     const own = set.options.has('score') ? scoreOf(required(set.options, 'score')) : score;
     const forwards = own > 0 && (set.options.get('ordering') ?? 'group') !== 'group';
     if (isSequential(set) && own !== 0)
-      for (const link of within(set, own > 0 ? 'next' : 'all')) yield colocation(forwards ? link : reversed(link), own);
+      for (const [one, other] of within(set, own > 0 ? 'next' : 'all'))
+        yield colocation(forwards ? [one, other] : [other, one], own);
     if (previous !== undefined && score !== 0)
       for (const link of between(previous, endOf(previous, 'first'), set, endOf(set, 'last')))
         yield colocation(link, score);
@@ -158,13 +159,13 @@ function strengthOf(options: Options): Order['strength'] {
 function* orders(scope: Scope, written: WrittenConstraint): Generator<Order> {
   const { id, options, at } = written;
   const strength = strengthOf(options);
-  const order = (link: Link, kind: Order['strength'], oneOfSeveral: boolean, symmetrical?: string): Order => ({
+  const order = ([one, other]: Link, kind: Order['strength'], oneOfSeveral: boolean, symmetrical?: string): Order => ({
     kind: 'order',
     id,
-    first: link.one,
-    firstAction: actionIn(link.oneSet.options),
-    next: link.other,
-    nextAction: actionIn(link.otherSet.options),
+    first: one.id,
+    firstAction: actionIn(one.options),
+    next: other.id,
+    nextAction: actionIn(other.options),
     strength: kind,
     symmetrical: kind !== 'serialize' && !isFalse(symmetrical ?? options.get('symmetrical')),
     ...(oneOfSeveral && { oneOfSeveral }),
@@ -238,13 +239,9 @@ export function resolveConstraints(statements: Statements, top: readonly string[
   return constraints;
 }
 
-/** Two resources, each with the set that gives it a role or an action. */
-export interface Link {
-  readonly one: string;
-  readonly oneSet: ResourceSet;
-  readonly other: string;
-  readonly otherSet: ResourceSet;
-}
+/** A resource with the options of its set, which give it a role or an action. */
+type Member = { readonly id: string; readonly options: Options };
+type Link = readonly [Member, Member];
 
 function isSequential(set: ResourceSet): boolean {
   return !isFalse(set.options.get('sequential'));
@@ -252,24 +249,19 @@ function isSequential(set: ResourceSet): boolean {
 
 /** Each member with the next one, or with all later ones. */
 function* within(set: ResourceSet, reach: 'next' | 'all'): Generator<Link> {
-  for (const [index, one] of set.members.entries())
-    for (const other of set.members.slice(index + 1, reach === 'next' ? index + 2 : undefined))
-      yield { one, oneSet: set, other, otherSet: set };
+  const members = end(set, 'all');
+  for (const [index, one] of members.entries())
+    for (const other of members.slice(index + 1, reach === 'next' ? index + 2 : undefined)) yield [one, other];
 }
 
-export type End = 'first' | 'last' | 'all';
+type End = 'first' | 'last' | 'all';
 
-function end({ members }: ResourceSet, which: End): readonly string[] {
-  if (which === 'all') return members;
-  return which === 'first' ? members.slice(0, 1) : members.slice(-1);
+function end({ members, options }: ResourceSet, which: End): Member[] {
+  const ids = which === 'all' ? members : which === 'first' ? members.slice(0, 1) : members.slice(-1);
+  return ids.map((id) => ({ id, options }));
 }
 
 /** Pairs the members of two sets as Pacemaker's scheduler does. Lazy, because two sets can yield very many pairs. */
 function* between(oneSet: ResourceSet, oneEnd: End, otherSet: ResourceSet, otherEnd: End): Generator<Link> {
-  for (const one of end(oneSet, oneEnd))
-    for (const other of end(otherSet, otherEnd)) yield { one, oneSet, other, otherSet };
-}
-
-function reversed({ one, oneSet, other, otherSet }: Link): Link {
-  return { one: other, oneSet: otherSet, other: one, otherSet: oneSet };
+  for (const one of end(oneSet, oneEnd)) for (const other of end(otherSet, otherEnd)) yield [one, other];
 }

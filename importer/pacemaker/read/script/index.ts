@@ -40,7 +40,7 @@ function sudoLength(words: readonly Word[]): number {
 /** Strips the shell keywords before a command. */
 function bare(words: readonly Word[]): readonly Word[] {
   const index = words.findIndex(({ text }) => !LEADING.has(text));
-  return index === 0 ? words : index < 0 ? [] : words.slice(index);
+  return index < 0 ? [] : words.slice(index);
 }
 
 /** How a step changes the depth of loops. */
@@ -129,7 +129,7 @@ class Script {
     if (written.length === 0 || opener === 'case' || opener === 'function') statements.frame(at, opener);
     else if (start < 0) this.#assign(written, at);
     else if (DECLARING.has(written[0]?.text ?? '')) this.#assign(written.slice(1), at);
-    else this.#program(step, this.#variables.expand(start === 0 ? written : written.slice(start)));
+    else this.#program(step, this.#variables.expand(written.slice(start)));
   }
 
   #program(step: ShellStep, all: readonly Expanded[]): void {

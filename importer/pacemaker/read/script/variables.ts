@@ -11,11 +11,11 @@ const DIVIDER = '\u0003';
 
 export interface Expanded extends Word {
   /** A variable or `$(…)` in the word whose value is unknown. It stays unexpanded. */
-  readonly unknown?: string;
+  readonly unknown?: string | undefined;
 }
 
 export class Variables {
-  readonly #values = new Map<string, string>();
+  readonly #values = new Map<string, string | undefined>();
   readonly #statements: Statements;
 
   constructor(statements: Statements) {
@@ -23,31 +23,24 @@ export class Variables {
   }
 
   set(name: string, value: string | undefined): void {
-    if (value === undefined) this.#values.delete(name);
-    else this.#values.set(name, value);
+    this.#values.set(name, value);
   }
 
   /** @param divide false disables word splitting, as on the right side of an assignment. */
   expand(words: readonly Word[], divide = true): Expanded[] {
-    const expanded: Expanded[] = [];
-    for (const word of words) {
-      if (!word.text.includes(QUOTED) && !word.text.includes(UNQUOTED)) {
-        expanded.push(word);
-        continue;
-      }
+    return words.flatMap((word) => {
+      if (!word.text.includes(QUOTED) && !word.text.includes(UNQUOTED)) return word;
       let unknown: string | undefined;
       const text = word.text.replace(MARKED, (_, mark: string, name: string) => {
         const value = this.#valueOf(name, word.at);
         if (value === undefined) unknown = `$${/^\w{1,60}/.exec(name)?.[0] ?? '(…)'}`;
         return value === undefined ? `$${name}` : divide && mark === UNQUOTED ? value.replace(/\s+/g, DIVIDER) : value;
       });
-      for (const part of text.split(DIVIDER)) {
-        this.#statements.spend(OBJECT_STEPS, word.at);
-        if (part !== '' || word.text.includes(QUOTED))
-          expanded.push({ text: part, at: word.at, ...(unknown !== undefined && { unknown }) });
-      }
-    }
-    return expanded;
+      const parts = text.split(DIVIDER);
+      this.#statements.spend(OBJECT_STEPS * parts.length, word.at);
+      const isQuoted = word.text.includes(QUOTED);
+      return parts.filter((part) => part !== '' || isQuoted).map((part) => ({ text: part, at: word.at, unknown }));
+    });
   }
 
   /** A line of a here-document. */
