@@ -48,8 +48,8 @@ export function addGroup(line: Line, first: string, settings: Settings, context:
   const name = draft.groupNames.take(nameOf(members));
   const safe = protection(members.resources, on.length);
   const fence = safe.fenceReason ?? whyFenced(members, settings);
-  const isLed = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
-  const failback = settings.failsBack && on.length > 1 && !isLed;
+  const isColocated = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
+  const failback = settings.failsBack && on.length > 1 && !isColocated;
   for (const { text } of own)
     if (!running.has(text) && isService(text, context)) running.set(text, { group: name, first });
   draft.note(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);

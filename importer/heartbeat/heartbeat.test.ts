@@ -51,11 +51,11 @@ test('a shared disk, stonith or a watchdog in ha.cf gives fence: watchdog', () =
 
 test('a custom script runs in a generated unit, with its arguments', () => {
   const found = { '/etc/ha.d/resource.d/nginx': '#!/bin/sh\n', '/etc/init.d/shop': '#!/bin/sh\n' };
-  const { groups, file } = run(['ben IPv6addr::2001:db8::5/64 nginx Tell::50%::$x shop\n', HA_CF], { found });
-  const services = ['heartbeat-nginx', 'heartbeat-tell', 'shop'].map((service) => ({ service }));
+  const { groups, file } = run(['ben IPv6addr::2001:db8::5/64 nginx Notify::50%::$x shop\n', HA_CF], { found });
+  const services = ['heartbeat-nginx', 'heartbeat-notify', 'shop'].map((service) => ({ service }));
   deepEqual(groups.shop.resources, [{ vip: '2001:db8::5/64' }, ...services]);
   match(file('heartbeat-nginx.service'), /^ExecStop=\/etc\/ha.d\/resource.d\/nginx stop$/m);
-  match(file('heartbeat-tell.service'), /^ExecStart=sh -c .* Tell 50%% "\$\$x" start$/m);
+  match(file('heartbeat-notify.service'), /^ExecStart=sh -c .* Notify 50%% "\$\$x" start$/m);
 });
 
 test('a group whose disk cannot be carried over is left out', () => {

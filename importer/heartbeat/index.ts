@@ -65,8 +65,9 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
       'several lines of one node',
       'Heartbeat moved them together; now each group starts and moves independently. Declare dependencies by `with` and `after`',
     );
-  const watched = 'Heartbeat only started and stopped resources; Holdfast also restarts one that fails, then moves it';
-  draft.differs('no monitoring', watched);
+  const monitored =
+    'Heartbeat only started and stopped resources; Holdfast also restarts one that fails, then moves it';
+  draft.differs('no monitoring', monitored);
   draft.step(
     'Stop Heartbeat right before `apply`, on the standby node first. This also stops its resources',
     'systemctl disable --now heartbeat',

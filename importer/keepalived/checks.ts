@@ -49,7 +49,7 @@ function isAccepted(target: Target): boolean {
   return data !== undefined && readNeed(data, () => undefined) !== undefined;
 }
 
-const within = (value: number, most: number) => Math.min(Math.max(Math.trunc(value), 1), most);
+const clamp = (value: number, most: number) => Math.min(Math.max(Math.trunc(value), 1), most);
 const MAX_SECONDS = MAX_OPERATION_MS / 1_000;
 
 function timingOf(seconds: number, timeout: number, fall: number, rise: number): Timing {
@@ -64,8 +64,8 @@ function timingOf(seconds: number, timeout: number, fall: number, rise: number):
 function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: boolean): Check | undefined {
   const [command = '', ...ignored] = lastOf(block, 'script')?.values ?? [];
   if (command.trim() === '') return undefined;
-  const seconds = within(numberOf(block, 'interval') ?? 1, MAX_SECONDS);
-  const inARow = (word: string) => within(numberOf(block, word) ?? 1, MAX_MONITORS_IN_A_ROW);
+  const seconds = clamp(numberOf(block, 'interval') ?? 1, MAX_SECONDS);
+  const threshold = (word: string) => clamp(numberOf(block, word) ?? 1, MAX_MONITORS_IN_A_ROW);
   const runner = runnerOf(lastOf(block, 'user')?.values ?? [], machine);
   // An unquoted command was meant to include its arguments.
   const whole = ignored.length === 0 || /\s/.test(command) ? command : [command, ...ignored].join(' ');
@@ -75,9 +75,9 @@ function scriptCheck(block: readonly Statement[], machine: Machine, isReverse: b
     command: (matchesOwnShell(whole) && !isReverse ? 'exec ' : '') + commandOf(whole, runner),
     timing: timingOf(
       seconds,
-      within(numberOf(block, 'timeout') || seconds, MAX_SECONDS),
-      inARow('fall'),
-      inARow('rise'),
+      clamp(numberOf(block, 'timeout') || seconds, MAX_SECONDS),
+      threshold('fall'),
+      threshold('rise'),
     ),
     who: runner.who,
     differences: [
@@ -108,7 +108,7 @@ function processCheck(block: readonly Statement[]): Check | undefined {
   const isAny = least === 1 && most === undefined;
   const unit = isAny && !isFull ? unitOfProcess(name) : undefined;
   const probes = (word: string) =>
-    within(Math.ceil(numberOf(block, word) ?? numberOf(block, 'delay') ?? 0) + 1, MAX_MONITORS_IN_A_ROW);
+    clamp(Math.ceil(numberOf(block, word) ?? numberOf(block, 'delay') ?? 0) + 1, MAX_MONITORS_IN_A_ROW);
   return {
     target: unit === undefined ? undefined : { service: unit },
     command: isAny

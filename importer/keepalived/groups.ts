@@ -62,7 +62,7 @@ export function addGroup(context: Context, shared: Shared): boolean {
     [...on.keys()].every((node) => balancer.group.rules.on?.includes(node) ?? true);
   const namespace = bundle.parts.map(({ machine }) => lastOf(machine.top, 'net_namespace')).find(Boolean);
   const lacksAddress =
-    addresses.length === 0 && bundle.parts.some(({ instances }) => instances.flatMap(addressesOf).some(isMeant));
+    addresses.length === 0 && bundle.parts.some(({ instances }) => instances.flatMap(addressesOf).some(isRoutable));
   const common: Pick<DraftGroup, 'at' | 'leftOut'> = {
     at: bundle.head.at,
     ...(lacksAddress && { leftOut: 'none of its addresses can be carried over' }),
@@ -103,7 +103,7 @@ export function addGroup(context: Context, shared: Shared): boolean {
 }
 
 /** A loopback or link-local address may be a placeholder, because keepalived requires an address. */
-const isMeant = ({ word }: Statement) => !/^(127\.|169\.254\.|0\.0\.0\.0|fe80:)/i.test(word);
+const isRoutable = ({ word }: Statement) => !/^(127\.|169\.254\.|0\.0\.0\.0|fe80:)/i.test(word);
 
 function vipOf(one: Address, { ofAddress }: Routing): DraftResource {
   const { ip, prefix, interfaces, isUntracked, old, at } = one;

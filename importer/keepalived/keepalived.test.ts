@@ -69,13 +69,13 @@ test('the preferred node’s file determines failback', () => {
 });
 
 test('a sync group is one group, whose scripts get keepalived’s arguments', () => {
-  const sync = conf('vrrp_sync_group BOTH {; group {; A; B; }; notify "/opt/tell -v"; }');
+  const sync = conf('vrrp_sync_group BOTH {; group {; A; B; }; notify "/opt/report -v"; }');
   const members = instance('notify_master /opt/up; notify_backup /opt/down', 'A') + instance('', 'B', '2001:db8::10');
   const { groups, script: command } = run([sync + members]);
   deepEqual(groups.both.resources, [vip('192.0.2.10/24'), vip('2001:db8::10/128')]);
   deepEqual(groups.both.onStop, { script: 'both-backup', acceptRisk: 'may-run-twice' });
-  equal(command('both-master'), '/opt/up; /opt/tell -v GROUP BOTH MASTER 0 || true');
-  equal(command('both-backup'), '/opt/down; /opt/tell -v GROUP BOTH BACKUP 0');
+  equal(command('both-master'), '/opt/up; /opt/report -v GROUP BOTH MASTER 0 || true');
+  equal(command('both-backup'), '/opt/down; /opt/report -v GROUP BOTH BACKUP 0');
 });
 
 test('a script that moves a provider’s address can fail the start, and gets no acceptRisk', () => {
@@ -253,7 +253,7 @@ test('a check of the group’s own address or unit does not become a need', () =
   deepEqual(web('/opt/check_haproxy.sh').resources[1], { service: 'haproxy', check });
   const asked = web('curl -f http://192.0.2.10/', '');
   deepEqual([asked.needs, asked.resources], [undefined, [{ ...vip('192.0.2.10/24'), check }]]);
-  const mixed = run([file('pidof haproxy', `${scripts}; notify /opt/tell`)]);
+  const mixed = run([file('pidof haproxy', `${scripts}; notify /opt/report`)]);
   equal(mixed.groups.web.needs, undefined);
   match(mixed.verdictOn('pidof'), /^not possible: .*service: haproxy/);
 });
@@ -285,7 +285,7 @@ test('a group without a valid address is left out with its scripts, and the firs
 
 test('corrupted input gives an ImportError or a verdict for every line', () => {
   const settings =
-    'track_script { up }; notify /opt/tell; virtual_routes {; 10.0.0.0/8 via 192.0.2.1; }; preempt_delay 5';
+    'track_script { up }; notify /opt/report; virtual_routes {; 10.0.0.0/8 via 192.0.2.1; }; preempt_delay 5';
   const rest = conf('vrrp_sync_group G {; group { WEB }; }; virtual_server 192.0.2.10 80 {; lb_algo rr; }');
   survivesCorruption(
     importKeepalived,

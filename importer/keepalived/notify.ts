@@ -36,13 +36,13 @@ const has = (part: Part, word: string) => statementsOf(part, word).some(hasComma
 export const notifies = (part: Part): boolean => NOTIFY_WORDS.some((word) => has(part, word));
 
 /** The state whose script undoes `notify_master`: BACKUP if it has a script, otherwise FAULT or STOP. */
-function undoing(part: Part): State {
+function stopStateOf(part: Part): State {
   return (['BACKUP', 'FAULT', 'STOP'] as const).find((state) => has(part, `notify_${state.toLowerCase()}`)) ?? 'BACKUP';
 }
 
 function stopCommand(part: Part): string {
-  const usual = commandsOf(part, 'BACKUP', undoing(part)).join('; ');
-  if (undoing(part) !== 'BACKUP' || !has(part, 'notify_fault')) return usual;
+  const usual = commandsOf(part, 'BACKUP', stopStateOf(part)).join('; ');
+  if (stopStateOf(part) !== 'BACKUP' || !has(part, 'notify_fault')) return usual;
   const fault = commandsOf(part, 'FAULT').join('; ');
   return fault === usual ? usual : `if [ "$HOLDFAST_REASON" = failure ]; then ${fault}; else ${usual}; fi`;
 }
@@ -106,7 +106,7 @@ function reportScripts(part: Part, { note }: Context, hasAddress: boolean, onSta
     ? '`acceptRisk: may-run-twice` accepts that; if it stops something that must never run twice, make that a resource of the group'
     : 'so whatever it stops may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
   const stop = `onStop: ${onStop}; it runs when the group stops, not when a node starts as backup, nor on a node that loses its lease: ${risk}`;
-  const undoes = `notify_${undoing(part).toLowerCase()}`;
+  const undoes = `notify_${stopStateOf(part).toLowerCase()}`;
   const whats: Readonly<Record<string, string>> = {
     notify_fault: `onStop: ${onStop} runs it when the group has failed on the node; an unmet need runs the BACKUP script instead`,
     notify_stop: `a node that shuts down stops the group and runs onStop: ${onStop}, which calls ${undoes} instead; add this command there if it does more`,

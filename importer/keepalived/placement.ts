@@ -47,12 +47,12 @@ export function ranking({ draft, machines, fileless }: Machines): (bundle: Bundl
 }
 
 /** keepalived ignores `nopreempt` of an instance that starts as MASTER. */
-function stays(instance: Statement): boolean {
+function isNopreempt(instance: Statement): boolean {
   const last = instance.block?.findLast(({ word }) => word === 'nopreempt' || word === 'preempt');
   return last?.word === 'nopreempt' && !isMaster(instance) && priorityOf(instance) !== OWNER;
 }
 
-export const preempts = (part: Part) => !part.instances.some(stays);
+export const preempts = (part: Part) => !part.instances.some(isNopreempt);
 
 /** The returning node decides whether to preempt, so the preferred node's file wins. */
 export function placementOf(context: Context): { failback?: string; why?: string } {
@@ -98,7 +98,7 @@ function ofPreemption({ word, values }: Statement, instance: Statement, failback
   const decided = `failback: ${failback}, from the preferred node’s file`;
   const ignored = `keepalived ignored it with state MASTER or priority ${OWNER} and preempted, so failback: ${failback}; remove that to keep the group in place`;
   if (word === 'nopreempt')
-    return ['differently', stays(instance) ? `a group has one rule for all nodes: ${decided}` : ignored];
+    return ['differently', isNopreempt(instance) ? `a group has one rule for all nodes: ${decided}` : ignored];
   if (word === 'preempt') return ['over', decided];
   if (failback !== formatDuration(Math.round((Number(values[0]) || 0) * 1_000))) return ['differently', decided];
   return overUnless(`failback: ${failback}`, [isMaster(instance) && 'keepalived ignored the delay with state MASTER']);

@@ -116,12 +116,12 @@ test('a policy has only what its node may run, and leaves out what the defaults 
     groups: [
       group('db', [{ drbd: 'r0' }, { mount: '/dev/drbd0 /srv/db ext4' }, { vip: '192.0.2.10/24' }]),
       group('gate', [{ vip: { address: '198.51.100.1/24', interface: 'eth1', route: 'default via 198.51.100.9' } }], {
-        rules: { on: ['bob'], onStart: 'tell', needs: [{ tcp: '192.0.2.12:25' }, { http: 'http://127.0.0.1/' }] },
+        rules: { on: ['bob'], onStart: 'notify', needs: [{ tcp: '192.0.2.12:25' }, { http: 'http://127.0.0.1/' }] },
       }),
     ],
     scripts: [
-      { name: 'tell', command: 'tell all' },
-      { name: 'tell', command: 'tell "bob"', node: 'bob' },
+      { name: 'notify', command: 'notify all' },
+      { name: 'notify', command: 'notify "bob"', node: 'bob' },
     ],
   });
   equal(body(output.policies.get('alice')), 'allow:\n  mount: ["/srv/db"]\n');
@@ -133,16 +133,16 @@ test('a policy has only what its node may run, and leaves out what the defaults 
   mount: ["/srv/db"]
   check: ["tcp://192.0.2.12:25", "http://127.0.0.1/"]
 scripts:
-  tell: "tell \\"bob\\""
+  notify: "notify \\"bob\\""
 `,
   );
   deepEqual(rejections(output), []);
 });
 
 test('a script without a command for one of its nodes leaves its group out', () => {
-  const groups = [group('web', [{ service: 'web' }], { rules: { onStart: 'tell' } })];
-  const output = written({ groups, scripts: [{ name: 'tell', command: 'tell', node: 'bob' }] });
-  match(output.groups[0]?.leftOut ?? '', /tell has no command for alice/);
+  const groups = [group('web', [{ service: 'web' }], { rules: { onStart: 'notify' } })];
+  const output = written({ groups, scripts: [{ name: 'notify', command: 'notify', node: 'bob' }] });
+  match(output.groups[0]?.leftOut ?? '', /notify has no command for alice/);
 });
 
 test('a group that may run twice gets a finding', () => {

@@ -21,19 +21,25 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   const ownDrbd = new Set([plan, ...plan.with].flatMap(({ parts }) => drbdNames(cluster, parts)));
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
   const guarded = protection(completed.resources, plan.everywhere ? 1 : plan.on.length, ownDrbd.size > 0);
-  const returns = failbackReason(cluster, plan, all);
+  const failback = failbackReason(cluster, plan, all);
   const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;
-  const isUsual = plan.on.length === 0 || (isSpread && plan.on.every((node, index) => node === cluster.nodes[index]));
+  const hasDefaultOn =
+    plan.on.length === 0 || (isSpread && plan.on.every((node, index) => node === cluster.nodes[index]));
   const rules: WrittenRules = {
     everywhere: plan.everywhere || undefined,
-    on: isUsual ? undefined : plan.on.map(({ name }) => name),
+    on: hasDefaultOn ? undefined : plan.on.map(({ name }) => name),
     ...relationsOf(plan),
-    failback: returns && FAILBACK,
+    failback: failback && FAILBACK,
     fence: guarded.fenceReason === undefined ? undefined : 'watchdog',
     needs: plan.needs.size === 0 ? undefined : [...plan.needs.values()],
   };
   const on = isSpread ? 'as Pacemaker spread the groups' : [...plan.scoredBy].slice(0, 4).join(', ');
-  const findings = [members.findings, completed.findings, guarded.findings, differencesOf(cluster, plan, all, returns)];
+  const findings = [
+    members.findings,
+    completed.findings,
+    guarded.findings,
+    differencesOf(cluster, plan, all, failback),
+  ];
   for (const finding of findings.flat()) cluster.findings.push({ ...finding, group: plan.name });
   const isPaused = plan.parts.some((part) => isUnmanaged(cluster, part));
   const oldGroups = new Set(plan.parts.flatMap(({ group }) => group?.id ?? []));
@@ -41,7 +47,7 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   return {
     name: plan.name,
     rules,
-    comments: { on, failback: returns, fence: guarded.fenceReason },
+    comments: { on, failback, fence: guarded.fenceReason },
     resources: guarded.resources,
     at: spanOf(plan),
     comment: others.length === 0 ? undefined : `${plan.head === plan ? 'with' : 'a part of'} ${others.join(', ')}`,
@@ -81,12 +87,13 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
 }
 
 /** How the group's placement differs from Pacemaker's. */
-function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], returns: string | undefined): Finding[] {
+function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], failback: string | undefined): Finding[] {
   const at = spanOf(plan);
   const notes: string[] = [];
   if (plan.on.length === 0 || plan.parts.some((part) => cluster.parts.hasNoLocation(part)))
     notes.push('its constraints allow no node, so it stays stopped: choose its `on` before you start it');
-  if (returns !== undefined) notes.push(`failback: ${FAILBACK}, because of ${returns}; Pacemaker failed back at once`);
+  if (failback !== undefined)
+    notes.push(`failback: ${FAILBACK}, because of ${failback}; Pacemaker failed back at once`);
   const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
   if (plan.isFree && all.filter(({ isFree }) => isFree).length > 1 && hasTie)
     notes.push(
@@ -98,11 +105,11 @@ function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], retur
     notes.push(
       `a separate group colocated with ${plan.head.name}, because ${plan.stopped ? 'it was stopped' : 'that group is full'}; its failure does not move ${plan.head.name}`,
     );
-  const isTied = (one: Plan) =>
+  const isConstrained = (one: Plan) =>
     one.parts.length > 1 ||
     one.scoredBy.size > 0 ||
     [one.with, one.after, one.apart, one.near].some(({ size }) => size > 0);
-  if (plan.isFree && all.length > 1 && !all.some(isTied))
+  if (plan.isFree && all.length > 1 && !all.some(isConstrained))
     notes.push(
       'it has no constraints, so it may run apart from the other resources; if they belong together, make them one group',
     );

@@ -39,7 +39,7 @@ export function resourcesIn(constraint: Constraint): string[] {
   return constraint.kind === 'colocation' ? [constraint.resource, constraint.with] : [constraint.resource];
 }
 
-/** @returns in `lacking`, the parts that depend on an unreadable resource, each with that resource's name. */
+/** @returns in `missing`, the parts that depend on an unreadable resource, each with that resource's name. */
 export function linksOf(cluster: Cluster) {
   const { configuration, parts } = cluster;
   const links: Link[] = linksOfGroups(parts);

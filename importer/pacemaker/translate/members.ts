@@ -69,9 +69,9 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
   );
   for (const { meta, params } of owners)
     findings.push(...ofMeta([...meta, ...params.filter(({ name }) => META_AMONG_PARAMS.test(name))]));
-  const ordered = pairIn(group?.meta ?? [], 'target-role');
-  if (ordered?.value.toLowerCase() === 'stopped' && !cluster.parts.isStopped(part))
-    findings.push(judged(ordered, 'differently', `${id} has a target-role of its own, which wins: it runs`));
+  const targetRole = pairIn(group?.meta ?? [], 'target-role');
+  if (targetRole?.value.toLowerCase() === 'stopped' && !cluster.parts.isStopped(part))
+    findings.push(judged(targetRole, 'differently', `${id} has a target-role of its own, which wins: it runs`));
   findings.push(...ofUtilization(primitive.utilization, cluster.configuration));
   const migrate = cluster.parts.meta(part, 'allow-migrate');
   if (migrate !== undefined && isTrue(migrate.value) && MIGRATES.test(primitive.type))

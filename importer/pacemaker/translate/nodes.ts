@@ -89,8 +89,10 @@ function namesOf(declared: readonly Node[], inRules: readonly string[], { nodes:
     return { olds, what: own.length === given.length ? undefined : 'given by --nodes' };
   }
   if (own.length > 0) return { olds: own };
-  const madeUp = ['node1', 'node2'].filter((name) => !inRules.includes(name)).slice(inRules.length === 1 ? -1 : 0);
-  const olds = inRules.length >= 2 ? [...inRules] : [...inRules, ...madeUp];
+  const placeholders = ['node1', 'node2']
+    .filter((name) => !inRules.includes(name))
+    .slice(inRules.length === 1 ? -1 : 0);
+  const olds = inRules.length >= 2 ? [...inRules] : [...inRules, ...placeholders];
   const source = inRules.length >= 2 ? 'the names that it mentions are used' : `${olds.join(' and ')} are placeholders`;
   return { olds, what: `the configuration declares none; ${source}. Name them with --nodes` };
 }

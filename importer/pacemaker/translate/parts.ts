@@ -95,7 +95,7 @@ export class Parts {
   isStopped(part: Part): boolean {
     if (isTrue(valueIn(this.#configuration.properties, 'stop-all-resources'))) return true;
     const role = this.meta(part, 'target-role')?.value.toLowerCase();
-    // a member's own "Started" does not start it while the clone around it is stopped
+    // A stopped clone overrides the `target-role=Started` of its member.
     const ofClone = valueIn(part.wrapper?.meta ?? [], 'target-role')?.toLowerCase();
     return [role, ofClone].some(
       (one) => one === 'stopped' || (part.runs === 'role' && (one === 'slave' || one === 'unpromoted')),

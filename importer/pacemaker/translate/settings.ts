@@ -9,7 +9,7 @@ type Table = readonly (readonly [RegExp, Judgement | ((value: string) => Judgeme
 
 const LEASES: Judgement = ['not needed', 'leases expire; groups on a shared disk get `fence: watchdog`'];
 const QUORUM: Judgement = ['not needed', 'the coordinator decides who runs a group'];
-const USUAL: Judgement = ['not needed', 'that is a group’s default state'];
+const DEFAULT_STATE: Judgement = ['not needed', 'that is a group’s default state'];
 const PAUSED: Judgement = ['differently', 'state, not configuration: `holdfast group pause`'];
 const STOPPED: Judgement = ['differently', 'state, not configuration: `holdfast group stop`'];
 const STICKINESS: Judgement = ['over', 'a group stays where it is, and has `failback` where a preference was stronger'];
@@ -27,9 +27,9 @@ const PROPERTIES: Table = [
         ? ['over', '`on` has only the nodes that a location names']
         : ['not needed', 'a group may run on every node unless `on` says otherwise'],
   ],
-  [/^maintenance-mode$/, (value) => (isTrue(value) ? PAUSED : USUAL)],
-  [/^is-managed-default$/, (value) => (isFalse(value) ? PAUSED : USUAL)],
-  [/^stop-all-resources$/, (value) => (isTrue(value) ? STOPPED : USUAL)],
+  [/^maintenance-mode$/, (value) => (isTrue(value) ? PAUSED : DEFAULT_STATE)],
+  [/^is-managed-default$/, (value) => (isFalse(value) ? PAUSED : DEFAULT_STATE)],
+  [/^stop-all-resources$/, (value) => (isTrue(value) ? STOPPED : DEFAULT_STATE)],
   [/^default-resource-stickiness$/, STICKINESS],
   [/^default-action-timeout$/, ['over', 'the default timeout of operations']],
   [/^enable-acl$/, (value) => (isTrue(value) ? TOKENS : ['not needed', 'it is off'])],
@@ -56,9 +56,9 @@ const PROPERTIES: Table = [
 
 const META: Table = [
   [/^resource[-_]stickiness$/, STICKINESS],
-  [/^target[-_]role$/, (value) => (/^(?:stopped|slave|unpromoted)$/i.test(value) ? STOPPED : USUAL)],
-  [/^is[-_]managed$/, (value) => (isFalse(value) ? PAUSED : USUAL)],
-  [/^maintenance$/, (value) => (isTrue(value) ? PAUSED : USUAL)],
+  [/^target[-_]role$/, (value) => (/^(?:stopped|slave|unpromoted)$/i.test(value) ? STOPPED : DEFAULT_STATE)],
+  [/^is[-_]managed$/, (value) => (isFalse(value) ? PAUSED : DEFAULT_STATE)],
+  [/^maintenance$/, (value) => (isTrue(value) ? PAUSED : DEFAULT_STATE)],
   [/^migration-threshold$/, ['not needed', 'it is translated for each resource that it applies to']],
   [
     /^failure-timeout$/,

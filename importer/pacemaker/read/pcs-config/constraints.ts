@@ -34,8 +34,8 @@ function partsOf(statements: Statements, entry: Entry, kind: ConstraintKind, opt
   return parts;
 }
 
-function add(statements: Statements, { at }: Entry, kind: ConstraintKind, madeId: string, parts: Parts): void {
-  statements.constrain({ kind, id: parts.options.get('id') || statements.freeId(madeId), ...parts, at });
+function add(statements: Statements, { at }: Entry, kind: ConstraintKind, defaultId: string, parts: Parts): void {
+  statements.constrain({ kind, id: parts.options.get('id') || statements.freeId(defaultId), ...parts, at });
 }
 
 /** `set A B (id:…) set C setoptions score=1 (id:…)` */

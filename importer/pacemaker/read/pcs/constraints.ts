@@ -17,11 +17,11 @@ import { type PcsCommand, readRule } from './command.ts';
 function add(
   { statements, at }: PcsCommand,
   kind: ConstraintKind,
-  madeId: string,
+  defaultId: string,
   options: Options,
   sets: ResourceSet[] = [],
 ) {
-  statements.constrain({ kind, id: options.get('id') ?? statements.freeId(madeId), options, sets, rules: [], at });
+  statements.constrain({ kind, id: options.get('id') ?? statements.freeId(defaultId), options, sets, rules: [], at });
 }
 
 /** `set A B [name=value …] set C … [setoptions name=value …]` */
@@ -177,17 +177,15 @@ export function removeById(command: PcsCommand): void {
   const { statements, words, at } = command;
   for (const id of texts(words)) {
     if (statements.removeConstraint(id, at)) continue;
-    const isMeant = (owner: WrittenConstraint) => (rule: WrittenRule, index: number) =>
+    const hasId = (owner: WrittenConstraint) => (rule: WrittenRule, index: number) =>
       (rule.options.get('id') ?? `${owner.id}-rule${index > 0 ? `-${index}` : ''}`) === id;
-    const owner = [...statements.searchConstraints(at)].find((constraint) =>
-      constraint.rules.some(isMeant(constraint)),
-    );
+    const owner = [...statements.searchConstraints(at)].find((constraint) => constraint.rules.some(hasId(constraint)));
     if (owner === undefined) {
       // A `cli-` constraint may come from a `move` that the import did not record.
       if (!id.startsWith('cli-')) throw new Unreadable(`no earlier line declares \`${shown(id)}\``);
     } else if (owner.rules.length === 1) statements.removeConstraint(owner.id, at);
     else
-      for (const rule of owner.rules.splice(owner.rules.findIndex(isMeant(owner)), 1))
+      for (const rule of owner.rules.splice(owner.rules.findIndex(hasId(owner)), 1))
         statements.undone(rule.at, `rule ${id}`, at);
   }
   applied(command);

@@ -230,9 +230,9 @@ export function addOperation(command: PcsCommand): void {
 
 function remove(command: PcsCommand): void {
   const { statements, at } = command;
-  const doomed = new Set(texts(command.words));
-  for (const id of doomed) for (const member of statements.resources.get(id)?.members ?? []) doomed.add(member);
-  for (const id of doomed) statements.removeResource(id, at);
+  const removed = new Set(texts(command.words));
+  for (const id of removed) for (const member of statements.resources.get(id)?.members ?? []) removed.add(member);
+  for (const id of removed) statements.removeResource(id, at);
   applied(command);
 }
 
