@@ -1,27 +1,27 @@
-/** For the tests of documents: documents that are right but for one place, and what is to be said of it. */
+/** For tests: documents with one mistake each, and the error expected for it. */
 import { equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { isMap, isScalar, isSeq, parseDocument as parseYaml } from 'yaml';
 import type { ProblemError } from '../api/api.ts';
 import { parseDocument } from '../document/document.ts';
 
-/** A document that is right but for the lines given: they replace what stands after `cluster` and `nodes`. */
+/** A document with a valid `cluster` and `nodes`, and these lines as its groups. */
 export const withGroups = (lines: string): string => `cluster: shop\nnodes: [alice, bob]\ngroups:\n${lines}`;
 export const withResource = (resource: string): string =>
   withGroups(`  db:\n    resources:\n      - ${resource.replaceAll('\n', '\n        ')}\n`);
 
 /**
- * What is to be said of a document with a mistake.
+ * The error expected for a document with a mistake.
  * @param at `LINE[:COLUMN][ PATH]` of the problem; a path that begins with a dot is one inside the resource of `withResource`.
  */
 type Expected<Written = string> = readonly [
   written: Written,
   at: string,
-  says: RegExp,
+  pattern: RegExp,
   suggestion?: string | undefined,
 ];
 
-/** Documents with a mistake, by what it is. */
+/** Invalid documents, by the name of their mistake. */
 export type Mistakes = Readonly<Record<string, Expected>>;
 
 /** The same, where only a part of each document is given. */
@@ -38,7 +38,7 @@ export function values(
   title: string,
   document: (value: string) => string,
   at: string,
-  mistakes: readonly (readonly [value: string, says: RegExp, suggestion?: string])[],
+  mistakes: readonly (readonly [value: string, pattern: RegExp, suggestion?: string])[],
 ): Mistakes {
   return Object.fromEntries(
     mistakes.map(([value, ...expected]) => [`${title} ${value}`, [document(value), at, ...expected]]),
@@ -53,11 +53,11 @@ export function testRefusals(title: string, mistakes: Mistakes): void {
   });
 }
 
-/** @returns what is missing from the answer to this document; undefined when the problem is found where and as it should be. */
-function missedIn([text, at, says, suggestion]: Expected): string | undefined {
+/** @returns how the parser's errors differ from the expected one; undefined if they match. */
+function missedIn([text, at, pattern, suggestion]: Expected): string | undefined {
   const result = parseDocument(text);
   if (result.ok) return 'was accepted';
-  const first = result.errors.find((error) => says.test(error.detail));
+  const first = result.errors.find((error) => pattern.test(error.detail));
   if (first === undefined) return `no such problem in ${JSON.stringify(result.errors, null, 1)}`;
   const [, line, column, path] = /^(\d+)(?::(\d+))?(?: (.+))?$/.exec(at) ?? [];
   const right =
@@ -65,12 +65,12 @@ function missedIn([text, at, says, suggestion]: Expected): string | undefined {
     (column === undefined || first.column === Number(column)) &&
     (path === undefined || first.path === path.replace(/^\./, 'groups.db.resources[0].')) &&
     first.suggestion === suggestion;
-  if (!right) return `found elsewhere or with another word: ${JSON.stringify(first)}`;
-  return isMended(text, first) ? undefined : `the suggestion does not mend it: ${JSON.stringify(first)}`;
+  if (!right) return `found elsewhere or with another suggestion: ${JSON.stringify(first)}`;
+  return isRepaired(text, first) ? undefined : `the suggestion does not repair it: ${JSON.stringify(first)}`;
 }
 
-/** Is what is suggested accepted in the place of the key, the value, the pair or the line that it is about? */
-function isMended(text: string, { line = 1, column = 1, suggestion, detail }: ProblemError): boolean {
+/** True if the error disappears when the suggestion replaces its key, value, pair or line. */
+function isRepaired(text: string, { line = 1, column = 1, suggestion, detail }: ProblemError): boolean {
   if (suggestion === undefined) return true;
   const start =
     text

@@ -1,5 +1,5 @@
 /** Authentication between nodes and coordinator: sessions, signed answers, and the rotation of both sides' keys. */
-import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
+import { deepEqual, equal, notEqual, ok } from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { after, describe, test } from 'node:test';
 import {
@@ -221,7 +221,7 @@ describe('the key of the cluster', () => {
     const carol = await TestNode.make(coordinator.origin, 'shop', 'carol');
     const late = await carol.enrol(token.token);
     equal(late.status, 401);
-    match(late.body.detail, /create another one/);
+    equal(late.body.code, 'token-expired');
     equal((await events()).filter(({ kind }) => kind === 'cluster.key-changed').length, 2);
     const rows = await coordinator.sql('shop', 'SELECT pkcs8 FROM cluster_key ORDER BY seq');
     deepEqual(

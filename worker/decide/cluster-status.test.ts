@@ -76,7 +76,8 @@ test('a violation names its node only once', () => {
   const cluster = TestCluster.running('alice', config({ db: ['alice', 'bob'] }));
   for (const node of ['bob', 'alice']) cluster.handle({ type: 'node-standby', node, operation: node });
   cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
-  equal(statusOf(cluster.state, cluster.now).groups.db?.reason, 'alice is drained; bob is drained');
+  equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'standby');
+  match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /^alice .*; bob /);
   const valid = {
     node: 'bob',
     eligible: false,

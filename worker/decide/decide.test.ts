@@ -262,7 +262,7 @@ describe('time', () => {
     deepEqual(cluster.eventKinds, ['group.lease-expired']);
     deepEqual(cluster.wokenNodes.includes('bob'), true);
     cluster.handle({ type: 'tick' });
-    deepEqual(cluster.eventKinds, [], 'an expired lease is told once');
+    deepEqual(cluster.eventKinds, [], 'an expired lease is reported once');
   });
 
   test('a report that changes nothing concludes nothing', () => {

@@ -56,20 +56,20 @@ describe('a group with `fence: always`', () => {
   const refusal = (cluster: TestCluster, node: string) =>
     rank(cluster.state, cluster.group(), cluster.now)
       .find((candidate) => candidate.node === node)
-      ?.reasons.flatMap((reason) => (reason.rule === 'refuses' ? [reason.detail] : []))
+      ?.reasons.flatMap((reason) => (reason.rule === 'refuses' ? [`${reason.code}: ${reason.detail}`] : []))
       .join();
 
   test('is granted only to nodes that list the capability in each report', () => {
     const cluster = always();
     cluster.report('alice', { fuse: watchdog });
-    match(refusal(cluster, 'alice') ?? '', /^its agent does not support `fence: always`; upgrade it$/);
+    match(refusal(cluster, 'alice') ?? '', /^reset-unsupported: its agent /);
     cluster.report('alice', { fuse: watchdog, abilities: ['what the future brings'] });
-    match(refusal(cluster, 'alice') ?? '', /^its guard is older than its agent/);
+    match(refusal(cluster, 'alice') ?? '', /^reset-unsupported: its guard /);
     cluster.report('alice', { abilities: ['resets-always', 'what the future brings'] });
     equal(refusal(cluster, 'alice'), '');
     equal(cluster.claim('alice', {}, { abilities: ['resets-always'] }).grants[0]?.group, 'db');
     cluster.report('alice');
-    match(refusal(cluster, 'alice') ?? '', /^its agent does not support/, 'an agent of an older version is back');
+    match(refusal(cluster, 'alice') ?? '', /^reset-unsupported: its agent /, 'an agent of an older version is back');
   });
 
   test('appears as `watchdog` to older agents and command lines', () => {

@@ -107,7 +107,7 @@ describe('a reply', () => {
 
 test('C7: an incarnation whose epochs are not known is asked for them; a late report of an earlier one does not count', () => {
   const cluster = new TestCluster();
-  equal(cluster.reportWithoutEpochs('alice').tellEpochs, undefined, 'told with its first report');
+  equal(cluster.reportWithoutEpochs('alice').tellEpochs, undefined, 'sent with its first report');
   cluster.wait(2 * TAKEOVER_MS);
   cluster.report('alice', { incarnation: 'alice-0' });
   cluster.wait(2 * TAKEOVER_MS);

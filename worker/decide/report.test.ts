@@ -10,7 +10,7 @@ const { leaseMs } = LEASE_PROFILES.default;
 
 describe('the identity of a reporting node', () => {
   const removed: CoordinatorEvent = { type: 'node-remove', node: 'alice', force: true };
-  const strangers: [who: string, node: string, told: Partial<Report>, code: string, before?: CoordinatorEvent][] = [
+  const strangers: [who: string, node: string, fields: Partial<Report>, code: string, before?: CoordinatorEvent][] = [
     ['a version that is not served', 'alice', { version: [2, 0] }, 'version-unsupported'],
     ['a node that never joined', 'mallory', {}, 'node-unknown'],
     ['a removed node', 'alice', {}, 'node-removed', removed],
@@ -64,8 +64,8 @@ describe('the identity of a reporting node', () => {
     cluster.wait(28_560, ['bob', 'carol']);
     cluster.report('alice');
     cluster.report('alice', { retiring: true });
-    deepEqual(cluster.eventKinds, [], 'nothing untrue is told of how long it was silent');
-    equal(cluster.wokenNodes.includes('bob'), true, 'whoever takes over from it hears of it at once');
+    deepEqual(cluster.eventKinds, [], 'no event reports a false period of silence');
+    equal(cluster.wokenNodes.includes('bob'), true, 'its successor is woken at once');
     const { nodes, groups } = statusOf(cluster.state, cluster.now);
     deepEqual([nodes.alice?.state, nodes.alice?.lastSeenMs, nodes.alice?.note], ['lost', 0, 'agent ended']);
     const alice = groups.db?.candidates.find(({ node }) => node === 'alice');
@@ -139,7 +139,7 @@ describe('C7: a coordinator whose data is older than what the nodes have seen', 
     deepEqual(cluster.claim('alice').grants, [], 'a grant of epoch 7 may still be on its way');
     cluster.wait(TAKEOVER_MS - 1, ['alice', 'bob', 'carol']);
     cluster.tickAfter(1);
-    deepEqual(cluster.state.durable.restored?.reported, [], 'what was told before then says nothing');
+    deepEqual(cluster.state.durable.restored?.reported, [], 'earlier reports do not count');
     cluster.askForEpochs();
     equal(cluster.state.durable.restored, null);
     equal(cluster.claim('alice').grants[0]?.epoch, 7);

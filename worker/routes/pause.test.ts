@@ -14,19 +14,22 @@ async function clusterOf(name: string) {
   alice.revision = 1;
   const post = (path: string, body: unknown = {}) => coordinator.admin('POST', `/v1/clusters/${name}/${path}`, body);
   const status = async () => statusSchema.parse((await coordinator.admin('GET', `/v1/clusters/${name}/status`)).body);
-  return { alice, post, status };
+  const refusal = async () =>
+    (await coordinator.admin('GET', `/v1/clusters/${name}/groups/web/why`)).body.refusals[0].reasons[0];
+  return { alice, post, status, refusal };
 }
 
 const ALWAYS = { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] };
 
 test('a paused group is not granted, its owner receives the pause, and resume ends both', async () => {
-  const { alice, post, status } = await clusterOf('paused');
+  const { alice, post, status, refusal } = await clusterOf('paused');
   assert.equal((await post('groups/web/pause', { reason: 'disk swap' })).status, 200);
   const { paused } = (await status()).groups.web ?? {};
   assert.equal(paused?.reason, 'disk swap');
   assert.equal(Date.parse(paused?.until ?? '') - Date.parse(paused?.since ?? ''), PAUSE_DEFAULT_MS);
   const refused = await alice.signedPost('report', alice.report(ALWAYS));
-  assert.match(refused.body.refused[0].reason, /the group is paused until .*disk swap/);
+  assert.match(refused.body.refused[0].reason, /disk swap/);
+  assert.partialDeepStrictEqual(await refusal(), { rule: 'group-paused', until: paused?.until, detail: 'disk swap' });
 
   assert.deepEqual((await post('groups/web/resume')).body, { done: true });
   const granted = await alice.signedPost('report', alice.report(ALWAYS));
@@ -41,11 +44,12 @@ test('a paused group is not granted, its owner receives the pause, and resume en
 });
 
 test('a node in maintenance says so until it is ready again', async () => {
-  const { alice, post, status } = await clusterOf('resting');
+  const { alice, post, status, refusal } = await clusterOf('resting');
   assert.deepEqual((await post('nodes/alice/maintenance', { reason: 'new kernel' })).body, { done: true });
   assert.equal((await status()).nodes.alice?.maintenance?.reason, 'new kernel');
   const refused = await alice.signedPost('report', alice.report(ALWAYS));
-  assert.match(refused.body.refused[0].reason, /^is in maintenance until .*new kernel/);
+  assert.match(refused.body.refused[0].reason, /new kernel/);
+  assert.partialDeepStrictEqual(await refusal(), { rule: 'maintenance', detail: 'new kernel' });
   assert.equal((await post('nodes/alice/ready')).status, 200);
   assert.equal((await status()).nodes.alice?.maintenance, undefined);
 });
@@ -78,6 +82,6 @@ test('a pause survives a coordinator restart, and expires while the coordinator 
     assert.equal((await status()).groups.web?.paused, undefined);
     const { body } = await coordinator.admin('GET', '/v1/clusters/lasting/events');
     const resumed = body.events.find(({ kind }: { kind: string }) => kind === 'group.resumed');
-    assert.match(resumed?.detail ?? '', /the pause ended by itself \(network work\)/);
+    assert.deepEqual([resumed?.code, resumed?.params], ['group.resumed/expired', { reason: 'network work' }]);
   });
 });

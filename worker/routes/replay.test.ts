@@ -82,10 +82,10 @@ test('every request of a recorded run, sent again byte for byte, is refused or a
   equal((await alice.signedPost('report', alice.report({ leaseMs, leases }))).status, 200);
 
   const requests = [...recorder.requests];
-  const before_ = { state: await stateOf(), told: await storedEvents() };
+  const before_ = { state: await stateOf(), events: await storedEvents() };
   const answered: Replayed[] = [];
   for (const request of requests) answered.push(await recorder.replay(request));
-  deepEqual({ state: await stateOf(), told: await storedEvents() }, before_);
+  deepEqual({ state: await stateOf(), events: await storedEvents() }, before_);
 
   const answers = new Map<string, Set<string>>();
   for (const { request, status, headers, text } of answered) {

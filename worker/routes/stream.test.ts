@@ -51,7 +51,7 @@ async function follow(
   return received.slice(0, count);
 }
 
-const pause = (n: number) => coordinator.admin('POST', `${shop}/groups/web/pause`, { reason: `look ${n}` });
+const pause = (n: number) => coordinator.admin('POST', `${shop}/groups/web/pause`, { reason: `work ${n}` });
 
 describe('the stream of events', () => {
   test('sends new events, each once and in order', async () => {
@@ -61,8 +61,8 @@ describe('the stream of events', () => {
         .then(() => pause(3));
     });
     deepEqual(
-      received.map(({ event, data }) => [event, data.kind, / 1|2|3/.test(data.detail)]),
-      received.map(() => ['group.paused', 'group.paused', true]),
+      received.map(({ event, data }) => [event, data.code, data.params?.reason]),
+      [1, 2, 3].map((n) => ['group.paused', 'group.paused', `work ${n}`]),
     );
     deepEqual(
       received.map(({ id }) => Number(id)),

@@ -54,7 +54,7 @@ test('a token that is limited to groups acts on these, reads everything, and cha
   equal((await as(token, 'POST', group('web'), { reason: 'disk swap' })).status, 200);
   const refused = await as(token, 'POST', group('db'), { reason: 'x' });
   equal(refused.body.code, 'forbidden');
-  match(refused.body.detail, /narrow may act on web only/);
+  match(refused.body.detail, /narrow .* web /);
   equal((await as(token, 'POST', '/v1/clusters/shop/pause', { reason: 'x' })).status, 403);
   equal((await as(token, 'POST', '/v1/clusters/shop/nodes/alice/standby')).status, 403);
   equal((await as(token, 'GET', '/v1/clusters/shop/status')).status, 200);
@@ -69,7 +69,9 @@ test('a token that is limited to a group follows its rename', async () => {
   const pause = (group: string) =>
     as(body.secret, 'POST', `/v1/clusters/renamed/groups/${group}/pause`, { reason: 'disk swap' });
   equal((await pause('site')).status, 200);
-  match((await pause('web')).body.detail, /narrow may act on site only/);
+  const { code, detail } = (await pause('web')).body;
+  equal(code, 'forbidden');
+  match(detail, /narrow .* site /);
 });
 
 test('every token can read its own name and permissions', async () => {

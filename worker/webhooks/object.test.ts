@@ -163,7 +163,7 @@ test('a webhook whose receiver is gone is disabled, with an event; enabled again
   receiver.answerWith(410);
   await coordinator.apply('gone', documentOf('gone', ['alice']));
   await witness.count(1);
-  match(witness.received[0]?.json.data.detail, /answered 410/);
+  match(witness.received[0]?.json.data.params.reason, /answered 410/);
   const disabled = await shown('gone', webhook.id);
   equal(disabled.state, 'disabled');
   match(disabled.reason, /410/);
@@ -227,8 +227,8 @@ test('five permanent errors disable a webhook, and enabling it delivers the back
   receiver.answerWith(404);
   receiver.received.length = 0;
   await coordinator.apply('refusing', documentOf('refusing', ['alice']));
-  await hurried('refusing', 'the other webhook tells of it', () => witness.received.length > 0);
-  match(witness.received[0]?.json.data.detail, /5 attempts failed, the last: answered 404/);
+  await hurried('refusing', 'the other webhook reports it', () => witness.received.length > 0);
+  match(witness.received[0]?.json.data.params.reason, /5 attempts failed, the last: answered 404/);
   equal((await shown('refusing', webhook.id)).state, 'disabled');
   deepEqual(kinds(receiver), [...Array(5).fill(kinds(receiver)[0]), 'test.ping'], 'then whether it takes anything');
   const [missed] = receiver.received;
@@ -300,7 +300,10 @@ test('a slow receiver delays no other and no renewal', async (t) => {
     });
   };
   const alice = await granted('slow');
-  await until(() => kinds(quick).includes('group.granted'), { deadlineMs: 60_000, what: 'the quick one to hear it' });
+  await until(() => kinds(quick).includes('group.granted'), {
+    deadlineMs: 60_000,
+    what: 'the quick receiver to get the grant',
+  });
   await until(() => open === 1, { deadlineMs: 60_000, what: 'the slow one to be asked, which never answers' });
   const renewed = await alice.signedPost('report', alice.report({}));
   equal(renewed.status, 200);
@@ -363,7 +366,7 @@ test('events after a restore of the cluster are sent, although their numbers wer
   await coordinator.apply('older', documentOf('older', ['alice'], '192.0.2.11/24'));
   await until(() => kinds(receiver).filter((kind: string) => kind === 'config.applied').length === 2, {
     deadlineMs: 60_000,
-    what: 'both revisions to be told',
+    what: 'both revisions to be delivered',
   });
   const lastDelivered = Math.max(...receiver.received.map(({ json }) => json.data.seq));
   // Simulate a restore from a snapshot that lacks the newest event.

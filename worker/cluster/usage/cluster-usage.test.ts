@@ -47,7 +47,7 @@ test('each renewal counts as a row, and the count outlives the object', async ()
   await statusOf('shop');
   await coordinator.evict('other', 'close');
   const { clusters, measures } = (await statusOf('other')).usage;
-  ok(clusters === 2 && measures.rowsWritten.used > rows, 'another cluster is told the sum');
+  ok(clusters === 2 && measures.rowsWritten.used > rows, 'another cluster receives the sum');
   await coordinator.evict('other', 'close');
   ok((await rowsOf('other')) > measures.rowsWritten.used);
 });

@@ -1,6 +1,5 @@
-import { deepEqual, match } from 'node:assert/strict';
+import { deepEqual, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import { reasonText } from '../../../messages/reasons.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { REPORTS_NEEDS } from '../../../schemas/wire/capabilities.ts';
 import type { NeedsStatus } from '../../../schemas/wire/report.ts';
@@ -32,10 +31,9 @@ test('a takeover goes to a node that meets the needs', () => {
   const { after, candidates } = db(simulate(withNeeds(), { down: ['alice'] }));
   deepEqual(after, { state: 'running', owner: 'carol' });
   const bob = candidates.find(({ node }) => node === 'bob');
-  match(
-    reasonText(bob?.reasons[0] ?? { rule: 'removed' }),
-    /^does not meet `service haproxy` since .*: haproxy.service is inactive/,
-  );
+  const unmet = { code: 'need-unmet', resource: 'service haproxy', detail: 'haproxy.service is inactive' };
+  partialDeepStrictEqual(bob?.reasons[0], unmet);
+  ok('since' in (bob?.reasons[0] ?? {}));
 });
 
 test('without such a node the group would be down, with the reasons', () => {

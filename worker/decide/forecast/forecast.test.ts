@@ -1,6 +1,5 @@
 import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { reasonText } from '../../../messages/reasons.ts';
 import type { Simulation } from '../../../schemas/api/api.ts';
 import { LEASE_PROFILES, MAX_GROUPS, MAX_NODES } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
@@ -141,13 +140,7 @@ describe('a node on which the group has failed before', () => {
   test('is passed over', () => {
     const { after, candidates } = db(simulate(failed(), { down: ['bob'] }));
     equal(after?.owner, 'carol');
-    match(
-      candidates
-        .find(({ node }) => node === 'alice')
-        ?.reasons.map((reason) => reasonText(reason))
-        .join() ?? '',
-      /failed to run ip/,
-    );
+    partialDeepStrictEqual(candidates.find(({ node }) => node === 'alice')?.reasons, [{ rule: 'failed-here', resource: 'ip' }]);
   });
 
   test('takes the group only after its backoff, even as the last node', () => {
@@ -164,13 +157,7 @@ describe('a drain', () => {
     deepEqual([how, after?.owner], ['moves', 'bob']);
     equal(interruptedMs, null, 'nobody has measured its stop');
     match(interruption, /at least 0\.7 s \(its start when last measured\), plus its stop, of unknown duration/);
-    match(
-      candidates
-        .find(({ node }) => node === 'alice')
-        ?.reasons.map((reason) => reasonText(reason))
-        .join() ?? '',
-      /is drained/,
-    );
+    partialDeepStrictEqual(candidates.find(({ node }) => node === 'alice')?.reasons, [{ rule: 'standby' }]);
   });
 
   test('counts the stop as well, once one was measured', () => {

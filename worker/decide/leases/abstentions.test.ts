@@ -21,13 +21,13 @@ function afterOutage(on = ['alice', 'bob']) {
     cluster.wait(1_000, []);
     cluster.report('bob', { abilities: capabilities, abstained });
   }
-  return { cluster, abstained, told: () => cluster.report('bob', { abilities: capabilities, abstained }) };
+  return { cluster, abstained, reportAbstention: () => cluster.report('bob', { abilities: capabilities, abstained }) };
 }
 
 describe('a node that abstains from the lease of a lost owner', () => {
   test('receives `frees`, but no `over` yet', () => {
-    const { told: fields } = afterOutage();
-    deepEqual([fields().frees, fields().over], [true, undefined]);
+    const { reportAbstention } = afterOutage();
+    deepEqual([reportAbstention().frees, reportAbstention().over], [true, undefined]);
   });
 
   test('is not granted the group, and status says for whom it waits and what to do', () => {
@@ -42,10 +42,10 @@ describe('a node that abstains from the lease of a lost owner', () => {
   });
 
   test('is free when an operator confirms that the owner is dead', () => {
-    const { cluster, abstained, told: fields } = afterOutage();
+    const { cluster, abstained, reportAbstention } = afterOutage();
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
     deepEqual(
-      fields().over,
+      reportAbstention().over,
       abstained.map(({ group, incarnation }) => ({ group, incarnation })),
     );
   });
@@ -55,54 +55,54 @@ describe('a node that abstains from the lease of a lost owner', () => {
     ['alice-1', false],
   ] as const)
     test(`is ${isFree ? '' : 'not '}freed by an old confirm-dead of alice-1 when ${incarnation} follows alice-2`, () => {
-      const { cluster, told: fields } = afterOutage();
+      const { cluster, reportAbstention } = afterOutage();
       cluster.handle({ type: 'confirm-dead', node: 'alice' });
       cluster.report('alice', { incarnation: 'alice-2' });
       cluster.wait(10_000);
       // a group without the proof stands for a later lease of that incarnation
       cluster.state = withLease(cluster.state, cluster.group(), { provenDeadAt: null });
       equal(cluster.report('alice', { incarnation, quarantineMs: 60_000 }).problem, undefined);
-      equal(fields().over !== undefined, isFree);
+      equal(reportAbstention().over !== undefined, isFree);
     });
 
   test('is not freed by a boot of an owner that has joined again, and status says so', () => {
-    const { cluster, told: fields } = afterOutage();
+    const { cluster, reportAbstention } = afterOutage();
     cluster.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' });
     cluster.report('alice', { incarnation: 'alice-2' });
-    equal(fields().over, undefined);
+    equal(reportAbstention().over, undefined);
     match(
       statusOf(cluster.state, cluster.now).groups.db?.reason ?? '',
       /has joined again: if the machine that ran the group is off or has rebooted, `holdfast confirm-dead alice`/,
     );
     cluster.handle({ type: 'confirm-dead', node: 'alice' });
-    equal(fields().over?.length, 1);
+    equal(reportAbstention().over?.length, 1);
   });
 
   test('is free when the owner of a later epoch is dead, unless that one never confirmed it', () => {
     for (const begins of [true, false]) {
-      const { cluster, told: fields } = afterOutage(['alice', 'bob', 'carol']);
+      const { cluster, reportAbstention } = afterOutage(['alice', 'bob', 'carol']);
       for (let second = 0; second < 6; second++) cluster.wait(1_000, ['carol']);
       const [grant] = cluster.claim('carol').grants;
       equal(grant?.epoch, 2);
       if (begins) cluster.renew('carol', 2);
       cluster.wait(10_000);
       cluster.handle({ type: 'confirm-dead', node: 'carol' });
-      equal(fields().over?.length, begins ? 1 : undefined);
+      equal(reportAbstention().over?.length, begins ? 1 : undefined);
     }
   });
 
   test('is free when the owner’s machine reports as a new incarnation, and its quarantine is over', () => {
-    const { cluster, told: fields } = afterOutage();
+    const { cluster, reportAbstention } = afterOutage();
     cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, quarantineMs: 2_000 });
-    equal(fields().over, undefined);
+    equal(reportAbstention().over, undefined);
     cluster.wait(2_001, ['bob', 'alice']);
-    equal(fields().over?.length, 1);
+    equal(reportAbstention().over?.length, 1);
   });
 
   test('is not freed by a late report of an earlier incarnation, which lacks the epoch', () => {
-    const { cluster, told: fields } = afterOutage();
+    const { cluster, reportAbstention } = afterOutage();
     equal(cluster.report('alice', { incarnation: 'alice-0', epochs: {} }).problem, undefined);
-    equal(fields().over, undefined);
+    equal(reportAbstention().over, undefined);
   });
 
   test('is not free while the owner has an orphan of the group, even after a rename', () => {
@@ -120,38 +120,38 @@ describe('a node that abstains from the lease of a lost owner', () => {
   });
 
   test('is free when the owner has released it', () => {
-    const { cluster, abstained, told: fields } = afterOutage();
+    const { cluster, abstained, reportAbstention } = afterOutage();
     const [{ epoch }] = abstained;
     cluster.report('alice', { releases: [{ group: 'db', epoch }] });
-    equal(fields().over?.length, 1);
+    equal(reportAbstention().over?.length, 1);
   });
 
   test('is free when the owner confirms on request that an unreported lease has ended', () => {
-    const { cluster, abstained, told: fields } = afterOutage();
+    const { cluster, abstained, reportAbstention } = afterOutage();
     const lease = { group: 'db', epoch: abstained[0].epoch };
     const leases = [{ ...lease, voters: 1 }];
     equal(cluster.report('alice', { abilities: capabilities, leases }).awaited, undefined);
     equal(cluster.report('alice').awaited, undefined, 'an agent that cannot answer');
     deepEqual(cluster.report('alice', { abilities: capabilities }).awaited, [lease]);
-    equal(fields().over, undefined, 'a report without the lease may be older than its grant');
+    equal(reportAbstention().over, undefined, 'a report without the lease may be older than its grant');
     equal(cluster.report('alice', { abilities: capabilities, letGo: [lease] }).awaited, undefined);
     cluster.report('alice', { abilities: capabilities });
-    equal(fields().over?.length, 1);
+    equal(reportAbstention().over?.length, 1);
   });
 
   test('is not freed by a confirmation from another node, or for another lease', () => {
-    const { cluster, abstained, told: fields } = afterOutage();
+    const { cluster, abstained, reportAbstention } = afterOutage();
     const [{ epoch }] = abstained;
     const later = abstained.map((one) => ({ ...one, epoch: epoch + 1 }));
     cluster.report('carol', { abilities: capabilities, letGo: [{ group: 'db', epoch }] });
     cluster.report('alice', { abilities: capabilities, letGo: [{ group: 'web', epoch }] });
-    equal(fields().over, undefined);
+    equal(reportAbstention().over, undefined);
     cluster.report('alice', { abilities: capabilities, letGo: [{ group: 'db', epoch }] });
     equal(cluster.report('bob', { abilities: capabilities, abstained: later }).over, undefined);
   });
 
   test('is freed by the owner when the group was removed and added again meanwhile', () => {
-    const { cluster, abstained, told: fields } = afterOutage();
+    const { cluster, abstained, reportAbstention } = afterOutage();
     const lease = { group: 'db', epoch: abstained[0].epoch };
     cluster.report('alice', { releases: [lease] });
     cluster.handle({ type: 'apply', config: config({}) });
@@ -161,7 +161,7 @@ describe('a node that abstains from the lease of a lost owner', () => {
       abilities: capabilities,
       letGo: cluster.report('alice', { abilities: capabilities }).awaited,
     });
-    equal(fields().over?.length, 1);
+    equal(reportAbstention().over?.length, 1);
   });
 });
 

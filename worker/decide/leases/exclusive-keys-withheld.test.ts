@@ -79,7 +79,7 @@ describe('a group that gains a resource', () => {
     cluster.handle({ type: 'apply', config: more });
     equal(shown(cluster, 'web').state, 'starting');
     cluster.handle({ type: 'apply', config: documentOf(BEFORE) });
-    equal(shown(cluster, 'web').state, 'running', 'its owner may have nothing new to tell');
+    equal(shown(cluster, 'web').state, 'running', 'its owner may have nothing new to report');
   });
 
   test('is unchanged while it is paused', () => {

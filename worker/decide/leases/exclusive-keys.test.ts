@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Config, type GroupConfig, NO_RULES } from '../../../schemas/document/config.ts';
 import { declare } from '../../../schemas/resources/index.ts';
@@ -24,7 +24,7 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
     cluster.handle({ type: 'apply', config: documentOf({ db: 'alice: disk', web: 'bob: nginx mysql' }) });
 
     const reply = cluster.report('bob', { revision: before, leases: renewals(['web']) });
-    deepEqual(unitsOf(reply, 'web'), ['nginx'], 'the owner of web is not told of it yet');
+    deepEqual(unitsOf(reply, 'web'), ['nginx'], 'the owner of web is not sent the unit yet');
     const stopping = cluster.reportWithoutEpochs('alice', {
       revision: before,
       leases: renewals(['db']),
@@ -71,7 +71,8 @@ describe('C8: a lease covers the exclusive keys of its group', () => {
     const claim = { claims: [{ group: 'sql', renewal: null, seenForMs: TAKEOVER_MS }] };
     const refused = cluster.report('bob', claim);
     deepEqual(refused.grants, []);
-    match(refused.refused[0]?.reason ?? '', /waits for db.*alice has not released its unit mysql\.service yet/);
+    partialDeepStrictEqual(cluster.decision?.reasons, [{ rule: 'waits-for', group: 'db' }]);
+    match(refused.refused[0]?.reason ?? '', /alice .*unit mysql\.service/);
     equal(refused.observed.find((seen) => seen.group === 'sql')?.claim, 'never');
     cluster.reportWithoutEpochs('alice', { leases: renewals(['db']), groups: [runs(cluster, 'alice', 'db')] });
     equal(cluster.report('bob', claim).grants.length, 1);

@@ -141,7 +141,7 @@ describe('C2: a claim', () => {
     const again = cluster.claim('alice', { renewal: null, seenForMs: 0 });
     deepEqual(again.grants, first.grants);
     cluster.wait(TAKEOVER_MS - 1, ['bob']);
-    deepEqual(cluster.claim('bob').grants, [], 'the wait began anew with the repetition');
+    deepEqual(cluster.claim('bob').grants, [], 'the wait restarted with the repetition');
   });
 
   test('repeated after a restart clears the suspicion, as a renewal does', () => {
@@ -161,7 +161,7 @@ describe('C2: a claim', () => {
     cluster.claim('alice');
     cluster.restart();
     for (const node of ['alice', 'bob']) cluster.report(node);
-    deepEqual(cluster.claim('alice').grants, [], 'carol has not said what it has seen');
+    deepEqual(cluster.claim('alice').grants, [], 'carol has not reported its epochs');
     cluster.report('carol', { epochs: { db: 2 } });
     deepEqual(cluster.claim('alice').grants, []);
     cluster.wait(2 * TAKEOVER_MS, ['bob', 'carol']);

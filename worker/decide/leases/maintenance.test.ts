@@ -362,7 +362,8 @@ describe('a host that is shut down', () => {
     const [answer] = cluster.renew('alice', epoch, { leaving: true }).leases;
     equal(answer?.verdict === 'renewed' && answer.order, 'release');
     deepEqual([cluster.eventKinds, cluster.wokenNodes], [['node.leaving'], ALL]);
-    deepEqual([shown(cluster)?.state, shown(cluster)?.reason], ['stopping', 'the node is shutting down']);
+    deepEqual([shown(cluster)?.state, shown(cluster)?.reasonCode], ['stopping', 'releasing']);
+    match(shown(cluster)?.reason ?? '', /shutting down/);
     equal(statusOf(cluster.state, cluster.now).nodes.alice?.note, 'shutting down');
     cluster.report('alice', { leaving: true, releases: [{ group: 'db', epoch }] });
     deepEqual(cluster.eventKinds.includes('node.leaving'), false);

@@ -224,7 +224,7 @@ describe('a group is granted where its data is complete', () => {
     const before = cluster.wokenNodes.length;
     cluster.renew('alice', 1, { copies: [copy('alice', [peer('bob')], { role: 'Primary' })] });
     deepEqual(rules(cluster, 'bob'), []);
-    equal(cluster.wokenNodes.includes('bob') && before >= 0, true, 'bob hears of it at once');
+    equal(cluster.wokenNodes.includes('bob') && before >= 0, true, 'bob is woken at once');
     aliceDies(cluster);
     equal(cluster.claim('bob').grants.length, 1);
   });
@@ -232,7 +232,7 @@ describe('a group is granted where its data is complete', () => {
   it('after a loss of power of both to the one that returns, if no write can be missing there', () => {
     const guarded = running();
     aliceDies(guarded, { disk: 'Consistent' });
-    deepEqual(rules(guarded, 'bob'), [], 'alice would have told before she went on without him');
+    deepEqual(rules(guarded, 'bob'), [], 'alice would have reported before writing without bob');
     const unguarded = running();
     unguarded.renew('alice', 1, { copies: [copy('alice', [peer('bob')], { role: 'Primary', guarded: false })] });
     aliceDies(unguarded, { disk: 'Consistent' });
@@ -346,7 +346,7 @@ describe('a split brain', () => {
       String(event?.params?.sides),
       /alice is Primary, UpToDate, generation C0+1:A0+, 64 KiB written.*; bob is Secondary, UpToDate, was Primary when it last wrote, generation B0+1:A0+/,
     );
-    match(event?.detail ?? '', /resolve-split-brain r0/);
+    deepEqual([event?.code, event?.params?.name], ['copy.split-brain', 'r0']);
     deepEqual(rules(cluster, 'bob'), ['split-brain']);
     cluster.renew('alice', 1, {
       copies: [apart('alice', 'bob', 'C000000000000001', { role: 'Primary', disk: 'Failed' })],

@@ -29,15 +29,15 @@ function twoGroups(hers: readonly string[], his: readonly string[], kinds: reado
   });
   running(cluster, 'alice', ['db']);
   const claims = [{ group: 'web', renewal: null, seenForMs: TAKEOVER_MS }];
-  return { cluster, claims, told: { claims, disks: [{ device: '/dev/disk/by-uuid/1', ids: [...his] }] } };
+  return { cluster, claims, report: { claims, disks: [{ device: '/dev/disk/by-uuid/1', ids: [...his] }] } };
 }
 
 const both = ['fs:1', 'wwn:2/1'];
 
 describe('one disk under two names, in two groups of one document', () => {
   test('is mounted by one node, and the status says why', () => {
-    const { cluster, claims, told } = twoGroups(both, both, ['shared', 'shared']);
-    deepEqual(cluster.report('bob', told).grants, []);
+    const { cluster, claims, report } = twoGroups(both, both, ['shared', 'shared']);
+    deepEqual(cluster.report('bob', report).grants, []);
     match(
       statusOf(cluster.state, cluster.now).groups.web?.reason ?? '',
       /by-uuid\/1 is the disk that alice has for db \(\/dev\/sdb1 there\)/,
@@ -47,8 +47,8 @@ describe('one disk under two names, in two groups of one document', () => {
   });
 
   test('may be mounted twice by the node that has it', () => {
-    const { cluster, claims, told } = twoGroups(both, both, ['shared', 'shared'], ['bob', 'alice']);
-    deepEqual(cluster.report('bob', told).grants, []);
+    const { cluster, claims, report } = twoGroups(both, both, ['shared', 'shared'], ['bob', 'alice']);
+    deepEqual(cluster.report('bob', report).grants, []);
     equal(cluster.report('alice', { claims }).grants[0]?.group, 'web');
   });
 
@@ -61,7 +61,7 @@ describe('one disk under two names, in two groups of one document', () => {
   ];
   for (const [what, hers, his, kinds, granted] of others)
     test(what, () => {
-      const { cluster, told } = twoGroups(hers, his, kinds);
-      equal(cluster.report('bob', told).grants.length === 1, granted);
+      const { cluster, report } = twoGroups(hers, his, kinds);
+      equal(cluster.report('bob', report).grants.length === 1, granted);
     });
 });

@@ -110,10 +110,9 @@ test('a move ends when a rule comes to forbid its target', () => {
   cluster.handle({ type: 'apply', config: ruled(apart) });
   equal(cluster.group('web').target, null);
   equal(cluster.state.durable.operations.m, undefined);
-  match(
-    cluster.events.find(({ kind }) => kind === 'operation.finished')?.detail ?? '',
-    /bob could not take it; alice has it/,
-  );
+  const { id, state, progress } = cluster.eventParams('operation.finished') ?? {};
+  deepEqual([id, state], ['m', 'failed']);
+  match(String(progress), /^bob .*; alice /);
 });
 
 test('a lost grant is not repeated once it has expired and an `apart` group has taken the node', () => {

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
@@ -27,7 +27,8 @@ describe('after', () => {
     const cluster = new ClusterWithAgents(ruled(chain));
     const { grants, refused } = cluster.report('alice', { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] });
     deepEqual(grants, []);
-    match(refused[0]?.reason ?? '', /^waits for app, which is waiting \(for db, which is \w+\)$/);
+    partialDeepStrictEqual(cluster.decision?.reasons, [{ rule: 'waits-for', group: 'app', state: 'waiting' }]);
+    match(refused[0]?.reason ?? '', /app.*db/);
   });
 
   test('a starting dependency is not up, but a degraded one is', () => {
@@ -114,7 +115,8 @@ describe('the order of leaving', () => {
     const cluster = settled({ db: {}, app: { after: ['db'] }, web: { after: ['app'], with: ['db'] } });
     cluster.standby('alice');
     const kept = statusOf(cluster.state, cluster.now).groups.db;
-    deepEqual([kept?.state, kept?.reason], ['stopping', 'the node is drained; app, web stop first']);
+    deepEqual([kept?.state, kept?.reasonCode], ['stopping', 'releasing']);
+    match(kept?.reason ?? '', /drained; app, web /);
     cluster.runFor(SOON_MS);
     deepEqual(cluster.log.slice(3), ['-web alice', '-app alice', '-db alice', '+db bob', '+app bob', '+web bob']);
   });

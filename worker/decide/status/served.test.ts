@@ -92,5 +92,5 @@ test('a group keeps its state and start time until a restarted agent has probed 
   }
   reports('stopped');
   cluster.runFor(1_000);
-  equal(shown(cluster).db.state, 'starting', 'it has looked, and it is down');
+  equal(shown(cluster).db.state, 'starting', 'the probe has found the group down');
 });

@@ -17,7 +17,7 @@ export class Conditions {
   readonly cluster: ClusterWithAgents;
   /** The unmet needs that an unhealthy node reports. */
   lacks: NeedsStatus['unmet'] = unmet;
-  readonly #well = new Map<string, boolean>();
+  readonly #healthy = new Map<string, boolean>();
 
   constructor(groups: Record<string, Rules> = { db: {} }) {
     this.cluster = new ClusterWithAgents(
@@ -27,10 +27,10 @@ export class Conditions {
 
   /** These nodes meet all needs, or not, from now on. */
   set(nodes: Record<string, boolean>): this {
-    for (const [node, well] of Object.entries(nodes)) {
+    for (const [node, healthy] of Object.entries(nodes)) {
       const agent = this.cluster.agent(node);
-      if (this.#well.get(node) === well) continue;
-      this.#well.set(node, well);
+      if (this.#healthy.get(node) === healthy) continue;
+      this.#healthy.set(node, healthy);
       const sinceMs = this.cluster.now - 3_600_000;
       const groups = Object.keys(this.cluster.state.durable.config?.groups ?? {});
       const { lacks } = this;
@@ -38,7 +38,7 @@ export class Conditions {
         abilities: [REPORTS_NEEDS],
         get standings() {
           const { revision } = clock.state.durable;
-          return groups.map((group) => ({ group, revision, sinceMs, unmet: well ? [] : lacks }));
+          return groups.map((group) => ({ group, revision, sinceMs, unmet: healthy ? [] : lacks }));
         },
         get sentMs() {
           return clock.now - 3_600_000;
