@@ -101,10 +101,8 @@ function unknownKey(path: Path, parent: Path, source: Source): ProblemError {
   const used = Object.keys((valueAt(source.value, parent) ?? {}) as object);
   const inside = siblingFor(key, parent, used, source);
   if (inside !== undefined) return here(`\`${key}\` belongs inside ${inside}`);
-  const meant = nearest(
-    key,
-    known.filter((word) => !used.includes(word)),
-  );
+  const unused = known.filter((word) => !used.includes(word));
+  const meant = nearest(key, unused);
   const elsewhere = meant === undefined ? levelFor(key, parent) : undefined;
   if (elsewhere !== undefined) return here(`\`${key}\` belongs to ${elsewhere}`);
   const open = known.find((word) => schemaAt([...parent, word]) instanceof z.ZodRecord);

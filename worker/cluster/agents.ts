@@ -2,6 +2,7 @@
  * The coordinator's endpoint for agents: joining, keys, reports over a socket or HTTP, and wake-ups. Routes reach it
  * in one RPC through the Durable Object (`cluster.agents`).
  */
+
 import { RpcTarget } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
 import type { ClusterKeys as ListedKeys } from '../../schemas/api/api.ts';
@@ -28,7 +29,7 @@ import { type Enrolled, type Enrolment, enrol, rekey } from './enrolment.ts';
 import { Preflights } from './preflights.ts';
 import { RecoverySnapshots } from './recovery-snapshots.ts';
 import { readReport, type Sender } from './reports.ts';
-import { done, mapResult, type Result, refuse } from './result.ts';
+import { done, mapResult, type Refused, type Result, refuse } from './result.ts';
 import { newSecret } from './secrets.ts';
 import { AgentSockets, CLOSE, type Received } from './sockets.ts';
 import type { Sql } from './sql.ts';
@@ -107,7 +108,7 @@ export class Agents extends RpcTarget {
 
   /** Makes a node report at once; if it is not connected, as soon as it is. */
   wake(node: string): void {
-    const reached = this.#sockets.wake(node) + this.#polls.wake(node);
+    const reached = this.#sockets.notify(node, { type: 'nudge' }) + this.#polls.wake(node);
     if (reached === 0) this.#pendingWakes.add(node);
   }
 
@@ -212,7 +213,7 @@ export class Agents extends RpcTarget {
     return await this.#authenticated(request, ({ engine }, { node }) => {
       const changed = rekey(engine, node, request.body);
       if (!changed.ok) return changed;
-      // whoever else knows the old key loses its connection too
+      // this also disconnects any other holder of the old key
       if (changed.value) this.#sockets.close(node, CLOSE.rekeyed, 'the node has another key');
       const { nodes, history, generation } = engine.state.durable;
       const { instance } = engine.state.volatile;
@@ -238,17 +239,14 @@ export class Agents extends RpcTarget {
       this.#recordUnknownKey(open.value, request, verified.problem.code);
       return authentication.answer(request, verified, verified.nextNonce);
     }
-    const recalled = this.#recall(open.value, verified);
-    const result = recalled.ok ? await answer(open.value, verified.sender) : recalled;
+    const problem = this.#recall(open.value, verified);
+    const result: Result<string> = problem ? { ok: false, problem } : await answer(open.value, verified.sender);
     return authentication.answer(request, result, authentication.nextNonce());
   }
 
   /** C7: adopts a member that joined after the coordinator's data was saved. */
-  #recall({ engine }: Open, { sender: { node }, recall }: Extract<Verified, { ok: true }>): Result<void> {
-    if (recall === undefined) return done(undefined);
-    const { publicKey, since } = recall;
-    const { refused } = engine.perform({ type: 'recall', node, publicKey, since });
-    return refused === undefined ? done(undefined) : { ok: false, problem: refused };
+  #recall({ engine }: Open, { sender: { node }, recall }: Extract<Verified, { ok: true }>): Refused | undefined {
+    return recall && engine.perform({ type: 'recall', node, publicKey: recall.publicKey, since: recall.since }).refused;
   }
 
   /** The node's proof of membership, to present to a coordinator that is restored from older data. */
@@ -315,8 +313,8 @@ export class Agents extends RpcTarget {
       this.#recordUnknownKey(open.value, asked, verified.problem.code);
       return Response.json(verified.problem, { status: 400, headers });
     }
-    const recalled = this.#recall(open.value, verified);
-    if (!recalled.ok) return Response.json(recalled.problem, { status: 400, headers });
+    const problem = this.#recall(open.value, verified);
+    if (problem !== undefined) return Response.json(problem, { status: 400, headers });
     const { publicKey } = verified;
     const accepted = this.#sockets.accept(engine.state.durable.cluster, asked, publicKey, this.#keys, headers);
     return accepted.ok ? accepted.value : Response.json(accepted.problem, { status: 400, headers });

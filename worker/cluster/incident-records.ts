@@ -58,7 +58,7 @@ export class Incidents {
   readonly #sql: Sql;
   readonly #records: Records;
   /** Ended outages by opening event. Cached, because they never change and every metrics scrape reads them. */
-  #past: ReadonlyMap<number, Omit<PastOutage, 'group'>> = new Map();
+  #past: ReadonlyMap<number, PastOutage> = new Map();
 
   constructor(sql: Sql, records: Records) {
     this.#sql = sql;
@@ -79,12 +79,13 @@ export class Incidents {
   /** The most recent ended outage of each group. */
   newestOfGroups(now: number): PastOutage[] {
     const newest = 'SELECT MAX(opening) FROM incident WHERE closing IS NOT NULL GROUP BY service_group';
-    const found = selectSpans(this.#sql, `WHERE opening IN (${newest})`).map((row) => {
-      const outage = this.#past.get(row.opening) ?? pastOf(this.#outage(row, now).incident);
-      return { row, outage };
-    });
-    this.#past = new Map(found.map(({ row, outage }) => [row.opening, outage]));
-    return found.map(({ row, outage }) => ({ group: row.service_group, ...outage }));
+    const rows = selectSpans(this.#sql, `WHERE opening IN (${newest})`);
+    const read = (row: TimedSpan): PastOutage => {
+      const { group, openedAt, closedAt, outageMs } = this.#outage(row, now).incident;
+      return { group, endedAt: closedAt ?? openedAt, outageMs: outageMs ?? 0 };
+    };
+    this.#past = new Map(rows.map((row) => [row.opening, this.#past.get(row.opening) ?? read(row)]));
+    return [...this.#past.values()];
   }
 
   /** @param id of an incident, or of the outage of one of its groups; or `last`. @returns null when there is none. */
@@ -189,10 +190,6 @@ export class Incidents {
     };
     return { span, incident: incidentOf(span, grantsIn(decisions)), decisions };
   }
-}
-
-function pastOf({ openedAt, closedAt, outageMs }: Incident): Omit<PastOutage, 'group'> {
-  return { endedAt: closedAt ?? openedAt, outageMs: outageMs ?? 0 };
 }
 
 function grantsIn(decisions: readonly Decision[]): Decision[] {

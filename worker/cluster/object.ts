@@ -2,6 +2,7 @@
  * The Durable Object of a cluster, which has the cluster's name. It turns requests and messages into events for the engine (engine.ts) and
  * answers with the outcome. What follows from an event is decided in worker/decide/.
  */
+
 import { DurableObject } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
 import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
@@ -42,7 +43,7 @@ import type { AcceptedRisk } from './preflights.ts';
 import { answerRead } from './reads.ts';
 import { type RecordedEvent, Records } from './records.ts';
 import { type Adopted, adopt } from './recovery-snapshots.ts';
-import { done, type Result, refuse, type With } from './result.ts';
+import { done, mapResult, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
 import type { Database } from './sql.ts';
 import { ClusterStorage, hasWebhooks, type NotOpen } from './storage.ts';
@@ -229,7 +230,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   }
 
   /** Replaces a lost coordinator, whether or not this object already has the cluster (recovery-snapshots.ts). */
-  async adopt(adoption: Adoption, config: Config | null): Promise<Result<Adopted>> {
+  async adopt(adoption: Adoption, config: Config | null): Promise<Result<Adopted & { clusterKey: string }>> {
     let { spare: snapshot } = adoption;
     if (this.#cluster.kind === 'copy') {
       const ended = this.#storage.endCopy(snapshot, now());
@@ -240,7 +241,10 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const made = await this.create(snapshot.cluster);
     const opened = made.ok ? this.#engine() : made;
     if (!opened.ok) return opened;
-    return adopt(opened.value, this.#storage.sql, { ...adoption, spare: snapshot }, config, await this.#agents.keys());
+    const keys = await this.#agents.keys();
+    if (!keys.ok) return keys;
+    const adopted = adopt(opened.value, this.#storage.sql, { ...adoption, spare: snapshot }, config);
+    return mapResult(adopted, (value) => ({ clusterKey: keys.value[0]?.publicKey ?? '', ...value }));
   }
 
   async status(): Promise<Result<Status>> {

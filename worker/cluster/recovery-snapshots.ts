@@ -89,22 +89,10 @@ export class RecoverySnapshots {
   }
 }
 
-export type Adopted = Omit<z.infer<typeof adoptedSchema>, 'schema' | 'cluster'>;
+export type Adopted = Omit<z.infer<typeof adoptedSchema>, 'schema' | 'cluster' | 'clusterKey'>;
 
-/**
- * Replaces a lost coordinator.
- * @param config the snapshot's document, parsed.
- * @param keys the cluster's keys, newest first.
- */
-export function adopt(
-  engine: Engine,
-  sql: Sql,
-  adoption: Adoption,
-  config: Config | null,
-  keys: Result<readonly { readonly publicKey: string }[]>,
-): Result<Adopted> {
-  if (!keys.ok) return keys;
-  const [key] = keys.value;
+/** Replaces a lost coordinator. @param config the snapshot's document, parsed. */
+export function adopt(engine: Engine, sql: Sql, adoption: Adoption, config: Config | null): Result<Adopted> {
   const { document, tokens, webhooks } = adoption.spare;
   const takes = adoptsSnapshot(engine.state, adoption);
   const { refused } = engine.perform(
@@ -117,7 +105,6 @@ export function adopt(
   if (refused !== undefined) return { ok: false, problem: refused };
   const { history, revision, groups } = engine.state.durable;
   return done({
-    clusterKey: key?.publicKey ?? '',
     history,
     revision,
     nodes: membersOf(engine.state),

@@ -54,7 +54,8 @@ export class Simulations {
     config: Config | null,
     checked: PreflightOutcome | undefined,
   ): Promise<Result<Simulation>> {
-    const answer = await this.#queue.do(this.#simulated(assumed, config, checked));
+    const preflight = checked && { preflight: checked.preflight };
+    const answer = await this.#queue.do(this.#simulated({ ...assumed, config, ...preflight }));
     if (answer === undefined)
       return refuse('too-many-requests', `${MAX_SIMULATIONS} other simulations of this cluster are waiting; ask again`);
     if ('refused' in answer.result) return { ok: false, problem: answer.result.refused };
@@ -63,17 +64,12 @@ export class Simulations {
     return done({ ...simulation, warnings: [...doubts, ...simulation.warnings] });
   }
 
-  *#simulated(
-    assumed: Assumed,
-    config: Config | null,
-    checked: PreflightOutcome | undefined,
-  ): ReturnType<typeof simulated> {
+  *#simulated(whatIf: WhatIf): ReturnType<typeof simulated> {
     const state = this.#state();
     const place = this.#placeIn(state);
     // the coordinator fails with the node on which it runs
-    const coordinatorDown = assumed.coordinatorDown || (place !== undefined && assumed.down.includes(place));
-    const preflight = checked === undefined ? {} : { preflight: checked.preflight };
-    return yield* simulated(state, { ...assumed, coordinatorDown, config, ...preflight }, now());
+    const coordinatorDown = whatIf.coordinatorDown || (place !== undefined && whatIf.down.includes(place));
+    return yield* simulated(state, { ...whatIf, coordinatorDown }, now());
   }
 
   #state(): ClusterState {

@@ -2,7 +2,7 @@
  * The agents' hibernating WebSockets. The signed upgrade authenticates a socket. Its node and its session keys (schemas/wire/session.ts) are
  * attached to it and survive hibernation.
  */
-import type { DownMessage, Renewals } from '../../schemas/wire/reply.ts';
+import type { DownMessage } from '../../schemas/wire/reply.ts';
 import {
   newSessionKey,
   SEAL_LENGTH,
@@ -116,14 +116,10 @@ export class AgentSockets {
     socket.send(sealed);
   }
 
-  notify(node: string, message: Renewals): void {
-    for (const socket of this.#ctx.getWebSockets(node)) this.send(socket, message);
-  }
-
-  /** @returns how many sockets of the node were woken. */
-  wake(node: string): number {
+  /** Sends to all open sockets of the node. @returns their number. */
+  notify(node: string, message: DownMessage): number {
     const open = this.#ctx.getWebSockets(node).filter((socket) => socket.readyState === WebSocket.OPEN);
-    for (const socket of open) this.send(socket, { type: 'nudge' });
+    for (const socket of open) this.send(socket, message);
     return open.length;
   }
 

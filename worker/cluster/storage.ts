@@ -31,7 +31,7 @@ import {
   INCIDENTS_SINCE,
   latestVersion,
   migrate,
-  NewerDatabaseError,
+  newerDatabaseText,
   versionOf,
 } from './migrations/index.ts';
 import { DRILL_REPORTS } from './records.ts';
@@ -96,7 +96,7 @@ export class ClusterStorage {
     const version = versionOf(this.sql);
     if (version === 0) return { kind: 'absent' };
     const known = latestVersion(clusterMigrations);
-    if (version > known) return { kind: 'unusable', detail: new NewerDatabaseError(version, known).message };
+    if (version > known) return { kind: 'unusable', detail: newerDatabaseText(version, known) };
     if (version < known)
       this.#storage.transactionSync(() => {
         migrate(this.sql, clusterMigrations);

@@ -94,7 +94,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
   // C7: a node keeps its peer list, which may have members that this data lacks
   const isOlder = inDoubt(state, now) || unknownMembers(state).length > 0;
   if (report.peers !== peers.version && !(isOlder && typeof report.peers === 'string')) reply.peers = peers;
-  // C7; also where a late report of an earlier incarnation has made this one look new
+  // C7; also where a late report of an earlier incarnation has made this one appear new
   if (mustReportEpochs(state, report, now)) reply.tellEpochs = true;
   return reply;
 }

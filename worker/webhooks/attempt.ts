@@ -56,11 +56,11 @@ export async function attempt(
     const { status, ok } = response;
     const latencyMs = Date.now() - at;
     // The body of an error is only displayed. The status decides about a retry.
-    const said = ok ? '' : await beginningOf(response).catch(() => '');
+    const excerpt = ok ? '' : await beginningOf(response).catch(() => '');
     if (ok) await response.body?.cancel().catch(() => undefined);
     const detail = `answered ${status}`;
     return {
-      delivery: { ...common, status, latencyMs, ok, detail, ...(said === '' ? {} : { said }) },
+      delivery: { ...common, status, latencyMs, ok, detail, ...(excerpt === '' ? {} : { said: excerpt }) },
       gone: status === GONE,
       refused: isPermanentError(status),
       retryAfterMs: BUSY.includes(status) ? retryAfterMs(response.headers.get('retry-after'), Date.now()) : null,
@@ -90,14 +90,11 @@ function outbound(env: Networks, allowPrivate: boolean): typeof fetch {
 /** The first bytes of a response, in one line; the rest is not read. */
 async function beginningOf(response: Response): Promise<string> {
   if (response.body === null) return '';
-  const reader = response.body.getReader();
   let text = '';
   const decoder = new TextDecoder();
-  while (text.length < MAX_WEBHOOK_RESPONSE_BYTES) {
-    const { value, done } = await reader.read();
-    if (done) break;
-    text += decoder.decode(value, { stream: true });
+  for await (const chunk of response.body) {
+    text += decoder.decode(chunk, { stream: true });
+    if (text.length >= MAX_WEBHOOK_RESPONSE_BYTES) break;
   }
-  await reader.cancel();
   return text.slice(0, MAX_WEBHOOK_RESPONSE_BYTES).replaceAll(/\s+/g, ' ').trim();
 }

@@ -156,13 +156,8 @@ export function joined(notices: readonly [Notice, ...Notice[]]): Notice {
   const [first] = notices;
   if (notices.length === 1) return first;
   const reasons = Map.groupBy(notices, ({ detail }) => detail);
-  const named = [...reasons].map(
-    ([detail, ones]) =>
-      `${someOf(
-        ones.map(({ group = '' }) => group),
-        ', ',
-      )}: ${detail}`,
-  );
+  const groupsOf = (ones: readonly Notice[]) => ones.map(({ group = '' }) => group);
+  const named = [...reasons].map(([detail, ones]) => `${someOf(groupsOf(ones), ', ')}: ${detail}`);
   const detail = reasons.size === 1 ? first.detail : named.join('; ');
   return withSummary({ ...first, params: undefined, detail, groups: notices.flatMap(({ group }) => group ?? []) });
 }

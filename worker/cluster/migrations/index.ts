@@ -1,7 +1,7 @@
 /** The schema history of a cluster's database. */
 import type { Migration } from './migrate.ts';
 
-export { latestVersion, type Migration, migrate, NewerDatabaseError, versionOf } from './migrate.ts';
+export { latestVersion, type Migration, migrate, newerDatabaseText, versionOf } from './migrate.ts';
 
 /** Databases before this version have events, but no incidents. */
 export const INCIDENTS_SINCE = 7;

@@ -9,14 +9,8 @@ export interface Migration {
 }
 
 /** The database was written by a newer release than this code. */
-export class NewerDatabaseError extends Error {
-  override name = 'NewerDatabaseError';
-  constructor(found: number, known: number) {
-    super(
-      `the stored data is of schema version ${found}, this coordinator knows versions up to ${known}: run the newer release again; nothing was changed`,
-    );
-  }
-}
+export const newerDatabaseText = (found: number, known: number): string =>
+  `the stored data is of schema version ${found}, this coordinator knows versions up to ${known}: run the newer release again; nothing was changed`;
 
 /** @returns the version of the database, 0 if it has no tables. Writes nothing. */
 export function versionOf(sql: Sql): number {
@@ -33,12 +27,12 @@ export function latestVersion(migrations: readonly Migration[]): number {
 
 /**
  * Brings the database to the newest version; call it inside a transaction.
- * @throws NewerDatabaseError when the database is newer than the list.
+ * @throws if the database is newer than the list.
  */
 export function migrate(sql: Sql, migrations: readonly Migration[]): void {
   const found = versionOf(sql);
   const known = latestVersion(migrations);
-  if (found > known) throw new NewerDatabaseError(found, known);
+  if (found > known) throw new Error(newerDatabaseText(found, known));
   if (found === known) return;
   for (const migration of migrations) {
     if (migration.version <= found) continue;

@@ -210,19 +210,14 @@ export function onApply(state: ClusterState, config: Config, now: number): Outco
   const groups = mapValues(succeeded.durable.groups, (group, name) =>
     clearFailuresIfChanged(group, state.durable.config?.groups[name], config.groups[name]),
   );
+  // the names that other groups have taken from removed groups
+  const replaced = [...renamed].flatMap(([from, to]) => (config.groups[to] === undefined ? [from] : []));
   return {
     state: withDurable(succeeded, { config, revision, groups }),
     effects: [
-      ...(renamed.size === 0
-        ? []
-        : [{ kind: 'renamed', groups: renamed, replaced: replacedBy(config, renamed) } as const]),
+      ...(renamed.size === 0 ? [] : [{ kind: 'renamed', groups: renamed, replaced } as const]),
       event(now, 'config.applied', { revision, groups: Object.keys(config.groups).length, nodes: config.nodes.length }),
       ...[...renamed].map(([from, to]) => event(now, 'config.applied/renamed', { group: to, revision, from })),
     ],
   };
-}
-
-/** The names that other groups have taken from removed groups. */
-function replacedBy(config: Config, renamed: Names): string[] {
-  return [...renamed].flatMap(([from, to]) => (config.groups[to] === undefined ? [from] : []));
 }

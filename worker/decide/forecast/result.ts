@@ -227,12 +227,8 @@ function lostLater({ whatIf, after, outage }: Ending): string[] {
 
 /** Warns of groups that no other node could take over. */
 function lastNodes(groups: Simulation['groups'], after: Status['groups']): string[] {
-  const byOwner = new Map<string, string[]>();
-  for (const name of Object.keys(groups)) {
-    const group = after[name];
-    if (group === undefined || group.owner === null || !lacksSuccessor(group)) continue;
-    byOwner.set(group.owner, [...(byOwner.get(group.owner) ?? []), name]);
-  }
+  const exposed = Object.keys(groups).filter((name) => after[name]?.owner != null && lacksSuccessor(after[name]));
+  const byOwner = Map.groupBy(exposed, (name) => after[name]?.owner);
   return [...byOwner].map(
     ([owner, names]) => `${owner} would be the last node for ${firstNames(names)}: no takeover left`,
   );

@@ -1,16 +1,17 @@
 /** The endpoints and keys of each node's peers. Removed nodes are not listed. */
+
 import type { Peer } from '../../../schemas/wire/peer.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
+import { computedOnce } from './memo.ts';
 import type { ClusterState, Durable } from './state.ts';
 
 type Peers = NonNullable<Reply['peers']>;
 
-const known = new WeakMap<Durable['nodes'], Map<string, Peers>>();
+const cacheOf = computedOnce((_nodes: Durable['nodes']) => new Map<string, Peers>());
 
 /** The peers of this node. The version is a hash of the list. */
 export function peersOf({ durable: { nodes } }: ClusterState, node: string): Peers {
-  const of = known.get(nodes) ?? new Map<string, Peers>();
-  known.set(nodes, of);
+  const of = cacheOf(nodes);
   const before = of.get(node);
   if (before !== undefined) return before;
   const list: Peer[] = Object.values(nodes).flatMap(({ name, removed, endpoint, copies }) => {
@@ -25,7 +26,7 @@ export function peersOf({ durable: { nodes } }: ClusterState, node: string): Pee
   return peers;
 }
 
-// @returns a short hash of a text, to tell versions apart. Not cryptographic.
+/** A short hash that distinguishes versions of a text. Not cryptographic. */
 
 function fingerprint(text: string): string {
   // FNV-1a, 64 bits

@@ -44,9 +44,7 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
     case 'group-start':
       return withKnownGroup(state, action.group, (group) => onDesired(state, group, action, now));
     case 'group-restart':
-      return withKnownGroup(state, action.group, (group) =>
-        onRestart(state, group, action, actionBlockerText(state, group, now), now),
-      );
+      return withKnownGroup(state, action.group, (group) => onRestart(state, group, action, now));
     case 'cleanup':
       return onCleanup(state, action.group, now);
     case 'pause':

@@ -31,15 +31,9 @@ export function onRecall(before: ClusterState, { node, publicKey, since }: Event
     );
   // The name may have belonged to another machine, whose promises are unknown.
   const state = known === undefined ? before : withBarred(before, node);
-  const { mode, maintenance } = known?.removed === false ? known : newNode(node, publicKey, now);
-  const record: NodeRecord = {
-    ...newNode(node, publicKey, now),
-    joinedAt: since,
-    memberChangedAt: since,
-    mode,
-    maintenance,
-    declaredDead: known?.declaredDead ?? null,
-  };
+  const kept = known?.removed === false && { mode: known.mode, maintenance: known.maintenance };
+  const declaredDead = known?.declaredDead ?? null;
+  const record: NodeRecord = { ...newNode(node, publicKey, since), memberChangedAt: since, ...kept, declaredDead };
   const joined = withVolatile(withNode(state, record), { nodes: withoutKeys(state.volatile.nodes, [node]) });
   const held = markDataStale(joined, { node, leaseMs: timingOf(joined).leaseMs }, { by: 'membership' }, now);
   return { state: held.state, effects: [event(now, 'node.rejoined/after-restore', { node }), ...held.effects] };

@@ -10,6 +10,7 @@ import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
 import { canRunEverywhere, instanceOn, instanceSentence, runsEverywhere } from '../instances/instances.ts';
 import { currentOwner, isRestarting } from '../leases/lease.ts';
+import { actionBlockerText } from '../leases/maintenance.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
 import { event, failed, type Progress, refuse, running } from '../model/outcome.ts';
 import { supports, withGroup, withOperation } from '../model/records.ts';
@@ -20,12 +21,10 @@ import { releaseOrder } from '../reconcile/release.ts';
 import { countedNodes } from '../reconcile/rollout.ts';
 import { rolloutBlockerText } from '../status/instances.ts';
 
-/** @param blocker a condition that an operator must end first, such as a pause. */
 export function onRestart(
   state: ClusterState,
   group: GroupRecord,
   { resource, operation: id }: EventOf<'group-restart'>,
-  blocker: string | undefined,
   now: number,
 ): Outcome {
   const { name } = group;
@@ -34,6 +33,7 @@ export function onRestart(
   if (resource !== undefined && !ids.includes(resource))
     return cannot(`${name} has no resource ${resource}${namesOffered(resource, ids)}`);
   if (group.desired === 'stopped') return cannot(`${name} is stopped; \`holdfast group start ${name}\` starts it`);
+  const blocker = actionBlockerText(state, group, now);
   if (blocker !== undefined) return cannot(blocker);
   const only = resource === undefined ? {} : { resource };
   const restart = { count: nextCount(group, now), ...only };

@@ -101,9 +101,7 @@ function noOtherNode(state: ClusterState, group: GroupRecord, node: string, now:
   const next = others.find((candidate) => candidate.eligible && isSteady(state, candidate.node, now));
   if (next !== undefined) return strandedByMove(state, group.name, next.node, now, node);
   const silent = others.filter(({ eligible }) => eligible).map((candidate) => `${candidate.node} is silent`);
-  const against = violationsText(
-    others.filter(({ eligible }) => !eligible),
-    group.name,
-  );
+  const ineligible = others.filter(({ eligible }) => !eligible);
+  const against = violationsText(ineligible, group.name);
   return `no other node can take ${group.name}: ${[...silent, against].filter((part) => part !== '').join('; ')}`;
 }

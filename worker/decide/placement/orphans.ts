@@ -69,7 +69,9 @@ export function onOrphans(before: ClusterState, report: Report, now: number): Ou
   const effects: Effect[] = [];
   const leftovers = (report.leftovers ?? NONE).map((orphan) => {
     const old = live.leftovers.find(({ group }) => group === orphan.group);
-    const emitted = old?.emitted === true || emitOrphanEvent(before, report, orphan, now, effects);
+    const announced = old?.emitted === true ? undefined : orphanEvent(before, node, orphan, now);
+    if (announced !== undefined) effects.push(announced);
+    const emitted = old?.emitted === true || announced !== undefined;
     return old?.emitted === emitted && old.resource === orphan.resource && old.reason === orphan.reason
       ? old
       : { ...orphan, emitted };
@@ -82,19 +84,12 @@ export function onOrphans(before: ClusterState, report: Report, now: number): Ou
   return { state: same ? before : withLive(before, node, { ...live, leftovers }), effects };
 }
 
-/** Emits an orphan's event, but only after the node's lease: most orphans stop by then. @returns true if emitted. */
-function emitOrphanEvent(
-  state: ClusterState,
-  { node }: Report,
-  orphan: OrphanReport,
-  now: number,
-  effects: Effect[],
-): boolean {
+/** An orphan's event. There is none until the node's lease has ended: most orphans stop by then. */
+function orphanEvent(state: ClusterState, node: string, orphan: OrphanReport, now: number): Effect | undefined {
   const group = state.durable.groups[orphan.group];
   const owner = ownerNamed(state, orphan.group, now);
-  if (owner === node) return false;
+  if (owner === node) return undefined;
   const ownerServes = group?.run?.epoch === group?.lease?.epoch && isServed(group?.run?.state);
   const about = { node, group: orphan.group, resource: orphan.resource };
-  effects.push(event(now, 'resource.stop-failed/orphan', { ...about, reason: orphan.reason, owner, ownerServes }));
-  return true;
+  return event(now, 'resource.stop-failed/orphan', { ...about, reason: orphan.reason, owner, ownerServes });
 }

@@ -74,7 +74,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return shownAs('waiting', orphan.rule, reason);
   }
   const candidates = rank(state, group, now, { exceptOwner: true });
-  const best = candidates.find((candidate) => candidate.chosen)?.node;
+  const best = chosen(candidates);
   if (state.durable.restored !== null)
     return shownAs('waiting', 'restored', reasonText({ rule: 'restored', ...missingSinceRestore(state) }));
   const waits = waitReasons(state, group.name, now);
@@ -239,15 +239,13 @@ const shownOf = memoizedByGroup({ state: 'stopped' }, groupState);
 /** Why an expired lease of a removed group is still on record. */
 function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
   const { owner } = lease;
-  if (
-    lease.barred[owner] !== undefined &&
-    lostSince(state, owner, now) === undefined &&
-    !ownerReports(state, lease, now)
-  )
+  if (ownerReports(state, lease, now)) {
+    const isAsked = supports(state.durable.nodes[owner], RELEASES_ON_REQUEST);
+    return `${owner} has not released it${isAsked ? ' yet' : ', and its agent is too old to be asked: upgrade that, or reboot the node'}`;
+  }
+  if (lease.barred[owner] !== undefined && lostSince(state, owner, now) === undefined)
     return `${owner} has joined again, and the machine that had that name may still run it; if that is off, \`holdfast confirm-dead ${owner}\``;
-  if (!ownerReports(state, lease, now)) return `${goneText(state, owner)}${noContactText(state, group)}`;
-  const isAsked = supports(state.durable.nodes[owner], RELEASES_ON_REQUEST);
-  return `${owner} has not released it${isAsked ? ' yet' : ', and its agent is too old to be asked: upgrade that, or reboot the node'}`;
+  return `${goneText(state, owner)}${noContactText(state, group)}`;
 }
 
 function goneText(state: ClusterState, owner: string): string {

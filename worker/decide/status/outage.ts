@@ -127,16 +127,12 @@ function whyUnbacked(state: ClusterState, group: GroupRecord, lease: Lease, now:
   const notListening = [lease.owner, ...others].filter(
     (node) => !lost.includes(node) && (state.durable.nodes[node]?.endpoint ?? null) === null,
   );
-  const known = [
-    ...(lost.length === 0
-      ? []
-      : [
-          `${list(lost)} ${lost.length === 1 ? 'is' : 'are'} lost (after ${formatDuration(voterTimeoutMs(state))} the group does without ${lost.length === 1 ? 'it' : 'them'})`,
-        ]),
-    ...(notListening.length === 0
-      ? []
-      : [`${list(notListening)} ${notListening.length === 1 ? 'does' : 'do'} not listen for peers`]),
-  ];
+  const [are, them] = lost.length === 1 ? ['is', 'it'] : ['are', 'them'];
+  const timeout = formatDuration(voterTimeoutMs(state));
+  const known =
+    lost.length === 0 ? [] : [`${list(lost)} ${are} lost (after ${timeout} the group does without ${them})`];
+  if (notListening.length > 0)
+    known.push(`${list(notListening)} ${notListening.length === 1 ? 'does' : 'do'} not listen for peers`);
   if (known.length > 0) return outageCause(lost.length > 0 ? 'voter-lost' : 'not-listening', known.join('; '));
   // A voter with a full disk cannot store a promise.
   const full = others.flatMap((node) => {

@@ -71,12 +71,8 @@ function lagOf(state: ClusterState, database: Database, node: string): number | 
   const own = probedOn(state, database, node);
   const { timeline, position } = own?.sample ?? {};
   if (own === undefined || position === undefined || database.roles.members[node]?.role === 'stopped') return undefined;
-  const primary = primaryOf(database.roles);
-  const sources = isMultiPrimary(state, database.name)
-    ? instanceNodes(state, database)
-    : primary === undefined
-      ? []
-      : [primary];
+  const primaries = [primaryOf(database.roles)].filter((one) => one !== undefined);
+  const sources = isMultiPrimary(state, database.name) ? instanceNodes(state, database) : primaries;
   const earlier = sources.flatMap((source) => {
     const { sample, at = 0, agoMs = 0 } = probedOn(state, database, source) ?? {};
     if (sample?.position === undefined || sample.timeline !== timeline) return [];
