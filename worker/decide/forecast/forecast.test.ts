@@ -140,7 +140,9 @@ describe('a node on which the group has failed before', () => {
   test('is passed over', () => {
     const { after, candidates } = db(simulate(failed(), { down: ['bob'] }));
     equal(after?.owner, 'carol');
-    partialDeepStrictEqual(candidates.find(({ node }) => node === 'alice')?.reasons, [{ rule: 'failed-here', resource: 'ip' }]);
+    partialDeepStrictEqual(candidates.find(({ node }) => node === 'alice')?.reasons, [
+      { rule: 'failed-here', resource: 'ip' },
+    ]);
   });
 
   test('takes the group only after its backoff, even as the last node', () => {
