@@ -3,7 +3,7 @@ import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { incidentText } from '../../cli/text/incident.ts';
 import { incidentStorySchema } from '../../schemas/api/incident.ts';
-import { storyText } from '../../worker/dashboard/words/incidents.ts';
+import { storyText } from '../../worker/dashboard/text/incidents.ts';
 import { ruled } from '../../worker/decide/testing/cluster-with-agents.ts';
 import { titleOf } from '../../worker/webhooks/formats/index.ts';
 import { Cluster } from './cluster.ts';

@@ -1,8 +1,8 @@
 /** How the dashboard describes lost nodes. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { headlineOf } from '../../worker/dashboard/words/headline.ts';
-import { needsOf } from '../../worker/dashboard/words/needs.ts';
+import { headlineOf } from '../../worker/dashboard/text/headline.ts';
+import { needsOf } from '../../worker/dashboard/text/needs.ts';
 import { Cluster } from './cluster.ts';
 
 test('a node cut off only from the coordinator keeps running its groups, and is listed once', () => {

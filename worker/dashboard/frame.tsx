@@ -4,8 +4,8 @@ import { isExposed } from '../../messages/takeover.ts';
 import { hrefOf, type PageName } from './address.ts';
 import { type Silence, silence } from './coordinator/live.ts';
 import { Time } from './parts/elements.tsx';
+import { names, shortSpan, span } from './text/format.ts';
 import type { View } from './view.ts';
-import { names, shortSpan, span } from './words/format.ts';
 
 const TABS: readonly (readonly [PageName, string])[] = [
   ['now', 'Now'],

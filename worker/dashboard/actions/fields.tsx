@@ -4,9 +4,9 @@ import type { Simulation } from '../../../schemas/api/api.ts';
 import { useResponse } from '../coordinator/call.ts';
 import { Icon } from '../parts/elements.tsx';
 import type { Form } from '../parts/form-dialog.tsx';
+import { localTimes } from '../text/format.ts';
+import { impactOf, impactText, isDownThen } from '../text/impact.ts';
 import type { View } from '../view.ts';
-import { localTimes } from '../words/format.ts';
-import { impactOf, impactText, isDownThen } from '../words/impact.ts';
 import { quoted } from './question.tsx';
 
 const LENGTHS = [

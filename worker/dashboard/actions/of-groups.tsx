@@ -1,9 +1,9 @@
 /** The dialogs of actions on a group. */
 import { successor } from '../../../messages/takeover.ts';
 import type { Form } from '../parts/form-dialog.tsx';
+import { blockerTexts } from '../text/blockers.ts';
+import { names } from '../text/format.ts';
 import type { Group, View } from '../view.ts';
-import { blockerTexts } from '../words/blockers.ts';
-import { names } from '../words/format.ts';
 import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
 import type { DialogContent, Question } from './question.tsx';
 

@@ -1,7 +1,7 @@
 /** The dialogs of actions on a node. */
 import type { Form } from '../parts/form-dialog.tsx';
+import { names, span } from '../text/format.ts';
 import type { View } from '../view.ts';
-import { names, span } from '../words/format.ts';
 import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
 import type { DialogContent } from './question.tsx';
 import { Ask, mayAsk, type Question } from './question.tsx';

@@ -5,8 +5,8 @@ import { call, useResponse } from '../coordinator/call.ts';
 import { logOut } from '../coordinator/session.ts';
 import { Button, Card, Command, Icon } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
+import { names, span } from '../text/format.ts';
 import type { View } from '../view.ts';
-import { names, span } from '../words/format.ts';
 
 const MAY: Readonly<Record<Role, string>> = {
   viewer: 'may read',

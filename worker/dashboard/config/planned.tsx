@@ -4,7 +4,7 @@ import { adviceOf } from '../../../messages/note.ts';
 import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
 import { Button, Card, Entry, Icon, Rich } from '../parts/elements.tsx';
-import { localTimes, names, sentence } from '../words/format.ts';
+import { localTimes, names, sentence } from '../text/format.ts';
 
 interface Props {
   readonly plan: Plan;

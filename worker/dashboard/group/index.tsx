@@ -9,11 +9,11 @@ import { Ask } from '../actions/question.tsx';
 import { useResponse } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
+import { blockerTexts } from '../text/blockers.ts';
+import { localTimes, seconds, sentence } from '../text/format.ts';
+import { groupHeadline } from '../text/headline.ts';
+import { beganAt } from '../text/incidents.ts';
 import type { Group as Shown, View } from '../view.ts';
-import { blockerTexts } from '../words/blockers.ts';
-import { localTimes, seconds, sentence } from '../words/format.ts';
-import { groupHeadline } from '../words/headline.ts';
-import { beganAt } from '../words/incidents.ts';
 
 export function Group({ view, name }: { view: View; name: string }) {
   const group = view.status.groups[name];

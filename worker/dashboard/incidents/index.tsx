@@ -7,10 +7,10 @@ import { count } from '../../../schemas/phrases.ts';
 import { may } from '../actions/question.tsx';
 import { useResponse } from '../coordinator/call.ts';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
+import { blockerTexts } from '../text/blockers.ts';
+import { day, seconds, span } from '../text/format.ts';
+import { beganAt, stepsOf, storyText } from '../text/incidents.ts';
 import type { View } from '../view.ts';
-import { blockerTexts } from '../words/blockers.ts';
-import { day, seconds, span } from '../words/format.ts';
-import { beganAt, stepsOf, storyText } from '../words/incidents.ts';
 import { Outages } from './outages.tsx';
 
 /** @param id defaults to the newest incident. */

@@ -4,7 +4,7 @@ import type { Decision } from '../../../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../../../schemas/api/incident.ts';
 import { count } from '../../../schemas/phrases.ts';
 import { Link } from '../parts/elements.tsx';
-import { names, seconds, span } from '../words/format.ts';
+import { names, seconds, span } from '../text/format.ts';
 
 /** The width of the bars before and after the outage, in per cent. */
 const BESIDE = 15;

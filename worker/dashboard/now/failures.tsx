@@ -2,9 +2,9 @@
 import type { ComponentChildren } from 'preact';
 import { isServed, serviceOf } from '../../../messages/takeover.ts';
 import { Card, Icon, Link } from '../parts/elements.tsx';
+import { localTimes } from '../text/format.ts';
+import { type Impact, impactText, isDownThen } from '../text/impact.ts';
 import type { View } from '../view.ts';
-import { localTimes } from '../words/format.ts';
-import { type Impact, impactText, isDownThen } from '../words/impact.ts';
 
 /** Groups named for one failure; the rest are counted. */
 const NAMED = 5;

@@ -4,10 +4,10 @@ import { amountText, usageRemarks, usageRows, usageTitle } from '../../../messag
 import type { Usage } from '../../../schemas/api/usage.ts';
 import { Ask } from '../actions/question.tsx';
 import { Card, Command, Link, Time, Verdict } from '../parts/elements.tsx';
+import { sentence, span } from '../text/format.ts';
+import { headlineOf } from '../text/headline.ts';
+import { beganAt, storyText } from '../text/incidents.ts';
 import type { View } from '../view.ts';
-import { sentence, span } from '../words/format.ts';
-import { headlineOf } from '../words/headline.ts';
-import { beganAt, storyText } from '../words/incidents.ts';
 import { NextFailure } from './failures.tsx';
 import { Needs } from './needs.tsx';
 import { Placement } from './placement.tsx';

@@ -3,8 +3,8 @@
 import type { Action } from '../../../messages/note.ts';
 import { Ask } from '../actions/question.tsx';
 import { Command, Icon, Link, Rich } from '../parts/elements.tsx';
+import { type Need, needsOf } from '../text/needs.ts';
 import type { View } from '../view.ts';
-import { type Need, needsOf } from '../words/needs.ts';
 
 /** Further findings are collapsed: with 200 groups, one cause can produce 200. */
 const SHOWN = 6;

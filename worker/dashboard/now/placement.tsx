@@ -3,9 +3,9 @@
 import { useState } from 'preact/hooks';
 import { Ask } from '../actions/question.tsx';
 import { Card, Icon, Link } from '../parts/elements.tsx';
+import { type Cell, cellOf, isDown } from '../text/cells.ts';
+import { addressesOf, shortSpan } from '../text/format.ts';
 import type { Group, Node, View } from '../view.ts';
-import { type Cell, cellOf, isDown } from '../words/cells.ts';
-import { addressesOf, shortSpan } from '../words/format.ts';
 
 /** The number of columns that fit on a phone and on a desktop. */
 const PHONE = 4;

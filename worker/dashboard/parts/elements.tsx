@@ -2,8 +2,8 @@
 import type { ComponentChildren, ComponentProps } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { hrefOf, type PageName, place } from '../address.ts';
+import { clock, day } from '../text/format.ts';
 import type { Tone } from '../view.ts';
-import { clock, day } from '../words/format.ts';
 
 /** A part of a page under its own heading. */
 export function Card({ title, hidden, children }: { title: string; hidden?: boolean; children: ComponentChildren }) {

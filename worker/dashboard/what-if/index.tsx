@@ -7,9 +7,9 @@ import { hrefOf } from '../address.ts';
 import { useResponse } from '../coordinator/call.ts';
 import { ImpactLines } from '../now/failures.tsx';
 import { Button, Card, Command, Icon, Link, Verdict } from '../parts/elements.tsx';
+import { addressesOf, are, names, span } from '../text/format.ts';
+import { impactOf, isDownThen } from '../text/impact.ts';
 import type { View } from '../view.ts';
-import { addressesOf, are, names, span } from '../words/format.ts';
-import { impactOf, isDownThen } from '../words/impact.ts';
 
 const CHOICES = [
   ['up', 'as it is'],
