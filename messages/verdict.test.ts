@@ -174,7 +174,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
     against('bob', { rule: 'manual-failover' }, { outage: { ...outage, ...alone } }),
     { level: 'DEGRADED' },
   ],
-  'a group that could run twice is named with the ways out': [
+  'a group that could run twice is named with its fixes': [
     clusterWith({ risk: twice }),
     {
       level: 'DEGRADED',
@@ -259,18 +259,18 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
       ],
     },
   ],
-  'a stray runs beside the owner’s': [
+  'an orphan runs beside the owner’s resource': [
     clusterWith({}, { bob: orphanOf('pool') }),
     {
       level: 'DEGRADED',
       notes: [/^bob still has pool of db without a lease, alice RUNS IT AS WELL: .*confirm-dead bob$/],
     },
   ],
-  'a stray of the owner itself: its lease is running out': [
+  'an orphan on the owner itself, whose lease is expiring': [
     clusterWith({}, { alice: orphanOf('pool') }),
     { level: 'DEGRADED', notes: [/^alice still has pool .*which blocks the group on every node/] },
   ],
-  'a stray while the owner is still starting': [
+  'an orphan while the owner is still starting': [
     clusterWith({ state: 'starting' }, { bob: orphanOf('nginx') }),
     { notes: [/^bob still has nginx of db without a lease, alice may run it as well/] },
   ],

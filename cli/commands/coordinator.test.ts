@@ -74,7 +74,7 @@ test('adopt is refused for another cluster, while the old coordinator is reachab
   match(another.err, /a node of shop, not of depot/);
   const reachable = await adopt('http://127.0.0.1:2');
   equal(reachable.exit, 1);
-  match(reachable.err, /still answers this node[\s\S]*stop that one for good first/);
+  match(reachable.err, /still answers this node[\s\S]*first disable the old coordinator/);
   await updateNodeFile(stateDir, { url: 'http://192.0.2.1:8443/' });
   const local = await adopt('http://localhost:8443');
   equal(local.exit, 64);

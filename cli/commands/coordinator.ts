@@ -66,7 +66,7 @@ async function adopt(setting: Setting, urlText: string, options: { readonly wait
       {
         lines: [
           '-> a node follows when it has had no contact with its coordinator for 10 s and reaches another node, or when this command is run on it',
-          '-> for a node that is off, and stays off until the old coordinator is gone for good: holdfast cluster confirm-history',
+          '-> for a node that is off, and stays off until the old coordinator is permanently gone: holdfast cluster confirm-history',
         ],
         next: 'holdfast status',
       },
@@ -108,7 +108,7 @@ async function requireOldCoordinatorDown({ io, stateDir }: Setting, { url }: Nod
     await pause(POLL_MS);
   }
   throw new CliError(EXIT.refused, `the coordinator at ${url} still answers this node`, {
-    next: 'to move the cluster, stop that one for good first (`systemctl disable --now holdfast-coordinator` there; on Cloudflare `npx wrangler delete`), and run the same command again',
+    next: 'to move the cluster, first disable the old coordinator (`systemctl disable --now holdfast-coordinator` there; on Cloudflare `npx wrangler delete`), and run the same command again',
   });
 }
 

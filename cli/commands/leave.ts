@@ -47,7 +47,7 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
       EXIT.refused,
       `the coordinator has not acknowledged that ${left.groups.join(', ')} will keep running here (${left.why}): another node would start a second copy when the pause ends; nothing was changed`,
       {
-        next: `holdfast leave again when the coordinator answers; if it is gone for good, holdfast leave --accept-risk=${TWICE_RISK} on every node`,
+        next: `holdfast leave again when the coordinator answers; if it is permanently gone, holdfast leave --accept-risk=${TWICE_RISK} on every node`,
       },
     );
   if (left.outcome === 'old-guard')

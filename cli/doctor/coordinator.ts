@@ -53,7 +53,7 @@ export function membershipFindings({ url, cluster, node }: NodeFile, { is }: Mem
       return error(
         url,
         `is not the cluster ${cluster} that this machine has joined`,
-        'check the address; if that cluster is gone for good, holdfast join says how to join the new one',
+        'check the address; if that cluster is permanently gone, holdfast join says how to join the new one',
       );
     default:
       return is satisfies never;

@@ -254,7 +254,7 @@ const tripTable: readonly (readonly [
     ],
   ],
   [
-    'not well',
+    'unhealthy',
     { unhealthy: 'the coordinator cannot write' },
     'default',
     [/^error .*cannot write/, /^check the coordinator’s machine/],

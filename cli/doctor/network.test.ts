@@ -85,7 +85,7 @@ const table: readonly (readonly [string, NetworkFacts, Partial<AddressFacts>, Re
   ],
   ['run by another node that is still starting', eth0, { owner: { ...bob, running: false } }, /^ok/],
   [
-    'configured for good',
+    'configured permanently',
     network(link('eth0', own, address('192.0.2.10', 24))),
     {},
     /^error .*configured on eth0 permanently/,

@@ -166,7 +166,9 @@ async function announce(endpoint: Endpoint, data: string): Promise<void> {
 /** Replicates the primary's clusters into this coordinator. */
 async function follow(socketPath: string, token: string, of: StandbyOf, signal: AbortSignal): Promise<void> {
   const { standBy } = await import('./standby.ts');
-  log(`stands by for ${of.url.href}: keeps a copy of its clusters, and answers no node until it is told to take over`);
+  log(
+    `is a standby of ${of.url.href}: it replicates all clusters, and serves no node until \`holdfast coordinator adopt\``,
+  );
   const from = { url: of.url, token: of.token ?? token };
   const to = { url: new URL('http://localhost/'), socketPath, token };
   await standBy({ from, to, host: hostname(), log, signal });

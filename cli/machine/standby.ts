@@ -37,9 +37,9 @@ const DELIVERING_WAIT_S = 2;
 const CLUSTERS_A_SECOND = 40;
 
 const ADVICE =
-  'the copies stay as they are. If that coordinator is lost for good: `holdfast coordinator adopt URL`, on a node, with the URL of this one';
+  'the copies stay as they are. If that coordinator is permanently lost: `holdfast coordinator adopt URL`, on a node, with the URL of this one';
 
-const TAKE_OUT =
+const PROMOTED_ADVICE =
   'remove --standby-of (HOLDFAST_STANDBY_OF); or, to make it a standby again, start it with an empty data directory';
 
 function refusedText(cluster: string, { message, problem }: Refused): string {
@@ -81,7 +81,7 @@ class Standby {
       if (names?.length === 0) this.#warnEmpty();
       // this coordinator may have replaced a lost primary before its own restart
       if (names === undefined && (await this.#hasTakenOver().catch(() => false))) {
-        this.#options.log(`this is the coordinator itself now, and no longer a standby: ${TAKE_OUT}`);
+        this.#options.log(`this is the coordinator itself now, and no longer a standby: ${PROMOTED_ADVICE}`);
         return;
       }
       for (const name of names ?? []) {
@@ -125,7 +125,7 @@ class Standby {
       const isOwn = await this.#attempt(cluster, () => this.#isOwn(cluster));
       if (isOwn === true) {
         log(
-          `this is the coordinator of ${cluster} now, and no longer replicates it from ${from.url.origin}: ${TAKE_OUT}`,
+          `this is the coordinator of ${cluster} now, and no longer replicates it from ${from.url.origin}: ${PROMOTED_ADVICE}`,
         );
         return;
       }

@@ -1,4 +1,4 @@
-/** For tests of the command line: a terminal whose screen is kept, and a coordinator that answers what the test tells it to. */
+/** For tests of the command line: a terminal that records its output, and a coordinator with scripted responses. */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Problem } from '../../schemas/api/api.ts';

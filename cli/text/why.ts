@@ -50,7 +50,7 @@ function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
   const where = `on ${why.owner}, epoch ${why.epoch}`;
   if (why.down !== undefined)
     return `${name} is ${paint('red', 'not served')} ${where}: ${why.down.join(', ')} does not run, and is not restarted meanwhile${reason}`;
-  if (serviceOf(why) === 'unheard') return `${name} ran ${where}, ${noContactText(why)}${reason}`;
+  if (serviceOf(why) === 'unheard') return `${name} was last reported running ${where}; ${noContactText(why)}${reason}`;
   return `${name} is ${why.state}${hold} ${where}${reason}`;
 }
 
@@ -62,10 +62,10 @@ function isInTable({ state, everywhere }: Why): boolean {
 
 /** For a group whose owner is silent. */
 function noContactText({ owner, candidates, unheardMs, state, paused }: Why): string {
-  const since = `at the last contact with ${owner}, which has not answered for ${formatElapsed(unheardMs ?? 0)}`;
-  if (state === 'waiting' || paused !== undefined) return `${since}, and may run there still`;
+  const silence = `${owner} has not answered for ${formatElapsed(unheardMs ?? 0)}`;
+  if (state === 'waiting' || paused !== undefined) return `${silence}, and may still run it`;
   const next = candidates.find(({ node, eligible }) => eligible && node !== owner)?.node ?? 'nobody';
-  return `${since}; if that lasts, ${next} takes it over`;
+  return `${silence}; if that lasts, ${next} takes it over`;
 }
 
 function maintenanceLine({ owner, candidates }: Why): string {

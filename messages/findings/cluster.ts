@@ -75,7 +75,7 @@ export const CLUSTER_FINDINGS = {
     text: ({ host, behindMs }) => ({
       title: `the standby coordinator at ${host} has copied nothing for ${formatElapsed(behindMs)}, and would take over with data as old as that`,
       fix: {
-        advice: `read its log: journalctl -u holdfast-coordinator, on ${host}; if that is gone for good: holdfast coordinator forget-standby ${host}`,
+        advice: `read its log: journalctl -u holdfast-coordinator, on ${host}; if the standby is permanently gone: holdfast coordinator forget-standby ${host}`,
       },
     }),
     summary: 'a standby coordinator is silent',

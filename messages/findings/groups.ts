@@ -111,7 +111,7 @@ export const GROUP_FINDINGS = {
     doctor({ group }, { node, unheardMs }) {
       const silence = `which has not answered for ${(unheardMs / 1_000).toFixed(1)} s`;
       const unmanaged = group.state === 'waiting' ? ', and may run there still, because it is unmanaged' : '';
-      return { detail: `ran on ${node} at the last contact with that node, ${silence}${unmanaged}` };
+      return { detail: `was last reported running on ${node}, ${silence}${unmanaged}` };
     },
     blocksUpgrade: unlessServed,
   }),

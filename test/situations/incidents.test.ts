@@ -47,7 +47,7 @@ test('one cause is one incident, whatever number of groups it hits; each of them
   equal(cluster.incidents.length, 2, 'the next cause is another one');
 });
 
-test('of several groups, those that are served again are told apart from those that are not', () => {
+test('of several groups, those that are served again are distinguished from those that are not', () => {
   const cluster = new Cluster({ db: { on: ['alice', 'bob'] }, web: { on: ['alice', 'carol'] } });
   cluster.kill('bob');
   cluster.runFor(10_000);
@@ -206,7 +206,7 @@ test('a group that is down in a pause has an incident until it is served again',
 });
 
 test('an owner that lost its lease while the coordinator was away counts from then, by its own event', () => {
-  const { cluster, lostAt } = lostMeanwhile({ tells: true });
+  const { cluster, lostAt } = lostMeanwhile({ reportsEvent: true });
   const [incident, ...others] = cluster.incidents;
   deepEqual([others, incident?.state, incident?.from], [[], 'over', 'alice']);
   equal(incident?.lastServedAt, new Date(lostAt).toISOString());
@@ -216,13 +216,13 @@ test('an owner that lost its lease while the coordinator was away counts from th
 });
 
 test('without that event it counts from when it last held the lease, as far as is known', () => {
-  const { cluster } = lostMeanwhile({ tells: false });
+  const { cluster } = lostMeanwhile({ reportsEvent: false });
   const [, seconds] = /outage +(\S+) s at most/.exec(cluster.descriptions.why) ?? [];
   equal(Number(seconds) > 28, true, cluster.descriptions.why);
 });
 
 /** The coordinator is away for 30 s; after 2 s of them alice stops db, as no voter gives a promise. */
-function lostMeanwhile({ tells }: { tells: boolean }): { cluster: Cluster; lostAt: number } {
+function lostMeanwhile({ reportsEvent }: { reportsEvent: boolean }): { cluster: Cluster; lostAt: number } {
   const cluster = new Cluster();
   const alice = cluster.agent('alice');
   const lost = { group: 'db', epoch: alice.groups.get('db')?.epoch ?? 0 };
@@ -233,7 +233,7 @@ function lostMeanwhile({ tells }: { tells: boolean }): { cluster: Cluster; lostA
   alice.releases.push({ ...lost, forced: true });
   const event = { id: 'e1', kind: 'agent.lease-lost', severity: 'error', detail: 'no promises', ...lost } as const;
   // it is sent 100 ms later
-  if (tells) cluster.keepReporting('alice', { events: [{ ...event, agoMs: 28_100 }] });
+  if (reportsEvent) cluster.keepReporting('alice', { events: [{ ...event, agoMs: 28_100 }] });
   cluster.round();
   cluster.keepReporting('alice', { events: [] });
   cluster.runFor(20_000);

@@ -164,10 +164,10 @@ const SITUATIONS: Record<string, Situation> = {
     afterMs: 2_000,
     status: 'DEGRADED: alice has not answered since the coordinator started, 1 of 1 group without contact (…)…',
     check: '1 …; nobody knows whether db still runs on alice; if that lasts, bob takes it over',
-    why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 2.0s; if that lasts, …',
+    why: 'db was last reported running on alice, epoch 1; alice has not answered for 2.0s; if that lasts, …',
     doctor: [
       'warning: alice has not answered since the coordinator started',
-      'warning: db ran on alice at the last contact …',
+      'warning: db was last reported running on alice, …',
     ],
   },
   'the coordinator runs on the owner': {
@@ -301,11 +301,8 @@ const SITUATIONS: Record<string, Situation> = {
     afterMs: 2_000,
     status: 'DEGRADED: alice has not answered for 2.0s, 1 of 1 group without contact (…)…',
     check: '1 …; nobody knows whether db still runs on alice; if that lasts, bob takes it over',
-    why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 2.0s; if that lasts, bob takes it over\n…',
-    doctor: [
-      'warning: alice has not answered for 2.0 s',
-      'warning: db ran on alice at the last contact with that node, …',
-    ],
+    why: 'db was last reported running on alice, epoch 1; alice has not answered for 2.0s; if that lasts, bob takes it over\n…',
+    doctor: ['warning: alice has not answered for 2.0 s', 'warning: db was last reported running on alice, …'],
     page: ['alice has not answered for 2.0 s'],
   },
   'the owner is lost, and its lease still runs': {
@@ -359,9 +356,13 @@ const SITUATIONS: Record<string, Situation> = {
     afterMs: 60_000,
     status: 'DEGRADED: 1 of 1 group without contact (…), 1 of 1 group paused (…), 1 of 3 nodes lost (…)…',
     check: '1 …; db was left unmanaged on alice, which has not reported for 1m 00s: it may run there still, …',
-    why: 'db ran on alice, epoch 1, at the last contact with alice, which has not answered for 1m 00s, and may run there still\n  paused until …',
+    why: 'db was last reported running on alice, epoch 1; alice has not answered for 1m 00s, and may still run it\n  paused until …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …may still run it; …'],
-    doctor: ['error: alice has not reported …', 'warning: db is paused …', 'warning: db ran on alice …'],
+    doctor: [
+      'error: alice has not reported …',
+      'warning: db is paused …',
+      'warning: db was last reported running on alice, …',
+    ],
     incident: ['db  open  -  alice  group.waiting: alice is lost and may still run it; …'],
     page: ['It is unknown whether db is served', 'db is paused until …', 'alice has been silent for …'],
   },
@@ -374,9 +375,13 @@ const SITUATIONS: Record<string, Situation> = {
     afterMs: 60_000,
     status: 'DEGRADED: 1 of 1 group without contact (…), 1 of 3 nodes in maintenance (…), 1 of 3 nodes lost (…)…',
     check: '1 …; db was left unmanaged on alice, …: it may run there still, and is not touched until … (a new disk)',
-    why: 'db ran on alice, …, and may run there still\n  alice is in maintenance until … (a new disk): …',
+    why: 'db was last reported running on alice, …, and may still run it\n  alice is in maintenance until … (a new disk): …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …'],
-    doctor: ['warning: alice is in maintenance …', 'error: alice has not reported …', 'warning: db ran on alice …'],
+    doctor: [
+      'warning: alice is in maintenance …',
+      'error: alice has not reported …',
+      'warning: db was last reported running on alice, …',
+    ],
     incident: ['db  open  -  alice  group.waiting: alice is lost and may still run it; …'],
   },
   'the owner of a group that is paused has restarted': {

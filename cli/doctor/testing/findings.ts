@@ -21,7 +21,7 @@ export function findingLines(findings: readonly Finding[]): string[] {
 
 export function expectFindings(
   findings: readonly Finding[],
-  expected: readonly (readonly [said: RegExp, fix?: RegExp])[],
+  expected: readonly (readonly [text: RegExp, fix?: RegExp])[],
 ): void {
   assert.equal(findings.length, expected.length, findingLines(findings).join('\n'));
   expected.forEach(([text, fix], index) => {

@@ -116,7 +116,7 @@ test('the costs depend on the lease, the platform and the groups that an outage 
 });
 
 test('a lost node, a pause and a running operation are blockers; the doctor reports them only during an upgrade', () => {
-  const paused = { since: at, until: at, reason: 'a look' };
+  const paused = { since: at, until: at, reason: 'disk swap' };
   const status = {
     nodes: { alice: node, bob: { ...node, state: 'lost' } },
     groups: { web: { ...web, paused } },
