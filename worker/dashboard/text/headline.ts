@@ -1,13 +1,17 @@
 /** The headings of the cluster and of a group: service state, length of an outage, and whether an operator must act. */
+
+import { type FindingCode, findingsOf } from '../../../messages/findings/index.ts';
 import { isAtWork, title } from '../../../messages/operations.ts';
 import { shareText } from '../../../messages/place.ts';
-import { isFailoverSuspended, isServed, lacksSuccessor, serviceOf, successor } from '../../../messages/takeover.ts';
+import { isFailoverSuspended, isServed, lacksSuccessor, successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
 import { addressesOf, are, clock, localTimes, names, sentence, span } from './format.ts';
 import { hasNoEligibleNode, needsOf, startsSoonOn } from './needs.ts';
+
+type Groups = readonly (readonly [name: string, group: Group])[];
 
 interface Headline {
   readonly tone: Tone;
@@ -19,25 +23,41 @@ interface Headline {
   readonly operation?: Operation;
 }
 
+/** @returns lookups of the groups and nodes that have a finding with one of the given codes, in the status's order. */
+function affectedIn(status: View['status']) {
+  const findings = findingsOf(status);
+  const among =
+    <T>(all: Readonly<Record<string, T>>) =>
+    (...codes: readonly FindingCode[]) =>
+      Object.entries(all).filter(([name]) =>
+        findings.some(({ code, subject }) => subject === name && codes.includes(code)),
+      );
+  return { groupsWith: among(status.groups), nodesWith: among(status.nodes) };
+}
+
+const namesOf = (entries: readonly (readonly [string, unknown])[]) => entries.map(([name]) => name);
+
 export function headlineOf(view: View): Headline {
   const { status } = view;
+  const { groupsWith, nodesWith } = affectedIn(status);
   const groups = Object.entries(status.groups);
-  const down = groups.filter(([, group]) => isDown(group));
-  if (down.length > 0) return notServed(view, down, groups.length);
-  const changing = groups.filter(([, group]) => serviceOf(group) === 'changing');
+  const stopped = namesOf(groups.filter(([, { state }]) => state === 'stopped'));
+  const down = groupsWith('down', 'on-hold');
+  if (down.length > 0) return notServed(view, down, stopped, groups.length);
+  const changing = groupsWith('changing');
   if (changing.length > 0) return changingText(view, changing);
-  const silent = Object.entries(status.nodes).find(([, node]) => node.silent === true);
+  const [silent] = nodesWith('silent');
   if (silent !== undefined) return silentText(view, silent[0], silent[1].lastSeenMs);
-  const unreported = groups.filter(([, group]) => serviceOf(group) === 'unheard');
+  const unreported = groupsWith('unheard');
   if (unreported.length > 0) return noContactText(unreported);
   const { level, text } = verdictOf(status);
   if (status.revision === 0 || groups.length === 0)
     return { tone: 'off', title: 'Nothing is configured yet', text: 'Define the groups on the Config page.' };
-  const stopped = groups.filter(([, { state }]) => state === 'stopped').map(([name]) => name);
   // Name stopped groups, so that nobody takes them for an outage.
   const onPurpose = stopped.length === 0 ? '' : `${are(stopped)} stopped on purpose`;
   if (level === 'OK') {
-    const [title, rest] = onPurpose === '' ? ['Everything is served', ''] : [onPurpose, elseServed(view)];
+    const others = stopped.length < groups.length ? 'Everything else is served. ' : '';
+    const [title, rest] = onPurpose === '' ? ['Everything is served', ''] : [onPurpose, others];
     return { tone: 'ok', title, text: `${rest}${safety(view)}${ended(view)}`.trimEnd() };
   }
   const all = onPurpose === '' ? 'Everything' : 'Everything else';
@@ -48,21 +68,15 @@ export function headlineOf(view: View): Headline {
   };
 }
 
-const elseServed = ({ status }: View) =>
-  Object.values(status.groups).some(({ state }) => state !== 'stopped') ? 'Everything else is served. ' : '';
-
 /** The longest current outage among the groups, if any is known. */
-function unservedFor({ status }: View, groups: readonly (readonly [string, Group])[]): string | undefined {
+function unservedFor({ status }: View, groups: Groups): string | undefined {
   const since = groups.flatMap(([, { unservedSince }]) => unservedSince ?? []).map(Date.parse);
   return since.length === 0 ? undefined : span(Date.parse(status.at) - Math.min(...since));
 }
 
-function notServed(view: View, down: readonly (readonly [string, Group])[], all: number): Headline {
+function notServed(view: View, down: Groups, stopped: readonly string[], all: number): Headline {
   const outage = unservedFor(view, down);
   const held = outage === undefined ? '' : `For ${outage} now. `;
-  const stopped = Object.entries(view.status.groups).flatMap(([name, { state }]) =>
-    state === 'stopped' ? [name] : [],
-  );
   const served = down.length + stopped.length < all ? 'Everything else is served.' : 'Nothing else is configured.';
   const rest = stopped.length === 0 ? served : `${are(stopped)} stopped on purpose.`;
   const others = down.length === all && all > 1 ? 'None of the groups is.' : rest;
@@ -72,14 +86,14 @@ function notServed(view: View, down: readonly (readonly [string, Group])[], all:
   const soon = next.has(undefined) ? '' : `${who} in a moment: you need not do anything yet. `;
   return {
     tone: 'bad',
-    title: `${are(down.map(([name]) => name))} not served`,
+    title: `${are(namesOf(down))} not served`,
     text: `${held}${soon}${others}${ended(view)}`,
   };
 }
 
 /** For groups whose owner is lost while a pause or maintenance prevents failover. */
-function noContactText(unreported: readonly (readonly [string, Group])[]): Headline {
-  const groups = names(unreported.map(([name]) => name));
+function noContactText(unreported: Groups): Headline {
+  const groups = names(namesOf(unreported));
   const owners = [...new Set(unreported.flatMap(([, { owner }]) => owner ?? []))];
   return {
     tone: 'warn',
@@ -88,8 +102,8 @@ function noContactText(unreported: readonly (readonly [string, Group])[]): Headl
   };
 }
 
-function changingText(view: View, changing: readonly (readonly [string, Group])[]): Headline {
-  const groups = changing.map(([name]) => name);
+function changingText(view: View, changing: Groups): Headline {
+  const groups = namesOf(changing);
   const operation = view.operations.find(
     (one) => isAtWork(one) && (one.kind === 'standby' || (one.group !== null && groups.includes(one.group))),
   );
@@ -113,70 +127,61 @@ function silentText({ status }: View, node: string, silentMs: number | null): He
   const next =
     has.length === 0
       ? 'It runs nothing.'
-      : `If it stays silent, ${are(has.map(([name]) => name))} taken over in a moment. You need not do anything yet.`;
+      : `If it stays silent, ${are(namesOf(has))} taken over in a moment. You need not do anything yet.`;
   return {
     tone: 'busy',
     title: `${node} has not answered${silentMs === null ? ' yet' : ` for ${span(silentMs)}`}`,
-    text:
-      stays.length > 0
-        ? `${names(stays.map(([name]) => name))} may still run there, and nobody takes over meanwhile.`
-        : next,
+    text: stays.length > 0 ? `${names(namesOf(stays))} may still run there, and nobody takes over meanwhile.` : next,
   };
 }
 
-/** For each single failure, the groups that it would leave unserved. */
-function lostBy(view: View): { readonly node: string | null; readonly groups: readonly string[] }[] {
-  return (view.failures?.failures ?? []).flatMap(({ node, groups }) => {
-    const gone = Object.entries(groups).flatMap(([name, { how }]) =>
-      how === 'down' && isServed(view.status.groups[name]?.state) ? [name] : [],
+/** Names the single failure that would leave the most groups unserved. Undefined if none would leave any. */
+function worstFailureText({ status, failures }: View, also = ''): string | undefined {
+  const fatal = (failures?.failures ?? []).flatMap(({ node, groups }) => {
+    const lost = Object.entries(groups).filter(
+      ([name, { how }]) => how === 'down' && isServed(status.groups[name]?.state),
     );
-    return gone.length === 0 ? [] : [{ node, groups: gone }];
+    return lost.length === 0 ? [] : { node, lost: namesOf(lost) };
   });
+  // machines fail more often than the coordinator
+  const [worst] = fatal.toSorted(
+    (a, b) => Number(a.node === null) - Number(b.node === null) || b.lost.length - a.lost.length,
+  );
+  return worst && `If ${worst.node ?? 'the coordinator'} fails${also}, ${are(worst.lost)} down.`;
 }
 
 function safety(view: View): string {
   if (view.failures === undefined) return '';
-  const fatal = lostBy(view);
-  if (fatal.length === 0)
-    return 'If any one node fails, or the coordinator, everything is served again within seconds.';
-  return failsAsWell(fatal, '');
+  return (
+    worstFailureText(view) ?? 'If any one node fails, or the coordinator, everything is served again within seconds.'
+  );
 }
 
 /** Says whether the repair can wait, judging by the impact of one more failure. */
 function nextFailure(view: View): string {
   if (view.status.usage?.exceeds !== undefined) return 'When Cloudflare’s limit is reached, nothing fails over.';
-  const fatal = lostBy(view);
-  if (fatal.length > 0) return failsAsWell(fatal, ' as well');
+  const worst = worstFailureText(view, ' as well');
+  if (worst !== undefined) return worst;
   const alone = Object.entries(view.status.groups).filter(
     ([, group]) => isServed(group.state) && lacksSuccessor(group),
   );
-  if (alone.length > 0) return `No other node could take over ${names(alone.map(([name]) => name))}.`;
+  if (alone.length > 0) return `No other node could take over ${names(namesOf(alone))}.`;
   return view.failures === undefined ? '' : 'It can wait: after one more failure, everything is still served.';
-}
-
-function failsAsWell(fatal: ReturnType<typeof lostBy>, also: string): string {
-  // machines fail more often than the coordinator
-  const [first] = fatal.toSorted(
-    (a, b) => Number(a.node === null) - Number(b.node === null) || b.groups.length - a.groups.length,
-  );
-  return first === undefined ? '' : `If ${first.node ?? 'the coordinator'} fails${also}, ${are(first.groups)} down.`;
 }
 
 /** The worst problem, as a clause of the heading. The list of findings has the rest. */
 function but(view: View, verdict: string): string {
   const { status } = view;
-  const nodes = Object.entries(status.nodes);
-  const groups = Object.entries(status.groups);
-  const named = (found: readonly (readonly [string, unknown])[]) => found.map(([name]) => name);
-  const lost = named(nodes.filter(([, { state, joined }]) => state === 'lost' && joined));
+  const { groupsWith, nodesWith } = affectedIn(status);
+  const lost = namesOf(nodesWith('lost', 'not-started'));
   if (lost.length > 0) return `but ${are(lost)} silent`;
-  const degraded = named(groups.filter(([, { state }]) => state === 'degraded'));
+  const degraded = namesOf(groupsWith('degraded'));
   if (degraded.length > 0) return `but ${names(degraded)} only in part`;
-  const paused = named(groups.filter(([, group]) => group.paused !== undefined));
+  const paused = namesOf(groupsWith('paused'));
   if (paused.length > 0) return `but ${are(paused)} paused`;
-  const inMaintenance = named(nodes.filter(([, node]) => node.maintenance !== undefined));
+  const inMaintenance = namesOf(nodesWith('maintenance'));
   if (inMaintenance.length > 0) return `but ${are(inMaintenance)} in maintenance`;
-  const drained = named(nodes.filter(([, { state }]) => state === 'standby'));
+  const drained = namesOf(Object.entries(status.nodes).filter(([, { state }]) => state === 'standby'));
   if (drained.length > 0) return `but ${are(drained)} drained`;
   const needs = needsOf(view).length;
   if (needs === 0) return `but ${verdict}`;
