@@ -1,4 +1,6 @@
 /** The dialogs of actions on a node. */
+
+import { runsOn } from '../../../messages/refusals.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import { names, span } from '../text/format.ts';
 import type { View } from '../view.ts';
@@ -9,8 +11,7 @@ import { Ask, mayAsk, type Question } from './question.tsx';
 type OfNode = Extract<Question, { readonly node: string }>;
 
 export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): DialogContent | undefined {
-  const { groups } = view.status;
-  const runs = Object.keys(groups).filter((name) => groups[name]?.owner === node);
+  const runs = runsOn(node, view.status.groups);
   const post = (action: string, body: unknown = {}) => ({ path: `/nodes/${encodeURIComponent(node)}/${action}`, body });
   switch (kind) {
     case 'node':
@@ -100,7 +101,6 @@ function aboutNode(view: View, name: string, runs: readonly string[]): DialogCon
       : ` Holdfast ${node.agentVersion}, ${node.listens?.addresses[0] ?? 'address unknown'}.`;
   return {
     title: name,
-    go: undefined,
     body: (
       <>
         <p>
@@ -121,6 +121,5 @@ function aboutNode(view: View, name: string, runs: readonly string[]): DialogCon
       </>
     ),
     command: 'holdfast status',
-    request: undefined,
   };
 }

@@ -53,10 +53,10 @@ export interface DialogContent {
   /** The equivalent command, with the values of the fields. */
   readonly command: string;
   /** The label of the submit button. Undefined in a read-only dialog. */
-  readonly go: string | undefined;
+  readonly go?: string;
   readonly isDangerous?: boolean;
   /** Undefined while the action is not possible. */
-  readonly request: { readonly path: string; readonly body?: unknown } | undefined;
+  readonly request?: { readonly path: string; readonly body?: unknown } | undefined;
 }
 
 /** Quotes a word for a shell, if necessary. */

@@ -8,7 +8,7 @@ import { may } from '../actions/question.tsx';
 import { useResponse } from '../coordinator/call.ts';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import { blockerTexts } from '../text/blockers.ts';
-import { day, seconds, span } from '../text/format.ts';
+import { day, preciseSpan, seconds, span } from '../text/format.ts';
 import { beganAt, stepsOf, storyText } from '../text/incidents.ts';
 import type { View } from '../view.ts';
 import { Outages } from './outages.tsx';
@@ -60,7 +60,7 @@ export function Incidents({ view, id }: { view: View; id: string | undefined }) 
 
 function overText({ incident, outages = [] }: IncidentStory): string {
   if (incident.outageMs === null) return '';
-  return `Over after ${incident.outageMs < 60_000 ? seconds(incident.outageMs) : span(incident.outageMs)}${outages.length > 1 ? ', when the last of them ran again' : ''}.`;
+  return `Over after ${preciseSpan(incident.outageMs)}${outages.length > 1 ? ', when the last of them ran again' : ''}.`;
 }
 
 function Steps({ story }: { story: IncidentStory }) {
@@ -102,7 +102,7 @@ function Steps({ story }: { story: IncidentStory }) {
 
 function since(at: string, begun: string): string {
   const ms = Date.parse(at) - Date.parse(begun);
-  return ms < 0 ? `−${seconds(-ms)}` : `+${ms < 60_000 ? seconds(ms) : span(ms)}`;
+  return ms < 0 ? `−${seconds(-ms)}` : `+${preciseSpan(ms)}`;
 }
 
 function Others({ incidents, shown }: { incidents: readonly Incident[]; shown: string }) {

@@ -18,8 +18,10 @@ interface Props {
 }
 
 export function Outages({ story, now, only }: Props) {
-  const nowMs = Date.parse(now) - Date.parse(begunAt(story));
-  const outages = outagesOf(story).filter(({ group }) => only === undefined || group === only);
+  const t0 = Date.parse(begunAt(story));
+  const nowMs = Date.parse(now) - t0;
+  const shown = (story.outages ?? [story.incident]).filter(({ group }) => only === undefined || group === only);
+  const outages = shown.map((incident) => outageOf(incident, story, t0));
   const longest = Math.max(1, ...outages.map(({ endedMs }) => endedMs ?? nowMs));
   const isOpen = outages.some(({ endedMs }) => endedMs === null);
   const scale = (100 - BESIDE * (isOpen ? 1 : 2)) / longest;
@@ -120,16 +122,9 @@ interface Outage {
   readonly legend: readonly { readonly kind: 'nobody' | 'starts'; readonly text: string }[];
 }
 
-function outagesOf(story: IncidentStory): Outage[] {
-  const t0 = Date.parse(begunAt(story));
-  return (story.outages ?? [story.incident]).map((incident) => {
-    const grants = story.grants.filter(({ group }) => group === incident.group);
-    return outageOf(incident, grants, t0);
-  });
-}
-
-function outageOf(incident: Incident, grants: readonly Decision[], t0: number): Outage {
+function outageOf(incident: Incident, story: IncidentStory, t0: number): Outage {
   const { group, from, to, cause, outageMs, closedAt, lastServedAt } = incident;
+  const grants = story.grants.filter((grant) => grant.group === group);
   const since = (at: string) => Date.parse(at) - t0;
   // Coordinators of 0.1.0 do not report this time for each group.
   const beganMs = lastServedAt === undefined ? 0 : since(lastServedAt);

@@ -39,12 +39,12 @@ export function Placement({ view }: { view: View }) {
             <th role="columnheader" scope="col">
               <small>Group and its address</small>
             </th>
-            {nodes.map((name) => (
+            {Object.entries(status.nodes).map(([name, node]) => (
               <th key={name} role="columnheader" scope="col">
                 <Ask view={view} question={{ kind: 'node', node: name }} class="plain">
                   {name}
                 </Ask>
-                <NodeState view={view} name={name} node={status.nodes[name]} />
+                <NodeState view={view} name={name} node={node} />
               </th>
             ))}
           </tr>
@@ -116,8 +116,7 @@ function GroupState({ group }: { group: Group }) {
   );
 }
 
-function NodeState({ view, name, node }: { view: View; name: string; node: Node | undefined }) {
-  if (node === undefined) return null;
+function NodeState({ view, name, node }: { view: View; name: string; node: Node }) {
   const { state, silent, lastSeenMs, maintenance, joined } = node;
   if (!joined) return <small>not joined</small>;
   if (state === 'lost' || silent === true)

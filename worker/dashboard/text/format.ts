@@ -49,6 +49,9 @@ export const shortSpan = (ms: number): string => span(ms, 1);
 /** `12.9 s`: always with one decimal, so that steps can be compared. */
 export const seconds = (ms: number): string => `${(ms / SECOND).toFixed(1)} s`;
 
+/** Like {@link span}, with one decimal below a minute. */
+export const preciseSpan = (ms: number): string => (ms < MINUTE ? seconds(ms) : span(ms));
+
 /** `22:53:48`, with the day if it is not that of `now`. */
 export function clock(at: string, now?: string): string {
   const time = new Date(at);

@@ -1,7 +1,7 @@
 /** Texts for the predicted impact of a failure or an action on a group. */
 
 import type { Failures, Simulation } from '../../../schemas/api/api.ts';
-import { seconds, span } from './format.ts';
+import { preciseSpan, seconds } from './format.ts';
 
 export type Impact = Pick<
   Failures['failures'][number]['groups'][string],
@@ -37,7 +37,6 @@ export function impactText({ how, to, ...gap }: Impact): readonly [text: string,
 }
 
 function outText({ interruptedMs, minInterruptedMs }: Pick<Impact, 'interruptedMs' | 'minInterruptedMs'>): string {
-  if (interruptedMs !== null)
-    return interruptedMs < 60_000 ? `out for about ${seconds(interruptedMs)}` : `out for about ${span(interruptedMs)}`;
+  if (interruptedMs !== null) return `out for about ${preciseSpan(interruptedMs)}`;
   return minInterruptedMs === undefined ? 'for how long is not known' : `out for at least ${seconds(minInterruptedMs)}`;
 }

@@ -21,20 +21,15 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
   const { cluster, nodes, groups, at } = view.status;
   const listed = (name: string) => (query.get(name) ?? '').split(',').filter((node) => nodes[node] !== undefined);
   const [down, drained, isAway] = [listed('down'), listed('drained'), query.has('coordinator')];
-  const scenario = { down: down.join(','), drained: drained.join(',') };
   const isNothing = down.length === 0 && drained.length === 0 && !isAway;
   const assumed = { down, standby: drained, coordinatorDown: isAway };
   const [asked, again] = useState(0);
-  const { value, problem } = useResponse<Simulation>(cluster, isNothing ? undefined : '/simulate', asked, assumed);
-  const simulation = isNothing ? undefined : value;
+  const path = isNothing ? undefined : '/simulate';
+  const { value: simulation, problem } = useResponse<Simulation>(cluster, path, asked, assumed);
   const suppose = (node: string, choice: string) => {
-    const others = (list: readonly string[]) => list.filter((one) => one !== node);
-    const next = {
-      down: [...others(down), ...(choice === 'down' ? [node] : [])].join(','),
-      drained: [...others(drained), ...(choice === 'drained' ? [node] : [])].join(','),
-      coordinator: isAway ? 'down' : '',
-    };
-    go(cluster, next);
+    const updated = (list: readonly string[], of: string) =>
+      list.filter((one) => one !== node).concat(choice === of ? node : []);
+    go(cluster, updated(down, 'down'), updated(drained, 'drained'), isAway);
   };
   const hit = Object.entries(simulation?.groups ?? {}).filter(([, { how }]) => how !== 'stays');
   return (
@@ -71,9 +66,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
                   <input
                     type="checkbox"
                     checked={isAway}
-                    onChange={({ currentTarget }) =>
-                      go(cluster, { ...scenario, coordinator: currentTarget.checked ? 'down' : '' })
-                    }
+                    onChange={({ currentTarget }) => go(cluster, down, drained, currentTarget.checked)}
                   />
                   fails
                 </label>
@@ -127,7 +120,8 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
 }
 
 /** Stores the scenario in the URL, so that it can be shared and the back button undoes one step. */
-function go(cluster: string, query: Readonly<Record<string, string>>): void {
+function go(cluster: string, down: readonly string[], drained: readonly string[], isAway: boolean): void {
+  const query = { down: down.join(','), drained: drained.join(','), coordinator: isAway ? 'down' : '' };
   const given = Object.entries(query).filter(([, value]) => value !== '');
   location.hash = hrefOf(cluster, 'what-if', undefined, Object.fromEntries(given));
 }
