@@ -300,12 +300,11 @@ test('a lost node is not blamed for its watchdog as well', () => {
   const status = noWatchdog('bob');
   const { bob } = status.nodes;
   if (bob !== undefined) bob.state = 'lost';
-  doesNotMatch(
-    verdictOf(status)
-      .notes.map(({ text }) => text)
-      .join('\n'),
-    /watchdog/,
+  deepEqual(
+    verdictOf(status).notes.map(({ code }) => code),
+    ['lost', 'no-takeover'],
   );
+  doesNotMatch(verdictOf(status).notes[1]?.text ?? '', /watchdog/);
 });
 
 test('a note has its command apart from the text', () => {
