@@ -298,34 +298,27 @@ class TransportFailure extends Error {
   }
 }
 
-function send(url: URL, options: RequestOptions, body: string | undefined, timeoutMs: number): Promise<RawResponse> {
-  const secure = url.protocol === 'https:';
-  return new Promise((resolve, reject) => {
-    let connected = false;
-    const outgoing = httpRequest(url, options);
-    const failAfter = (ms: number, reason: string) => setTimeout(() => outgoing.destroy(new Error(reason)), ms);
-    const timer = failAfter(
-      CONNECT_TIMEOUT_MS,
-      'no connection within 5 s: the host is down, or a firewall drops the packets',
-    );
-    const answered = failAfter(timeoutMs, `connected, but no response within ${timeoutMs / 1_000} s`);
-    const fail = (error: Error) => {
-      clearTimeout(timer);
-      clearTimeout(answered);
-      reject(new TransportFailure(error, connected));
-    };
-    outgoing.on('socket', (socket) =>
-      socket.once(secure ? 'secureConnect' : 'connect', () => {
-        // a socket that fails the pin check is already destroyed
-        connected = !socket.destroyed;
-        clearTimeout(timer);
-      }),
-    );
+async function send(url: URL, options: RequestOptions, body: string | undefined, timeoutMs: number) {
+  let connected = false;
+  const outgoing = httpRequest(url, options);
+  const failAfter = (ms: number, reason: string) => setTimeout(() => outgoing.destroy(new Error(reason)), ms);
+  using connectTimer = failAfter(
+    CONNECT_TIMEOUT_MS,
+    'no connection within 5 s: the host is down, or a firewall drops the packets',
+  );
+  using _responseTimer = failAfter(timeoutMs, `connected, but no response within ${timeoutMs / 1_000} s`);
+  outgoing.on('socket', (socket) =>
+    socket.once(url.protocol === 'https:' ? 'secureConnect' : 'connect', () => {
+      // a socket that fails the pin check is already destroyed
+      connected = !socket.destroyed;
+      clearTimeout(connectTimer);
+    }),
+  );
+  return await new Promise<RawResponse>((resolve, reject) => {
+    const fail = (error: Error) => reject(new TransportFailure(error, connected));
     outgoing.on('error', fail);
     outgoing.on('response', (incoming) => {
       readAnswer(incoming, MAX_RESPONSE_BYTES).then((bytes) => {
-        clearTimeout(timer);
-        clearTimeout(answered);
         resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, text: bytes.toString('utf8') });
       }, fail);
     });

@@ -87,37 +87,23 @@ export async function switchLocalNode(stateDir: string, request: Switch, next: s
     throw new CliError(EXIT.refused, `this node cannot switch to ${target.url}: ${problem}`, { next });
 }
 
+/** Sends one line of JSON and reads one. @returns undefined without a valid response. */
 async function queryAgent<T>(stateDir: string, request: object, schema: z.ZodType<T>, withinMs: number) {
   try {
-    const line = await oneLineFrom(join(stateDir, 'agent.sock'), `${JSON.stringify(request)}\n`, withinMs);
-    return schema.parse(JSON.parse(line));
-  } catch (error) {
-    // no socket, no permission, no response or an invalid one
-    if (error instanceof Error) return undefined;
-    throw error;
-  }
-}
-
-function oneLineFrom(path: string, question: string, withinMs: number): Promise<string> {
-  return new Promise((resolve, reject) => {
+    const socket = connect({ path: join(stateDir, 'agent.sock'), signal: AbortSignal.timeout(withinMs) });
+    socket.write(`${JSON.stringify(request)}\n`);
     let answer = '';
-    const socket = connect(path, () => socket.write(question));
-    const timer = setTimeout(() => socket.destroy(new Error('no answer')), withinMs);
-    socket.setEncoding('utf8');
-    socket.on('data', (text: string) => {
+    // leaving the loop closes the socket
+    for await (const text of socket.setEncoding('utf8')) {
       answer += text;
-      if (answer.length > MAX_ANSWER_BYTES) socket.destroy(new Error('the answer is too long'));
       const end = answer.indexOf('\n');
-      if (end === -1) return;
-      resolve(answer.slice(0, end));
-      socket.destroy();
-    });
-    socket.on('error', reject);
-    socket.on('close', () => {
-      clearTimeout(timer);
-      reject(new Error('closed without an answer'));
-    });
-  });
+      if (end !== -1) return schema.parse(JSON.parse(answer.slice(0, end)));
+      if (answer.length > MAX_ANSWER_BYTES) break;
+    }
+  } catch {
+    // no socket, no permission, no response or an invalid one
+  }
+  return undefined;
 }
 
 /** @returns why the local agent is queried instead; undefined for errors such as a rejected token. */

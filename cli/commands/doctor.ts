@@ -73,7 +73,7 @@ async function doctor(setting: Setting, options: DoctorOptions): Promise<void> {
             : {
                 node: name,
                 listen: joined.lan ?? { port: PEER_PORT },
-                agentReport: local === undefined ? undefined : { heardMs: local.peersHeardMs },
+                heardMs: local?.peersHeardMs,
                 exchanges: exchangesOf(name, local, answer?.status),
                 isEndpointKnown: reportsListening(answer?.status.nodes[name]),
               },

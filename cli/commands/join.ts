@@ -153,10 +153,7 @@ function withProxyAdvice(error: CliError, env: Io['env']): CliError {
 
 function sameLan(asked: LanAddress, has: NodeFile['lan']): boolean {
   const { address, port } = has ?? { port: PEER_PORT };
-  if (asked.port !== port) return false;
-  return asked.address === undefined || address === undefined
-    ? asked.address === address
-    : sameAddress(asked.address, address);
+  return asked.port === port && sameAddress(asked.address ?? '', address ?? '');
 }
 
 function policyText(allow: readonly string[]): string {

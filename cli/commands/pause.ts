@@ -4,6 +4,7 @@
  */
 
 import { setTimeout } from 'node:timers/promises';
+import { isFailoverSuspended } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_PAUSE_REASON, PAUSE_DEFAULT_MS, PAUSE_MAX_MS } from '../../schemas/limits.ts';
@@ -86,9 +87,9 @@ export async function awaitPauseAck(setting: Setting, isSelected: GroupFilter): 
 
 /** Waits until the owners acknowledge the end of a pause. Until then their groups are granted to no other node. */
 export async function awaitResumeAck(setting: Setting, isSelected: GroupFilter): Promise<void> {
-  await untilOwners(setting, isSelected, ({ owner, cutOff, paused, reason }, name, { nodes }) => {
-    const isUnmanaged = paused !== undefined || (owner !== null && nodes[owner]?.maintenance !== undefined);
-    if (cutOff !== 'runs-on' || isUnmanaged) return undefined;
+  await untilOwners(setting, isSelected, (group, name, { nodes }) => {
+    const { owner, cutOff, reason } = group;
+    if (cutOff !== 'runs-on' || isFailoverSuspended(group, nodes)) return undefined;
     return `${owner} has not acknowledged it yet${reason === undefined ? '' : `; ${name}: ${oneLine(reason)}`}`;
   });
 }

@@ -1,7 +1,7 @@
 /** Completions for arguments and option values: by command and option, else by their placeholder in the help. */
 import type { Argument, Command, Option } from 'commander';
 import { TYPE_OPTIONS } from '../../node-agent/policy/index.ts';
-import { flagOf, lineage } from './line.ts';
+import { commandPath, flagOf, lineage } from './line.ts';
 
 /** Names that only the coordinator knows. */
 export type NameKind =
@@ -118,10 +118,7 @@ export function sourceOf(command: Command, wanted: Option | Argument): Source | 
 
 /** `holdfast node token create --node`, `holdfast cluster create <name>` */
 export function placeOf(command: Command, wanted: Option | Argument, word: string): string {
-  const line = lineage(command);
-  if (!('flags' in wanted)) return `${pathOf(line)} <${word}>`;
-  const declared = line.findLastIndex((one) => one.options.includes(wanted));
-  return `${pathOf(line.slice(0, declared + 1))} ${flagOf(wanted)}`;
+  if (!('flags' in wanted)) return [...commandPath(command), `<${word}>`].join(' ');
+  const declaring = lineage(command).findLast((one) => one.options.includes(wanted)) ?? command;
+  return [...commandPath(declaring), flagOf(wanted)].join(' ');
 }
-
-const pathOf = (line: readonly Command[]) => line.map((one) => one.name()).join(' ');

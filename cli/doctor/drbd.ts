@@ -18,17 +18,17 @@ const MUST_MATCH = new Set<ConfigPart>(['hosts', 'volumes', 'protocol', 'fencing
 
 /** Checks that the replicas have the same settings, and are up and connected. */
 export function replicaFindings(copies: readonly { readonly node: string; readonly copy: DrbdReplica }[]): Finding[] {
-  const names = [...new Set(copies.map(({ copy }) => copy.name))];
+  const byName = Map.groupBy(copies, ({ copy }) => copy.name);
   const problems = copies.flatMap(({ node, copy: { name, problem } }) =>
     problem === undefined ? [] : error(node, `its replica of ${name}: ${problem}`, `holdfast doctor, on ${node}`),
   );
-  return [...names.flatMap((name) => differences(name, copies)), ...problems];
+  return [...[...byName].flatMap(([name, replicas]) => differences(name, replicas)), ...problems];
 }
 
 /** Compares each replica with the first. */
 function differences(name: string, copies: Parameters<typeof replicaFindings>[0]): Finding[] {
-  const [first, ...others] = copies.flatMap(({ node, copy: { name: of, config } }) =>
-    of === name && config !== undefined ? [{ node, config }] : [],
+  const [first, ...others] = copies.flatMap(({ node, copy: { config } }) =>
+    config === undefined ? [] : { node, config },
   );
   if (first === undefined) return [];
   return others.flatMap(({ node, config }) => {

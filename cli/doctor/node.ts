@@ -35,7 +35,7 @@ interface NodeOptions {
   /** True if the agent's socket responds. */
   readonly agentAnswers: boolean;
   /** Input of the peer checks. Undefined if this machine has not joined. */
-  readonly peers: Pick<PeerCheckInput, 'node' | 'listen' | 'agentReport' | 'exchanges' | 'isEndpointKnown'> | undefined;
+  readonly peers: Pick<PeerCheckInput, 'node' | 'listen' | 'heardMs' | 'exchanges' | 'isEndpointKnown'> | undefined;
   readonly guardPath: string;
   /** Why the running guard differs from the installed build. */
   readonly oldGuard?: string | undefined;
@@ -144,7 +144,10 @@ async function diagnoseAgent(
     ...(peers === undefined || declared === undefined
       ? []
       : await guarded('peers', 'peers', async () =>
-          peerFindings(await readPeers({ ...peers, stateDir, agentPid: agentPid(), seen }), declared),
+          peerFindings(
+            await readPeers({ ...peers, stateDir, agentRuns: answers, agentPid: agentPid(), seen }),
+            declared,
+          ),
         )),
     ...(await guarded('state-directory', stateDir, async () => stateDirFindings(await readStateDir(stateDir)))),
   ];

@@ -152,7 +152,8 @@ test('the holder of a port is identified, and peer endpoints are read from disk'
       listen: { address: '127.0.0.1', port },
       agentPid: process.pid,
       seen: [],
-      agentReport: undefined,
+      agentRuns: false,
+      heardMs: undefined,
       exchanges: new Map(),
       isEndpointKnown: undefined,
     };
@@ -185,7 +186,8 @@ async function free(stateDir: string): Promise<PeerCheckInput> {
     listen: { port },
     agentPid: process.pid,
     seen: [],
-    agentReport: { heardMs: {} },
+    agentRuns: true,
+    heardMs: {},
     exchanges: new Map(),
     isEndpointKnown: undefined,
   };

@@ -108,24 +108,19 @@ function peerFinding(peer: string, { heardMs, exchanges }: PeerFacts, known: Rea
   );
 }
 
-export interface PeerCheckInput
-  extends Pick<PeerFacts, 'node' | 'stateDir' | 'listen' | 'exchanges' | 'isEndpointKnown'> {
+export interface PeerCheckInput extends Omit<PeerFacts, 'addressHere' | 'port' | 'known'> {
   readonly agentPid: number | undefined;
   readonly seen: readonly SeenProcess[];
-  /** The agent's report on its peers. Undefined if it does not respond. */
-  readonly agentReport: Pick<PeerFacts, 'heardMs'> | undefined;
 }
 
 export async function readPeers(question: PeerCheckInput): Promise<PeerFacts> {
-  const { stateDir, listen, agentReport } = question;
+  const { stateDir, listen } = question;
   const peers = await new StateFile(stateDir).peers();
   return {
     ...question,
     addressHere: listen.address === undefined || isWildcard(listen.address) || isLocalAddress(listen.address),
     port: portHolder(question),
-    agentRuns: agentReport !== undefined,
     known: peers && new Map(peers.list.map(({ node: name, addresses, port }) => [name, endpointText(addresses, port)])),
-    heardMs: agentReport?.heardMs,
   };
 }
 

@@ -20,7 +20,6 @@ export function agentOptions(args: readonly string[]): AgentOptions | undefined 
     const { values } = parseArgs({
       args: [...args],
       options: { 'state-dir': { type: 'string' }, reset: { type: 'string' }, watchdog: { type: 'string' } },
-      strict: true,
     });
     const { reset = 'none', watchdog } = values;
     return { stateDir: values['state-dir'] ?? DEFAULT_STATE_DIR, reset, watchdog };

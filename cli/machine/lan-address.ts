@@ -1,16 +1,14 @@
 /** `--lan-address IP[:PORT]`: where a node listens for the others. */
 
 import { isIP, isIPv6 } from 'node:net';
+import type { NodeFile } from '../../node-agent/link/index.ts';
 import { canonicalAddress } from '../../node-agent/system/index.ts';
 import { PEER_PORT } from '../../schemas/limits.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { ownAddresses } from './own-addresses.ts';
 
-export interface LanAddress {
-  /** Undefined: every address. */
-  readonly address?: string | undefined;
-  readonly port: number;
-}
+/** Without `address`, the node listens on every address. */
+export type LanAddress = NonNullable<NodeFile['lan']>;
 
 /**
  * `192.0.2.7`, `192.0.2.7:7481`, `2001:db8::7`, `[2001:db8::7]:7481`; `0.0.0.0` and `::` stand for every address.

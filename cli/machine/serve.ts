@@ -21,6 +21,7 @@ import {
   machineIdentity,
   notifyServiceManager,
   shellWord,
+  textAt,
   textOf,
 } from '../../node-agent/system/index.ts';
 import { CliError, EXIT } from '../exit.ts';
@@ -373,7 +374,7 @@ function listeningPort(child: ChildProcess): Promise<number> {
 async function explainStart(code: number | null, stderr: string, dir: string, listen: string): Promise<void> {
   if (code === EXIT.tryAgain) {
     const pid = await lockHolder(join(dir, 'lock'));
-    const who = pid === null ? 'another process' : `process ${pid} (${await commandOf(pid)})`;
+    const who = pid === null ? 'another process' : `process ${pid} (${textAt(`/proc/${pid}/comm`) ?? 'just ended'})`;
     log(`${who} serves ${dir} already: use that one, or stop it first`);
   } else {
     const known = startProblem(stderr, listen);
@@ -399,16 +400,10 @@ export function startProblem(stderr: string, listen: string): string | undefined
 /** The process that has the lock, from /proc/locks; null if it is not listed (another PID namespace). */
 async function lockHolder(file: string): Promise<number | null> {
   const { ino } = await stat(file);
-  const locks = await readFile('/proc/locks', 'utf8').catch(missing);
-  for (const line of locks?.split('\n') ?? []) {
+  for (const line of textAt('/proc/locks')?.split('\n') ?? []) {
     // "1: FLOCK  ADVISORY  WRITE 4711 08:01:123456 0 EOF"
     const [, kind, , , pid, place] = line.trim().split(/\s+/);
     if (kind === 'FLOCK' && place?.split(':')[2] === String(ino) && Number(pid) > 0) return Number(pid);
   }
   return null;
-}
-
-async function commandOf(pid: number): Promise<string> {
-  const name = await readFile(`/proc/${pid}/comm`, 'utf8').catch(missing);
-  return name?.trim() ?? 'just ended';
 }

@@ -97,18 +97,10 @@ function bareState(group: GroupStatus, { paint }: Paint): string {
   const service = serviceOf(group);
   if (service === 'unheard') return paint('yellow', service);
   if (group.down !== undefined) return paint('red', service);
-  return group.state === 'stopped' ? group.state : paint(STATE_COLOURS[group.state], group.state);
+  if (service === 'stopped') return group.state;
+  if (service === 'down') return paint('red', group.state);
+  return paint(group.state === 'running' ? 'green' : 'yellow', group.state);
 }
-
-const STATE_COLOURS = {
-  running: 'green',
-  failed: 'red',
-  waiting: 'red',
-  degraded: 'yellow',
-  starting: 'yellow',
-  stopping: 'yellow',
-  moving: 'yellow',
-} as const;
 
 export function nodeTable(status: Status, io: Paint): string {
   const rows = Object.entries(status.nodes).map(([name, node]) => [

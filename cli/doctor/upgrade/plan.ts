@@ -1,5 +1,6 @@
 /** The plan that `holdfast upgrade` shows and `holdfast doctor` checks. Pure. */
 
+import type { Diagnosis } from '../../../messages/findings/entry.ts';
 import { findingsBySubject } from '../../../messages/findings/index.ts';
 import { isUpcoming } from '../../../messages/operations.ts';
 import type { Operation, Status } from '../../../schemas/api/api.ts';
@@ -8,10 +9,8 @@ import { featureOf, newestOf, type Part, partsOf, partText, type UpgradeFacts } 
 import { type Step, stepsFor } from './steps.ts';
 
 /** A reason to postpone the next step. */
-export interface UpgradeBlocker {
+export interface UpgradeBlocker extends Diagnosis {
   readonly subject: string;
-  readonly detail: string;
-  readonly fix: string;
 }
 
 export interface UpgradePlan {
