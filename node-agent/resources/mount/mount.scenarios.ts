@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readlinkSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { declare } from '../../../schemas/resources/index.ts';
 import { readMounts } from '../../system/index.ts';
 import { isAlive } from '../../system/testing/system.ts';
 import {
@@ -22,6 +24,20 @@ import {
   stopped,
   user,
 } from '../testing/mount.ts';
+import { diagnose } from './diagnose.ts';
+
+/** The level and the fix of each finding of `holdfast doctor` about the mount. */
+async function diagnosed() {
+  const resource = declare({ type: 'mount', device: disk, directory, fstype: 'ext4', fsck: 'auto', disk: 'local' });
+  const diagnosis = diagnose([{ group: 'g', subject: 'g/data', resource }], {
+    timing: LEASE_PROFILES.default,
+    systemd: undefined,
+    isAllowed: () => true,
+    ownerOf: () => ({ is: 'nobody' }),
+    probeNeighbours: async () => [],
+  });
+  return (await diagnosis.mounts?.())?.map(({ level, fix }) => [level, fix]);
+}
 
 export const scenarios: Scenarios = {
   'lifecycle: start and stop are idempotent, and a missing mount point is created': async () => {
@@ -48,6 +64,21 @@ export const scenarios: Scenarios = {
     assert.deepEqual(without, { state: 'running', note: 'the device /dev/by-name has gone from /dev' });
     symlinkSync('null', '/dev/by-name');
     await stopped(resource);
+  },
+
+  'doctor accepts the device at its mount point, and reports any other mount of either': async () => {
+    const resource = await started();
+    assert.deepEqual(await diagnosed(), [['ok', undefined]]);
+    await stopped(resource);
+
+    sh('mount', '-t', 'tmpfs', 'other', directory);
+    assert.deepEqual(await diagnosed(), [['error', `umount ${directory}`]]);
+    sh('umount', directory);
+
+    const elsewhere = join(root, 'elsewhere');
+    mkdirSync(elsewhere);
+    sh('mount', disk, elsewhere);
+    assert.deepEqual(await diagnosed(), [['error', `umount ${elsewhere}`]]);
   },
 
   'the next agent adopts a mount and can unmount it': async () => {
