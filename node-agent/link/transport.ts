@@ -16,28 +16,15 @@ import {
   isSignedBy,
   type Member,
   memberText,
-  newSessionKey,
   rawPublicKey,
-  SEAL_LENGTH,
-  type Seal,
   SIGNATURE_HEADERS,
-  sessionSchema,
-  sessionWith,
   successorIn,
 } from '../../schemas/wire/session.ts';
-import {
-  agentFor,
-  type Log,
-  machineIdentity,
-  parseJson,
-  TextWebSocket,
-  textOf,
-  UpgradeRefused,
-  unreachableBecause,
-} from '../system/index.ts';
+import { type Log, machineIdentity, parseJson, textOf, UpgradeRefused, unreachableBecause } from '../system/index.ts';
 import { AdaptiveTimeout } from './adaptive-timeout.ts';
+import { openSession, type Session } from './handshake.ts';
 import type { Identity } from './identity.ts';
-import { fieldIn, MAX_REPLY_BYTES, NoNonceError, problemText, SignedHttp, type SignedResponse } from './signed-http.ts';
+import { fieldIn, NoNonceError, problemText, SignedHttp, type SignedResponse } from './signed-http.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /**
@@ -69,15 +56,6 @@ export interface TransportOptions {
   readonly onMember: (member: Member) => Promise<void>;
   /** Reloads this node's keys after the coordinator has rejected the current one. */
   readonly keys: () => Promise<readonly KeyObject[]>;
-}
-
-/** A WebSocket whose session has begun. */
-interface Session {
-  readonly socket: TextWebSocket;
-  readonly up: Seal;
-  readonly down: Seal;
-  /** Messages received before this session became the current one; undefined afterwards. */
-  early: string[] | undefined;
 }
 
 export class Transport {
@@ -246,7 +224,12 @@ export class Transport {
       const nonce = await this.#http.takeNonce(this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
       this.#isUnreachable = false;
       try {
-        return await this.#open(nonce);
+        return await openSession(this.#http, nonce, {
+          incarnation: this.#options.incarnation,
+          timeoutMs: this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS),
+          onText: (session, sealed) => this.#receive(session, sealed),
+          onClose: (session, code, reason) => this.#onClose(session, code, reason),
+        });
       } catch (error) {
         if (!(error instanceof UpgradeRefused)) throw error;
         const fresh = this.#http.keepNonce(error.headers);
@@ -258,51 +241,8 @@ export class Transport {
     }
   }
 
-  /** Opens a WebSocket and begins the session. @throws {UpgradeRefused}; Error. */
-  async #open(nonce: string): Promise<Session> {
-    const { promise: first, resolve, reject } = Promise.withResolvers<string>();
-    first.catch(() => undefined); // not awaited if the upgrade fails
-    let session: Session | undefined;
-    let begun = false;
-    const early: string[] = [];
-    const handlers = {
-      onText: (text: string) => {
-        if (!begun) resolve(text);
-        else if (session === undefined || session.early !== undefined) early.push(text);
-        else this.#receive(session, text);
-        begun = true;
-      },
-      onClose: (code: number, reason: string) => {
-        reject(new Error('it was closed at once'));
-        if (session !== undefined && this.#session === session) this.#onClose(code, reason);
-      },
-    };
-    const url = new URL('socket', this.#http.base);
-    // the trusted key may change before the session begins
-    const { cluster, node, clusterKey } = this.#http.identity;
-    const own = newSessionKey();
-    const headers = this.#http.upgrade(url.pathname, nonce, own.publicKey);
-    const timeoutMs = this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS);
-    const limits = { timeoutMs, maxBytes: MAX_REPLY_BYTES + SEAL_LENGTH };
-    const agent = agentFor(new URL(this.#http.identity.url));
-    const socket = await TextWebSocket.open(url, { headers, agent, ...limits }, handlers);
-    using _tooLate = setTimeout(() => reject(new Error(`no session within ${timeoutMs} ms`)), timeoutMs);
-    try {
-      const begin = sessionSchema.safeParse(parseJson(await first));
-      if (!begin.success) throw new Error('it does not begin with a session');
-      const { incarnation } = this.#options;
-      const seals = sessionWith(begin.data, own, { cluster, node, incarnation, nonce }, clusterKey);
-      if (seals === undefined) throw new Error('the server does not have the key of this cluster');
-      if (!socket.open) throw new Error('it was closed at once');
-      session = { socket, ...seals, early };
-      return session;
-    } catch (error) {
-      socket.close(1000, 'no session');
-      throw error;
-    }
-  }
-
-  #onClose(code: number, reason: string): void {
+  #onClose(session: Session, code: number, reason: string): void {
+    if (this.#session !== session) return;
     this.#session = undefined;
     if (this.#closed) return;
     this.#warnOnce('websocket', `the WebSocket was closed (${code}${reason === '' ? '' : `, ${reason}`})`);
