@@ -14,6 +14,7 @@ import { type LeaseEnd, leaseEndOf, type NodeFencing, type OrphanTolerance } fro
 import type { KeptGroup } from '../state/index.ts';
 import { type Clock, type Timer, textOf } from '../system/index.ts';
 import { Blockers } from './blockers.ts';
+import { ConfigQueue } from './config-queue.ts';
 import type { GroupsDeps } from './deps.ts';
 import { Disks } from './disks.ts';
 import type { Frozen } from './drbd-thaw.ts';
@@ -30,7 +31,7 @@ import type { Planned } from './slots.ts';
 
 /** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
 const MAX_ORPHAN_REASONS = 6_000;
-const RETRY_MS = 10_000;
+const REVIEW_MS = 10_000;
 
 export class Groups {
   readonly #deps: GroupsDeps;
@@ -51,16 +52,9 @@ export class Groups {
   readonly #saved: SavedConfig;
   /** After `begin`, a new group is probed as soon as it is added. */
   #begun = false;
-  /** The newest configuration received, and the configuration in force. */
-  #newest: NodeConfig | undefined;
-  #inForce: NodeConfig | undefined;
+  readonly #queue: ConfigQueue;
   /** Groups that resume once the newest configuration is in force, with their epochs. */
   readonly #resuming = new Map<string, number | undefined>();
-  readonly #beginning = Promise.withResolvers<void>();
-  /** Serializes configurations. Before `begin`, one would stop a group whose lease this agent has yet to adopt. */
-  #busy: Promise<void> = this.#beginning.promise;
-  /** Retries a configuration that could not be applied. */
-  #retryTimer: Timer | undefined;
   #reviewTimer: Timer | undefined;
   readonly #regroup: Regroup;
   readonly #endWatch: () => void;
@@ -70,6 +64,12 @@ export class Groups {
     const { machine, log, onEvent, onBroken } = deps;
     const { clock } = machine;
     this.#clock = clock;
+    this.#queue = new ConfigQueue({
+      clock,
+      log,
+      apply: (config) => this.#configure(config),
+      onInForce: () => this.#onInForce(),
+    });
     this.#idleProbes = new IdleProbes(clock);
     this.#disks = new Disks(clock, () => deps.onStorageChange());
     const onNotWritable = (error: unknown) => deps.onStateNotWritable(error);
@@ -92,7 +92,7 @@ export class Groups {
     this.refusals = new Refusals({
       ...deps,
       groups: () => this.all(),
-      isInForce: () => this.#inForce !== undefined && this.#inForce === this.#newest,
+      isInForce: () => this.#queue.inForce !== undefined && this.#queue.isUpToDate,
       notice: (groups) => policy.notice(groups),
       blockers: this.#blockers,
     });
@@ -117,7 +117,7 @@ export class Groups {
       plan: (groups) => this.#planner.plan(groups),
       underLease: (name) => this.#underLease(name),
       ownership: (name) => this.#regroup.optionsFor(name),
-      onGone: () => this.#enqueueAgain(),
+      onGone: () => this.#queue.reapply(),
       save: (groups) => machine.files.saveEverywhere(groups),
       onStateNotWritable: onNotWritable,
     });
@@ -125,7 +125,7 @@ export class Groups {
     this.#endWatch = machine.watchPolicy(() => {
       if (this.#config === undefined) return;
       deps.log.info('policy.yaml has changed: reloading');
-      this.#enqueue(this.#config);
+      this.#queue.enqueue(this.#config);
     });
   }
 
@@ -175,29 +175,29 @@ export class Groups {
     this.#saved.restore(config);
     // a group that has a lease by now no longer runs without one
     const stillEverywhere = kept.filter(({ group }) => this.#deps.epochOf(group.name) === undefined);
-    this.#newest = this.#config = config;
+    this.#queue.newest = this.#config = config;
     // concurrently, because the leases wait for this
     const planned = this.#planner.plan(config.groups);
     await Promise.all([planned, this.everywhere.restore(stillEverywhere)]);
     await this.#configure(config, planned);
-    this.#inForce = config;
+    this.#queue.inForce = config;
   }
 
   /** Applies a configuration that has just arrived. */
   configure(config: NodeConfig): void {
-    this.#newest = config;
+    this.#queue.newest = config;
     for (const group of [...this.all(), ...this.everywhere.all().map(({ group }) => group)])
       group.forgetRevision(config.revision);
-    this.#enqueue(config);
+    this.#queue.enqueue(config);
   }
 
   /** A graceful stop waits for the newest configuration, which may move a running resource to another group. */
   stop(name: string, how: 'graceful' | 'forced'): void {
     const epoch = this.#deps.epochOf(name);
     const stop = () => this.#groups.get(name)?.down(how);
-    if (how === 'forced' || this.#inForce === this.#newest) stop();
+    if (how === 'forced' || this.#queue.isUpToDate) stop();
     else
-      void this.#busy.then(() => {
+      void this.#queue.drained.then(() => {
         if (this.#deps.epochOf(name) === epoch) stop();
       });
   }
@@ -208,12 +208,20 @@ export class Groups {
    */
   pause(name: string, paused: boolean): void {
     this.#resuming.delete(name);
-    if (paused || this.#inForce === this.#newest) this.#groups.get(name)?.pause(paused);
+    if (paused || this.#queue.isUpToDate) this.#groups.get(name)?.pause(paused);
     else this.#resuming.set(name, this.#deps.epochOf(name));
   }
 
+  #onInForce(): void {
+    this.#resume();
+    this.#saved.save();
+    this.#deps.onReconsider();
+    // idle groups may have other blockers now
+    if (this.#begun) void this.#blockers.poll();
+  }
+
   #resume(): void {
-    if (this.#inForce !== this.#newest) return;
+    if (!this.#queue.isUpToDate) return;
     for (const [name, epoch] of this.#resuming)
       if (this.#deps.epochOf(name) === epoch) this.#groups.get(name)?.pause(false);
     this.#resuming.clear();
@@ -224,7 +232,7 @@ export class Groups {
     this.#begun = true;
     for (const group of this.#groups.values()) group.begin();
     this.everywhere.begin();
-    this.#beginning.resolve();
+    this.#queue.begin();
     void this.#blockers.poll();
   }
 
@@ -248,7 +256,7 @@ export class Groups {
 
   dispose(): void {
     this.#endWatch();
-    this.#clock.clear(this.#retryTimer);
+    this.#queue.cancelRetry();
     this.#clock.clear(this.#reviewTimer);
     this.#regroup.dispose();
     this.#disks.dispose();
@@ -267,7 +275,7 @@ export class Groups {
     this.#idle.delete(name);
     this.#saved.save();
     // the group may have become an everywhere group
-    if (this.#config?.groups.some((group) => group.name === name) === true) this.#enqueueAgain();
+    if (this.#config?.groups.some((group) => group.name === name) === true) this.#queue.reapply();
   }
 
   stuck(name: string, reason: string): void {
@@ -283,7 +291,7 @@ export class Groups {
 
   /** Groups that are verified to be down, and that this node may and can run, with the fencing it has. */
   claimable(fencing: Pick<NodeFencing, 'isEnoughFor'>): Set<string> {
-    if (this.#inForce !== this.#newest) return new Set();
+    if (!this.#queue.isUpToDate) return new Set();
     const fences = new Map(this.#config?.groups.map(({ name, fence }) => [name, fence]));
     const ready = this.all().filter(
       (group) =>
@@ -299,7 +307,7 @@ export class Groups {
 
   /** The exclusive keys that these groups have here, or may take under a configuration that is being applied. */
   heldKeys(groups: readonly string[]): HeldKeys[] {
-    const coming = new Map(this.#newest?.groups.map((group) => [group.name, group.resources]));
+    const coming = new Map(this.#queue.newest?.groups.map((group) => [group.name, group.resources]));
     return groups.map((group) => ({
       group,
       things: { ...this.#groups.get(group)?.exclusiveKeys, ...exclusiveKeysIn(coming.get(group) ?? []) },
@@ -322,28 +330,6 @@ export class Groups {
     return this.#planner.preflight(request, signal);
   }
 
-  #enqueue(config: NodeConfig): void {
-    this.#busy = this.#busy
-      .then(() => this.#configure(config))
-      .then(() => {
-        this.#inForce = config;
-        this.#resume();
-        this.#saved.save();
-        this.#deps.onReconsider();
-        // idle groups may have other blockers now
-        if (this.#begun) void this.#blockers.poll();
-      })
-      .catch((error: unknown) => {
-        this.#deps.log.warn(`the configuration could not be applied, and will be retried: ${textOf(error)}`);
-        this.#clock.clear(this.#retryTimer);
-        this.#retryTimer = this.#clock
-          .setTimeout(() => {
-            if (config === this.#newest) this.#enqueue(config);
-          }, RETRY_MS)
-          .unref();
-      });
-  }
-
   async #configure(config: NodeConfig, planned?: Promise<Map<string, GroupPlan>>): Promise<void> {
     this.#config = config;
     this.#saved.follow(config);
@@ -360,7 +346,7 @@ export class Groups {
     for (const group of this.all()) if (!plans.has(group.name)) group.undeclare(moves.leaving.get(group.name));
     this.#regroup.endLater(moves);
     this.#dropRemoved(new Set(plans.keys()));
-    this.#clock.clear(this.#retryTimer);
+    this.#queue.cancelRetry();
     await this.#scheduleReview(config);
   }
 
@@ -374,12 +360,8 @@ export class Groups {
       return false;
     });
     if (allReleased && config.groups.every(({ name }) => this.refusals.of(name).length === 0)) return;
-    const enqueue = () => {
-      this.#busy = this.#busy
-        .then(() => this.#review(config))
-        .catch((error: unknown) => log.warn(`refusals could not be reviewed: ${textOf(error)}`));
-    };
-    this.#reviewTimer = this.#clock.setTimeout(enqueue, RETRY_MS).unref();
+    const enqueue = () => this.#queue.run(() => this.#review(config), 'refusals could not be reviewed');
+    this.#reviewTimer = this.#clock.setTimeout(enqueue, REVIEW_MS).unref();
   }
 
   /** Plans refused groups again: the cause, such as a missing agent or an enabled unit, may have been fixed. */
@@ -407,7 +389,7 @@ export class Groups {
 
   /** The revision to report. 0 once a newer configuration has arrived: after a restore it may reuse the number. */
   #revisionOf(config: NodeConfig): number {
-    return config === this.#newest ? config.revision : 0;
+    return config === this.#queue.newest ? config.revision : 0;
   }
 
   #applyPlan(name: string, { planned, refusals }: GroupPlan, revision: number, moves?: Moves): void {
@@ -507,10 +489,5 @@ export class Groups {
     const group = this.#groups.get(name);
     if (group === undefined) return 'nothing';
     return group.isDown && group.orphans.length === 0 && this.#deps.epochOf(name) === undefined ? 'down' : 'something';
-  }
-
-  /** Applies the configuration again, for a group that was waiting to switch between leased and everywhere. */
-  #enqueueAgain(): void {
-    if (this.#newest !== undefined) this.#enqueue(this.#newest);
   }
 }
