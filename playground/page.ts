@@ -70,7 +70,7 @@ function connectSwitches({ ws }: ViteDevServer, { machines, coordinator }: Playg
     lastSent = JSON.stringify(now);
     ws.send('playground:switches', now);
   }, POLL_MS);
-  ws.on('playground:look', (_, client) => client.send('playground:switches', switches()));
+  ws.on('playground:query', (_, client) => client.send('playground:switches', switches()));
   ws.on('playground:switch', ({ name, what, on }: Switched) => {
     const machine = machines[name];
     if (machine === undefined) void (on ? coordinator.powerOn() : coordinator.powerOff());

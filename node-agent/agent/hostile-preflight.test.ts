@@ -38,7 +38,7 @@ function isReadOnly(action: MachineAction, stateDir: string): boolean {
     case 'systemd':
       return ['Get', 'GetAll', 'Subscribe', 'Hello', 'AddMatch'].includes(action.call.member);
     case 'connect':
-    case 'say':
+    case 'send':
       return true;
     case 'kill':
       return false;

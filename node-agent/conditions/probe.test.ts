@@ -53,12 +53,12 @@ function http(port: number, overrides: Partial<Extract<Check, { kind: 'http' }>>
   };
 }
 
-const reasonOf = (result: ProbeResult) => (result.ok ? 'well' : result.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
+const reasonOf = (result: ProbeResult) => (result.ok ? 'healthy' : result.reason.replaceAll(/:\d{4,5}/g, ':PORT'));
 const probe = async (check: Check) => reasonOf(await probeOnce(check, probeDeps(), never));
 
 test('an HTTP probe sends a standard request and checks the status', async () => {
   const { port, requests } = await serving(['HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready'], true);
-  equal(await probe(http(port, { host: 'www.example.org' })), 'well');
+  equal(await probe(http(port, { host: 'www.example.org' })), 'healthy');
   match(
     requests[0] ?? '',
     /^GET \/healthz\?key=secret HTTP\/1\.1\r\nHost: www\.example\.org\r\n(.+\r\n)*Connection: close\r\n\r\n$/,
@@ -81,7 +81,7 @@ test('a redirect counts as a response, and is not followed', async () => {
   const { port } = await serving([
     `HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${other.port}/\r\nContent-Length: 0\r\n\r\n`,
   ]);
-  equal(await probe(http(port)), 'well');
+  equal(await probe(http(port)), 'healthy');
   equal(
     await probe(http(port, { status: [[200, 299]] })),
     'http://127.0.0.1:PORT/healthz?… answers 302, expected 200-299 (redirects are not followed: use the target path)',
@@ -124,7 +124,7 @@ test('a tcp:// probe passes for a database that is out of connections', async ()
     socket.on('error', () => undefined);
     socket.end('\x17\0\0\0\xff\x10\x04Too many connections', 'latin1');
   });
-  equal(await probe({ kind: 'tcp', address: '127.0.0.1', port: await listening(server), ...PACE }), 'well');
+  equal(await probe({ kind: 'tcp', address: '127.0.0.1', port: await listening(server), ...PACE }), 'healthy');
 });
 
 test('the text is found across packets and chunks, but not beyond the body', async () => {
@@ -132,11 +132,11 @@ test('the text is found across packets and chunks, but not beyond the body', asy
   const found = async (...pieces: string[]) => probe(http((await serving(pieces)).port, { contains }));
   equal(
     await found('HTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\nHTT', 'P/1.1 200 OK\r\n\r', '\nalles gr', 'ün'),
-    'well',
+    'healthy',
   );
   equal(
     await found('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\ngr\r\n', '3;x=1\r\nün\r\n0\r\n\r\n'),
-    'well',
+    'healthy',
   );
   equal(
     await found('HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nrotgrün'),
@@ -150,16 +150,16 @@ test('the text is found across packets and chunks, but not beyond the body', asy
 
 test('a script’s response is accepted with bare line feeds, or with a reset for the unread request', async () => {
   const lines = ['HTTP/1.0 200 OK', 'Content-Length: 6', '', 'ready', ''];
-  equal(await probe(http((await serving([lines.join('\n')], true)).port, { contains: 'ready' })), 'well');
+  equal(await probe(http((await serving([lines.join('\n')], true)).port, { contains: 'ready' })), 'healthy');
   // echo -e "…\r\n"
-  equal(await probe(http((await serving([lines.join('\r\n\n')])).port, { contains: 'ready' })), 'well');
+  equal(await probe(http((await serving([lines.join('\r\n\n')])).port, { contains: 'ready' })), 'healthy');
 
   const resets = createServer({ pauseOnConnect: true }, (socket) => {
     socket.on('error', () => undefined);
     // wait until the request has arrived, unread
     setTimeout(() => socket.write('HTTP/1.1 200 OK\r\n\r\nready', () => socket.destroy()), 20);
   });
-  equal(await probe(http(await listening(resets), { contains: 'ready' })), 'well');
+  equal(await probe(http(await listening(resets), { contains: 'ready' })), 'healthy');
 });
 
 test('an incomplete response fails, with a reason that quotes neither query nor response', async () => {
@@ -191,8 +191,8 @@ test('localhost means either loopback address, and a closed port is reported as 
   const server = createHttp((_request, response) => response.end('ready'));
   const port = await listening(server, '::1').catch(() => undefined);
   if (port === undefined) return t.skip('no IPv6');
-  equal(await probe(http(port, { url: `http://localhost:${port}/`, contains: 'ready' })), 'well');
-  equal(await probe({ kind: 'tcp', address: 'localhost', port, ...PACE }), 'well');
+  equal(await probe(http(port, { url: `http://localhost:${port}/`, contains: 'ready' })), 'healthy');
+  equal(await probe({ kind: 'tcp', address: 'localhost', port, ...PACE }), 'healthy');
   equal(
     await probe({ kind: 'tcp', address: '127.0.0.1', port, ...PACE }),
     'tcp://127.0.0.1:PORT refuses the connection: nothing listens there',
@@ -228,7 +228,7 @@ test('a port on a local address is probed from loopback, which no database block
   const from: (string | undefined)[] = [];
   const server = createServer((socket) => from.push(socket.remoteAddress));
   const port = await listening(server, own);
-  equal(await probe({ kind: 'tcp', address: own ?? '', port, ...PACE }), 'well');
+  equal(await probe({ kind: 'tcp', address: own ?? '', port, ...PACE }), 'healthy');
   await until('the connection arrives', () => from.length > 0);
   deepEqual(from, ['127.0.0.1']);
 });
@@ -252,8 +252,8 @@ test('a script: its exit code counts, its last line is the reason, and nothing o
       probeDeps({ cgroup, script: async () => ({ command }) }),
       never,
     );
-  equal(reasonOf(await runs('echo fine')), 'well');
-  equal(reasonOf(await runs('test -d "$HOME"')), 'well', 'as by hand: credentials are there');
+  equal(reasonOf(await runs('echo fine')), 'healthy');
+  equal(reasonOf(await runs('test -d "$HOME"')), 'healthy', 'as by hand: credentials are there');
   equal(reasonOf(await runs('echo one; echo "no primary" >&2; exit 3')), 'script primary ended with 3: no primary');
   equal(
     reasonOf(await runs('echo "FATAL:  sorry, too many clients already" >&2; exit 2')),
@@ -285,5 +285,5 @@ test('a script that hangs in the kernel is not run again until it has exited', a
   const reason = 'script disk still hangs in the kernel, and cannot be killed: df (4711)';
   deepEqual([await probeScript(), await probeScript(), runs()], [reason, reason, 1]);
   hangs = false;
-  deepEqual([await probeScript(), runs()], ['well', 2]);
+  deepEqual([await probeScript(), runs()], ['healthy', 2]);
 });

@@ -172,7 +172,7 @@ export class Actions {
       if (controller.signal.aborted) return;
       apply({ type: 'idle-probed', key, probe });
       const now = find()?.state;
-      const unsure = now?.is === 'stopped' || (now?.is === 'stray' && now.unsure !== undefined);
+      const unsure = now?.is === 'stopped' || (now?.is === 'orphan' && now.unsure !== undefined);
       if (probe.state === 'failed' && unsure) slot.idle?.retry();
     };
     slot.queue = slot.queue.then(runProbe).catch((error: unknown) => {
@@ -209,12 +209,12 @@ export class Actions {
 async function withBlocker(
   resource: Resource,
   action: Promise<Outcome>,
-): Promise<{ readonly outcome: Outcome; readonly obstacle?: string }> {
+): Promise<{ readonly outcome: Outcome; readonly blocker?: string }> {
   const outcome = await action;
   return { outcome, ...(outcome.ok ? {} : await blockerOf(resource)) };
 }
 
-async function blockerOf(resource: Resource): Promise<{ readonly obstacle?: string }> {
+async function blockerOf(resource: Resource): Promise<{ readonly blocker?: string }> {
   const blocker = await resource.blocker?.().catch(() => undefined);
-  return blocker === undefined ? {} : { obstacle: blocker.reason };
+  return blocker === undefined ? {} : { blocker: blocker.reason };
 }

@@ -12,7 +12,7 @@ const settled = () => new Promise((resolve) => setImmediate(resolve));
 interface Seen {
   now: number;
   changes: number;
-  obstacle?: string | undefined;
+  blocker?: string | undefined;
   lacks?: string | undefined;
   ofNode?: string | undefined;
   idle: readonly string[];
@@ -27,7 +27,7 @@ function setUp(t: TestContext) {
     idle: () =>
       seen.idle.map((name) => ({
         name,
-        blocker: async () => (seen.obstacle === undefined ? undefined : { resource: 'vip', reason: seen.obstacle }),
+        blocker: async () => (seen.blocker === undefined ? undefined : { resource: 'vip', reason: seen.blocker }),
         blockedOptional: async () => (seen.lacks === undefined ? [] : [{ resource: 'metrics', reason: seen.lacks }]),
       })),
     missing: () => seen.missing?.() ?? [],
@@ -65,7 +65,7 @@ test('a group is not claimed before its first probe, nor while it is blocked', a
   assert.deepEqual([blockers.allows('web'), blockers.isComplete], [false, false]);
   await blockers.poll();
   assert.equal(blockers.allows('web'), true);
-  seen.obstacle = CABLE.reason;
+  seen.blocker = CABLE.reason;
   hostChanges();
   await pass(100);
   assert.equal(blockers.allows('web'), false);
@@ -73,13 +73,13 @@ test('a group is not claimed before its first probe, nor while it is blocked', a
 
 test('a blocker is transient at first, becomes a refusal if it lasts, and clears at once', async (t) => {
   const { blockers, seen, pass, hostChanges } = setUp(t);
-  seen.obstacle = CABLE.reason;
+  seen.blocker = CABLE.reason;
   await blockers.poll();
   assert.deepEqual([transient(blockers), lasting(blockers), blockers.isComplete], [[CABLE], [], false]);
   await pass(4_000);
   assert.deepEqual([transient(blockers), lasting(blockers), blockers.isComplete], [[], [CABLE], true]);
   const { changes } = seen;
-  seen.obstacle = undefined;
+  seen.blocker = undefined;
   hostChanges();
   await pass(100);
   assert.deepEqual([transient(blockers), lasting(blockers), blockers.allows('web')], [[], [], true]);
@@ -88,10 +88,10 @@ test('a blocker is transient at first, becomes a refusal if it lasts, and clears
 
 test('polling finds that a blocker has cleared without an event', async (t) => {
   const { blockers, seen, pass } = setUp(t);
-  seen.obstacle = 'the device /dev/sdb1 is not there';
+  seen.blocker = 'the device /dev/sdb1 is not there';
   await blockers.poll();
   await pass(10_000);
-  seen.obstacle = undefined;
+  seen.blocker = undefined;
   await pass(2_500);
   assert.equal(blockers.allows('web'), true);
 });
@@ -158,7 +158,7 @@ test('a full disk is also detected on a node without idle groups', async (t) => 
 
 test('a blocker that causes a release is a refusal at once, and repeated releases count as a failure', async (t) => {
   const { blockers, seen } = setUp(t);
-  seen.obstacle = CABLE.reason;
+  seen.blocker = CABLE.reason;
   assert.equal(blockers.met(CABLE), true);
   assert.deepEqual(lasting(blockers), [CABLE]);
   for (let times = 1; times < 10; times++) assert.equal(blockers.met(CABLE), true);
@@ -172,16 +172,16 @@ test('a missing resource of a running group is retried when its blocker clears, 
   const again: string[] = [];
   let pause = 'web/log 1';
   seen.idle = [];
-  seen.missing = () => [{ name: pause, blocker: async () => seen.obstacle, retry: () => void again.push(pause) }];
+  seen.missing = () => [{ name: pause, blocker: async () => seen.blocker, retry: () => void again.push(pause) }];
   blockers.onRunning();
   await pass(5_000);
   assert.deepEqual(again, [], 'without a blocker the backoff applies');
-  seen.obstacle = CABLE.reason;
+  seen.blocker = CABLE.reason;
   pause = 'web/log 2';
   blockers.onRunning();
   await pass(5_000);
   assert.deepEqual(again, []);
-  seen.obstacle = undefined;
+  seen.blocker = undefined;
   await pass(20_000);
   assert.deepEqual(again, ['web/log 2']);
 });

@@ -10,7 +10,7 @@ const failure = { resource: 'nginx', severity: 'soft', reason: 'no' } as const;
 const cleared = [{ group: 'web', resource: 'nginx' }];
 
 function scratch(): string {
-  const path = mkdtempSync(join(tmpdir(), 'holdfast-mended-'));
+  const path = mkdtempSync(join(tmpdir(), 'holdfast-fixed-'));
   after(() => rmSync(path, { recursive: true }));
   return path;
 }

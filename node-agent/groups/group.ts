@@ -257,7 +257,7 @@ export class Group {
 
   /** Ids of the orphans that are left alone. */
   get orphans(): string[] {
-    return this.#state.resources.flatMap(({ id, state }) => (state.is === 'stray' ? [id] : []));
+    return this.#state.resources.flatMap(({ id, state }) => (state.is === 'orphan' ? [id] : []));
   }
 
   /** Orphans that are left alone or slow to stop, each with how it is being handled. */
@@ -266,7 +266,7 @@ export class Group {
     if (want === 'up' || leased) return [];
     const lasts = startedExternally && this.#clock.bootMs() - sinceMs >= REPORT_AFTER_MS;
     return resources.flatMap(({ id, state, reason = '' }) =>
-      state.is === 'stray' || (lasts && state.is === 'stopping') ? [{ resource: id, reason }] : [],
+      state.is === 'orphan' || (lasts && state.is === 'stopping') ? [{ resource: id, reason }] : [],
     );
   }
 

@@ -125,7 +125,7 @@ export async function planGroup(
         times: resource.times,
         policy: declared.policy,
         repairable: resource.repair !== undefined,
-        ...definedFields({ patienceMs: resource.patienceMs, splitBrainRisk: risk, dependence }),
+        ...definedFields({ blockerGraceMs: resource.blockerGraceMs, splitBrainRisk: risk, dependence }),
         ...(declared.type === 'promote' ? { keepsAddresses: true } : {}),
       },
     });

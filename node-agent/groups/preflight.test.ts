@@ -193,7 +193,7 @@ describe('preflight requests', () => {
   test('run once each, and the result is reported until the coordinator has it', async () => {
     const asked: string[] = [];
     let reported = 0;
-    const examinations = new Preflights(
+    const preflights = new Preflights(
       ({ id }) => {
         asked.push(id);
         return Promise.resolve({ id, judged: 0, refusals: [] });
@@ -202,28 +202,28 @@ describe('preflight requests', () => {
         reported += 1;
       },
     );
-    deepEqual(examinations.result(), undefined);
-    examinations.receive(question('one'));
-    examinations.receive(question('one'));
+    deepEqual(preflights.result(), undefined);
+    preflights.receive(question('one'));
+    preflights.receive(question('one'));
     await until('it is answered', () => reported === 1);
     deepEqual(asked, ['one']);
-    equal(examinations.result()?.id, 'one');
-    examinations.receive(undefined);
-    deepEqual(examinations.result(), undefined);
+    equal(preflights.result()?.id, 'one');
+    preflights.receive(undefined);
+    deepEqual(preflights.result(), undefined);
   });
 
   test('abort an older preflight', async () => {
     const answers = new Map<string, { signal: AbortSignal; done: (answer: PreflightResult) => void }>();
-    const examinations = new Preflights(
+    const preflights = new Preflights(
       ({ id }, signal) => new Promise((done) => answers.set(id, { signal, done })),
       () => undefined,
     );
-    examinations.receive(question('one'));
-    examinations.receive(question('two'));
+    preflights.receive(question('one'));
+    preflights.receive(question('two'));
     deepEqual([answers.get('one')?.signal.aborted, answers.get('two')?.signal.aborted], [true, false]);
     answers.get('two')?.done({ id: 'two', judged: 0, refusals: [] });
-    await until('the newer one is answered', () => examinations.result()?.id === 'two');
+    await until('the newer one is answered', () => preflights.result()?.id === 'two');
     answers.get('one')?.done({ id: 'one', judged: 0, refusals: [] });
-    equal(examinations.result()?.id, 'two');
+    equal(preflights.result()?.id, 'two');
   });
 });

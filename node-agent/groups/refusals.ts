@@ -122,5 +122,5 @@ function cutToFit(refusals: readonly Refusal[]): Refusal[] {
 }
 
 function mayBeLegitimate(tolerance: OrphanTolerance | undefined): boolean {
-  return tolerance === 'unowned' || tolerance === 'unheard';
+  return tolerance === 'unowned' || tolerance === 'no-reply';
 }

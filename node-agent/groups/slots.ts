@@ -126,13 +126,13 @@ export class Slots extends Map<string, Slot> {
       return;
     }
     const { probeIdle, idleProbes } = this.#options;
-    const should = is.is === 'stray' ? 'run' : 'be down';
+    const should = is.is === 'orphan' ? 'run' : 'be down';
     if (slot.idle?.should !== should) {
       slot.idle?.end();
       slot.idle = new IdleProbe(slot.resource, should, () => probeIdle(key, slot), idleProbes);
-      if (is.is === 'stray' && is.unsure !== undefined) slot.idle.retry();
+      if (is.is === 'orphan' && is.unsure !== undefined) slot.idle.retry();
     }
-    slot.idle.open = downSent && (is.is === 'stopped' || is.is === 'stray');
+    slot.idle.open = downSent && (is.is === 'stopped' || is.is === 'orphan');
   }
 
   /** Drops the slots of resources that no declaration names any more. */

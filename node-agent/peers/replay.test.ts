@@ -46,7 +46,7 @@ describe('replay protection', () => {
     assert.deepEqual(again.asks, []);
     assert.equal(again.peers.lastContactAt('alice'), undefined, 'a recording is no sign of life');
     // alice has no such request pending, and ignores the answer
-    await alice.dropped('spare');
+    await alice.dropped('duplicate');
     await alice.speaksWith('bob');
     assert.equal(again.asks.length, 1);
   });
@@ -88,7 +88,7 @@ describe('replay protection', () => {
     const { alice, wire, answer } = await recorded();
     const count = alice.answers.length;
     wire.say(answer, alice.peer);
-    await alice.dropped('spare');
+    await alice.dropped('duplicate');
     alice.nowMs += leaseMs;
     wire.say(answer, alice.peer);
     await alice.dropped('unasked');

@@ -129,7 +129,7 @@ describe('an outgoing request', () => {
   it('is answered once', () => {
     sent.sent('bob', body('i1'), now);
     assert.equal(answered('i1'), 'answer');
-    assert.equal(answered('i1'), 'spare');
+    assert.equal(answered('i1'), 'duplicate');
   });
 
   it('is not answered by another peer than the one asked', () => {
@@ -156,7 +156,7 @@ describe('an outgoing request', () => {
       body: body('i1'),
     });
     assert.equal(sent.stamp('bob', now).session, 's1');
-    assert.equal(answered('i1', { unheard: true, session: 's2' }), 'spare');
+    assert.equal(answered('i1', { unheard: true, session: 's2' }), 'duplicate');
     assert.equal(sent.stamp('bob', now).session, 's2');
     assert.equal(answered('i1'), 'answer');
   });

@@ -101,7 +101,7 @@ export type AnswerKind =
   /** The request had the wrong session. It has to be sent again with the one just learned. */
   | { readonly is: 'again'; readonly body: AskBody }
   /** A duplicate: the request has already been answered or repeated. */
-  | { readonly is: 'spare' }
+  | { readonly is: 'duplicate' }
   | { readonly is: 'unasked' };
 
 interface PeerRequests {
@@ -149,7 +149,7 @@ export class SentAsks {
     const question = asked?.outstanding.get(answer.id); // mutant: replayed-answer/peer
     if (asked === undefined || question === undefined) return { is: 'unasked' };
     if (nowMs >= question.sentMs + question.body.leaseMs) return { is: 'unasked' }; // mutant: replayed-answer/age
-    if (question.state === 'answered') return { is: 'spare' }; // mutant: replayed-answer
+    if (question.state === 'answered') return { is: 'duplicate' }; // mutant: replayed-answer
     asked.session = answer.session;
     asked.unansweredMs = undefined;
     // mutant: replayed-answer/unheard
@@ -157,7 +157,7 @@ export class SentAsks {
       question.state = 'answered';
       return { is: 'answer' };
     }
-    if (question.state === 'repeated') return { is: 'spare' };
+    if (question.state === 'repeated') return { is: 'duplicate' };
     question.state = 'repeated';
     return { is: 'again', body: question.body };
   }

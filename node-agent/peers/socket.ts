@@ -80,7 +80,7 @@ function explain(code: string, port: number, cause: unknown): string {
 }
 
 /** Why a datagram was not delivered. */
-export type Dropped = Undecodable | 'replayed' | 'spare' | 'unasked';
+export type Dropped = Undecodable | 'replayed' | 'duplicate' | 'unasked';
 
 /** The other reasons are not logged: they are normal when a message goes to several addresses. */
 const DROP_MESSAGES: Readonly<Partial<Record<Dropped, string>>> = {
@@ -306,7 +306,7 @@ export class Peers {
   #onThere({ id, from, knows }: PeerThere, source: Source): void {
     if (this.#where?.id !== id) this.#drop('unasked', source);
     else if (this.#where.open.delete(from)) this.#options.onThere(from, knows);
-    else this.#drop('spare', source);
+    else this.#drop('duplicate', source);
   }
 
   #onAsk(ask: PeerAsk, source: Source): void {
@@ -336,7 +336,7 @@ export class Peers {
   #onAnswer(answer: PeerAnswer, source: Source): void {
     const nowMs = this.#options.bootMs();
     const kind = this.#sentAsks.onAnswer(answer, nowMs);
-    if (kind.is === 'spare' || kind.is === 'unasked') {
+    if (kind.is === 'duplicate' || kind.is === 'unasked') {
       this.#drop(kind.is, source);
       return;
     }

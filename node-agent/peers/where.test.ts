@@ -24,7 +24,7 @@ describe('a node that asks for a newer coordinator', () => {
     const answer = wire.passed.findLast((datagram) => readBy(alice, bob, [datagram])[0]?.type === 'there');
     ok(answer);
     wire.say(answer, alice.peer);
-    await alice.dropped('spare');
+    await alice.dropped('duplicate');
     alice.peers.where(OLD);
     await until('alice to be notified again', () => alice.told.length > 1);
     wire.say(answer, alice.peer);

@@ -203,7 +203,7 @@ export interface Resource {
   /** `Infinity` for a start or stop that systemd or the resource itself limits. */
   readonly times: OperationTimes;
   /** The grace period before the loss of an external dependency, such as a link, is a failure. Absent: none. */
-  readonly patienceMs?: number;
+  readonly blockerGraceMs?: number;
   /** True if the resource had no process of its own when last seen running, so that the guard cannot fence it. */
   readonly outside?: boolean;
   /** The resource's status text during a start or stop. Empty or absent if there is none. */

@@ -47,4 +47,4 @@ render(<Switches />, strip);
 import.meta.hot?.on('playground:switches', (now: readonly Switch[]) => {
   switches.value = now;
 });
-import.meta.hot?.send('playground:look');
+import.meta.hot?.send('playground:query');

@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts';
 import { force, remove, set } from './source/edits.ts';
 
-const THINGS_TEST = 'worker/decide/leases/exclusive-keys.test.ts';
+const KEYS_TEST = 'worker/decide/leases/exclusive-keys.test.ts';
 const REGROUP_TEST = 'node-agent/groups/regroup.test.ts';
 const NAMES_TEST = 'worker/decide/documents/successors.test.ts';
 const RESTORED_TEST = 'worker/decide/leases/exclusive-keys-restored.test.ts';
@@ -14,7 +14,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     guard: 'a resource that a document removes from a group stays covered by its lease',
     edit: remove('property lease'),
     why: 'a resource that goes to another group starts there while its old owner still stops it',
-    check: [THINGS_TEST, 'a new group with a resource of another one is not granted while that one has it'],
+    check: [KEYS_TEST, 'a new group with a resource of another one is not granted while that one has it'],
   },
   {
     name: 'things-stay/told',
@@ -22,7 +22,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     guard: 'an exclusive key is free only when its owner reports that under the new revision',
     edit: force(false),
     why: 'a report from before the new document frees a resource that the owner still runs',
-    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
+    check: [KEYS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
   },
   {
     name: 'things-stay/withheld',
@@ -30,7 +30,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     guard: 'an owner is not sent a resource that another lease covers',
     edit: remove('body > operand 1'),
     why: 'a running group at once starts a resource that another node still runs',
-    check: [THINGS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
+    check: [KEYS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
   },
   {
     name: 'things-stay/disks',
@@ -38,7 +38,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     guard: 'a disk is the same under another name',
     edit: force(true),
     why: 'a shared disk is mounted by another of its names while its old owner still writes to it',
-    check: [THINGS_TEST, 'a disk is the same under another name, if nodes report the same ids'],
+    check: [KEYS_TEST, 'a disk is the same under another name, if nodes report the same ids'],
   },
   {
     name: 'things-stay/same-disk',
@@ -152,7 +152,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     edit: remove(),
     why: 'another node starts the resource at once, as if it already ran there',
     check: [
-      THINGS_TEST,
+      KEYS_TEST,
       'is sent a resource at once that moves between its groups, and releases the old key by its report',
     ],
   },

@@ -4,7 +4,7 @@
 import type { Mutant } from './mutant.ts';
 import { force, remove, set } from './source/edits.ts';
 
-const STRAYS_TEST = 'node-agent/leases/keeper/orphans.test.ts';
+const ORPHANS_TEST = 'node-agent/leases/keeper/orphans.test.ts';
 const RUN_TEST = 'node-agent/groups/runner/orphan.test.ts';
 const FIRST_TEST = 'worker/decide/placement/first-owner.test.ts';
 
@@ -13,9 +13,9 @@ export const UNLEASED: readonly Mutant[] = [
     name: 'unleased/left-over',
     rule: 'P3',
     guard: 'an orphan is stopped unless its group is known to have no owner',
-    edit: set('value', "'unheard'"),
+    edit: set('value', "'no-reply'"),
     why: 'a new incarnation leaves its predecessor’s resources running while another node owns the group',
-    check: [STRAYS_TEST, 'before the first reply an orphan is left running, unless it may stem from an earlier lease'],
+    check: [ORPHANS_TEST, 'before the first reply an orphan is left running, unless it may stem from an earlier lease'],
   },
   {
     name: 'unleased/owned',
@@ -23,7 +23,7 @@ export const UNLEASED: readonly Mutant[] = [
     guard: 'an orphan is stopped if another node owns the group, unless the group is unmanaged',
     edit: set('value', "'unmanaged'"),
     why: 'a service that an administrator or a package starts runs on two nodes for good',
-    check: [STRAYS_TEST, 'after a reply the group’s state decides whether an orphan is left running'],
+    check: [ORPHANS_TEST, 'after a reply the group’s state decides whether an orphan is left running'],
   },
   {
     name: 'unleased/harm',

@@ -75,7 +75,7 @@ describe('the decision code in lockstep with the model', () => {
       'adopts',
       'starts',
       'learns',
-      'hears the release',
+      'receives the release',
       'is proven dead',
       'gives back',
     ] as const;

@@ -3,7 +3,7 @@ import { Duplex } from 'node:stream';
 
 export type Connected =
   | { readonly kind: 'connect'; readonly host: string; readonly port: number; readonly from: string | undefined }
-  | { readonly kind: 'say'; readonly text: string };
+  | { readonly kind: 'send'; readonly text: string };
 
 const READY = 'HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nready';
 /** The response on port 8081. */
@@ -38,7 +38,7 @@ export class FakeSocket extends Duplex {
   override _read(): void {}
 
   override _write(chunk: Buffer, _encoding: string, next: () => void): void {
-    this.#note({ kind: 'say', text: chunk.toString('latin1') });
+    this.#note({ kind: 'send', text: chunk.toString('latin1') });
     this.push(this.#answer);
     next();
   }

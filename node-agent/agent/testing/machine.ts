@@ -182,7 +182,7 @@ export class FakeMachine {
    */
   async remove(): Promise<MachineAction | undefined> {
     let all = 0;
-    for (let [looks, noted] = [0, this.#noted]; looks < IDLE_POLLS; looks = this.#noted === noted ? looks + 1 : 0) {
+    for (let [polls, noted] = [0, this.#noted]; polls < IDLE_POLLS; polls = this.#noted === noted ? polls + 1 : 0) {
       if (++all > MAX_POLLS) return this.#last;
       noted = this.#noted;
       await sleep(IDLE_POLL_MS);

@@ -8,7 +8,7 @@ const AWAY = 'the link of eth0 is down';
 const noLink: Outcome & Probe = { ok: false, state: 'failed', severity: 'soft', reason: AWAY };
 
 function running(policy: Partial<Described> = {}): Track {
-  const track = new Track({ id: 'vip', repairable: true, patienceMs: 2_000, ...policy }, 'web');
+  const track = new Track({ id: 'vip', repairable: true, blockerGraceMs: 2_000, ...policy }, 'web');
   track.discover();
   track.want('up');
   track.start('vip', 'web');
@@ -50,8 +50,8 @@ test('a link that stays down releases the group, reported as a blocker and not a
 });
 
 test('the group is released at once without a grace period, or if its start is blocked', () => {
-  deepEqual(without(running({ patienceMs: 0 })), ['resource.failed vip', 'stop web']);
-  const track = new Track({ id: 'vip', patienceMs: 2_000 }, 'web');
+  deepEqual(without(running({ blockerGraceMs: 0 })), ['resource.failed vip', 'stop web']);
+  const track = new Track({ id: 'vip', blockerGraceMs: 2_000 }, 'web');
   track.discover();
   track.want('up');
   track.started('vip', noLink, AWAY);

@@ -42,7 +42,7 @@ export function failed(state: RunState, resource: RunResource, failure: Failure,
 }
 
 /**
- * Handles a failure caused by a blocker. A resource that was up waits up to `patienceMs` for the blocker to clear.
+ * Handles a failure caused by a blocker. A resource that was up waits up to `blockerGraceMs` for the blocker to clear.
  * After that a local restart is useless, so the group is given up at once, and no failure is counted.
  */
 export function failedByBlocker(
@@ -54,9 +54,9 @@ export function failedByBlocker(
 ): RunOutcome {
   if (blocker === undefined || state.want !== 'up' || whyUnmanaged(state) !== undefined)
     return failed(state, resource, failure, nowMs);
-  const { patienceMs = 0, repairsMs } = resource;
+  const { blockerGraceMs = 0, repairsMs } = resource;
   const sinceMs = resource.blocked?.sinceMs ?? nowMs;
-  const untilMs = sinceMs + patienceMs;
+  const untilMs = sinceMs + blockerGraceMs;
   if (resource.state.is !== 'starting' && nowMs < untilMs) {
     const unhealthy: ResourceState = { is: 'unhealthy', why: 'below-fall', checkAtMs: untilMs };
     const waiting = { state: unhealthy, reason: blocker, blocked: { by: blocker, sinceMs } };

@@ -82,7 +82,7 @@ describe('a resource that is started externally while its group is down', () => 
 });
 
 describe('a tolerated orphan', () => {
-  const found = (why: 'unheard' | 'unowned' | 'unmanaged') => {
+  const found = (why: 'no-reply' | 'unowned' | 'unmanaged') => {
     const track = new Track('db', 'web');
     track.tolerate(why);
     const effects = [...track.probed('db', healthy), ...track.probed('web', gone)];
@@ -90,7 +90,7 @@ describe('a tolerated orphan', () => {
   };
 
   test('counts as down, and is reported if another node may have the group', () => {
-    deepEqual(found('unheard').effects, ['down']);
+    deepEqual(found('no-reply').effects, ['down']);
     deepEqual(found('unowned').effects, ['down']);
     deepEqual(found('unmanaged').effects, ['resource.ignored db', 'down']);
   });
@@ -104,7 +104,7 @@ describe('a tolerated orphan', () => {
   });
 
   test('is stopped gracefully when the tolerance ends', () => {
-    const { track } = found('unheard');
+    const { track } = found('no-reply');
     deepEqual(track.tolerate(), [`${STOPPED} db`, 'stop db']);
     track.stopped('db');
     deepEqual(track.probed('db', gone), ['down']);
@@ -116,14 +116,14 @@ describe('a tolerated orphan', () => {
     track.probed('db', bad);
     deepEqual(track.probed('web', gone), ['down']);
     deepEqual(track.idleProbed('db', bad), []);
-    equal(track.is('db'), 'stray');
+    equal(track.is('db'), 'orphan');
     deepEqual(track.idleProbed('db', healthy), ['resource.ignored db']);
     deepEqual(track.idleProbed('db', gone), ['resource.recovered db']);
     equal(track.is('db'), 'stopped');
   });
 
   test('is reported when the group turns out to be unmanaged', () => {
-    const { track } = found('unheard');
+    const { track } = found('no-reply');
     deepEqual(track.tolerate('unmanaged'), ['resource.ignored db']);
     deepEqual(track.tolerate('unmanaged'), []);
     deepEqual(track.idleProbed('db', gone), ['resource.recovered db']);

@@ -8,7 +8,7 @@ import { stop } from './stop.ts';
 
 /** Messages: why an orphan is left alone, and until when. */
 const TOLERATED: Readonly<Record<OrphanTolerance, string>> = {
-  unheard: 'runs here without a lease; left alone until the coordinator says whether another node has the group',
+  'no-reply': 'runs here without a lease; left alone until the coordinator says whether another node has the group',
   unowned: 'runs here already, and the group never had an owner; left alone until it has one',
   unmanaged:
     'runs here without a lease; left alone while the group is paused or on hold, or this node is in maintenance or standby',
@@ -21,12 +21,12 @@ export function unsureOf(probe: Probe): string | undefined {
 
 /** Leaves an orphan alone. Emits an event if another node may have the group and the orphan certainly runs. */
 export function tolerate(state: RunState, resource: RunResource, why: OrphanTolerance, unsure?: string): RunOutcome {
-  const known = resource.state.is === 'stray' && resource.isReported;
+  const known = resource.state.is === 'orphan' && resource.isReported;
   const mustReport = why === 'unmanaged' && !known && unsure === undefined;
   const reason =
     unsure === undefined ? TOLERATED[why] : `may be running here, and will be probed again soon: ${unsure}`;
   return {
-    state: set(state, resource.key, { state: { is: 'stray', unsure }, reason, isReported: known || mustReport }),
+    state: set(state, resource.key, { state: { is: 'orphan', unsure }, reason, isReported: known || mustReport }),
     effects: mustReport ? [resourceEvent('resource.ignored', 'warning', resource.id, TOLERATED[why])] : [],
   };
 }
@@ -64,17 +64,17 @@ export function forceOrphan(state: RunState, resource: RunResource, nowMs: numbe
 export function onIdleProbed(state: RunState, resource: RunResource, probe: Probe): RunOutcome {
   const { is } = resource.state;
   // mutant: unleased/wanted
-  if (state.want === 'up' || state.leased || (is !== 'stopped' && is !== 'stray')) return { state, effects: [] };
+  if (state.want === 'up' || state.leased || (is !== 'stopped' && is !== 'orphan')) return { state, effects: [] };
   if (probe.state === 'stopped') {
     const stopped = { state: { is: 'stopped' }, failedProbes: 0, isReported: false, reason: undefined } as const;
-    const over = is === 'stray' && resource.isReported;
+    const over = is === 'orphan' && resource.isReported;
     return {
       state: set(state, resource.key, stopped),
       effects: over ? [resourceEvent('resource.recovered', 'info', resource.id, 'does not run here any more')] : [],
     };
   }
   const unsure = unsureOf(probe);
-  if (is === 'stray' && (resource.state.unsure === undefined || unsure !== undefined)) return { state, effects: [] };
+  if (is === 'orphan' && (resource.state.unsure === undefined || unsure !== undefined)) return { state, effects: [] };
   if (is === 'stopped' && unsure !== undefined && resource.failedProbes === 0)
     return { state: set(state, resource.key, { failedProbes: 1 }), effects: [] };
   if (state.tolerance !== undefined) return tolerate(state, resource, state.tolerance, unsure);
@@ -86,7 +86,7 @@ export function onIdleProbed(state: RunState, resource: RunResource, probe: Prob
 export function onTolerance(before: RunState, why: OrphanTolerance | undefined): RunOutcome {
   if (before.tolerance === why) return { state: before, effects: [] };
   return foldSteps({ ...before, tolerance: why }, before.resources, (state: RunState, resource) => {
-    if (resource.state.is !== 'stray') return { state, effects: [] };
+    if (resource.state.is !== 'orphan') return { state, effects: [] };
     const { unsure } = resource.state;
     if (why !== undefined) return tolerate(state, resource, why, unsure);
     // an event reported the orphan as left alone, so another must report its stop

@@ -27,7 +27,7 @@ type Unhealthy = Exclude<Probe, { state: 'running' }>;
 export function onProbed(
   state: RunState,
   resource: RunResource,
-  { probe, obstacle: blocker }: { readonly probe: Probe; readonly obstacle?: string },
+  { probe, blocker }: { readonly probe: Probe; readonly blocker?: string },
   nowMs: number,
 ): RunOutcome {
   switch (resource.state.is) {

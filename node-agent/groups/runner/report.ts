@@ -52,7 +52,7 @@ export function orphanOf(
   const orphan = resources.find(({ state: { is }, upSinceMs }) => {
     if (is === 'unknown' || is === 'probing' || is === 'stopped' || is === 'waiting') return false;
     // this orphan may make the node the group's first owner
-    if (is === 'stray' && tolerance !== 'unmanaged') return false;
+    if (is === 'orphan' && tolerance !== 'unmanaged') return false;
     return is === 'stuck' || nowMs - sinceMs >= ORPHAN_REPORT_MS[upSinceMs === undefined ? 'unseen' : 'seen'];
   });
   return orphan === undefined
@@ -103,7 +103,7 @@ export function resourceStateOf(state: ResourceState): ResourceReport['state'] {
       return 'starting';
     case 'running':
     case 'repairing':
-    case 'stray':
+    case 'orphan':
       return 'running';
     case 'checking':
       return unhealthyStateOf(state.was ?? 'below-fall');

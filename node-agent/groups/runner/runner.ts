@@ -44,7 +44,7 @@ export { allStopped, newRun } from './state.ts';
 const FORCE_AGAIN_MS = 200;
 const FORCE_AGAIN_LAST_MS = 10_000;
 
-type Acted = Pick<Extract<RunEvent, { type: 'started' | 'repaired' }>, 'outcome' | 'obstacle'>;
+type Acted = Pick<Extract<RunEvent, { type: 'started' | 'repaired' }>, 'outcome' | 'blocker'>;
 
 export function run(before: RunState, event: RunEvent, nowMs: number): RunOutcome {
   const first = react(before, event, nowMs);
@@ -167,7 +167,7 @@ function onUp(state: RunState, { epoch, paused = false, inherits }: Extract<RunE
     isReported: false,
     reason: undefined,
     state:
-      isLeftFailed(resource.state) || resource.state.is === 'stray' || inherits?.has(resource.key) === true
+      isLeftFailed(resource.state) || resource.state.is === 'orphan' || inherits?.has(resource.key) === true
         ? ({ is: 'unknown' } as const)
         : resource.state,
   }));
@@ -191,19 +191,19 @@ function onDown(state: RunState, want: 'down' | 'down-now'): RunOutcome {
   return { state: { ...state, want: isStricter ? want : state.want, downSent: false }, effects: [] };
 }
 
-function onStarted(state: RunState, resource: RunResource, { outcome, obstacle }: Acted, nowMs: number): RunOutcome {
+function onStarted(state: RunState, resource: RunResource, { outcome, blocker }: Acted, nowMs: number): RunOutcome {
   if (resource.state.is !== 'starting') return { state, effects: [] };
-  if (!outcome.ok) return failedByBlocker(state, resource, during('start', outcome), obstacle, nowMs);
+  if (!outcome.ok) return failedByBlocker(state, resource, during('start', outcome), blocker, nowMs);
   const change = { ...healthyNow(resource, nowMs), upSinceMs: nowMs, startMs: nowMs - resource.state.sinceMs };
   return { state: set(state, resource.key, change), effects: resource.isReported ? [recovered(resource.id)] : [] };
 }
 
-function onRepaired(state: RunState, resource: RunResource, { outcome, obstacle }: Acted, nowMs: number): RunOutcome {
+function onRepaired(state: RunState, resource: RunResource, { outcome, blocker }: Acted, nowMs: number): RunOutcome {
   if (resource.state.is !== 'repairing') return { state, effects: [] };
   if (!outcome.ok && resource.state.surplus !== undefined)
     // the next monitor shows whether the resource itself is healthy
     return { state: set(state, resource.key, { state: healthyNow(resource, nowMs).state }), effects: [] };
-  if (!outcome.ok) return failedByBlocker(state, resource, during('repair', outcome), obstacle, nowMs);
+  if (!outcome.ok) return failedByBlocker(state, resource, during('repair', outcome), blocker, nowMs);
   const how = repairOf(resource, resource.state, nowMs);
   const repaired = resourceEvent('resource.repaired', 'warning', resource.id, how);
   const healthy = healthyNow(resource, nowMs);

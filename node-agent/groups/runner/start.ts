@@ -63,7 +63,7 @@ function advanceResource(state: RunState, resource: RunResource, ready: boolean,
     case 'repairing':
     case 'stopping':
     // only without a lease
-    case 'stray':
+    case 'orphan':
       return { state, effects: [] };
     default:
       return is satisfies never;

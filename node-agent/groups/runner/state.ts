@@ -27,7 +27,7 @@ export type ResourceState =
   | { readonly is: 'probing'; readonly unstarted?: boolean; readonly wasOrphan?: boolean }
   | { readonly is: 'stopped' }
   /** A tolerated orphan (`tolerance`). `unsure`: why the probe was inconclusive; it is repeated soon. */
-  | { readonly is: 'stray'; readonly unsure?: string | undefined }
+  | { readonly is: 'orphan'; readonly unsure?: string | undefined }
   /** Failed and stopped; starts again at `untilMs`. */
   | { readonly is: 'waiting'; readonly untilMs: number }
   | { readonly is: 'starting'; readonly sinceMs: number }
@@ -63,7 +63,7 @@ export interface Declared {
   /** The resource has a `repair`, which restores it after an external removal. */
   readonly repairable: boolean;
   /** The grace period for a blocker of a running resource, before the resource counts as failed. Default: none. */
-  readonly patienceMs?: number;
+  readonly blockerGraceMs?: number;
   /** What a second instance on another node damages at once. Absent: nothing, so an orphan is stopped gracefully. */
   readonly splitBrainRisk?: 'data' | 'traffic';
   readonly dependence?: Dependence;
@@ -75,14 +75,14 @@ export interface Declared {
 
 /** The declaration in a resource, without its state. */
 export function declarationOf(declared: Declared): Declared {
-  const { key, id, times, policy, repairable, patienceMs, splitBrainRisk, dependence, keepsAddresses } = declared;
+  const { key, id, times, policy, repairable, blockerGraceMs, splitBrainRisk, dependence, keepsAddresses } = declared;
   return {
     key,
     id,
     times,
     policy,
     repairable,
-    ...(patienceMs === undefined ? {} : { patienceMs }),
+    ...(blockerGraceMs === undefined ? {} : { blockerGraceMs }),
     ...(splitBrainRisk === undefined ? {} : { splitBrainRisk }),
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
     ...(dependence === undefined ? {} : { dependence }),
@@ -101,7 +101,7 @@ export interface RunResource extends Declared {
   /** For a non-critical resource: its failures since it last ran for a whole failure window. */
   readonly tries: number;
   readonly upSinceMs: number | undefined;
-  /** The blocker that the resource waits on, for up to `patienceMs`. */
+  /** The blocker that the resource waits on, for up to `blockerGraceMs`. */
   readonly blocked: { readonly by: string; readonly sinceMs: number } | undefined;
   /** An event has reported the current failure, so another will report the recovery. */
   readonly isReported: boolean;
@@ -185,10 +185,10 @@ export type RunEvent =
   /** The start was skipped, because another group of this node has taken the resource since its last probe. */
   | { readonly type: 'elsewhere'; readonly key: string }
   | { readonly type: 'give-up'; readonly failure: GiveUp }
-  | { readonly type: 'probed'; readonly key: string; readonly probe: Probe; readonly obstacle?: string }
-  /** `obstacle`: the blocker that prevented the start, which may clear at any time. */
-  | { readonly type: 'started'; readonly key: string; readonly outcome: Outcome; readonly obstacle?: string }
-  | { readonly type: 'repaired'; readonly key: string; readonly outcome: Outcome; readonly obstacle?: string }
+  | { readonly type: 'probed'; readonly key: string; readonly probe: Probe; readonly blocker?: string }
+  /** `blocker`: the condition that prevented the start, which may clear at any time. */
+  | { readonly type: 'started'; readonly key: string; readonly outcome: Outcome; readonly blocker?: string }
+  | { readonly type: 'repaired'; readonly key: string; readonly outcome: Outcome; readonly blocker?: string }
   | { readonly type: 'stopped'; readonly key: string; readonly method: 'stop' | 'force'; readonly outcome: Outcome }
   /** The result of a probe while the group is stopped here. */
   | { readonly type: 'idle-probed'; readonly key: string; readonly probe: Probe }
@@ -308,12 +308,12 @@ export function rowsOf(resources: readonly RunResource[]): ReadonlyMap<string | 
 
 /** True if nothing runs here but tolerated orphans. */
 export function allStopped(state: RunState): boolean {
-  return state.resources.every(({ state: is }) => is.is === 'stopped' || is.is === 'stray');
+  return state.resources.every(({ state: is }) => is.is === 'stopped' || is.is === 'orphan');
 }
 
 /** True if the resource needs no stop. */
 export function isStopped({ is }: ResourceState): boolean {
-  return is === 'stopped' || is === 'waiting' || is === 'stray';
+  return is === 'stopped' || is === 'waiting' || is === 'orphan';
 }
 
 /** True if the group is to run, and its newest declaration has the resource. */

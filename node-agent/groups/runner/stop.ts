@@ -74,7 +74,7 @@ function stopInTurn(state: RunState, resource: RunResource, nowMs: number): RunO
     case 'repairing':
     case 'stopping':
     case 'stopped':
-    case 'stray':
+    case 'orphan':
     case 'waiting':
       return { state, effects: [] };
     default:
@@ -169,7 +169,7 @@ function forceStopFound(before: RunState, atOnce: (resource: RunResource) => boo
 function stopAllNow(before: RunState, nowMs: number): RunOutcome {
   return foldSteps(before, before.resources, (state, resource) => {
     const is = resource.state;
-    const isDone = is.is === 'stopped' || is.is === 'stray' || (is.is === 'stopping' && is.method === 'force');
+    const isDone = is.is === 'stopped' || is.is === 'orphan' || (is.is === 'stopping' && is.method === 'force');
     if (isDone || (is.is === 'stuck' && !is.quiet && nowMs < is.untilMs)) return { state, effects: [] };
     const step = stop(state, resource, 'force', nowMs);
     return IN_FLIGHT.includes(is.is)

@@ -35,19 +35,19 @@ export function declared(id: string, key = id): Declared {
 /** A resource in a test: its id, and its differences from the default policy. */
 export type Described = { id: string; repairable?: boolean } & Pick<
   Declared,
-  'splitBrainRisk' | 'dependence' | 'patienceMs' | 'keepsAddresses'
+  'splitBrainRisk' | 'dependence' | 'blockerGraceMs' | 'keepsAddresses'
 > &
   Partial<FailurePolicy>;
 
 function described(one: string | Declared | Described): Declared {
   if (typeof one === 'string') return declared(one);
   if ('policy' in one) return one;
-  const { id, repairable = false, splitBrainRisk, dependence, patienceMs, keepsAddresses, ...policy } = one;
+  const { id, repairable = false, splitBrainRisk, dependence, blockerGraceMs, keepsAddresses, ...policy } = one;
   const more = {
     ...(keepsAddresses === undefined ? {} : { keepsAddresses }),
     ...(splitBrainRisk === undefined ? {} : { splitBrainRisk }),
     ...(dependence === undefined ? {} : { dependence }),
-    ...(patienceMs === undefined ? {} : { patienceMs }),
+    ...(blockerGraceMs === undefined ? {} : { blockerGraceMs }),
   };
   return { ...declared(id), repairable, ...more, policy: { ...DEFAULT_POLICY, ...policy } };
 }
@@ -121,17 +121,17 @@ export class Track {
     return this.apply({ type: 'tolerate', why });
   }
 
-  /** @param obstacle the resource's blocker, if any. */
-  probed(key: string, probe: Probe, obstacle?: string): string[] {
-    return this.apply({ type: 'probed', key, probe, ...(obstacle === undefined ? {} : { obstacle }) });
+  /** @param blocker why the resource cannot start, if it cannot. */
+  probed(key: string, probe: Probe, blocker?: string): string[] {
+    return this.apply({ type: 'probed', key, probe, ...(blocker === undefined ? {} : { blocker }) });
   }
 
-  started(key: string, outcome: Outcome = { ok: true }, obstacle?: string): string[] {
-    return this.apply({ type: 'started', key, outcome, ...(obstacle === undefined ? {} : { obstacle }) });
+  started(key: string, outcome: Outcome = { ok: true }, blocker?: string): string[] {
+    return this.apply({ type: 'started', key, outcome, ...(blocker === undefined ? {} : { blocker }) });
   }
 
-  repaired(key: string, outcome: Outcome = { ok: true }, obstacle?: string): string[] {
-    return this.apply({ type: 'repaired', key, outcome, ...(obstacle === undefined ? {} : { obstacle }) });
+  repaired(key: string, outcome: Outcome = { ok: true }, blocker?: string): string[] {
+    return this.apply({ type: 'repaired', key, outcome, ...(blocker === undefined ? {} : { blocker }) });
   }
 
   start(...keys: string[]): void {

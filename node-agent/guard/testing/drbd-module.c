@@ -100,7 +100,7 @@ int __wrap_access(const char *path, int mode)
   return -1;
 }
 
-static int tell_family(const struct nlmsghdr *request, visitor visit, void *context)
+static int send_family(const struct nlmsghdr *request, visitor visit, void *context)
 {
   const char *start = (const char *)NLMSG_DATA(request) + GENL_HDRLEN,
              *end = (const char *)request + request->nlmsg_len;
@@ -124,7 +124,7 @@ static int tell_family(const struct nlmsghdr *request, visitor visit, void *cont
   return 0;
 }
 
-static void tell(const char *name, uint32_t minor, const char *role, visitor visit, void *context)
+static void send_status(const char *name, uint32_t minor, const char *role, visitor visit, void *context)
 {
   char inner[128];
   memset(&answer, 0, sizeof answer);
@@ -151,9 +151,9 @@ static int dump(int command, visitor visit, void *context)
     strcpy(line, line_of(e->d_name));
     const char *role = strtok(line, " \n");
     if (role != NULL && command == GET_RESOURCES)
-      tell(e->d_name, UINT32_MAX, role, visit, context);
+      send_status(e->d_name, UINT32_MAX, role, visit, context);
     while (role != NULL && command == GET_DEVICES && (minor = strtok(NULL, " \n")) != NULL)
-      tell(e->d_name, (uint32_t)atoi(minor), role, visit, context);
+      send_status(e->d_name, (uint32_t)atoi(minor), role, visit, context);
   }
   closedir(directory);
   return 0;
@@ -212,7 +212,7 @@ static int secondary(const struct genlmsghdr *generic, const char *start, const 
 int __wrap_netlink_exchange(int fd, struct nlmsghdr *request, visitor visit, void *context)
 {
   if (request->nlmsg_type == GENL_ID_CTRL)
-    return tell_family(request, visit, context);
+    return send_family(request, visit, context);
   if (request->nlmsg_type != FAMILY)
     return __real_netlink_exchange(fd, request, visit, context);
   const struct genlmsghdr *generic = NLMSG_DATA(request);

@@ -7,10 +7,10 @@ const owned = { ...free, renewal: 'i1-1', claim: 'after', waitMs: 4_000 } as con
 
 test('before the first reply an orphan is left running, unless it may stem from an earlier lease', () => {
   const beforeReply = { observed: {}, instance: null };
-  equal(orphanTolerance({ ...beforeReply, epochs: {} }, 'db', false), 'unheard', 'this node never had the group');
+  equal(orphanTolerance({ ...beforeReply, epochs: {} }, 'db', false), 'no-reply', 'this node never had the group');
   equal(
     orphanTolerance({ ...beforeReply, epochs: { db: 3 } }, 'db', true),
-    'unheard',
+    'no-reply',
     'the guard has cleaned up after earlier leases',
   );
   equal(orphanTolerance({ ...beforeReply, epochs: { db: 3 } }, 'db', false), undefined);

@@ -17,7 +17,7 @@ export function orphanTolerance(
     return seen.handsOff === true ? 'unmanaged' : undefined; // mutant: unleased/owned
   }
   if (instance !== null) return undefined;
-  return isAdopted || epochs[group] === undefined ? 'unheard' : undefined; // mutant: unleased/left-over
+  return isAdopted || epochs[group] === undefined ? 'no-reply' : undefined; // mutant: unleased/left-over
 }
 
 /** Whether another node owns the group, by the coordinator's last answer. */

@@ -341,7 +341,7 @@ export function newKeep(known: Pick<KeepState, Known>, nowMs: number): KeepState
 /** Why an orphan is left running. */
 export type OrphanTolerance =
   /** The coordinator has not replied yet, and the orphan cannot be left over from a lease of this node. */
-  | 'unheard'
+  | 'no-reply'
   /** The group has never had an owner; this node may become the first. */
   | 'unowned'
   /** The group is paused or on hold, or this node is in maintenance or standby. */

@@ -36,7 +36,7 @@ export class RoutedVip implements Resource {
   readonly id;
   readonly type = 'vip';
   readonly times;
-  readonly patienceMs;
+  readonly blockerGraceMs;
   readonly #vip: VipResource;
   readonly #context: ResourceContext;
   readonly #declaration: DeclarationOf<'vip'>;
@@ -50,7 +50,7 @@ export class RoutedVip implements Resource {
   #orphansRemoved = false;
 
   constructor(vip: VipResource, declaration: DeclarationOf<'vip'>, context: ResourceContext) {
-    ({ id: this.id, times: this.times, patienceMs: this.patienceMs } = vip);
+    ({ id: this.id, times: this.times, blockerGraceMs: this.blockerGraceMs } = vip);
     this.#vip = vip;
     this.#context = context;
     this.#declaration = declaration;

@@ -48,7 +48,7 @@ const LINK_CACHE_MS = 2 * PREPARE_MS;
  * It is announced again and again while this node owns it, because switches forget it and others may announce it too.
  */
 export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements Resource {
-  readonly patienceMs: number;
+  readonly blockerGraceMs: number;
   readonly #vip: VipAddress;
   /** The name or alternative name that is declared, and what the interface is called now. */
   readonly #named: string | undefined;
@@ -73,7 +73,7 @@ export class VipResource extends BaseResource<DeclarationOf<'vip'>> implements R
 
   private constructor(declaration: DeclarationOf<'vip'>, vip: VipAddress, context: ResourceContext) {
     super(declaration);
-    this.patienceMs = declaration.patienceMs ?? LINK_GRACE_MS;
+    this.blockerGraceMs = declaration.patienceMs ?? LINK_GRACE_MS;
     this.#vip = vip;
     this.#named = this.#wanted = declaration.interface;
     this.#context = context;

@@ -12,10 +12,10 @@ import { moveOf } from './moves.ts';
 
 const COUNTS = moveOf('counts on an abstention');
 const TAKES_BACK = moveOf('takes back an abstention');
-const HEARS_FREE = moveOf('hears that it is free');
-const HEARS_HIGHER = moveOf('hears of a higher epoch');
-const HEARS_FOLLOWED = moveOf('hears of a confirmed epoch');
-const HEARS_RELEASE = moveOf('hears of a release');
+const LEARNS_FREE = moveOf('learns that it is free');
+const LEARNS_HIGHER = moveOf('learns of a higher epoch');
+const LEARNS_FOLLOWED = moveOf('learns of a confirmed epoch');
+const LEARNS_RELEASE = moveOf('learns of a release');
 const FORGETS = moveOf('forgets its abstention');
 
 /** @returns the epoch that the node abstains from; 0: none. */
@@ -149,24 +149,24 @@ export const receiveAbstentionEnd: Rule = (m) => {
       m.begin();
       if (m.guards['free-promises']) renewPromise(m, voter, epoch);
       wipe(m, voter);
-      m.take(HEARS_FREE, voter, m.get(at.owner + epoch), epoch);
+      m.take(LEARNS_FREE, voter, m.get(at.owner + epoch), epoch);
     }
     if (isHigherEpochSeen(m, epoch)) {
       m.begin();
       if (m.guards['higher-promises']) renewPromise(m, voter, epoch);
       m.put(at.highest + voter, Math.max(m.get(at.highest + voter), 2 * epoch + 1));
       endAbstention(m, voter);
-      m.take(HEARS_HIGHER, voter, 0, epoch);
+      m.take(LEARNS_HIGHER, voter, 0, epoch);
     }
     if (isFollowed(m, epoch)) {
       m.begin();
       endAbstention(m, voter);
-      m.take(HEARS_FOLLOWED, voter, 0, epoch);
+      m.take(LEARNS_FOLLOWED, voter, 0, epoch);
     }
     if (isReleased(m, epoch)) {
       m.begin();
       endAbstention(m, voter);
-      m.take(HEARS_RELEASE, voter, 0, epoch);
+      m.take(LEARNS_RELEASE, voter, 0, epoch);
     }
     if (!m.guards['over-known']) {
       m.begin();

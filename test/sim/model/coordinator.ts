@@ -7,7 +7,7 @@ const RENEWS = moveOf('renews');
 const GRANTS = moveOf('grants');
 const GRANTS_DEAD = moveOf('grants to a dead incarnation');
 const REPEATS = moveOf('repeats the grant');
-const HEARS_RELEASE = moveOf('hears the release');
+const RECEIVES_RELEASE = moveOf('receives the release');
 const RENEWS_OLD = moveOf('renews an old epoch');
 const STALE_RENEWS = moveOf('stale instance renews');
 const GRANTS_AND_FORGETS = moveOf('grants and forgets');
@@ -218,7 +218,7 @@ export const receiveRelease: Rule = (m) => {
   if (m.get(at.releaseSent) === 0 || m.get(at.released) !== 0 || m.get(at.proven) !== 0) return;
   m.begin();
   m.put(at.released, 1);
-  m.take(HEARS_RELEASE, m.get(at.owner + m.get(at.current)), 0, m.get(at.current));
+  m.take(RECEIVES_RELEASE, m.get(at.owner + m.get(at.current)), 0, m.get(at.current));
 };
 
 /** Mutants of C1 and C5: the coordinator renews an epoch that has ended. */

@@ -9,9 +9,9 @@ import { moveOf } from './moves.ts';
 
 const RESTORED = moveOf('data restored');
 const ENTERS = moveOf('enters the owner');
-const HEARS = moveOf('hears what it holds');
+const RECEIVES_HELD = moveOf('receives the held leases');
 const REPLACED = moveOf('coordinator replaced');
-const GOES_OVER = moveOf('goes over');
+const SWITCHES = moveOf('switches coordinator');
 
 /**
  * The snapshot has no epoch, or the newest with its first voters. A snapshot that ends in between adds nothing to the
@@ -66,7 +66,7 @@ export const reportsLeases: Rule = (m) => {
       m.begin();
       if (held !== 0 && held === m.get(at.current)) reportVersion(m, m.get(at.version + node));
       m.put(at.reported, reported);
-      m.take(HEARS, node, 0, held);
+      m.take(RECEIVES_HELD, node, 0, held);
     }
   }
 };
@@ -116,7 +116,7 @@ export const switchesCoordinator: Rule = (m) => {
     m.begin();
     m.put(at.switched, switched);
     if (isLast) takeOver(m);
-    m.take(GOES_OVER, node, 0, 0, isLast ? 1 : 0);
+    m.take(SWITCHES, node, 0, 0, isLast ? 1 : 0);
   }
 };
 

@@ -64,13 +64,13 @@ export function stepText(step: Step): string {
       return `${node} learns that ${name(step.other)} abstains from ${epoch}, and continues without it`;
     case 'takes back an abstention':
       return `${node} needs the promise of ${name(step.other)} again, and frees it`;
-    case 'hears that it is free':
+    case 'learns that it is free':
       return `${node} learns that it is free, and promises ${name(step.other)} to keep out of ${epoch}`;
-    case 'hears of a higher epoch':
+    case 'learns of a higher epoch':
       return `${node} is asked for an epoch above ${step.epoch}: it abstains no longer`;
-    case 'hears of a confirmed epoch':
+    case 'learns of a confirmed epoch':
       return `${node} learns from the coordinator that an epoch above ${step.epoch} has begun: it abstains no longer`;
-    case 'hears of a release':
+    case 'learns of a release':
       return `${node} learns that ${epoch} or a later one was released: it abstains no longer`;
     case 'forgets its abstention':
       return `${node} takes the owner’s silence for the end of ${epoch}: it abstains no longer`;
@@ -82,7 +82,7 @@ export function stepText(step: Step): string {
       return `the coordinator GRANTS ${epoch} to an incarnation of ${node} that has ended, ${causeText(step.extra)}, voters ${set(step.other)}`;
     case 'repeats the grant':
       return `the coordinator repeats the grant of ${epoch} to ${node} (claim ${step.extra} old)`;
-    case 'hears the release':
+    case 'receives the release':
       return `the coordinator receives the release of ${epoch} by ${node}`;
     case 'renews an old epoch':
       return `the coordinator renews ${epoch} of ${node}, which is over`;
@@ -92,11 +92,11 @@ export function stepText(step: Step): string {
       return `the coordinator grants ${epoch} to ${node}, and dies before that is written`;
     case 'enters the owner':
       return `the coordinator learns that ${node} holds ${epoch}, and records it as the owner`;
-    case 'hears what it holds':
+    case 'receives the held leases':
       return step.epoch === 0
         ? `the coordinator learns that ${node} holds nothing`
         : `the coordinator learns that ${node} holds ${epoch}`;
-    case 'goes over':
+    case 'switches coordinator':
       return `${node} switches to the new coordinator${step.extra === 0 ? '' : ', the last to do so'}`;
     case 'coordinator replaced':
       return 'a new coordinator replaces the old one, which keeps running';

@@ -16,7 +16,7 @@ export interface Caller {
 const WRITE_TIMEOUT_MS = 3_000;
 
 /** Why an action was killed: the coordinator did not reply to a write about another node, or refused it. */
-export type Interruption = 'unheard' | 'refused';
+export type Interruption = 'unanswered' | 'refused';
 
 export class Actions {
   #queue: Promise<unknown> = Promise.resolve();
@@ -76,7 +76,7 @@ export class Actions {
       isMonitor,
       onRefused: () => interrupt('refused'),
       waitFor: (reply) => {
-        const timer = this.#clock.setTimeout(() => interrupt('unheard'), Math.min(timeoutMs, WRITE_TIMEOUT_MS));
+        const timer = this.#clock.setTimeout(() => interrupt('unanswered'), Math.min(timeoutMs, WRITE_TIMEOUT_MS));
         return reply.finally(() => this.#clock.clear(timer));
       },
     };

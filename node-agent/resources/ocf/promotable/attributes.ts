@@ -18,8 +18,8 @@ import type { InstanceRecord, InstanceStore } from './store.ts';
 export type Key = Pick<Attribute, 'node' | 'name'>;
 export type Write = Omit<AttributeWrite, 'number'>;
 
-/** `unheard`: the signal fired first. `refused`: the coordinator did not take it. */
-export type Written = 'written' | 'unheard' | 'refused' | 'full';
+/** `unanswered`: the signal fired first. `refused`: the coordinator did not take it. */
+export type Written = 'written' | 'unanswered' | 'refused' | 'full';
 
 export class Attributes {
   readonly #memory: InstanceStore;
@@ -64,7 +64,7 @@ export class Attributes {
   }
 
   async write(write: Write, signal: AbortSignal): Promise<Written> {
-    if (!(await this.known(write, signal))) return 'unheard';
+    if (!(await this.known(write, signal))) return 'unanswered';
     const { pending, written } = this.#memory.now;
     const others = pending.filter((one) => !isSameAttribute(one, write));
     if (others.length >= MAX_ATTRIBUTE_WRITES || !fitAttributes(withWrite(this.#all(), write))) return 'full';
@@ -78,7 +78,7 @@ export class Attributes {
       local: Object.fromEntries(kept),
     });
     if (write.node === this.#node) return 'written';
-    if (!(await this.known(write, signal))) return 'unheard';
+    if (!(await this.known(write, signal))) return 'unanswered';
     return (this.#memory.now.view?.refused ?? 0) >= number ? 'refused' : 'written';
   }
 

@@ -102,7 +102,7 @@ export class Notifier {
     if (timeoutMs === undefined) return;
     const environment = variablesOf(id, notice);
     const { result, cut } = await actions.runInterruptible(
-      cgroup === undefined ? ['unheard', 'refused'] : [],
+      cgroup === undefined ? ['unanswered', 'refused'] : [],
       false,
       (killed) => {
         const act = (place: Cgroup) =>

@@ -149,7 +149,7 @@ async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean
   const role = cut === undefined ? roleBy(result) : agent.all ? was : 'promoted';
   // heartbeat:redis starts its server as a primary
   if (role === 'promoted' && memory.now.isStarting) return failedProbe('its start was interrupted');
-  const note = cut === 'unheard' ? { note: 'its agent waits for the coordinator' } : {};
+  const note = cut === 'unanswered' ? { note: 'its agent waits for the coordinator' } : {};
   const reported: Probe = cut === undefined ? probeBy(result, !isProbe) : { state: 'running', ...note };
   if (reported.state === 'running' && agent.pidFile !== undefined && !processes.exist) processes.capture(agent.pidFile);
   const found = withProcesses(reported, processes, mayLinger);
@@ -197,7 +197,7 @@ function run({ agent, memory, actions }: Subject, isProbe: boolean, waitMs: numb
       ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: anySignal([signal, killed]) }),
     );
   const isRoleUnknown = all && memory.now.role === 'stopped';
-  return actions.runInterruptible(isRoleUnknown ? [] : ['unheard', 'refused'], !isProbe, act, waitMs);
+  return actions.runInterruptible(isRoleUnknown ? [] : ['unanswered', 'refused'], !isProbe, act, waitMs);
 }
 
 function withProcesses(reported: Probe, processes: Processes, mayLinger: boolean): Probe {

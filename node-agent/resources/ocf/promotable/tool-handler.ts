@@ -12,7 +12,7 @@ const FEATURE_SET = '3.16.2';
 const UNSUPPORTED = 3;
 
 const NOT_WRITTEN: Readonly<Record<Exclude<Written, 'written'>, string>> = {
-  unheard: 'the coordinator has not answered',
+  unanswered: 'the coordinator has not answered',
   refused: 'the coordinator has refused it; only the node with the lease writes about other nodes',
   full: 'there is no room for more attributes',
 };
@@ -66,7 +66,7 @@ export class ToolHandler {
         return request.result;
       case 'read': {
         const isKnown = await caller.waitFor(attributes.known(request.key, caller.ended));
-        return isKnown ? request.format(attributes.get(request.key)) : { code: 1, error: NOT_WRITTEN.unheard };
+        return isKnown ? request.format(attributes.get(request.key)) : { code: 1, error: NOT_WRITTEN.unanswered };
       }
       case 'write': {
         const { key, value, forever } = request;

@@ -106,12 +106,12 @@ test('without the coordinator, a monitor is killed at a write about another node
   const { sh, actions } = await alice(t);
   for (const call of ['crm_attribute -N bob -n s -v DISCONNECT', 'crm_attribute -N bob -n s -G']) {
     const ended = await actions.runInterruptible(
-      ['unheard'],
+      ['unanswered'],
       true,
       (killed) => sh(`${call}; echo went on`, killed),
       20,
     );
-    deepEqual(ended, { result: '', cut: 'unheard' });
+    deepEqual(ended, { result: '', cut: 'unanswered' });
   }
 });
 

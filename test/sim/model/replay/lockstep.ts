@@ -113,10 +113,10 @@ export class Lockstep {
         return countOn(code, node, other);
       case 'takes back an abstention':
         return revokeAbstention(code, node, other);
-      case 'hears that it is free':
+      case 'learns that it is free':
         return receiveRevocation(code, node, other);
-      case 'hears of a confirmed epoch':
-      case 'hears of a release':
+      case 'learns of a confirmed epoch':
+      case 'learns of a release':
       case 'forgets its abstention':
         return reportAbstention(code, node);
       case 'adopts':
@@ -141,7 +141,7 @@ export class Lockstep {
         return code.repeat(node);
       case 'grants to a dead incarnation':
         return code.grant(node, 'oldClaim', set(other));
-      case 'hears the release':
+      case 'receives the release':
         return code.receiveRelease(node);
       case 'pauses':
         return void code.pause(node);
@@ -176,7 +176,7 @@ export class Lockstep {
   /** The code always reports a release, which changes nothing if the epoch is over. */
   #forget(node: number, epoch: number): Refusal | undefined {
     const { code } = this;
-    if (epoch === code.coordinator.lease?.epoch && !code.coordinator.lease.released) return 'says-so';
+    if (epoch === code.coordinator.lease?.epoch && !code.coordinator.lease.released) return 'releases-on-stop';
     return code.release(node) ?? code.receiveRelease(node);
   }
 
@@ -225,7 +225,7 @@ export class Lockstep {
 /** The situations that walks must reach to prove anything about promises and voters. */
 export const SITUATIONS = [
   'lives on promises',
-  'takes up, its promise void',
+  'adopts, its promise void',
   'granted while it keeps out',
   'granted to a voter, not to everybody',
   'restarts with a promise',
@@ -240,7 +240,7 @@ function situations(m: Machine, { move, node, other }: Step): (typeof SITUATIONS
     case 'extends by promise':
       return m.get(at.lease + node) === 0 && m.get(at.group + node) === GROUP_STATES.up ? ['lives on promises'] : [];
     case 'adopts':
-      return m.get(at.promise + node) > 0 ? ['takes up, its promise void'] : [];
+      return m.get(at.promise + node) > 0 ? ['adopts, its promise void'] : [];
     case 'grants':
       return [
         ...(m.get(at.promise + node) > 0 ? (['granted while it keeps out'] as const) : []),

@@ -58,7 +58,7 @@ export function forbidden(both: Both, choices: readonly Choice[]): string | unde
     if (group === 'down' && succeeds(() => code.decideToStart(node)) && !offers(['decides to start'], node))
       return `${name} starts, which the model forbids`;
     if (abstainsFrom(machine, machine.from, node) !== 0 && succeeds(() => reportAbstention(code, node)))
-      if (!offers(['hears of a release', 'hears of a confirmed epoch'], node))
+      if (!offers(['learns of a release', 'learns of a confirmed epoch'], node))
         return `the coordinator frees ${name} of its abstention, the model does not`;
     const lower = asks(code, node, (code.node(node).keep?.epochs[GROUP] ?? 0) - 1);
     if (lower.length > 0) return `${name} promises to keep out of an epoch below one that it has seen`;

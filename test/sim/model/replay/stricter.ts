@@ -6,7 +6,7 @@ import type { Refusal } from './coordinator.ts';
 export const NOT_REPLAYED: Readonly<Partial<Record<MoveName, string>>> = {
   'fuse fires early':
     'the guard of the replay is punctual; it is early only where the code’s lease is shorter than the model’s',
-  'hears of a higher epoch':
+  'learns of a higher epoch':
     'needs a request older than the lease; the replay delivers the newest, which does the same and more',
   'clock is fast': 'the clocks of the replay are exact',
   'clock is slow': 'the clocks of the replay are exact',
@@ -26,7 +26,7 @@ export const STRICTER: Readonly<Record<Refusal, string>> = {
   leases: 'a lease that was lost is held until everything is down, and for so long nothing is promised',
   claimed: 'nothing is promised while a claim may still be granted',
   'not-confirmed': 'voters change only in a confirmed epoch',
-  'says-so': 'an owner that stops its group releases the lease',
+  'releases-on-stop': 'an owner that stops its group releases the lease',
   'not-released': 'a node does not release a lease that it no longer owns',
   'lease-runs, claimant': 'in the model a claimant learns of a renewal at once, here with its next report',
   'renewal-not-newest': 'for the same reason, a claim may name an outdated renewal',
