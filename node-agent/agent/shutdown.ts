@@ -47,11 +47,8 @@ async function askSystemd(
   const systemd = new Systemd({ log });
   const { promise: late, reject } = Promise.withResolvers<never>();
   using _timer = setTimeout(() => reject(new Error(`no answer within ${QUERY_TIMEOUT_MS} ms`)), QUERY_TIMEOUT_MS);
-  const asked = ask(systemd);
-  // the query may still reject after the timeout
-  asked.catch(() => undefined);
   try {
-    return await Promise.race([asked, late]);
+    return await Promise.race([ask(systemd), late]);
   } catch (error) {
     log.warn(`could not ask systemd ${question} (${textOf(error)}); ${consequence}`);
     return false;

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { customTiming } from '../../schemas/limits.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { joinCluster } from '../link/identity.ts';
 import { joinRequest } from '../link/testing/join.ts';
-import { publicPeerKey } from '../peers/key.ts';
 import { bootMs } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { runAgent } from './index.ts';
@@ -48,7 +48,7 @@ test('an agent that starts with a lease asks the voters before any answer of the
   voter.on('message', () => {
     isAsked = true;
   });
-  const key = publicPeerKey(generateKeyPairSync('x25519').privateKey);
+  const key = rawPublicKey(generateKeyPairSync('x25519').privateKey);
   const list = [{ node: 'bob', addresses: ['127.0.0.1'], port: voter.address().port, key }];
   writeFileSync(join(dir, 'peers.json'), JSON.stringify({ version: 'v1', list }));
   // so that nothing else is due for longer than this test waits

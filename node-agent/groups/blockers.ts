@@ -138,11 +138,8 @@ export class Blockers {
 
   /** Polls now. Settles after a complete poll that began no earlier than this call. */
   async poll(): Promise<void> {
-    if (this.#polling !== undefined) {
-      this.#again = true;
-      return this.#polling;
-    }
-    this.#polling = this.#pollUntilDone().finally(() => {
+    this.#again = true;
+    this.#polling ??= this.#pollUntilDone().finally(() => {
       this.#polling = undefined;
     });
     return this.#polling;

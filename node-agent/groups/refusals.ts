@@ -25,7 +25,7 @@ export interface RefusalsOptions extends Pick<GroupsDeps, 'epochOf' | 'tolerance
 export class Refusals {
   readonly #options: RefusalsOptions;
   /** By group: the refusals from its plan. */
-  #planned: ReadonlyMap<string, readonly Refusal[]> = new Map();
+  #planned = new Map<string, readonly Refusal[]>();
   /** By group: why it could not be stopped. */
   readonly #stuck = new Map<string, string>();
   /** True once this agent has probed every group that it may have to start. */
@@ -41,7 +41,7 @@ export class Refusals {
   }
 
   replan(name: string, refusals: readonly Refusal[]): void {
-    this.#planned = new Map(this.#planned).set(name, refusals);
+    this.#planned.set(name, refusals);
   }
 
   isPlanned(name: string): boolean {

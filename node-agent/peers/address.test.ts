@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { describe, it } from 'node:test';
 import { peerSchema } from '../../schemas/wire/peer.ts';
-import { publicPeerKey } from './key.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { reachableAt } from './socket.ts';
 import { Host, NO_EXCLUSIONS } from './testing/hosts.ts';
 
@@ -57,7 +57,7 @@ describe('the endpoint of a node', () => {
   it('is the configured listen address, or else the addresses of the host', async () => {
     const configured = await Host.start('alice');
     assert.deepEqual(configured.peer.addresses, ['127.0.0.1']);
-    assert.equal(configured.peer.key, publicPeerKey(configured.key));
+    assert.equal(configured.peer.key, rawPublicKey(configured.key));
     assert.ok(peerSchema.safeParse(configured.peer).success);
     for (const address of [undefined, '::', '0.0.0.0']) {
       const host = await Host.start('bob', { address });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { MAX_PEER_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import type { PeerAsk } from '../../schemas/wire/peer.ts';
-import { publicPeerKey } from './key.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { encode } from './message.ts';
 import type { Peers } from './socket.ts';
 import { cluster, lease, leaseMs, newKey, pair, pairKeyOf, socketAt, Wire } from './testing/hosts.ts';
@@ -10,7 +10,7 @@ import { cluster, lease, leaseMs, newKey, pair, pairKeyOf, socketAt, Wire } from
 describe('an unauthenticated datagram', () => {
   it('is dropped if it uses the wrong key', async () => {
     const [alice, bob] = await pair();
-    bob.peers.setPeers([{ ...alice.peer, key: publicPeerKey(newKey()) }]);
+    bob.peers.setPeers([{ ...alice.peer, key: rawPublicKey(newKey()) }]);
     alice.asksFor('bob');
     await bob.dropped('forged');
     assert.deepEqual(bob.asks, []);
@@ -133,7 +133,10 @@ describe('an unauthenticated datagram', () => {
     const [alice, bob, carol] = await cluster('alice', 'bob', 'carol');
     assert.ok(alice && bob && carol);
     bob.peers.setPeers([{ ...alice.peer, key: 'A'.repeat(43) }, carol.peer]);
-    assert.match(bob.lines.join(), /public key of alice cannot be used.*no promises are exchanged with it/);
+    assert.match(
+      bob.lines.join(),
+      /public key of alice cannot be used.*no promises are exchanged with it; remove peer\.key/,
+    );
     bob.asksFor('alice');
     alice.asksFor('bob');
     await bob.dropped('unknown-sender');

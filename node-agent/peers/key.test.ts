@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { peerEndpointSchema } from '../../schemas/wire/peer.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { IdentityError } from '../link/identity.ts';
-import { loadPeerKey, publicPeerKey } from './key.ts';
+import { loadPeerKey } from './key.ts';
 
 let directory: string;
 let stateDir: string;
@@ -29,7 +30,7 @@ describe('the peer key', () => {
   });
 
   it('has a public half in the format that the coordinator distributes', async () => {
-    const text = publicPeerKey(await loadPeerKey(stateDir));
+    const text = rawPublicKey(await loadPeerKey(stateDir));
     assert.equal(Buffer.from(text, 'base64url').length, 32);
     assert.ok(peerEndpointSchema.shape.key.safeParse(text).success);
   });

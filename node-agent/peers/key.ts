@@ -2,7 +2,7 @@
  * STATE_DIR/peer.key identifies this node to its peers (X25519, PKCS8 PEM, 0600). It is persistent, so that they still
  * accept an agent that restarts during a coordinator outage.
  */
-import { createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { join } from 'node:path';
 import { readKey } from '../link/index.ts';
 import { writeFileDurably } from '../system/index.ts';
@@ -22,11 +22,4 @@ export async function loadPeerKey(stateDir: string): Promise<KeyObject> {
   const made = generateKeyPairSync('x25519').privateKey;
   await writeFileDurably(path, made.export({ type: 'pkcs8', format: 'pem' }), 0o600);
   return made;
-}
-
-/** The raw public key in base64url (43 characters), as the coordinator distributes it. */
-export function publicPeerKey(key: KeyObject): string {
-  const { x } = createPublicKey(key).export({ format: 'jwk' });
-  if (x === undefined) throw new TypeError('not an X25519 key');
-  return x;
 }

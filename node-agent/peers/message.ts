@@ -6,7 +6,7 @@ import { createHmac, createSecretKey, hkdfSync, type KeyObject, timingSafeEqual 
 import { MAX_NAME_LENGTH, MAX_PEER_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import { PEER_MAGIC, type PeerMessage, peerMessageSchema } from '../../schemas/wire/peer.ts';
 import { sharedSecret } from '../../schemas/wire/session.ts';
-import { parseJson, textOf } from '../system/index.ts';
+import { parseJson } from '../system/index.ts';
 
 const MAGIC = Buffer.from(PEER_MAGIC, 'latin1');
 const MAC_BYTES = 32;
@@ -29,31 +29,16 @@ export type Undecodable =
   /** Authentic, and not for this node. */
   | 'misdirected';
 
-/** No shared key can be derived from the peer's public key. */
-export class PeerKeyError extends Error {
-  override name = 'PeerKeyError';
-  constructor(node: string, why: string) {
-    super(
-      `the public key of ${node} cannot be used (${why}), so no promises are exchanged with it; remove peer.key in its state directory and start its agent again`,
-    );
-  }
-}
-
 /**
  * Derives the key that authenticates messages between two nodes. It is symmetric and unique to the pair.
  * @param other its `key` is a raw X25519 public key in base64url.
- * @throws {PeerKeyError} for an invalid key, and for a low-order point, which yields a known secret.
+ * @throws for an invalid key, and for a low-order point, which yields a known secret.
  */
 export function pairKey(
   own: { readonly key: KeyObject; readonly cluster: string; readonly node: string },
   other: { readonly key: string; readonly node: string },
 ): KeyObject {
-  let secret: Buffer;
-  try {
-    secret = sharedSecret(own.key, other.key);
-  } catch (error) {
-    throw new PeerKeyError(other.node, textOf(error));
-  }
+  const secret = sharedSecret(own.key, other.key);
   const names = [own.node, other.node].sort();
   const info = ['holdfast peer messages', PEER_MAGIC, own.cluster, ...names].join('\0'); // mutant: pair-key
   return createSecretKey(Buffer.from(hkdfSync('sha256', secret, '', info, MAC_BYTES)));

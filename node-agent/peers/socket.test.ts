@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { MAX_EPOCH, MAX_NAME_LENGTH, MAX_PEER_MESSAGE_BYTES, MAX_PROMISES_PER_MESSAGE } from '../../schemas/limits.ts';
+import { errnoOf } from '../system/index.ts';
 import { until } from '../system/testing/system.ts';
 import { SILENT_MS } from './sessions.ts';
-import { PeerListenError } from './socket.ts';
 import { cluster, Host, lease, leaseMs, NO_EXCLUSIONS, opened, pair, readBy, socketAt, Wire } from './testing/hosts.ts';
 
 describe('peers', () => {
@@ -191,8 +191,8 @@ describe('the listener', () => {
     const { port } = alice.peer;
     const bob = new Host({ name: 'bob', port });
     await assert.rejects(bob.peers.start(), (error: unknown) => {
-      assert.ok(error instanceof PeerListenError);
-      assert.equal(error.code, 'EADDRINUSE');
+      assert.ok(error instanceof Error);
+      assert.equal(errnoOf(error.cause), 'EADDRINUSE');
       assert.match(error.message, new RegExp(`UDP port ${port} of 127\\.0\\.0\\.1: another process has it .*ss -ulpn`));
       return true;
     });

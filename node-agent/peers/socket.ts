@@ -19,8 +19,8 @@ import type {
   PeerThere,
   PeerWhere,
 } from '../../schemas/wire/peer.ts';
+import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { canonicalAddress, errnoOf, isLinkLocal, type Log, textAt, textOf } from '../system/index.ts';
-import { publicPeerKey } from './key.ts';
 import { decode, encode, pairKey, type Undecodable } from './message.ts';
 import { type AskBody, RequestFilter, SentAsks } from './sessions.ts';
 
@@ -53,21 +53,9 @@ export interface PeersOptions {
   readonly onThere: (from: string, knows: KnownCoordinator) => void;
 }
 
-/** The agent cannot listen for its peers. The message says why and what to do. */
-export class PeerListenError extends Error {
-  /** errno name such as `EADDRINUSE`; `UNKNOWN` where the system gave none. */
-  readonly code: string;
-  constructor(address: string | undefined, port: number, cause: unknown) {
-    const code = errnoOf(cause) ?? 'UNKNOWN';
-    const where = `UDP port ${port}${address === undefined ? '' : ` of ${address}`}`;
-    super(`cannot listen for the other nodes on ${where}: ${explain(code, port, cause)}`, { cause });
-    this.name = 'PeerListenError';
-    this.code = code;
-  }
-}
-
-function explain(code: string, port: number, cause: unknown): string {
-  switch (code) {
+/** Why the agent cannot listen for its peers, and what to do. */
+function explain(port: number, cause: unknown): string {
+  switch (errnoOf(cause)) {
     case 'EADDRINUSE':
       return `another process has it (\`ss -ulpn 'sport = :${port}'\` names it); end that one, or give this agent another port (lan in node.json), and start it again`;
     case 'EADDRNOTAVAIL':
@@ -128,13 +116,14 @@ export class Peers {
     this.#requestFilter = new RequestFilter(() => randomBytes(16).toString('base64url'), options.bootMs());
   }
 
-  /** Binds the socket. @throws {PeerListenError}; nothing is sent or received until a retry succeeds. */
+  /** Binds the socket. If that throws, nothing is sent or received until a retry succeeds. */
   async start(): Promise<void> {
     const { listen } = this.#options;
     try {
       [this.#socket, this.#family] = await listenOn(this.#address, listen.port);
-    } catch (error) {
-      throw new PeerListenError(this.#address, listen.port, error);
+    } catch (cause) {
+      const where = `UDP port ${listen.port}${this.#address === undefined ? '' : ` of ${this.#address}`}`;
+      throw new Error(`cannot listen for the other nodes on ${where}: ${explain(listen.port, cause)}`, { cause });
     }
     if (this.#closed) return this.close();
     this.#socket.on('message', (datagram, source) => this.#onDatagram(datagram, source));
@@ -198,7 +187,7 @@ export class Peers {
     return {
       addresses: own === undefined ? reachableAt(networkInterfaces(), exclude, this.#family) : [own],
       port: this.#socket?.address().port ?? listen.port,
-      key: publicPeerKey(key),
+      key: rawPublicKey(key),
     };
   }
 
@@ -222,7 +211,9 @@ export class Peers {
     try {
       return pairKey(this.#options, peer);
     } catch (error) {
-      this.#options.log.warn(textOf(error));
+      this.#options.log.warn(
+        `the public key of ${peer.node} cannot be used (${textOf(error)}), so no promises are exchanged with it; remove peer.key in its state directory and start its agent again`,
+      );
       return undefined;
     }
   }

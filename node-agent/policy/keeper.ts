@@ -26,7 +26,6 @@ export class PolicyKeeper {
   #known: NodeDefaults = {};
   /** The last subnets of each interface: many network daemons remove the addresses while the cable is out. */
   #subnets: ReadonlyMap<string, readonly string[]> = new Map();
-  #fileError: PolicyError | undefined;
   #lastWarning = '';
   /** The policy loaded last. If undefined, nothing may run. */
   #newest: Policy | undefined;
@@ -41,7 +40,6 @@ export class PolicyKeeper {
     try {
       const policy = await Policy.load(this.#path, await this.#defaults(groups), this.#text);
       this.#newest = policy;
-      this.#fileError = policy.fileError;
       if (policy.fileError !== undefined) this.#warnOnce(`${policy.fileError.message}; ${FALLBACK_NOTE}`);
       else {
         this.#lastWarning = '';
@@ -50,7 +48,6 @@ export class PolicyKeeper {
       return { policy };
     } catch (error) {
       this.#newest = undefined;
-      this.#fileError = undefined;
       const problem = error instanceof PolicyError ? error.message : `the policy cannot be read: ${textOf(error)}`;
       this.#warnOnce(problem);
       return { problem };
@@ -69,8 +66,8 @@ export class PolicyKeeper {
    * @param groups the names of the real groups.
    */
   notice(groups: readonly string[]): Refusal[] {
-    if (this.#fileError === undefined) return [];
-    const { line, problem } = this.#fileError;
+    if (this.#newest?.fileError === undefined) return [];
+    const { line, problem } = this.#newest.fileError;
     return [
       {
         group: groups.includes(POLICY_FILE) ? `${POLICY_FILE}.file` : POLICY_FILE,

@@ -18,6 +18,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, watch, wri
 import { basename, dirname, join } from 'node:path';
 import { errnoOf, tolerating } from './errors.ts';
 import { type MountEntry, ownMountinfo, parseMountinfo } from './mounts.ts';
+import { listed, procFile } from './processes.ts';
 
 const GROUPS = 'holdfast-groups';
 const KEEPERS = 'holdfast-keepers';
@@ -212,10 +213,9 @@ export class Cgroup {
 
   /** The names of the cgroup's processes, including escaped ones, for messages. */
   processNames(): string[] {
-    const processes = processesBelow(this.path).map((pid) => ({ pid, name: nameOf(pid) }));
-    const keepers = processes.filter(({ name }) => name === KEEPER_NAME);
-    const kept = keepers.flatMap(({ pid }) => descendantsOf(pid)).map((pid) => ({ pid, name: nameOf(pid) }));
-    const all = new Map([...processes, ...kept].map(({ pid, name }) => [pid, name]));
+    const processes = processesBelow(this.path);
+    const kept = processes.filter((pid) => nameOf(pid) === KEEPER_NAME).flatMap(descendantsOf);
+    const all = new Map([...processes, ...kept].map((pid) => [pid, nameOf(pid)]));
     return [...all]
       .filter(([, name]) => name !== KEEPER_NAME)
       .map(([pid, name]) => (name === undefined ? `${pid}` : `${name} (${pid})`));
@@ -294,8 +294,8 @@ function subgroups(path: string): string[] {
 
 function processesBelow(path: string): number[] {
   // cgroup.procs of a threaded cgroup is unreadable; its threaded domain lists the processes
-  const listed = tolerating([...GONE, 'ENOTSUP'], () => readFileSync(join(path, 'cgroup.procs'), 'utf8'), '');
-  const own = listed
+  const procs = tolerating([...GONE, 'ENOTSUP'], () => readFileSync(join(path, 'cgroup.procs'), 'utf8'), '');
+  const own = procs
     .split('\n')
     .map(Number)
     .filter((pid) => pid > 0);
@@ -303,27 +303,13 @@ function processesBelow(path: string): number[] {
 }
 
 /** Undefined if the process has exited. */
-function nameOf(pid: number): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/comm`, 'utf8').trim();
-  } catch {
-    return undefined;
-  }
-}
+const nameOf = (pid: number) => procFile(pid, 'comm')?.trim();
 
-/** Only for messages: a concurrent fork may be missed. */
+/** Only for messages: a concurrent fork may be missed, and some kernels do not list children. */
 function descendantsOf(pid: number): number[] {
-  try {
-    const threads = readdirSync(`/proc/${pid}/task`);
-    const children = threads.flatMap((thread) =>
-      readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8').split(' '),
-    );
-    return children
-      .filter((child) => child !== '')
-      .flatMap((child) => [Number(child), ...descendantsOf(Number(child))]);
-  } catch {
-    return []; // It ended in the meantime, or the kernel has no such list.
-  }
+  return listed(`/proc/${pid}/task`)
+    .flatMap((thread) => procFile(pid, `task/${thread}/children`)?.match(/\d+/g) ?? [])
+    .flatMap((child) => [Number(child), ...descendantsOf(Number(child))]);
 }
 
 /** @returns false if the kernel has no cgroup.kill (before 5.14). */

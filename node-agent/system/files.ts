@@ -15,14 +15,12 @@ const TRIAL_BYTES = 64 << 10;
 export class FileWriteError extends Error {
   /** errno name such as `ENOSPC`, `EROFS`, `EACCES`; `UNKNOWN` where the system gave none. */
   readonly code: string;
-  readonly path: string;
 
   constructor(path: string, cause: unknown) {
     const code = errnoOf(cause) ?? 'UNKNOWN';
     super(`cannot write ${path}: ${explain(code, cause)}; the previous content is unchanged`, { cause });
     this.name = 'FileWriteError';
     this.code = code;
-    this.path = path;
   }
 }
 

@@ -17,7 +17,7 @@ export interface FollowOptions {
   /** The program has written to standard error. */
   readonly onError?: () => void;
   /** Called at every start. Earlier output may be outdated. */
-  readonly onStart: () => void;
+  readonly onStart?: () => void;
   /** The program has exited and will be restarted. `why` is its last message, its exit code or the signal. */
   readonly onEnd: (why: string) => void;
 }
@@ -50,7 +50,7 @@ export function followLines(argv: readonly [string, ...string[]], options: Follo
     mine.unref();
     for (const stream of [mine.stdout, mine.stderr])
       if ('unref' in stream && typeof stream.unref === 'function') stream.unref();
-    options.onStart();
+    options.onStart?.();
     let stderr = '';
     mine.stderr.on('data', (chunk: Buffer) => {
       stderr = `${stderr}${chunk.toString('utf8')}`.slice(-500);

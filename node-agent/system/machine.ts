@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { tolerating } from './errors.ts';
 import { deviceNumber } from './mounts.ts';
-import { processes, statOf } from './processes.ts';
+import { listed, processes, statOf } from './processes.ts';
 
 /** @returns the text of a file, trimmed; undefined if there is no such file, or its device does not answer. */
 export function textAt(path: string): string | undefined {
@@ -188,7 +188,7 @@ function watchdogName(device: string): string {
 
 function descriptorsOf(pid: number): string[] {
   const directory = `/proc/${pid}/fd`;
-  return tolerating(['ENOENT', 'ESRCH', 'EACCES', 'EPERM'], () => readdirSync(directory), []).flatMap(
+  return listed(directory).flatMap(
     (fd) => tolerating(['ENOENT'], () => [readlinkSync(`${directory}/${fd}`)], []), // closed meanwhile
   );
 }

@@ -5,7 +5,7 @@
 import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { errnoOf, tolerating } from './errors.ts';
-import { GONE, listed, processes } from './processes.ts';
+import { GONE, listed, processes, procFile } from './processes.ts';
 
 export interface MountEntry {
   readonly id: number;
@@ -59,8 +59,7 @@ export const ownMountinfo = (): string => readFileSync('/proc/self/mountinfo', '
 
 /** @returns what is mounted in this process's mount namespace, or in that of another; nothing if that process is gone. */
 export function readMounts(pid: number | 'self' = 'self'): MountEntry[] {
-  const read = () => readFileSync(`/proc/${pid}/mountinfo`, 'utf8');
-  return parseMountinfo(pid === 'self' ? read() : tolerating(GONE, read, ''));
+  return parseMountinfo(pid === 'self' ? ownMountinfo() : (procFile(pid, 'mountinfo') ?? ''));
 }
 
 /** @returns the mounts of a file system and all mounts on top of them. The last one has to be unmounted first. */

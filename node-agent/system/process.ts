@@ -27,7 +27,7 @@ export interface RunOptions {
   /** How many bytes of output to keep, from its end. */
   readonly outputLimit?: number;
   /** Collect standard output apart from `output`, up to so many bytes (its end is kept, see `truncated`). */
-  readonly stdoutLimit?: number;
+  readonly stdoutLimit?: number | undefined;
   readonly cwd?: string;
   /** Defaults to the current user. Incompatible with `cgroup`, which only root may enter. */
   readonly user?: { readonly uid: number; readonly gid: number };
@@ -52,7 +52,6 @@ export interface RunResult {
   readonly notStarted?: string;
   /** The process, or another in its cgroup, survived SIGKILL for a second: it hangs in the kernel. */
   readonly unkillable: boolean;
-  readonly durationMs: number;
 }
 
 /**
@@ -74,7 +73,6 @@ const KILL_WAIT_MS = 1_000;
  * A daemon that writes to the pipe later gets EPIPE, as with Pacemaker.
  */
 export async function run(argv: Command, options: RunOptions): Promise<RunResult> {
-  const startedAt = performance.now();
   const output = new Tail(options.outputLimit ?? MAX_OUTPUT_BYTES);
   const stdout = new Tail(options.stdoutLimit ?? 0);
   const result = (part: Partial<RunResult>): RunResult => ({
@@ -86,7 +84,6 @@ export async function run(argv: Command, options: RunOptions): Promise<RunResult
     timedOut: false,
     aborted: false,
     unkillable: false,
-    durationMs: Math.round(performance.now() - startedAt),
     ...part,
   });
   if (!argv[0].startsWith('/')) return result({ notStarted: `${argv[0]} is not an absolute path` });

@@ -17,9 +17,14 @@ export function listed(directory: string): string[] {
   return tolerating(GONE, () => readdirSync(directory), []);
 }
 
+/** Reads a file below /proc/PID; undefined if the process is gone. */
+export function procFile(pid: number, file: string): string | undefined {
+  return tolerating(GONE, () => readFileSync(`/proc/${pid}/${file}`, 'utf8'), undefined);
+}
+
 /** Undefined if the process is gone. `fields` start at the third, after the name, which may contain brackets. */
 export function statOf(pid: number): { readonly name: string; readonly fields: readonly string[] } | undefined {
-  const text = tolerating(GONE, () => readFileSync(`/proc/${pid}/stat`, 'utf8'), undefined);
+  const text = procFile(pid, 'stat');
   if (text === undefined) return undefined;
   const end = text.lastIndexOf(')');
   return { name: text.slice(text.indexOf('(') + 1, end), fields: text.slice(end + 2).split(' ') };
@@ -44,7 +49,7 @@ export interface LivingProcess {
 /** All processes that this one can see, without zombies. */
 export function livingProcesses(): LivingProcess[] {
   return processes().flatMap((pid) => {
-    const read = (file: string) => tolerating(GONE, () => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
+    const read = (file: string) => procFile(pid, file) ?? '';
     const stat = statOf(pid);
     const cgroup = /^0::(.*)$/m.exec(read('cgroup'))?.[1];
     if (stat === undefined || cgroup === undefined || stat.fields[0] === 'Z') return [];

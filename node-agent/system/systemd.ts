@@ -89,7 +89,7 @@ export class Systemd {
   readonly #reloadMs: number;
   readonly #listeners = new Set<Listener>();
   readonly #jobs = new Map<string, (result: JobResult) => void>();
-  readonly #jobCollectors = new Set<(path: string, result: JobResult) => void>();
+  readonly #jobCollectors = new Set<Map<string, JobResult>>();
   #connection: DbusConnection | undefined;
   #connecting: Promise<DbusConnection> | undefined;
   #reloading: Promise<void> | undefined;
@@ -191,8 +191,7 @@ export class Systemd {
     const finished = new Map<string, JobResult>();
     const { promise, resolve } = Promise.withResolvers<JobResult>();
     // The job may end before the reply with its path is handled.
-    const collect = (path: string, result: JobResult) => finished.set(path, result);
-    this.#jobCollectors.add(collect);
+    this.#jobCollectors.add(finished);
     try {
       const [path] = await this.#call({ ...MANAGER, member: what, signature: 'ss', body: [name, mode] });
       const early = finished.get(String(path));
@@ -200,7 +199,7 @@ export class Systemd {
       else this.#jobs.set(String(path), resolve);
       return { ended: promise };
     } finally {
-      this.#jobCollectors.delete(collect);
+      this.#jobCollectors.delete(finished);
     }
   }
 
@@ -347,7 +346,7 @@ export class Systemd {
     if (signal.member === 'JobRemoved') {
       const [, path, , result] = signal.body();
       const job = String(path);
-      for (const collect of this.#jobCollectors) collect(job, String(result));
+      for (const finished of this.#jobCollectors) finished.set(job, String(result));
       this.#jobs.get(job)?.(String(result));
       this.#jobs.delete(job);
       return;

@@ -120,11 +120,9 @@ export class TextWebSocket {
     return this.#open;
   }
 
-  /** @returns false if the connection has ended; the text is then not sent. */
-  send(text: string): boolean {
-    if (!this.#open) return false;
-    this.#write(OPCODE.text, Buffer.from(text));
-    return true;
+  /** Drops the text if the connection has ended. */
+  send(text: string): void {
+    if (this.#open) this.#write(OPCODE.text, Buffer.from(text));
   }
 
   close(code = 1000, reason = ''): void {

@@ -19,7 +19,7 @@ import type { Cluster } from './cluster.ts';
 import { isMember } from './membership.ts';
 
 /**
- * The time allowed for recovery: a node that does not claim is skipped after `TAKE_PATIENCE_MS`, leases expire,
+ * The time allowed for recovery: a node that does not claim is skipped after `CLAIM_TIMEOUT_MS`, leases expire,
  * quarantines end, and groups start one after the other.
  */
 export function unattendedMs({ leaseMs }: LeaseTiming): number {

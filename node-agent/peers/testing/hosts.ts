@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { afterEach } from 'node:test';
 import { LEASE_PROFILES } from '../../../schemas/limits.ts';
 import type { KnownCoordinator, Peer, PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
+import { rawPublicKey } from '../../../schemas/wire/session.ts';
 import { until } from '../../system/testing/system.ts';
-import { publicPeerKey } from '../key.ts';
 import { decode, pairKey } from '../message.ts';
 import { Peers, type Verdict } from '../socket.ts';
 
@@ -171,4 +171,4 @@ export const readBy = (host: Host, from: Host, datagrams: readonly Buffer[]) =>
   });
 
 export const pairKeyOf = (own: Host, other: Host) =>
-  pairKey({ key: own.key, cluster: 'shop', node: own.name }, { key: publicPeerKey(other.key), node: other.name });
+  pairKey({ key: own.key, cluster: 'shop', node: own.name }, { key: rawPublicKey(other.key), node: other.name });

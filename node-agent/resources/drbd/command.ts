@@ -131,8 +131,7 @@ export class Drbd {
     { signal, cgroup, timeoutMs = COMMAND_MS, stdoutLimit }: CommandLimits & { readonly stdoutLimit?: number },
   ): Promise<RunResult> {
     const path = this.path(program) ?? `/usr/sbin/${program}`;
-    const limit = stdoutLimit === undefined ? {} : { stdoutLimit };
-    return await run([path, ...args], { env: this.env, timeoutMs, signal, cgroup, ...limit });
+    return await run([path, ...args], { env: this.env, timeoutMs, signal, cgroup, stdoutLimit });
   }
 }
 

@@ -36,9 +36,6 @@ export class DrbdWatch {
     if (path === undefined) return;
     this.#followed = followLines([path, 'events2', 'all'], {
       env: this.#drbd.env,
-      onStart: () => {
-        this.#state = EMPTY_DRBD_STATE;
-      },
       onLine: (line) => this.#onLine(line),
       // without the kernel module drbdsetup exits at once; the callers that need the module report that
       onEnd: () => {
