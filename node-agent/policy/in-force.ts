@@ -15,7 +15,7 @@ export interface PolicyInForce {
   /** The text of that file. Undefined if there is no file and the defaults apply. */
   readonly text: string | undefined;
   /** Why policy.yaml itself is not in force. */
-  readonly mistake?: PolicyError;
+  readonly fileError?: PolicyError;
 }
 
 const DEFAULTS: PolicyRules = { hasAllowKey: false, lists: {}, agents: new Map(), scripts: new Map() };
@@ -39,7 +39,7 @@ export async function policyInForce(path: string, remembered?: string): Promise<
     throw new PolicyError(path, damage);
   } catch (error) {
     if (!(error instanceof PolicyError) || last === undefined) throw error;
-    return { ...last, path: copyOf(path), mistake: error };
+    return { ...last, path: copyOf(path), fileError: error };
   }
 }
 

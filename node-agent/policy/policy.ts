@@ -64,8 +64,8 @@ export class Policy {
    * @throws {PolicyError} if nothing may run.
    */
   static async load(path: string, defaults: NodeDefaults, remembered?: string): Promise<Policy> {
-    const { rules, path: from, text, mistake } = await policyInForce(path, remembered);
-    return new Policy(rules, defaults, from, { text, fileError: mistake });
+    const { rules, path: from, text, fileError } = await policyInForce(path, remembered);
+    return new Policy(rules, defaults, from, { text, fileError });
   }
 
   /** Whether this node may run the resource, with the line of the policy that decided. */
