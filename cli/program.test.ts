@@ -68,7 +68,7 @@ describe('help', () => {
     const { exit, out, err } = await ran(['--help']);
     assert.equal(exit, 0);
     assert.equal(err, '');
-    assert.match(out, /Look:\n {2}status/);
+    assert.match(out, /Inspect:\n {2}status/);
     assert.doesNotMatch(out, /^ {2}local/m);
   });
 

@@ -40,7 +40,7 @@ import { asTyped } from './typed-arguments.ts';
 /** In the order of --help: what is needed in an emergency comes first. */
 const FAMILIES: readonly (readonly [heading: string, registers: readonly Register[]])[] = [
   [
-    'Look:',
+    'Inspect:',
     [
       registerStatus,
       registerWatch,

@@ -27,7 +27,7 @@ async function inForce(path: string) {
 
 async function show(setting: Setting): Promise<void> {
   const { policy: path } = identityFiles(setting.stateDir);
-  const { rules, mistake, path: from } = await inForce(path);
+  const { rules, fileError, path: from } = await inForce(path);
   const lists = await Promise.all(
     LISTS.map(async (list) => {
       const listed = rules.lists[list];
@@ -41,13 +41,13 @@ async function show(setting: Setting): Promise<void> {
     line,
     params: Object.fromEntries([...params].map(([name, { values }]) => [name, values.map(({ value }) => value)])),
   }));
-  if (mistake !== undefined) setting.io.note(`! ${mistake.message}; until that is fixed, ${from} applies`);
+  if (fileError !== undefined) setting.io.note(`! ${fileError.message}; until that is fixed, ${from} applies`);
   const allow = {
     ...Object.fromEntries(lists.map(({ list, values }) => [list, values])),
     ocf: Object.fromEntries(agents.map(({ agent, params }) => [agent, params])),
   };
   const scripts = Object.fromEntries([...rules.scripts].map(([name, { value }]) => [name, value]));
-  const result = { schema: 'holdfast/policy/v1', path: from, allow, scripts, mistake: mistake?.message };
+  const result = { schema: 'holdfast/policy/v1', path: from, allow, scripts, mistake: fileError?.message };
   const rows = lists.map(({ list, values, by, own }) => [
     list,
     values.join(', ') || 'nothing',
@@ -71,14 +71,14 @@ async function allow(setting: Setting, options: readonly string[]): Promise<void
     return allowed;
   });
   const { policy: path } = identityFiles(setting.stateDir);
-  const { text: before, mistake } = await inForce(path);
+  const { text: before, fileError } = await inForce(path);
   const mode = await stat(path).then(
     (found) => found.mode & 0o777,
     () => undefined,
   );
   // a missing file is recreated from the active policy; an invalid one must be repaired by its administrator
-  if (mistake !== undefined && mode !== undefined)
-    throw new CliError(EXIT.refused, mistake.message, { next: `fix ${path}, then run the same command again` });
+  if (fileError !== undefined && mode !== undefined)
+    throw new CliError(EXIT.refused, fileError.message, { next: `fix ${path}, then run the same command again` });
   const text = await added(before ?? renderPolicy([]), wanted, path);
   const changed = text !== before || mode === undefined;
   if (changed) await write(path, text, mode ?? 0o644);

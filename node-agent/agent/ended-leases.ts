@@ -23,13 +23,13 @@ export class EndedLeases {
     const { keep, isDown, seen, decide } = this.#options;
     // with a later lease the group need not be down: its resources belong to that lease
     const ended = awaited.filter(
-      // mutant: let-go-when-down
+      // mutant: lease-end-when-down
       (lease) => hasEnded(keep(), lease) && (keep().leases[lease.group] !== undefined || isDown(lease.group)),
     );
     if (ended.length === 0) return;
     try {
       // an epoch that is not on disk could be granted again to the next agent of this incarnation
-      await seen.onDisk(keep); // mutant: let-go-durable
+      await seen.onDisk(keep); // mutant: lease-end-durable
     } catch {
       // `seen` has reported the failure, and the coordinator asks again
       return;

@@ -144,7 +144,7 @@ async function refusalOf(
   free: ReadonlySet<string>,
 ): Promise<(StartBlocker & Pick<Refused, 'absent' | 'taken'>) | undefined> {
   const verdict = policy.checkWhole(declared, group.resources);
-  // mutant: examine/policy
+  // mutant: preflight/policy
   if (!verdict.allowed)
     return { reason: `${policy.path}${verdict.line === undefined ? '' : `:${verdict.line}`}: ${verdict.reason}` };
   try {
@@ -181,7 +181,7 @@ async function suggestName(
 ): Promise<string | undefined> {
   const found = await alternatives(declared).catch(() => undefined);
   if (found === undefined || found.names.some(({ word }) => word === found.word)) return undefined;
-  const allowed = found.names.filter((one) => policy.check(one.declared).allowed); // mutant: examine/tells
+  const allowed = found.names.filter((one) => policy.check(one.declared).allowed); // mutant: preflight/reports
   const words = allowed.map(({ word }) => word);
   const word = nearest(found.word, words);
   return allowed.find((one) => one.word === word)?.name;

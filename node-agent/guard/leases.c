@@ -138,7 +138,7 @@ const char *do_arm(struct client *c, char **f)
     strcpy(g->name, f[1]);
   }
   if (l.epoch > g->epoch) {
-    // mutant: fuse/another-lease, rest/epoch
+    // mutant: fuse/another-lease, pause-extension/epoch
     g->renewed = g->pause = (struct term){0}; /* a new epoch discards the old lease's times */
     g->by_reset = false;
   }

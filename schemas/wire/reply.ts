@@ -228,7 +228,7 @@ export const replySchema = z.object({
 });
 export type Reply = z.infer<typeof replySchema>;
 
-const nudgeSchema = z.object({ type: z.literal('nudge') });
+const wakeSchema = z.object({ type: z.literal('nudge') });
 
 /**
  * The newest renewals, for nodes that had no part in the commit that recorded them: they start their wait (C2) at once instead of at
@@ -240,5 +240,5 @@ const renewalsSchema = z.object({
 });
 export type Renewals = z.infer<typeof renewalsSchema>;
 
-export const downMessageSchema = z.discriminatedUnion('type', [replySchema, nudgeSchema, renewalsSchema]);
+export const downMessageSchema = z.discriminatedUnion('type', [replySchema, wakeSchema, renewalsSchema]);
 export type DownMessage = z.infer<typeof downMessageSchema>;

@@ -153,7 +153,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'free-when-copies-told',
+    name: 'free-when-replicas-known',
     rule: 'A4',
     guard: 'a voter with a replica is freed only when the coordinator knows which replicas are up to date',
     edit: remove('then > operand 2'),
@@ -172,7 +172,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'let-go-when-ended',
+    name: 'lease-end-when-ended',
     rule: 'A5',
     guard: 'an owner does not report the end of a lease that it still holds',
     edit: remove('operand 2'),
@@ -180,7 +180,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     check: [LET_GO_TEST, 'confirms nothing while it holds the lease, even a lost one'],
   },
   {
-    name: 'let-go-when-down',
+    name: 'lease-end-when-down',
     rule: 'A5',
     guard: 'an owner reports the end of a lease only when the group is down',
     edit: remove('body > operand 2'),
@@ -188,7 +188,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     check: [LET_GO_TEST, 'confirms nothing until the whole group is down'],
   },
   {
-    name: 'let-go-durable',
+    name: 'lease-end-durable',
     rule: 'A5',
     guard: 'an owner reports the end of a lease only when its epoch is on disk',
     edit: remove(),
@@ -196,7 +196,7 @@ export const ABSTENTIONS: readonly Mutant[] = [
     check: [LET_GO_TEST, 'confirms nothing for an epoch that it could still be granted'],
   },
   {
-    name: 'let-go-of-that-epoch',
+    name: 'lease-end-of-that-epoch',
     rule: 'A5',
     guard: 'an owner’s report frees the voters from that one lease only',
     edit: remove('body > operand 2'),

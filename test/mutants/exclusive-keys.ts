@@ -9,7 +9,7 @@ const RESTORED_TEST = 'worker/decide/leases/exclusive-keys-restored.test.ts';
 
 export const EXCLUSIVE_KEYS: readonly Mutant[] = [
   {
-    name: 'things-stay',
+    name: 'keys-stay',
     rule: 'C8',
     guard: 'a resource that a document removes from a group stays covered by its lease',
     edit: remove('property lease'),
@@ -17,7 +17,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     check: [KEYS_TEST, 'a new group with a resource of another one is not granted while that one has it'],
   },
   {
-    name: 'things-stay/told',
+    name: 'keys-stay/reported',
     rule: 'C8',
     guard: 'an exclusive key is free only when its owner reports that under the new revision',
     edit: force(false),
@@ -25,7 +25,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     check: [KEYS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
   },
   {
-    name: 'things-stay/withheld',
+    name: 'keys-stay/withheld',
     rule: 'C8',
     guard: 'an owner is not sent a resource that another lease covers',
     edit: remove('body > operand 1'),
@@ -33,7 +33,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     check: [KEYS_TEST, 'a resource that goes to another group starts there when its old owner has released it'],
   },
   {
-    name: 'things-stay/disks',
+    name: 'keys-stay/disks',
     rule: 'C8',
     guard: 'a disk is the same under another name',
     edit: force(true),
@@ -41,7 +41,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     check: [KEYS_TEST, 'a disk is the same under another name, if nodes report the same ids'],
   },
   {
-    name: 'things-stay/same-disk',
+    name: 'keys-stay/same-disk',
     rule: 'C8',
     guard: 'two groups that name one shared disk differently do not get it on two nodes',
     edit: set('operand 2 > operator', '==='),
@@ -49,7 +49,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     check: ['worker/decide/leases/same-disk.test.ts', 'is mounted by one node, and the status says why'],
   },
   {
-    name: 'things-stay/overtaken',
+    name: 'keys-stay/overtaken',
     rule: 'C8',
     guard: 'a reordered reply does not bring an older configuration back',
     edit: set('value', 'true'),
@@ -60,7 +60,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'things-stay/in-force',
+    name: 'keys-stay/in-force',
     rule: 'C8',
     guard: 'an agent claims nothing before the newest configuration is in force there',
     edit: set('value', 'state.claimable'),

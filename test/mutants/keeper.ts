@@ -360,7 +360,7 @@ export const KEEPER: readonly Mutant[] = [
     check: [GUARDS, 'C6: arming an earlier epoch does not confirm the next one'],
   },
   {
-    name: 'tells-epochs',
+    name: 'reports-epochs',
     rule: 'C7',
     guard: 'the epochs seen are reported to each coordinator instance until it acknowledges them',
     edit: remove('operand 2'),
@@ -368,7 +368,7 @@ export const KEEPER: readonly Mutant[] = [
     check: [REPORTS, 'reports its epochs until this coordinator instance has acknowledged them (C7)'],
   },
   {
-    name: 'tells-generation',
+    name: 'reports-generation',
     rule: 'C7',
     guard: 'the newest coordinator start is stored on disk, and reported with the epochs',
     edit: remove(),

@@ -8,7 +8,7 @@ const GUARD_TEST = 'node-agent/guard/paused.test.ts';
 
 export const PAUSED: readonly Mutant[] = [
   {
-    name: 'rest/wait',
+    name: 'pause-extension/wait',
     rule: 'O6, C2',
     guard: 'the coordinator waits as long as the owner of a paused group may rely on its lease',
     edit: keep('argument 1', 'argument 1'),
@@ -16,7 +16,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [COORDINATOR_TEST, 'whose owner is unaware of the end, until its pause extension expires'],
   },
   {
-    name: 'rest/named',
+    name: 'pause-extension/named',
     rule: 'O6',
     guard: 'a pause extension is no longer than the request named, and thus than the coordinator has recorded',
     edit: set('value', '$() ?? Infinity'),
@@ -27,7 +27,7 @@ export const PAUSED: readonly Mutant[] = [
     ],
   },
   {
-    name: 'rest/late',
+    name: 'pause-extension/late',
     rule: 'O6, O1',
     guard: 'a stale reply does not end a pause',
     edit: force(false),
@@ -35,7 +35,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [AGENT_TEST, 'continues when a recovered link delivers an old reply'],
   },
   {
-    name: 'rest/named-on',
+    name: 'pause-extension/named-on',
     rule: 'O6',
     guard: 'the owner reports the pause extension until its guard has dropped it',
     edit: keep('argument 1 > left', 'argument 1'),
@@ -43,7 +43,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [AGENT_TEST, 'expires as usual after the pause, but reports its extension until the guard confirms the end'],
   },
   {
-    name: 'rest/named-later',
+    name: 'pause-extension/named-later',
     rule: 'O6',
     guard: 'a pause extension is no longer than any later request has named',
     edit: remove('element 2'),
@@ -51,7 +51,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [AGENT_TEST, 'is limited by a later request’s shorter extension, despite a late reply'],
   },
   {
-    name: 'rest/overtaken',
+    name: 'pause-extension/overtaken',
     rule: 'O6, O1',
     guard: 'a reply that arrives after the end of a pause does not resume the pause',
     edit: remove('condition > operand 2 > operand 1'),
@@ -59,7 +59,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [AGENT_TEST, 'is not extended again by a reply that the end of the pause has overtaken'],
   },
   {
-    name: 'rest/overtaken-report',
+    name: 'pause-extension/overtaken-report',
     rule: 'O6',
     guard: 'a reordered report does not shorten a pause extension',
     edit: remove('value > condition > operand 2'),
@@ -67,7 +67,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [COORDINATOR_TEST, 'is not shortened by a report that was overtaken, and lengthened by it'],
   },
   {
-    name: 'rest/new-machine',
+    name: 'pause-extension/new-machine',
     rule: 'O6',
     guard: 'a restart proves that a lease is over only if the machine has seen its epoch',
     edit: set('else', 'true'),
@@ -75,7 +75,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [COORDINATOR_TEST, 'on the report of a machine with the same name that has never seen the epoch'],
   },
   {
-    name: 'rest/lost',
+    name: 'pause-extension/lost',
     rule: 'O6',
     guard: 'a reordered report does not prove that a lease is lost',
     edit: remove('then > operand 1'),
@@ -86,7 +86,7 @@ export const PAUSED: readonly Mutant[] = [
     ],
   },
   {
-    name: 'rest/new-incarnation',
+    name: 'pause-extension/new-incarnation',
     rule: 'O6, C2',
     guard: 'a restarted machine gets one ordinary lease time to report the resources that still run there',
     edit: remove('property lease > property suspectSince'),
@@ -94,7 +94,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [COORDINATOR_TEST, 'but not before that machine has had time to report its orphans'],
   },
   {
-    name: 'rest/restored',
+    name: 'pause-extension/restored',
     rule: 'O6, C7',
     guard: 'a longer pause that an owner relies on raises the generation of the data',
     edit: remove(),
@@ -102,7 +102,7 @@ export const PAUSED: readonly Mutant[] = [
     check: [COORDINATOR_TEST, 'by data that was saved before the pause'],
   },
   {
-    name: 'rest/epoch',
+    name: 'pause-extension/epoch',
     rule: 'O6',
     guard: 'a pause of an earlier epoch does not cover a later one',
     edit: keep('value', 'value'),

@@ -10,7 +10,7 @@ const QUESTIONED: Mutant['check'] = [
 
 export const PREFLIGHT: readonly Mutant[] = [
   {
-    name: 'examine/policy',
+    name: 'preflight/policy',
     rule: 'policy',
     guard: 'a preflight probes no resource that the node’s policy refuses',
     edit: force(false),
@@ -18,7 +18,7 @@ export const PREFLIGHT: readonly Mutant[] = [
     check: QUESTIONED,
   },
   {
-    name: 'examine/looks',
+    name: 'preflight/probes',
     rule: 'policy',
     guard: 'a preflight does not change the unit that it names',
     edit: remove(),
@@ -26,7 +26,7 @@ export const PREFLIGHT: readonly Mutant[] = [
     check: QUESTIONED,
   },
   {
-    name: 'examine/tells',
+    name: 'preflight/reports',
     rule: 'policy',
     guard: 'only names that the policy allows are suggested for an unknown name',
     edit: set('argument 1 > body', 'true'),

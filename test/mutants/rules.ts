@@ -6,7 +6,7 @@ import type { Mutant } from './mutant.ts';
 import { remove, set } from './source/edits.ts';
 
 const PLACEMENT = 'worker/decide/placement';
-const WAY_TEST = `${PLACEMENT}/rules-gives-way.test.ts`;
+const YIELD_TEST = `${PLACEMENT}/rules-gives-way.test.ts`;
 const NEAR_TEST = `${PLACEMENT}/rules-near.test.ts`;
 const ORDER_TEST = `${PLACEMENT}/rules-order.test.ts`;
 
@@ -18,7 +18,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     edit: remove(),
     and: set('then', '[]'),
     why: 'two groups that are kept apart share a node while one of them stops',
-    check: [WAY_TEST, 'the named group is not granted the node before the other has released it'],
+    check: [YIELD_TEST, 'the named group is not granted the node before the other has released it'],
   },
   {
     name: 'gives-way/due',
@@ -26,7 +26,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     guard: 'a group yields only to a group that can start at once',
     edit: set('value', 'true'),
     why: 'a service is stopped for a group that may never start',
-    check: [WAY_TEST, 'nothing is stopped until the `after` groups of the named group are up'],
+    check: [YIELD_TEST, 'nothing is stopped until the `after` groups of the named group are up'],
   },
   {
     name: 'gives-way/retries',
@@ -34,7 +34,7 @@ export const BETWEEN_GROUPS: readonly Mutant[] = [
     guard: 'no group yields for a retry on a node where the start has failed',
     edit: remove('operand 2'),
     why: 'a broken group takes a healthy one down again and again',
-    check: [WAY_TEST, 'after a start that failed there the other group returns'],
+    check: [YIELD_TEST, 'after a start that failed there the other group returns'],
   },
   {
     name: 'near/up-first',

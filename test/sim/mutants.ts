@@ -207,7 +207,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       },
     },
   },
-  'things-stay': {
+  'keys-stay': {
     rule: 'C8',
     about: 'a lease covers the resources of the current document, whatever its owner still runs',
     only: ['resource-moved', 'wan-delays', 'hanging-stops'],

@@ -139,7 +139,7 @@ function configFor(state: ClusterState, node: string): NodeConfig {
     groups: groups.map((group) => {
       const name = leaseNameOf(durable, group.name);
       const without = missing.get(group.name);
-      // mutant: things-stay/withheld
+      // mutant: keys-stay/withheld
       const sent = group.resources.filter((one) => without?.has(one.id) !== true && knowsType(abilities, one));
       const resources = sent.map((resource) => asKnownBy(abilities, resource));
       const label = name === group.name ? {} : { label: group.name };

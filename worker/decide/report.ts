@@ -179,7 +179,7 @@ function onRenewal(
   const newVoters = reported.voters !== group.lease.voters;
   let state = withRenewal(before, held.group, now, { backed: held.backed, newVoters });
   const lease = withPauseExtension(group.lease, held.rest, isOld);
-  // mutant: rest/restored
+  // mutant: pause-extension/restored
   if (isExtensionLonger(group.lease, held.rest))
     state = withDurable(state, { generation: state.durable.generation + 1 });
   if (

@@ -5,12 +5,12 @@
 import { getCookie } from 'hono/cookie';
 import { html } from 'hono/html';
 import { serialize } from 'hono/utils/cookie';
-import type { View } from '../dashboard/view.ts';
 import { cellOf } from '../dashboard/text/cells.ts';
 import { addressesOf, clock, day, span } from '../dashboard/text/format.ts';
 import { headlineOf } from '../dashboard/text/headline.ts';
 import { beganAt, storyText } from '../dashboard/text/incidents.ts';
 import { needsOf } from '../dashboard/text/needs.ts';
+import type { View } from '../dashboard/view.ts';
 import { holderOf } from './authorise.ts';
 import { readBytes } from './body.ts';
 import { clusterOf, type Handlers, type RequestContext } from './context.ts';

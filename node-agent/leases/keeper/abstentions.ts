@@ -138,7 +138,7 @@ export function votersAfter(
   if (!armed || nextVoters !== undefined || !voters.names.includes(from)) return undefined;
   const { abstaining = [] } = voters;
   const isCounted = abstaining.includes(from);
-  // mutant: free-when-copies-told
+  // mutant: free-when-replicas-known
   const isNeeded =
     isCounted && state.groups[group]?.isReplicated === true
       ? isAnswered(state) && areReplicasReported(state, lease)
@@ -203,7 +203,7 @@ export function abstentionsOver(
 
 /** A5: true if this node's lease of this epoch has ended for good. A seen epoch is never accepted again (P2). */
 export function hasEnded({ epochs, leases }: KeepState, { group, epoch }: Lease): boolean {
-  // mutant: let-go-when-ended
+  // mutant: lease-end-when-ended
   return (epochs[group] ?? 0) >= epoch && (leases[group]?.epoch ?? Number.POSITIVE_INFINITY) > epoch;
 }
 

@@ -99,7 +99,7 @@ export function onRenewed(
   const longer = extend(state, { group, lease: answered, untilMs, stopMs: stopFrom(state, request) }, nowMs);
   // a recovered link delivers old replies first, and these would end the pause with no lease left (O6)
   if (pauseExtensionEnd(lease) > nowMs && !isTimely(state, lease, untilMs, nowMs))
-    return { state: withLease(state, group, longer.lease), effects: longer.effects }; // mutant: rest/late
+    return { state: withLease(state, group, longer.lease), effects: longer.effects }; // mutant: pause-extension/late
   // such a late reply may name the voters from coordinator data that has been replaced since (C7)
   const inTime = nowMs < untilMs; // mutant: voters-in-time
   const changed = inTime ? changeVoters(longer.lease, answer, state) : { lease: longer.lease, effects: [] };

@@ -219,7 +219,7 @@ export function compose(
     ...(promised.length === 0 ? {} : { promised }),
     ...(abstained.length === 0 ? {} : { abstained }),
     ...(withEpochs ? { epochs: { ...state.epochs } } : {}),
-    // mutant: tells-generation
+    // mutant: reports-generation
     ...(withEpochs && state.coordinator !== null ? { coordinator: state.coordinator, newestOnly: true } : {}),
     ...extras,
   };
@@ -260,7 +260,7 @@ export function compose(
 
 /** True if the next report must list this node's seen epochs, because the coordinator may have lost them (C7). */
 export function mustReportEpochs({ instance, epochsKnownBy }: KeepState): boolean {
-  return instance === null || epochsKnownBy !== instance; // mutant: tells-epochs
+  return instance === null || epochsKnownBy !== instance; // mutant: reports-epochs
 }
 
 /** The retry number, from the time without a reply; 0 for the first report and for simultaneous ones. */
@@ -342,7 +342,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
     const { revision, abstainAfterMs = 0 } = config;
     const timing = timingWith(config.timing, state.hostReset ?? { kind: 'none' }); // mutant: watchdog/own-timing
     // nothing is claimed before the groups of the new configuration are declared here
-    const claimable = new Set<string>(); // mutant: things-stay/in-force
+    const claimable = new Set<string>(); // mutant: keys-stay/in-force
     const configuredAt = generation;
     const groups = groupsOf(config);
     state = reportSoon({ ...state, timing, abstainAfterMs, revision, configuredAt, claimable, groups }, nowMs);
@@ -359,7 +359,7 @@ function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {
 function isNewer({ instance, revision, configuredAt }: KeepState, reply: Reply, config: NodeConfig): boolean {
   if (reply.generation !== configuredAt) return reply.generation > configuredAt;
   // the configuration on disk at the agent's start may be another document of the same revision
-  return instance === null || isLaterRevision(config.revision, revision); // mutant: things-stay/overtaken
+  return instance === null || isLaterRevision(config.revision, revision); // mutant: keys-stay/overtaken
 }
 
 /**

@@ -33,7 +33,7 @@ export function secondsLeft(lease: OwnedLease | undefined, nowMs: number): numbe
 /** The pause extension for the next request. It is reported until the guard has confirmed its end. */
 export function pauseExtensionToReport({ rest }: OwnedLease, nowMs: number): HeldLease['rest'] {
   if (rest === undefined) return undefined;
-  const forMs = Math.ceil(Math.max(rest.pausedUntilMs, rest.guardMs) - nowMs); // mutant: rest/named-on
+  const forMs = Math.ceil(Math.max(rest.pausedUntilMs, rest.guardMs) - nowMs); // mutant: pause-extension/named-on
   return forMs <= 0 ? undefined : { forMs, isKept: rest.isConfirmed };
 }
 
@@ -52,7 +52,7 @@ export function onPauseReply(
   { group, pausedMs }: Renewed,
   request: Request,
 ): PauseUpdate {
-  // mutant: rest/overtaken
+  // mutant: pause-extension/overtaken
   if (state.guardCanRest !== true || request.number < (before.pauseOrderedBy ?? 0)) return { lease: before };
   const lease = { ...before, pauseOrderedBy: request.number };
   const { rest } = lease;
@@ -64,7 +64,7 @@ export function onPauseReply(
     };
   }
   const pausedUntilMs = request.sentMs + pausedMs;
-  const namedMs = namedUntil(state, request, group); // mutant: rest/named
+  const namedMs = namedUntil(state, request, group); // mutant: pause-extension/named
   const next: PauseExtension = { askedMs: 0, guardMs: 0, isConfirmed: false, ...rest, pausedUntilMs };
   if (namedMs === undefined) return { lease: { ...lease, rest: next }, soon: true };
   const untilMs = Math.min(pausedUntilMs, namedMs);
@@ -79,7 +79,7 @@ export function onPauseReply(
  */
 function namedUntil({ requests }: KeepState, request: Request, group: string): number | undefined {
   let untilMs = Number.POSITIVE_INFINITY;
-  // mutant: rest/named-later
+  // mutant: pause-extension/named-later
   for (const { number, sentMs, pauseExtensions: rests } of [request, ...requests.values()]) {
     if (number < request.number) continue;
     const forMs = rests[group];

@@ -128,7 +128,7 @@ export class ServiceResource implements Resource {
         if (context.isPreflight !== true) acceptedUnits.delete(unit);
         return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
       }
-      if (context.isPreflight === true) return resource; // mutant: examine/looks
+      if (context.isPreflight === true) return resource; // mutant: preflight/probes
       if (writeDropIn(unit, dropInText(resource.#declared)) || !resource.#inForce(state)) {
         const reloaded = systemd.reload();
         // a group without a lease must not delay the adoption of leases; a start verifies the drop-in

@@ -85,7 +85,7 @@ export function eligible(m: Machine): number {
 /** C2: true if the lease is free. */
 function isFree(m: Machine): boolean {
   const { at } = m;
-  if (m.get(at.restored) > 1 || (m.get(at.restored) === 1 && m.guards['told-all'])) return false;
+  if (m.get(at.restored) > 1 || (m.get(at.restored) === 1 && m.guards['reported-all'])) return false;
   if (m.get(at.released) !== 0 || m.get(at.proven) === 2) return true;
   if (m.guards['wait-coordinator'] && m.get(at.wait) > 0) return false;
   return !(m.guards['wait-claimant'] && m.get(at.seen) > 0);

@@ -60,11 +60,11 @@ export const GUARDS = {
     rule: 'proof',
     text: 'a proof of death leaves an epoch that was never confirmed to the nodes that could have been granted it',
   },
-  'told-late': {
+  'reported-late': {
     rule: 'C7',
     text: 'after a restore, a report of no leases counts only from T_C after the start',
   },
-  'told-all': { rule: 'C7', text: 'restored data grants nothing before every node has reported its leases' },
+  'reported-all': { rule: 'C7', text: 'restored data grants nothing before every node has reported its leases' },
   'newest-only': { rule: 'A6, C7', text: 'a node that knows a new coordinator accepts no grant from the previous one' },
   'enter-owner': { rule: 'C7', text: 'the holder of an epoch that restored data lacks is recorded as the owner' },
   'enter-alone': { rule: 'C7', text: 'an owner recorded after a restore is the only voter' },

@@ -187,12 +187,12 @@ export const MUTANTS: readonly Mutant[] = [
     'the dead owner never received its grant, boots, and keeps promising to the owner before it',
   ),
   killed(
-    'told-late',
+    'reported-late',
     boundsOf(3, { restore: 1 }, third),
     'a node reports no lease, and then starts on a grant that was in flight during the restore',
   ),
   killed(
-    'told-all',
+    'reported-all',
     boundsOf(3, { restore: 1 }, third),
     'restored data grants a group whose owner has not reported yet',
   ),

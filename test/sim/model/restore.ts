@@ -56,7 +56,7 @@ function record(m: Machine, epoch: number, version: number): void {
 export const reportsLeases: Rule = (m) => {
   const { at } = m;
   if (m.get(at.restored) === 0) return;
-  const counts = m.get(at.restored) === 1 || !m.guards['told-late'];
+  const counts = m.get(at.restored) === 1 || !m.guards['reported-late'];
   for (let node = 0; node < at.nodes; node++) {
     if (!m.runs(node)) continue;
     const held = m.get(at.lost + node) === 0 ? m.get(at.held + node) : 0;
@@ -112,7 +112,7 @@ export const switchesCoordinator: Rule = (m) => {
   for (let node = 0; node < at.nodes; node++) {
     if (!m.runs(node) || m.hasSwitched(m.from, node)) continue;
     const switched = m.get(at.switched) | (1 << node);
-    const isLast = switched === m.all || !m.guards['told-all'];
+    const isLast = switched === m.all || !m.guards['reported-all'];
     m.begin();
     m.put(at.switched, switched);
     if (isLast) takeOver(m);

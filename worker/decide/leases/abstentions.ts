@@ -59,7 +59,7 @@ function isConfirmedEnded(
 }
 
 const isLease = (group: string, epoch: number) => (one: { readonly group: string; readonly epoch: number }) =>
-  one.group === group && one.epoch === epoch; // mutant: let-go-of-that-epoch
+  one.group === group && one.epoch === epoch; // mutant: lease-end-of-that-epoch
 
 /** True if the owner reports as another incarnation that is past its quarantine and has no orphan of the group. */
 function isReplaced(state: ClusterState, group: string, { owner, incarnation }: Abstained, now: number): boolean {

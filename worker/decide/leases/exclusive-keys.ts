@@ -42,7 +42,7 @@ function withDisks(state: ClusterState, node: string, declared: ExclusiveKeys): 
   const disks = state.durable.nodes[node]?.disks ?? [];
   const ids = disks.flatMap(({ device, ids: known }) => {
     const resource = declared[`${DEVICE}${device}`];
-    // mutant: things-stay/disks
+    // mutant: keys-stay/disks
     return resource === undefined ? [] : known.map((id) => [`${DISK}${id}`, resource] as const);
   });
   return ids.length === 0 ? declared : { ...declared, ...Object.fromEntries(ids) };
@@ -207,7 +207,7 @@ export function recordCoveredKeys(state: ClusterState, group: GroupRecord, next:
   const { lease, everywhere } = group;
   const kept = everywhere === undefined ? group : { ...group, everywhere: keptBy(state, group, everywhere) };
   if (lease === null || lease.released || lease.things !== undefined) return kept;
-  return { ...kept, lease: { ...lease, things: declaredOn(state, group, lease.owner) } }; // mutant: things-stay
+  return { ...kept, lease: { ...lease, things: declaredOn(state, group, lease.owner) } }; // mutant: keys-stay
 }
 
 /** A node that has not applied the previous document yet may hold keys of both. */
@@ -290,7 +290,7 @@ export function onKeysReleased(
 ): GroupRecord {
   const keys = group.lease?.things;
   if (keys === undefined || !isByThisData(state, report)) return group;
-  if ((reported.revision ?? report.revision) !== revisionFor(state, report.node)) return group; // mutant: things-stay/told
+  if ((reported.revision ?? report.revision) !== revisionFor(state, report.node)) return group; // mutant: keys-stay/reported
   const declared = declaredOn(state, group, report.node);
   const ids = new Set(Object.values(declared));
   const listed = reported.revision === undefined ? reported.resources.map(({ id }) => id) : [];

@@ -148,7 +148,7 @@ function learnRevision(before: ClusterState, report: Report, now: number): Outco
 function answersEpochRequest({ durable, volatile }: ClusterState, { epochs, coordinator }: Report): boolean {
   const asked = durable.restored?.asked;
   if (asked === undefined || epochs === undefined || coordinator === undefined) return false;
-  return coordinator.generation >= asked && coordinator.instance === volatile.instance; // mutant: told-late/asked
+  return coordinator.generation >= asked && coordinator.instance === volatile.instance; // mutant: reported-late/asked
 }
 
 /** Every node has to be asked again. */
@@ -351,14 +351,14 @@ function endAwaitingNodes(before: ClusterState, now: number): Outcome {
 export function endRestore(before: ClusterState, now: number): Outcome {
   const { restored } = before.durable;
   if (isAwaitingNodes(before)) return endAwaitingNodes(before, now);
-  if (restored === null || now < restoredUntil(before)) return { state: before, effects: [] }; // mutant: told-late
+  if (restored === null || now < restoredUntil(before)) return { state: before, effects: [] }; // mutant: reported-late
   const generation = before.durable.generation + 1;
   const state =
     restored.asked === undefined
       ? withDurable(before, { generation, restored: { ...restored, asked: generation } })
       : before;
   const complete = yetToReport(state).length === 0 && !hasOlderConfig(state);
-  if (!complete && !restored.confirmed) return { state, effects: [] }; // mutant: told-all
+  if (!complete && !restored.confirmed) return { state, effects: [] }; // mutant: reported-all
   if (yetToReportInstances(state).length > 0) return { state, effects: [] };
   // exceeds the revision of a node that was absent, so that its later document no longer proves stale data
   const revision = hasOlderConfig(state) ? nextRevision(state) : state.durable.revision;

@@ -20,7 +20,7 @@ export function timingOf(state: ClusterState): LeaseTiming {
 export function takeoverMs(lease: Lease, timing: LeaseTiming): number {
   // a dead owner does not rely on a pause
   const extensionMs = lease.provenDeadAt === null ? (lease.rest?.forMs ?? 0) : 0;
-  // mutant: takeover-length/lease, rest/wait
+  // mutant: takeover-length/lease, pause-extension/wait
   return takeoverWaitMs(Math.max(lease.leaseMs, extensionMs), timing.coordinatorMarginMs);
 }
 

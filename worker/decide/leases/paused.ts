@@ -23,7 +23,7 @@ const ROUNDED_MS = 300_000;
 /** Stores the reported pause extension. @param isOld the report may be overtaken, so it shortens nothing. */
 export function withPauseExtension(lease: Lease, reported: HeldLease['rest'], isOld: boolean): Lease {
   const { rest: known, ...plain } = lease;
-  if (reported === undefined) return known === undefined || isOld ? lease : plain; // mutant: rest/overtaken-report
+  if (reported === undefined) return known === undefined || isOld ? lease : plain; // mutant: pause-extension/overtaken-report
   const leastMs = known === undefined ? 0 : known.forMs - Math.min(known.forMs * ROUNDED, ROUNDED_MS);
   if (
     !isExtensionLonger(lease, reported) &&
@@ -88,12 +88,12 @@ export function endPauseExtensions(before: ClusterState, report: Report, isOld: 
   return mapGroups(before, (group) => {
     const { name, lease } = group;
     if (lease?.rest === undefined || lease.owner !== report.node) return group;
-    // mutant: rest/new-machine, rest/lost
+    // mutant: pause-extension/new-machine, pause-extension/lost
     const isOver =
       lease.incarnation === report.incarnation
         ? !isOld && !report.leases.some((held) => held.group === name && held.epoch === lease.epoch)
         : (report.epochs?.[leaseName(group)] ?? 0) >= lease.epoch;
-    // mutant: rest/new-incarnation
+    // mutant: pause-extension/new-incarnation
     if (isOver) return { ...group, lease: { ...withPauseExtension(lease, undefined, false), suspectSince: now } };
     return group;
   });

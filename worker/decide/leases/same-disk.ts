@@ -55,7 +55,7 @@ export function sharedDiskViolation(
   node: string,
   now: number,
 ): Reason | undefined {
-  // mutant: things-stay/same-disk
+  // mutant: keys-stay/same-disk
   const others = mounted(state, '', now).filter((other) => other.group !== name && other.node !== node);
   if (others.length === 0) return undefined;
   for (const mine of mountsOn(state, name, node)) {
