@@ -14,7 +14,7 @@ export { type Answer, readAnswer };
 
 export const ADMIN_TOKEN = 'an-administrator-of-tests';
 
-/** The longest lease that a node can report. The object stays awake for as long: what is evicted in a test has nodes that are lost sooner. */
+/** The longest lease that a node can report. It keeps the object awake, so tests that evict need shorter leases. */
 export const PATIENT_MS = MAX_LEASE_MS;
 
 export type Row = Record<string, unknown>;
@@ -102,7 +102,12 @@ export async function startCoordinator(vars: Readonly<Record<string, string>> = 
       return (await storage.exec(query)) as Row[];
     },
     async evict(cluster, webSockets, object = 'CLUSTER') {
-      await server.unsafeEvictDurableObject('coordinator', CLASSES[object], { name: cluster, webSockets });
+      try {
+        await server.unsafeEvictDurableObject('coordinator', CLASSES[object], { name: cluster, webSockets });
+      } catch (error) {
+        // On a busy machine, workerd may have evicted the idle object already.
+        if (!String(error).includes('it is not currently running')) throw error;
+      }
       // That call blocks the event loop for seconds. Let fetch drop the connections that have expired meanwhile.
       await setTimeout(1);
     },

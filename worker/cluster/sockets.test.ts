@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
-import { documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
+import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
 
 const coordinator = await startCoordinator();
 after(() => coordinator.close());
@@ -9,6 +9,8 @@ after(() => coordinator.close());
 await coordinator.createCluster('sockets', `lease: fast\n${documentOf('sockets', ['alice'])}`);
 const alice = await coordinator.join('sockets', 'alice');
 alice.revision = 1;
+/** Keeps alice from being lost, however slow the machine is. */
+const report = () => alice.report({ leaseMs: PATIENT_MS });
 
 test('hibernation keeps the socket, its node, and all durable state', async () => {
   const socket = await alice.connect();
@@ -18,7 +20,7 @@ test('hibernation keeps the socket, its node, and all durable state', async () =
   const first = await socket.message((message) => message.id === wrong.id, 'a reply');
   const before = (await coordinator.admin('GET', '/v1/clusters/sockets/events?after=0')).body.events;
   await coordinator.evict('sockets', 'hibernate');
-  const second = await socket.ask(alice.report());
+  const second = await socket.ask(report());
   assert.notEqual(second.instance, first.instance);
   assert.equal(second.history, first.history);
   const kept = (await coordinator.admin('GET', '/v1/clusters/sockets/events?after=0')).body.events;
@@ -29,38 +31,41 @@ test('hibernation keeps the socket, its node, and all durable state', async () =
 
 test('a newer socket of the same incarnation replaces the older', async () => {
   const older = await alice.connect();
-  await older.ask(alice.report());
+  await older.ask(report());
   const newer = await alice.connect();
   const { code, reason } = await older.closed;
   assert.deepEqual({ code, reason }, { code: 4000, reason: 'replaced' });
-  assert.equal((await newer.ask(alice.report())).problem, undefined);
+  assert.equal((await newer.ask(report())).problem, undefined);
   newer.close();
 });
 
 test('messages that a node sent before it was lost are refused; a new socket works', async () => {
-  const socket = await alice.connect();
-  await socket.ask(alice.report());
-  const nonce = await alice.nonce();
+  await coordinator.createCluster('lost', `lease: fast\n${documentOf('lost', ['bob'])}`);
+  const bob = await coordinator.join('lost', 'bob');
+  bob.revision = 1;
+  const socket = await bob.connect();
+  const nonce = await bob.nonce();
+  await socket.ask(bob.report());
   const { code } = await socket.closed;
   assert.equal(code, 4001);
-  assert.equal((await alice.signedPost('report', alice.report(), nonce)).body.code, 'nonce-stale');
-  const { body } = await coordinator.admin('GET', '/v1/clusters/sockets/status');
-  assert.equal(body.nodes.alice.state, 'lost');
-  const next = await alice.connect();
-  assert.equal((await next.ask(alice.report())).problem, undefined);
+  assert.equal((await bob.signedPost('report', bob.report(), nonce)).body.code, 'nonce-stale');
+  const { body } = await coordinator.admin('GET', '/v1/clusters/lost/status');
+  assert.equal(body.nodes.bob.state, 'lost');
+  const next = await bob.connect();
+  assert.equal((await next.ask(bob.report())).problem, undefined);
   next.close();
 });
 
 test('the socket of another incarnation is left open for the decisions to judge', async () => {
   const rightful = await alice.connect();
-  await rightful.ask(alice.report());
+  await rightful.ask(report());
   const { incarnation } = alice;
   alice.incarnation = 'a-clone';
   const clone = await alice.connect();
-  const refused = await clone.ask(alice.report());
+  const refused = await clone.ask(report());
   assert.equal(refused.problem?.code, 'identity-conflict');
   alice.incarnation = incarnation;
-  assert.equal((await rightful.ask(alice.report())).problem, undefined);
+  assert.equal((await rightful.ask(report())).problem, undefined);
   rightful.close();
   clone.close();
 });
@@ -72,7 +77,7 @@ test('a malformed report is answered if it has an id, else it ends the connectio
   const reply = await socket.message((message) => message.id === wrong.id, 'a reply');
   assert.equal(reply.problem.code, 'malformed');
   assert.match(reply.problem.detail, /^leases: /);
-  assert.equal((await socket.ask(alice.report())).problem, undefined);
+  assert.equal((await socket.ask(report())).problem, undefined);
   socket.send('{"type":');
   assert.equal((await socket.closed).code, 1007);
 });
@@ -106,7 +111,7 @@ test('binary messages are refused', async () => {
 
 test('a node is woken through its socket and its long poll', async () => {
   const socket = await alice.connect();
-  await socket.ask(alice.report());
+  await socket.ask(report());
   let answered = false;
   const waiting = alice.signedPost('wait', {}).finally(() => {
     answered = true;
