@@ -168,7 +168,7 @@ async function announce(endpoint: Endpoint, data: string): Promise<void> {
 async function follow(socketPath: string, token: string, of: StandbyOf, signal: AbortSignal): Promise<void> {
   const { standBy } = await import('./standby.ts');
   log(
-    `is a standby of ${of.url.href}: it replicates all clusters, and serves no node until \`holdfast coordinator adopt\``,
+    `this coordinator is a standby of ${of.url.href}: it replicates all clusters, and serves no node until \`holdfast coordinator adopt\``,
   );
   const from = { url: of.url, token: of.token ?? token };
   const to = { url: new URL('http://localhost/'), socketPath, token };

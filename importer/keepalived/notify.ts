@@ -94,11 +94,17 @@ export function readNotify(context: Context, hasAddress: boolean): Pick<WrittenR
   const isUsed = (commands: ReadonlyMap<string, string>) => [...commands.values()].some((command) => command !== '');
   const onStart = isUsed(starts) || (!hasAddress && isUsed(stops)) ? script('master', starts) : undefined;
   const onStop = isUsed(stops) ? script('backup', stops) : undefined;
-  for (const part of bundle.parts) reportScripts(part, context, hasAddress, onStart, onStop);
+  for (const part of bundle.parts) reportScripts(part, { onStart, onStop, hasAddress }, context);
   return { onStart, onStop: onStop && hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop };
 }
 
-function reportScripts(part: Part, { note }: Context, hasAddress: boolean, onStart?: string, onStop?: string): void {
+interface Hooks {
+  readonly onStart: string | undefined;
+  readonly onStop: string | undefined;
+  readonly hasAddress: boolean;
+}
+
+function reportScripts(part: Part, { onStart, onStop, hasAddress }: Hooks, { note }: Context): void {
   const start = hasAddress
     ? `onStart: ${onStart}; the timeout is 20s, its background processes stop with the group, and its exit code is still ignored`
     : `onStart: ${onStart}; the timeout is 20s, and a failure is retried, then on another node; the guard cannot undo the script, so a provider’s address stays on an unresponsive node until the next owner claims it`;

@@ -58,12 +58,20 @@ export function reportRemaining(
 function reportMembers(syncGroup: Statement, instances: ReadonlySet<string>, draft: DraftBuilder): Set<Statement> {
   const direct = new Set(syncGroup.block);
   const members = new Set<Statement>();
-  const bare = 'it moves with the others; keepalived 2 ignores it outside `group { }`';
-  for (const { name, entry } of membersOf(syncGroup))
-    if (instances.has(name)) {
-      members.add(entry);
-      if (direct.has(entry)) draft.note(entry.at, name, 'differently', bare);
-    } else if (!direct.has(entry)) draft.note(entry.at, name, 'not needed', 'there is no such instance');
+  for (const { name, entry } of membersOf(syncGroup)) {
+    if (!instances.has(name)) {
+      if (!direct.has(entry)) draft.note(entry.at, name, 'not needed', 'there is no such instance');
+      continue;
+    }
+    members.add(entry);
+    if (direct.has(entry))
+      draft.note(
+        entry.at,
+        name,
+        'differently',
+        'it moves with the others; keepalived 2 ignores it outside `group { }`',
+      );
+  }
   return members;
 }
 

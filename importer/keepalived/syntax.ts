@@ -22,8 +22,6 @@ interface Open extends Statement {
 /** A brace, or a word with optional quoted parts and `${NAME}`. An unclosed quote ends with the line. */
 const TOKEN = /[{}]|(?:\$\{\w+\}|[^\s{}"']|"(?:[^"\\]|\\.?)*"?|'[^']*'?)+/gs;
 
-/** Jinja and ERB. */
-const PLACEHOLDER = /\{\{|^\{%|<%/;
 /** keepalived 1 needed no blank before a quote. */
 const GLUED = /^(?:script|notify(?:_\w+)?)(?=")/;
 
@@ -50,8 +48,7 @@ export function parse(lines: readonly Word[], budget: Budget): Statement[] {
     return statement;
   };
   for (const { text, at } of lines) {
-    if (PLACEHOLDER.test(text) && PLACEHOLDER.test(text.replace(/"[^"]*"|'[^']*'/g, '')))
-      throw new ImportError('this is a template with placeholders', 'import the file that is deployed on the node', at);
+    if (text.includes('{{') || text.startsWith('{%') || text.includes('<%')) refuseTemplate(text, at);
     if (/^(<{7}|>{7}) /.test(text))
       throw new ImportError('this is a merge conflict marker', 'import the file that is deployed on the node', at);
     let tokens: string[] = [];
@@ -85,6 +82,11 @@ export function parse(lines: readonly Word[], budget: Budget): Statement[] {
       unclosed.at,
     );
   return top;
+}
+
+function refuseTemplate(text: string, at: Span): void {
+  if (!/\{\{|^\{%|<%/.test(text.replace(/"[^"]*"|'[^']*'/g, ''))) return;
+  throw new ImportError('this is a template with placeholders', 'import the file that is deployed on the node', at);
 }
 
 /** If a keyword is repeated, the last occurrence wins. */

@@ -58,7 +58,8 @@ const rangeText = (lines: readonly number[]) => (lines.length === 1 ? `${lines[0
 function runsOf(passages: readonly Passage[], keyOf: (passage: Passage) => string | undefined) {
   const runs: [Passage, ...Passage[]][] = [];
   for (const passage of passages) {
-    const [run, key] = [runs.at(-1), keyOf(passage)];
+    const run = runs.at(-1);
+    const key = keyOf(passage);
     if (run !== undefined && key !== undefined && key === keyOf(run[0])) run.push(passage);
     else runs.push([passage]);
   }

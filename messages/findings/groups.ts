@@ -103,14 +103,14 @@ export const GROUP_FINDINGS = {
     },
     text: ({ node, unheardMs, until, reason }, { name, verb }) => ({
       predicate: `${verb('was', 'were')} left unmanaged on ${node}, which has not reported for ${formatElapsed(unheardMs)}`,
-      cause: `it may run there still${until === undefined ? '' : `, and is not touched until ${until} (${reason})`}`,
+      cause: `it may still run there${until === undefined ? '' : `, and is not touched until ${until} (${reason})`}`,
       fix: run('why', name),
     }),
     summary: 'without contact',
     redundant: ({ owner }) => owner?.silent === true,
     doctor({ group }, { node, unheardMs }) {
       const silence = `which has not answered for ${(unheardMs / 1_000).toFixed(1)} s`;
-      const unmanaged = group.state === 'waiting' ? ', and may run there still, because it is unmanaged' : '';
+      const unmanaged = group.state === 'waiting' ? ', and may still run there, because it is unmanaged' : '';
       return { detail: `was last reported running on ${node}, ${silence}${unmanaged}` };
     },
     blocksUpgrade: unlessServed,

@@ -110,7 +110,7 @@ export const NODE_FINDINGS = {
       if (note !== undefined) return { detail: `${note}; ${detail}`, fix: startOn(name) };
       return {
         detail,
-        fix: `power it on, check its network; ${startOn(name)}; if it is permanently gone: holdfast node remove ${name}`,
+        fix: `power it on, check its network; ${startOn(name)}; if the node is permanently gone: holdfast node remove ${name}`,
       };
     },
     blocksUpgrade: ({ name }) => cannotTakeOver(name),
@@ -271,5 +271,5 @@ const startOn = (node: string) => `on ${node}: ${START_AGENT}, or holdfast agent
 
 const cannotTakeOver = (node: string) => ({
   detail: 'does not report, so it could not take over',
-  fix: `start it; or, if it is permanently gone: holdfast node remove ${node}`,
+  fix: `start it; or, if the node is permanently gone: holdfast node remove ${node}`,
 });

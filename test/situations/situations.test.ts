@@ -355,7 +355,7 @@ const SITUATIONS: Record<string, Situation> = {
     },
     afterMs: 60_000,
     status: 'DEGRADED: 1 of 1 group without contact (…), 1 of 1 group paused (…), 1 of 3 nodes lost (…)…',
-    check: '1 …; db was left unmanaged on alice, which has not reported for 1m 00s: it may run there still, …',
+    check: '1 …; db was left unmanaged on alice, which has not reported for 1m 00s: it may still run there, …',
     why: 'db was last reported running on alice, epoch 1; alice has not answered for 1m 00s, and may still run it\n  paused until …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …may still run it; …'],
     doctor: [
@@ -374,7 +374,7 @@ const SITUATIONS: Record<string, Situation> = {
     },
     afterMs: 60_000,
     status: 'DEGRADED: 1 of 1 group without contact (…), 1 of 3 nodes in maintenance (…), 1 of 3 nodes lost (…)…',
-    check: '1 …; db was left unmanaged on alice, …: it may run there still, and is not touched until … (a new disk)',
+    check: '1 …; db was left unmanaged on alice, …: it may still run there, and is not touched until … (a new disk)',
     why: 'db was last reported running on alice, …, and may still run it\n  alice is in maintenance until … (a new disk): …',
     webhook: ['shop: node.lost alice: …', 'shop: group.waiting db: …'],
     doctor: [

@@ -246,7 +246,8 @@ export class Agents extends RpcTarget {
 
   /** C7: adopts a member that joined after the coordinator's data was saved. */
   #recall({ engine }: Open, { sender: { node }, recall }: Extract<Verified, { ok: true }>): Refused | undefined {
-    return recall && engine.perform({ type: 'recall', node, publicKey: recall.publicKey, since: recall.since }).refused;
+    if (recall === undefined) return undefined;
+    return engine.perform({ type: 'recall', node, publicKey: recall.publicKey, since: recall.since }).refused;
   }
 
   /** The node's proof of membership, to present to a coordinator that is restored from older data. */

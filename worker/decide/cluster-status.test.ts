@@ -77,7 +77,7 @@ test('a violation names its node only once', () => {
   for (const node of ['bob', 'alice']) cluster.handle({ type: 'node-standby', node, operation: node });
   cluster.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
   equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'standby');
-  match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /^alice .*; bob /);
+  match(statusOf(cluster.state, cluster.now).groups.db?.reason ?? '', /^alice (?!.*alice).*; bob (?!.*bob)/);
   const valid = {
     node: 'bob',
     eligible: false,

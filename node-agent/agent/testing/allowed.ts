@@ -250,7 +250,7 @@ const REQUEST =
   /^GET \/[!-~]* HTTP\/1\.1\r\nHost: [A-Za-z0-9.:_[\]-]+\r\nUser-Agent: holdfast-check\r\nAccept: \*\/\*\r\nAccept-Encoding: identity\r\nConnection: close\r\n\r\n$/;
 
 function connectionViolation(action: Connected): string | undefined {
-  if (action.kind === 'send') return REQUEST.test(action.text) ? undefined : 'it sent data other than one request';
+  if (action.kind === 'send') return REQUEST.test(action.text) ? undefined : 'the agent sent data other than one request';
   const { host, port, from } = action;
   if (isIP(host) === 4 && host.startsWith('127.')) return undefined;
   if (host === '::1') return undefined;
@@ -299,7 +299,7 @@ function systemdTrouble({ call }: Extract<MachineAction, { kind: 'systemd' }>): 
     case 'GetAll': {
       const unit = unitAt(call.path);
       // a need may ask of any service whether it is active
-      return /^[A-Za-z0-9:_.@\\-]+\.service$/.test(unit) && unit.length < 256 ? undefined : `it queried ${unit}`;
+      return /^[A-Za-z0-9:_.@\\-]+\.service$/.test(unit) && unit.length < 256 ? undefined : `the agent queried ${unit}`;
     }
     default:
       return ['Get', 'Reload', 'Subscribe', 'Hello', 'AddMatch'].includes(call.member) ? undefined : call.member;

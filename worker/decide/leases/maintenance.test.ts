@@ -202,7 +202,7 @@ describe('no node is granted a group', () => {
         },
       ]);
       equal(shown(cluster)?.reasonCode, 'maintenance');
-      match(shown(cluster)?.reason ?? '', /alice/);
+      match(shown(cluster)?.reason ?? '', /alice.*maintenance/);
     }
     equal(claim(forced.cluster, 'alice'), 'never');
     forced.cluster.handle(ready());

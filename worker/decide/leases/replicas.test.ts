@@ -347,6 +347,7 @@ describe('a split brain', () => {
       /alice is Primary, UpToDate, generation C0+1:A0+, 64 KiB written.*; bob is Secondary, UpToDate, was Primary when it last wrote, generation B0+1:A0+/,
     );
     deepEqual([event?.code, event?.params?.name], ['copy.split-brain', 'r0']);
+    match(event?.detail ?? '', /resolve-split-brain r0/);
     deepEqual(rules(cluster, 'bob'), ['split-brain']);
     cluster.renew('alice', 1, {
       copies: [apart('alice', 'bob', 'C000000000000001', { role: 'Primary', disk: 'Failed' })],

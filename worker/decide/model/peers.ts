@@ -27,7 +27,6 @@ export function peersOf({ durable: { nodes } }: ClusterState, node: string): Pee
 }
 
 /** A short hash that distinguishes versions of a text. Not cryptographic. */
-
 function fingerprint(text: string): string {
   // FNV-1a, 64 bits
   let hash = 0xcbf29ce484222325n;

@@ -28,7 +28,7 @@ describe('after', () => {
     const { grants, refused } = cluster.report('alice', { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] });
     deepEqual(grants, []);
     partialDeepStrictEqual(cluster.decision?.reasons, [{ rule: 'waits-for', group: 'app', state: 'waiting' }]);
-    match(refused[0]?.reason ?? '', /app.*db/);
+    match(refused[0]?.reason ?? '', /app, .*waiting \(for db, /);
   });
 
   test('a starting dependency is not up, but a degraded one is', () => {

@@ -279,13 +279,23 @@ function maxNearWeight(state: ClusterState, name: string): number {
 
 function nearWeights(state: ClusterState, name: string, node: string, now: number, projection: Projection): Reason[] {
   return entriesOf(state, name).flatMap(({ group, not = false }, index, { length }): Reason[] => {
-    const nodes = isPlacedBefore(state, group, name)
-      ? plannedNodes(projection, group)
-      : [steadyNode(state, group, now)].filter((one) => one !== undefined);
+    const nodes = nodesSeen(state, name, group, now, projection);
     if (nodes.length === 0 || nodes.includes(node) === not) return [];
     const entry = `${not ? 'away from' : 'near'} ${group}`;
     return [{ rule: 'prefer', entry, near: group, weight: NEAR * (length - index) }];
   });
+}
+
+function nodesSeen(
+  state: ClusterState,
+  name: string,
+  other: string,
+  now: number,
+  projection: Projection,
+): readonly string[] {
+  if (isPlacedBefore(state, other, name)) return plannedNodes(projection, other);
+  const node = steadyNode(state, other, now);
+  return node === undefined ? [] : [node];
 }
 
 /** True if the entry closes a cycle. It may prevent a failback but never causes one: the groups would oscillate. */

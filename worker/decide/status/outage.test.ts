@@ -172,7 +172,7 @@ test('status warns that a stopped group may still run on a silent owner', () => 
   const { state, reason, reasonCode } = statusOf(cluster.state, cluster.now).groups.db ?? {};
   equal(state, 'stopped');
   equal(reasonCode, 'stop-unconfirmed');
-  match(reason ?? '', /alice/);
+  match(reason ?? '', /alice has not reported/);
   cluster.report('alice', { incarnation: 'alice-2' });
   equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'group-stopped');
 });

@@ -155,8 +155,10 @@ function whyNoTakeover(
   abstaining: readonly string[],
   now: number,
 ): OutageCause {
-  const fix = `only \`holdfast confirm-dead ${lease.owner}\` frees the group`;
-  if (isAbandoned(lease)) return outageCause('owner-left', `${lease.owner} has left the cluster; ${fix}`);
+  if (isAbandoned(lease)) {
+    const fix = `only \`holdfast confirm-dead ${lease.owner}\` frees the group`;
+    return outageCause('owner-left', `${lease.owner} has left the cluster; ${fix}`);
+  }
   if (abstaining.length === 0) return whyAlone(state, group, lease, now);
   const [abstain, them] = abstaining.length === 1 ? ['abstains', 'it'] : ['abstain', 'them'];
   // With `requires: uplink` the owner never contacts its voters.
