@@ -41,6 +41,7 @@ test('a group that was left running is granted to nobody after its pause, until 
   cluster.tickAfter(400 * DAY_MS, ['bob']);
   const reply = replySchema.parse(cluster.claim('bob', { seenForMs: 400 * DAY_MS }));
   deepEqual(reply.grants, []);
+  equal(statusOf(cluster.state, cluster.now).groups.db.reasonCode, 'owner-left');
   match(
     statusOf(cluster.state, cluster.now).groups.db.reason,
     /^alice has left the cluster and may still run it; when it is stopped there, `holdfast confirm-dead alice`; then bob/,

@@ -139,3 +139,14 @@ test('a start of the coordinator changes neither the state of a group nor the or
   cluster.report('bob', { promised: [{ group: 'db', epoch }] });
   deepEqual(seen(), before);
 });
+
+test('a reason that the owner reports takes precedence over a failing check', () => {
+  const cluster = TestCluster.running('alice');
+  const resources = [{ id: 'ip', state: 'running', check: 'failing', reason: 'timeout' }];
+  const codeWith = (reason?: string) => {
+    cluster.renew('alice', 1, { groups: [{ group: 'db', epoch: 1, state: 'running', forMs: 0, resources, reason }] });
+    return statusOf(cluster.state, cluster.now).groups.db?.reasonCode;
+  };
+  equal(codeWith(), 'check-failing');
+  equal(codeWith('ip was restarted'), 'owner-reported');
+});

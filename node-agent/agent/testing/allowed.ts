@@ -250,7 +250,8 @@ const REQUEST =
   /^GET \/[!-~]* HTTP\/1\.1\r\nHost: [A-Za-z0-9.:_[\]-]+\r\nUser-Agent: holdfast-check\r\nAccept: \*\/\*\r\nAccept-Encoding: identity\r\nConnection: close\r\n\r\n$/;
 
 function connectionViolation(action: Connected): string | undefined {
-  if (action.kind === 'send') return REQUEST.test(action.text) ? undefined : 'the agent sent data other than one request';
+  if (action.kind === 'send')
+    return REQUEST.test(action.text) ? undefined : 'the agent sent data other than one request';
   const { host, port, from } = action;
   if (isIP(host) === 4 && host.startsWith('127.')) return undefined;
   if (host === '::1') return undefined;

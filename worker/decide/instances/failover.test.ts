@@ -3,6 +3,7 @@ import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
+import { statusOf } from '../cluster-status.ts';
 import { withDurable, withGroup, withNode } from '../model/records.ts';
 import { reasonOf, ruled, stateOf } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase, databaseDocument, PROBING_CAPABILITIES } from '../testing/database.ts';
@@ -18,6 +19,7 @@ test('a standby that never replicated is no successor, whatever its score', () =
   match(cluster.move('bob'), /not seen to replicate/);
   cluster.until(() => cluster.status('pg').state === 'degraded');
   match(cluster.summary('pg'), /on bob does not replicate from alice: it has no link/);
+  equal(cluster.status('pg').reasonCode, 'replication-unhealthy');
   const nodes = Object.values(cluster.status('pg').everywhere?.nodes ?? {});
   deepEqual(
     nodes.map(({ score, replication }) => `${score} ${replication?.state}`),
@@ -431,6 +433,7 @@ test('Galera without a quorum is failed, and is bootstrapped on the newest copy 
     });
   cluster.runLong(FAILOVER_SECONDS * 1_000);
   equal(stateOf(cluster, 'sql'), 'failed');
+  equal(statusOf(cluster.state, cluster.now).groups.sql?.reasonCode, 'no-quorum');
   match(reasonOf(cluster, 'sql'), /carol may have newer writes.*`holdfast move sql --to bob --accept-risk=/);
   equal(view()?.replication?.restart, undefined);
 

@@ -75,6 +75,7 @@ test('a document waits for a standby that does not catch up, and status says so'
   cluster.handle(apply(WITHOUT_ALICE, WITHOUT_ALICE));
   cluster.runSeconds(35);
   match(cluster.summary(), /^degraded: .*keeps running here until a standby has caught up: bob did not catch up/);
+  equal(cluster.status('db').reasonCode, 'awaits-standby');
   cluster.standbys({ link: 'up' });
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);

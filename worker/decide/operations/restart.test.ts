@@ -4,6 +4,7 @@ import type { Operation } from '../../../schemas/api/api.ts';
 import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { Restart } from '../../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../../schemas/wire/report.ts';
+import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
 import { TestCluster } from '../testing/cluster.ts';
@@ -45,6 +46,7 @@ describe('a restart', () => {
     equal(cluster.state.durable.operations.op?.state, 'running', 'it still runs as before');
     deepEqual(orderOf(cluster, groupsOf('starting')), { count: last(cluster) });
     match(cluster.state.durable.operations.op?.progress ?? '', /alice is restarting it/);
+    equal(statusOf(cluster.state, cluster.now).groups.db?.reasonCode, 'restarting');
     renew(cluster, groupsOf('running', last(cluster)));
     deepEqual([ended(cluster)?.state, ended(cluster)?.progress], ['succeeded', 'runs on alice']);
     equal(orderOf(cluster), undefined);

@@ -6,6 +6,7 @@ import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { config, TestCluster } from '../testing/cluster.ts';
 import { ruled } from '../testing/cluster-with-agents.ts';
+import { withPlace } from './coordinator-place.ts';
 
 const { leaseMs, takeoverMs } = LEASE_PROFILES.default;
 const endpoint = { addresses: ['198.51.100.1'], port: 7480, key: 'A'.repeat(43) };
@@ -213,4 +214,10 @@ test('a voter that has just returned makes the result `settling`', () => {
   equal(outage(cluster).settling, undefined);
   for (const node of ['bob', 'carol']) cluster.report(node, { endpoint });
   deepEqual([outage(cluster).survives, outage(cluster).settling], [false, true]);
+});
+
+test('a group whose owner hosts the coordinator has no takeover', () => {
+  const { state, now } = running(TestCluster.running('alice'), true);
+  const { takeover, reasonCode } = withPlace(statusOf(state, now), { node: 'alice' }).groups.db?.outage ?? {};
+  deepEqual([takeover, reasonCode], [false, 'hosts-coordinator']);
 });
