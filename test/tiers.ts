@@ -35,10 +35,11 @@ export const SLOW: Tier = {
     'worker/cluster/incident-records.test.ts',
     'worker/decide/instances/{chained-replication,documents}.test.ts',
     'worker/decide/forecast/forecast.test.ts',
+    'worker/decide/{placement/needs,reconcile/rollout}.test.ts',
     'worker/routes/{bad-input,openapi,simulate}.test.ts',
     'scripts/{package,packaging/install}.test.ts',
     'node-agent/agent/hostile-coordinator.test.ts',
-    'cli/completion/shells.test.ts',
+    'cli/{command-suggestions,completion/shells}.test.ts',
   ],
 };
 
@@ -47,6 +48,7 @@ export const GUARD: Tier = { files: below('node-agent/guard') };
 
 const PURE_FOLDERS = below(
   'worker/decide/instances',
+  'worker/decide/{placement,reconcile}',
   'worker/decide/forecast',
   'worker/decide',
   'schemas',
