@@ -42,7 +42,7 @@ export const UNLEASED: readonly Mutant[] = [
     check: [RUN_TEST, 'an idle probe is ignored once the group is to run here'],
   },
   {
-    name: 'first-owner/looked',
+    name: 'first-owner/probed',
     rule: 'C2',
     guard: 'the first grant of a group waits until its nodes have probed it',
     edit: force(true),

@@ -33,7 +33,7 @@ export function initialProbeBlocker(state: ClusterState, group: GroupRecord, now
     const isProbing = live.found[group.name] === undefined || awaitsNeedsReport(state, group.name, node);
     return isProbing && lostSince(state, node, now) === undefined;
   });
-  // mutant: first-owner/looked
+  // mutant: first-owner/probed
   return waitingFor.length === 0 ? undefined : { rule: 'instance-new', waitingFor, remainingMs, looking: true };
 }
 

@@ -70,6 +70,10 @@ playExample(
       const isAccepted = async () => (await cluster.lab.client.exec(request, { input })).code === 0;
       await until(isAccepted, { deadlineMs: 20_000, what: 'access' });
     };
+    // The address goes to the server that passes its check first, which may be bob's.
+    await cluster.healthy('address');
+    if ((await cluster.status()).groups.address?.owner !== 'alice')
+      await cluster.product.mustCli(['move', 'address', '--to', 'alice']);
     await addressOn(cluster, VIP, 'alice');
     await cluster.healthy('address');
     await accepted();

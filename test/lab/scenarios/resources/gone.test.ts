@@ -84,6 +84,9 @@ clusterTest(
       await both(cluster, 'bob');
       for (const group of groups) {
         await gone(alice, group);
+        // A restarted agent may repeat the stop when it reconnects, and reports the orphan only after a grace period.
+        await cluster.healthy(group);
+        await until(() => pidsOf(alice, 'sleep').length === 0, { deadlineMs: 30_000, what: 'alice’s stops to end' });
         // wait until the agent has reported the stop too
         await cluster.healthy(group);
         await cluster.product.mustCli(['move', group, '--to', 'alice', '--wait', '60s'], { deadlineMs: 70_000 });
