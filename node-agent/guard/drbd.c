@@ -172,7 +172,7 @@ static void read_role(struct nlmsghdr *m, void *context)
   if (!is_about(m, p->name))
     return;
   size_t length;
-  // mutant: disarm-first/role-unsaid
+  // mutant: disarm-first/role-unreported
   uint32_t role = R_PRIMARY; /* a resource that reports no role counts as Primary */
   const char *value = field(m, DRBD_NLA_RESOURCE_INFO, RES_ROLE, &length);
   if (value != NULL && length == sizeof role)

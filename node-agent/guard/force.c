@@ -105,7 +105,7 @@ int64_t fired_sweep(int64_t now)
     if (g->state != GROUP_FIRED)
       continue;
     if (g->sweep_at_ms <= now)
-      sweep(g); // mutant: fuse/looks-on
+      sweep(g); // mutant: fuse/keeps-probing
     next = earlier(next, g->sweep_at_ms);
   }
   return next;

@@ -73,7 +73,7 @@ export class GuardedLeases {
       if (error instanceof GuardError && error.code === 'watchdog') this.#options.onNotArmed?.(error.message);
       throw error;
     }
-    await this.#options.leaseEnds?.sync(group, epoch); // mutant: watchdog/told-first
+    await this.#options.leaseEnds?.sync(group, epoch); // mutant: watchdog/reported-first
     await this.#holdCgroup(group); // mutant: arm-first/cgroup
   }
 
@@ -94,7 +94,7 @@ export class GuardedLeases {
 
   /** P1: stores a promise in the guard, which must precede the reply. @throws GuardError. */
   promise({ group, epoch, owner, untilMs }: Extract<KeepEffect, { kind: 'promise' }>): Promise<void> {
-    return this.#options.guard.promise({ group, epoch, owner, untilMs }); // mutant: guard-keeps-promise/told
+    return this.#options.guard.promise({ group, epoch, owner, untilMs }); // mutant: guard-keeps-promise/reported
   }
 
   /** Adopts an armed lease: kills the previous agent's operations, and registers the cgroup with the guard. */
@@ -159,7 +159,7 @@ export class GuardedLeases {
         if (error.code === 'unknown' || error.code === 'epoch') return { is: 'closed' };
         if (error.code !== 'held')
           return this.#options.guardIsDead() ? { is: 'closed' } : { is: 'unsure', why: error.message };
-        // mutant: release-stopped/told
+        // mutant: release-stopped/reported
         if (attempt === 2)
           return { is: 'held', what: `the guard still finds a resource after the group was stopped: ${error.message}` };
       }

@@ -152,7 +152,7 @@ export class SentAsks {
     if (question.state === 'answered') return { is: 'duplicate' }; // mutant: replayed-answer
     asked.session = answer.session;
     asked.unansweredMs = undefined;
-    // mutant: replayed-answer/unheard
+    // mutant: replayed-answer/no-contact
     if (!answer.unheard) {
       question.state = 'answered';
       return { is: 'answer' };

@@ -308,7 +308,7 @@ export class Peers {
         this.#drop('replayed', source);
         break;
       case 'unheard':
-        this.#answer(ask, { unheard: true, promised: [], refused: [] }, source); // mutant: replayed-ask/unheard
+        this.#answer(ask, { unheard: true, promised: [], refused: [] }, source); // mutant: replayed-ask/no-contact
         break;
       case 'fresh':
         this.#recordContact(ask.from, source, nowMs);

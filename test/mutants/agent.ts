@@ -190,7 +190,7 @@ export const AGENT: readonly Mutant[] = [
     check: [LOOP_TEST, 'is not reported while the guard still finds a holding'],
   },
   {
-    name: 'release-stopped/told',
+    name: 'release-stopped/reported',
     rule: 'O5, 0005',
     guard: 'a holding that the guard still finds after three probes counts as held',
     edit: set('then > value', "{ is: 'closed' }"),

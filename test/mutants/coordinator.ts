@@ -258,7 +258,7 @@ export const COORDINATOR: readonly Mutant[] = [
     check: [LEASE_TEST, 'after the wait does not call older promises void'],
   },
   {
-    name: 'void-by-release/told',
+    name: 'void-by-release/reported',
     rule: 'P2, P4',
     guard: 'candidates are notified of a release only if there was one',
     edit: set('value', '$(then > receiver)?.epoch ?? null'),

@@ -41,7 +41,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     check: [TEST, 'demotes all volumes of DRBD 9 by resource name'],
   },
   {
-    name: 'fuse/role-told',
+    name: 'fuse/role-reported',
     rule: 'O4, 0016',
     guard: 'the guard knows of the role before DRBD is promoted',
     edit: remove('argument 1 > element 1'),
@@ -57,7 +57,7 @@ export const DRBD_ROLE: readonly Mutant[] = [
     check: [TEST, NEITHER],
   },
   {
-    name: 'disarm-first/role-unsaid',
+    name: 'disarm-first/role-unreported',
     rule: '0005, 0016',
     guard: 'a resource that reports no role counts as Primary',
     edit: set('value', '0'),

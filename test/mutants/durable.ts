@@ -16,7 +16,7 @@ export const DURABLE: readonly Mutant[] = [
     check: [LOOP_TEST, 'is answered when its epoch is on disk and the guard has it'],
   },
   {
-    name: 'guard-keeps-promise/told',
+    name: 'guard-keeps-promise/reported',
     rule: 'P1, guard',
     guard: 'every promise is stored in the guard',
     edit: set('value', 'Promise.resolve()'),

@@ -14,7 +14,7 @@ export const EVERYWHERE: readonly Mutant[] = [
     check: [TEST, 'a group that ran everywhere gets an owner when every node has stopped it'],
   },
   {
-    name: 'everywhere/things',
+    name: 'everywhere/keys',
     rule: 'C8',
     guard: 'a resource that leaves an everywhere group starts elsewhere only when every node has released it',
     edit: remove('body > body'),

@@ -98,7 +98,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     check: [RESTORED_TEST, 'a later report removes no keys, because a configuration may be in flight'],
   },
   {
-    name: 'old-data/untold',
+    name: 'old-data/unreported',
     rule: 'C8',
     guard: 'a node is sent no configuration before it has reported its exclusive keys',
     edit: set('value', '$(left) !== undefined'),

@@ -82,7 +82,7 @@ export const GUARD: readonly Mutant[] = [
     check: [FIRING_TEST, 'is clean only after a probe finds no holding'],
   },
   {
-    name: 'fuse/looks-on',
+    name: 'fuse/keeps-probing',
     rule: 'O4',
     guard: 'the guard keeps probing until the group is disarmed',
     edit: set('condition', '$() && !g->clean'),

@@ -252,7 +252,7 @@ export const KEEPER: readonly Mutant[] = [
     check: [REPORTS, 'restarts with a newer renewal, received by'],
   },
   {
-    name: 'wait-claimant/told',
+    name: 'wait-claimant/reported',
     rule: 'C2',
     guard: 'the claimant also restarts its wait at a renewal that the coordinator pushes',
     edit: remove('property sinceMs'),
@@ -284,7 +284,7 @@ export const KEEPER: readonly Mutant[] = [
     check: [PROMISES, 'reports the promise instead of claiming, and claims as soon as it expires'],
   },
   {
-    name: 'lease-length/told',
+    name: 'lease-length/reported',
     rule: '0002',
     guard: 'the reported lease shrinks only as fast as the earlier deadlines expire',
     edit: keep('value', 'argument 1'),

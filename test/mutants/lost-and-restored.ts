@@ -267,7 +267,7 @@ export const LOST_AND_RESTORED: readonly Mutant[] = [
     check: [HISTORY_TEST, 'is not brought back by a report that was overtaken'],
   },
   {
-    name: 'enter-owner/heard',
+    name: 'enter-owner/reported',
     rule: 'C7',
     guard: 'no later epoch is believed while the recorded owner is reporting',
     edit: remove(),

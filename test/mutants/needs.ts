@@ -38,7 +38,7 @@ export const NEEDED: readonly Mutant[] = [
     check: [TEST, 'a node whose last probe failed does not replace the owner: both may have lost the same gateway'],
   },
   {
-    name: 'needs/mends',
+    name: 'needs/repairs',
     rule: 'needs',
     guard: 'an owner whose last probe succeeded keeps the group',
     edit: remove('condition > operand 2'),

@@ -85,7 +85,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     check: [REPLAY_TEST, 'a question repeated after its listener has started again promises nothing'],
   },
   {
-    name: 'replayed-ask/unheard',
+    name: 'replayed-ask/no-contact',
     rule: REPLAY,
     guard: 'a request outside the session gets the session id, but no promise',
     edit: set(
@@ -153,7 +153,7 @@ export const PEER_MESSAGES: readonly Mutant[] = [
     check: [SESSIONS_TEST, 'is answered no later than its lease ends'],
   },
   {
-    name: 'replayed-answer/unheard',
+    name: 'replayed-answer/no-contact',
     rule: REPLAY,
     guard: 'the rejection of a request’s session does not count as a reply',
     edit: force(true),

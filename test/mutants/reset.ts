@@ -43,7 +43,7 @@ export const RESET_BY_GUARD: readonly Mutant[] = [
     check: [TEST, 'always lets the watchdog expire after firing for a group that needs a reset'],
   },
   {
-    name: 'watchdog/told-first',
+    name: 'watchdog/reported-first',
     rule: 'O4',
     guard: 'the guard knows that only a reset ends a group before the group starts',
     edit: remove(),

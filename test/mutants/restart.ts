@@ -91,7 +91,7 @@ export const RESTART: readonly Mutant[] = [
     check: [RUN_TEST, 'without a lease is stopped by force, all at once: another node may already run it'],
   },
   {
-    name: 'restart-stops/looked',
+    name: 'restart-stops/probed',
     rule: 'P3',
     guard: 'a group counts as down only when all its resources were probed',
     edit: remove('condition > operand 1'),

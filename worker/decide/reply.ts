@@ -100,7 +100,7 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
 }
 
 function hasReported({ volatile }: ClusterState, { node }: Report): boolean {
-  return volatile.nodes[node]?.hasReportedKeys === true; // mutant: old-data/untold
+  return volatile.nodes[node]?.hasReportedKeys === true; // mutant: old-data/unreported
 }
 
 /** The newest renewals of these groups, for a node that might take them over. */
@@ -183,7 +183,7 @@ function observations(state: ClusterState, report: Report, now: number): Observa
       group: name,
       renewal: origin?.id ?? null,
       claim: mayClaim(state, group, report, now),
-      released: group.lease?.released === true ? group.lease.epoch : null, // mutant: void-by-release/told
+      released: group.lease?.released === true ? group.lease.epoch : null, // mutant: void-by-release/reported
       waitMs: group.lease === null ? 0 : takeoverMs(group.lease, timingOf(state)),
       ...(keepsOrphans(state, group, report.node, now) ? { handsOff: true } : {}),
       ...(isFirstOwner(group, report) ? { first: true } : {}), // mutant: first-owner/own

@@ -112,7 +112,7 @@ export function stopTimeoutMs(state: RunState, resource: RunResource, method: 's
 export function bringDown(before: RunState, nowMs: number): RunOutcome {
   const state = { ...before, resources: before.resources.map(withoutRestart) };
   const step = state.want === 'down-now' ? stopAllNow(state, nowMs) : stopInOrder(state, nowMs);
-  if (!allStopped(step.state) || step.state.downSent) return step; // mutant: restart-stops/looked
+  if (!allStopped(step.state) || step.state.downSent) return step; // mutant: restart-stops/probed
   // a new declaration takes effect first: its new resources must be probed before the group counts as down
   if (step.state.next !== undefined) return step;
   return {

@@ -110,7 +110,7 @@ export function onRenewals(state: KeepState, renewals: Renewals['renewals'], now
   for (const { group, renewal } of renewals) {
     const known = observed[group];
     if (known === undefined || known.renewal === renewal) continue;
-    // mutant: wait-claimant/told
+    // mutant: wait-claimant/reported
     observed[group] = { ...known, renewal, prepared: false, sinceMs: nowMs + CLOCK_GRANULARITY_MS };
   }
   return { ...state, observed };

@@ -280,7 +280,7 @@ function sentMs(state: KeepState, nowMs: number): number {
  */
 function longestLeaseMs(state: KeepState, nowMs: number): number {
   const remaining = Object.values(state.leases).map((lease) => lease.deadlineMs - nowMs);
-  return Math.max(state.timing.leaseMs, ...remaining); // mutant: lease-length/told
+  return Math.max(state.timing.leaseMs, ...remaining); // mutant: lease-length/reported
 }
 
 function onReply(before: KeepState, reply: Reply, nowMs: number): KeepOutcome {

@@ -78,7 +78,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   }
 
   holdings(): Promise<readonly Holding[]> {
-    return Promise.resolve([{ kind: 'drbd', resource: this.#name }]); // mutant: fuse/role-told
+    return Promise.resolve([{ kind: 'drbd', resource: this.#name }]); // mutant: fuse/role-reported
   }
 
   protected async runProbe({ signal }: ProbeOptions): Promise<Probe> {

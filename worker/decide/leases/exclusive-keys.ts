@@ -78,7 +78,7 @@ export function isOver(state: ClusterState, group: GroupRecord, now: number): bo
 const removedKeys = memoized((state, _all, now): ReadonlyMap<string, CoveredKey> => {
   const left = new Map<string, CoveredKey>();
   for (const group of Object.values(state.durable.groups)) {
-    // mutant: everywhere/things
+    // mutant: everywhere/keys
     for (const [owner, { things: keys = NONE }] of Object.entries(group.everywhere?.nodes ?? {}))
       for (const key of missingIn(declaredOn(state, group, owner), keys))
         left.set(key, { key, group: group.name, owner, unleased: true });

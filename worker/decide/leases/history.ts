@@ -175,7 +175,7 @@ export function recordUnknownOwner(before: ClusterState, report: Report, held: H
   // the recorded owner has renewed with this instance, so there is no later one, unless another coordinator runs
   const hasRenewed =
     !isAwaitingNodes(before) && known !== undefined && before.volatile.renewals[held.group] !== undefined;
-  // mutant: enter-owner/heard
+  // mutant: enter-owner/reported
   if (hasRenewed && currentOwner(before, known, now) !== undefined) return { state: before, effects: [] };
   const { node, incarnation, leaseMs } = report;
   const group = known ?? { ...newGroup(held.group, now), ...unknownLease(before.durable, held.group) };

@@ -43,7 +43,7 @@ export function replacement(state: ClusterState, group: GroupRecord, now: number
   if (owner === undefined || group.lease === null) return undefined;
   const ownerStatus = needsStatusOf(state, group.name, owner);
   // if the owner's last probe passed, await the next: a shared gateway does not return on all nodes at once
-  if (ownerStatus.is !== 'unfit' || ownerStatus.wavers === true) return undefined; // mutant: needs/mends
+  if (ownerStatus.is !== 'unfit' || ownerStatus.wavers === true) return undefined; // mutant: needs/repairs
   if (!ownerReports(state, group.lease, now) || isPinnedToOwner(state, group, now)) return undefined;
   // the successor must be able to get its grant at once
   if (staleDataBlocker(state, now) !== undefined) return undefined;
