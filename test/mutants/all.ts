@@ -83,7 +83,7 @@ export const EXEMPT: Readonly<Record<string, Exempt>> = {
   'fuse/agent-first': {
     rule: 'O4',
     guard: 'the agent is killed before its resources are removed, not after',
-    why: 'anything that the agent restores in between is removed by the next probe (`fuse/looks-on`), 20 ms later',
+    why: 'anything that the agent restores in between is removed by the next probe (`fuse/keeps-probing`), 20 ms later',
   },
   'fuse/late-request': {
     rule: 'O4',
