@@ -199,13 +199,17 @@ describe('a guard that takes over', { skip: missing([...TOOLS, 'git', 'tar']), t
     for (let step = 1; ends.at(-1) !== 'took over'; step++) {
       const state = await ask(at.dir, 'state');
       const { code } = replace(at.dir, { LD_PRELOAD: dieAt, DIE_AT: `${step}` });
-      if (isAlive(at.pid)) {
-        assert.equal(await ask(at.dir, 'state'), state);
+      // A killed guard closes its socket before its process is gone.
+      const answer = isAlive(at.pid) ? await ask(at.dir, 'state').catch(() => undefined) : undefined;
+      if (answer !== undefined) {
+        assert.equal(answer, state);
         ends.push('goes on');
         continue;
       }
+      await until('the old guard to exit', () => !isAlive(at.pid));
       ends.push(code === 0 ? 'took over' : 'lost');
       kill(pidOf(at.dir));
+      await until('the lock holder to exit', () => !isAlive(pidOf(at.dir)));
       assert.deepEqual(replace(at.dir), { code: 0, output: '' });
       assert.equal(await ask(at.dir, 'state'), 'incarnation -\nend\n');
       clear(V4);
