@@ -37,6 +37,8 @@ export interface LocalStatus {
   readonly groups: readonly {
     readonly group: string;
     readonly state: string;
+    readonly phase: string | null;
+    readonly resources: readonly { readonly state: string }[];
     readonly epoch: number;
     readonly voters: readonly string[];
     readonly livesOnPromises: boolean;

@@ -4,7 +4,8 @@
  * Covers: node-agent/resources/ocf node-agent/resources/service node-agent/groups node-agent/agent/effects node-agent/leases/guarded-leases node-agent/groups/runner/stop worker/decide/placement/orphans
  */
 import { equal, match, notEqual } from 'node:assert/strict';
-import { type Cluster, type Host, until } from '../../index.ts';
+import { type Cluster, type Host, monotonicMs, until } from '../../index.ts';
+import { localStatus } from '../outage-steps.ts';
 import { clusterTest, pidsOf, step } from '../steps.ts';
 
 const hosts = ['alice', 'bob'];
@@ -65,6 +66,16 @@ const both = async (cluster: Cluster, on: string) => {
 const gone = (host: Host, group: (typeof groups)[number]) =>
   until(async () => !(await has(host, group)), { deadlineMs: 30_000, what: `${host.name} to stop ${group}` });
 
+/** Checks each resource, because a group with a tolerated orphan is `stopped` too. */
+async function stoppedByAgent(host: Host, group: string): Promise<void> {
+  const isStopped = async () => {
+    // a starting agent replies without groups
+    const local = (await localStatus(host))?.groups?.find((one) => one.group === group);
+    return local?.phase === null && local.resources.every(({ state }) => state === 'stopped');
+  };
+  await until(isStopped, { deadlineMs: 30_000, what: `${host.name}’s agent to report ${group} as stopped` });
+}
+
 const options = {
   hosts,
   init: 'systemd',
@@ -85,9 +96,9 @@ clusterTest(
       for (const group of groups) {
         await gone(alice, group);
         // A restarted agent may repeat the stop when it reconnects, and reports the orphan only after a grace period.
-        await cluster.healthy(group);
-        await until(() => pidsOf(alice, 'sleep').length === 0, { deadlineMs: 30_000, what: 'alice’s stops to end' });
-        // wait until the agent has reported the stop too
+        await stoppedByAgent(alice, group);
+        // the first report may have been sent before the stop ended
+        for (let reports = 0; reports < 2; reports++) await cluster.heard('alice', monotonicMs());
         await cluster.healthy(group);
         await cluster.product.mustCli(['move', group, '--to', 'alice', '--wait', '60s'], { deadlineMs: 70_000 });
         equal(await has(cluster.host('bob'), group), false, 'a move waits for the stop');
