@@ -30,7 +30,8 @@ export const SLOW: Tier = {
     'test/sim/{day,forecast,model}.test.ts',
     'test/import/corpus.test.ts',
     'test/{deploy,monitoring}.test.ts',
-    'test/situations/incidents.test.ts',
+    'test/situations/{incidents,situations}.test.ts',
+    'node-agent/resources/{mount/mount,vip/vip}.test.ts',
     'worker/webhooks/deferred.test.ts',
     'worker/cluster/incident-records.test.ts',
     'worker/decide/instances/{chained-replication,documents}.test.ts',
@@ -39,7 +40,7 @@ export const SLOW: Tier = {
     'worker/routes/{bad-input,openapi,simulate}.test.ts',
     'scripts/{package,packaging/install}.test.ts',
     'node-agent/agent/hostile-coordinator.test.ts',
-    'cli/{command-suggestions,completion/shells}.test.ts',
+    'cli/{command-suggestions,completion/shells,machine/serve}.test.ts',
   ],
 };
 
