@@ -68,6 +68,8 @@ clusterTest(
     await setPolicy(cluster, cluster.host('bob'), (text) => text.replace('192.0.2.0/24', '203.0.113.0/24'));
     // the guard finds and removes resources that are no longer in any plan
     await nothingLeft(cluster, cluster.host('bob'));
+    // until the release, the reason may be bob's forced stop
+    await cluster.event('group.released', { node: 'bob', group: 'web' });
     await until(async () => ['failed', 'waiting'].includes((await cluster.status()).groups.web?.state ?? ''), {
       deadlineMs: 20_000,
       what: 'no node to be left',
