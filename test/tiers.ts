@@ -37,10 +37,11 @@ export const SLOW: Tier = {
     'worker/decide/instances/{chained-replication,documents}.test.ts',
     'worker/decide/forecast/forecast.test.ts',
     'worker/decide/{placement/needs,reconcile/rollout}.test.ts',
-    'worker/routes/{bad-input,openapi,simulate}.test.ts',
+    'worker/routes/{bad-input,openapi,plan-flood,simulate}.test.ts',
     'scripts/{package,packaging/install}.test.ts',
-    'node-agent/agent/hostile-coordinator.test.ts',
-    'cli/{command-suggestions,completion/shells,machine/serve}.test.ts',
+    'node-agent/agent/hostile-{coordinator,preflight}.test.ts',
+    'playground/index.test.ts',
+    'cli/{command-suggestions,completion/shells,machine/serve,machine/standby}.test.ts',
   ],
 };
 

@@ -4,7 +4,7 @@ import { filesNamed, filesOf, LAB, UsageError } from '../tiers.ts';
 import { changedSince, concerned } from './changed.ts';
 
 const USAGE = `npm run test:lab [-- OPTION… FILE…]
-  FILE…             only these files; default: all, more than two hours on two cores that do nothing else
+  FILE…             only these files; default: all, three to four hours on two cores that do nothing else
   --changed COMMIT  the tests affected by changes since COMMIT (default: HEAD), committed or not
   --list            their names, and nothing is run`;
 
