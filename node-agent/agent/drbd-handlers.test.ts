@@ -49,7 +49,7 @@ function slowPrimary(probeMs, { isAnswered, thawMs = 1 }) {
   const writes = { isFrozen: true };
   const lease = { phase: 'active' };
   const thaw = async (isLeaseHeld) => {
-    await clock.sleep(thawMs);
+    await clock.sleep(thawMs); // simulated time
     writes.isFrozen = !isLeaseHeld();
     return !writes.isFrozen;
   };
@@ -57,7 +57,7 @@ function slowPrimary(probeMs, { isAnswered, thawMs = 1 }) {
     groups: {
       frozen: () => [{ name: 'r0', thaw }],
       groupOfDrbd: () => 'db',
-      get: () => ({ probeReplicas: () => clock.sleep(probeMs).then(() => true) }),
+      get: () => ({ probeReplicas: () => clock.sleep(probeMs).then(() => true) }), // simulated time
       replicas: () => [{ group: 'db', name: 'r0', role: 'Primary', peers: [] }],
     },
     log: { info() {}, warn() {} },
