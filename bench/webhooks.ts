@@ -1,7 +1,7 @@
 /**
  * `npm run bench:webhooks`: renewal latency with no pending notices, with 1,000 notices queued for receivers that hang,
  * and while those 1,000 are delivered. Sixteen nodes renew ten times a second, ten times the normal rate. Webhooks have
- * their own object so that they do not delay renewals (docs/decisions/0020-webhooks.md).
+ * their own object so that they do not delay renewals (docs/internals/decisions/0020-webhooks.md).
  */
 import type { ServerResponse } from 'node:http';
 import { Receiver } from '../test/coordinator/receiver.ts';

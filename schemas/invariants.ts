@@ -1,6 +1,6 @@
 /**
- * The rules of docs/protocol.md that the three pure cores check at each step. A violation is a bug: the core refuses
- * the event and reports it (docs/safety.md, Invariants).
+ * The rules of docs/internals/protocol.md that the three pure cores check at each step. A violation is a bug: the core refuses
+ * the event and reports it (docs/internals/safety.md, Invariants).
  */
 
 export const INVARIANTS = {

@@ -2,7 +2,7 @@
  * Every limit and every time of Holdfast, in one place, with the relations between them checked.
  *
  * A lease is safe if its owner has stopped the group before another node may start it. The letters (L, S, W, δ, M, g,
- * ρ) and the inequalities I1–I6 are those of docs/protocol.md.
+ * ρ) and the inequalities I1–I6 are those of docs/internals/protocol.md.
  * All times are milliseconds unless the name says otherwise.
  */
 

@@ -1,9 +1,9 @@
-/** The tables of docs/safety.md on how each type of resource ends on a node that has lost its lease, from the definitions of the types. */
+/** The tables of docs/internals/safety.md on how each type of resource ends on a node that has lost its lease, from the definitions of the types. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ALL_KINDS, kindOf, OCF_REMAINDERS } from '../schemas/resources/index.ts';
 
-const DOCUMENT = resolve(import.meta.dirname, '../docs/safety.md');
+const DOCUMENT = resolve(import.meta.dirname, '../docs/internals/safety.md');
 const BEGIN = '<!-- ENDINGS -->';
 const END = '<!-- /ENDINGS -->';
 

@@ -12,7 +12,7 @@ for (const [name, text] of Object.entries(referencePages))
     assert.equal(readFileSync(join(referenceDirectory, name), 'utf8'), text());
   });
 
-it('the resource tables of docs/safety.md are up to date; `npm run schema` regenerates them', () => {
+it('the resource tables of docs/internals/safety.md are up to date; `npm run schema` regenerates them', () => {
   assert.equal(endingTablesInDocs(), endingTables());
 });
 

@@ -1,4 +1,4 @@
-/** Assigns test files to commands. docs/development.md lists all test commands. */
+/** Assigns test files to commands. docs/internals/development.md lists all test commands. */
 import { globSync } from 'node:fs';
 import { matchesGlob, relative, resolve } from 'node:path';
 import { repoRoot } from './lab/tools/paths.ts';

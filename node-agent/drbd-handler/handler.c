@@ -3,7 +3,7 @@
  *
  * With `fencing resource-and-stonith` every write blocks until this program exits, so it is small and starts in a
  * millisecond. It decides nothing: it queries the local agent through the socket in the state directory, and maps the
- * answer to the kernel's exit code (docs/decisions/0016-drbd.md). An invalid answer never resumes I/O.
+ * answer to the kernel's exit code (docs/internals/decisions/0016-drbd.md). An invalid answer never resumes I/O.
  */
 #define _GNU_SOURCE
 

@@ -1,6 +1,6 @@
 /**
  * A D-Bus connection over a Unix socket: to the system bus, or straight to a service that listens itself (systemd's private socket,
- * which needs no bus daemon). Why not a library: docs/decisions/0003-clients-of-our-own.md.
+ * which needs no bus daemon). Why not a library: docs/internals/decisions/0003-clients-of-our-own.md.
  * Source: D-Bus Specification, "Authentication Protocol" (EXTERNAL: the kernel tells the other side who we are).
  */
 import { createConnection, type Socket } from 'node:net';

@@ -1,6 +1,6 @@
 /**
  * A WebSocket client (RFC 6455) on node:http, for text messages only. Node's own WebSocket brings all of undici with it, which costs
- * the agent 10 MB of memory; see docs/decisions/0003-clients-of-our-own.md.
+ * the agent 10 MB of memory; see docs/internals/decisions/0003-clients-of-our-own.md.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { type Agent, request as httpRequest } from 'node:http';

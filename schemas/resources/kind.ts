@@ -34,7 +34,7 @@ export interface ExclusiveKey {
   readonly part: string;
 }
 
-/** How a resource is stopped and fenced. The table in docs/safety.md is generated from these. */
+/** How a resource is stopped and fenced. The table in docs/internals/safety.md is generated from these. */
 export interface Teardown {
   /** The resources that this row covers, if the type has several rows: `with processes`. */
   readonly of?: string;

@@ -1,6 +1,6 @@
 /**
  * Mutual authentication of agent and coordinator. Node and cluster each have an Ed25519 key, and store each other's
- * public key. Every join token has the cluster key's fingerprint (docs/decisions/0022-sessions.md).
+ * public key. Every join token has the cluster key's fingerprint (docs/internals/decisions/0022-sessions.md).
  *
  * On a WebSocket both sign once: the node its upgrade request, the coordinator the first message. Each contributes a
  * fresh X25519 key, and the shared secret authenticates all later messages in order: a changed, dropped, replayed or

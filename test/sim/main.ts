@@ -1,6 +1,6 @@
 /**
  * `npm run sim`: runs the decision code of coordinator and agents in simulated clusters, seed by seed
- * (docs/simulator.md).
+ * (docs/internals/simulator.md).
  *
  * `npm run sim -- --seed 42` replays one seed and prints the end of its timeline.
  */

@@ -1,5 +1,5 @@
 /**
- * A small part of `npm run model` (docs/model.md): the protocol within small bounds, and some guards without which it
+ * A small part of `npm run model` (docs/internals/model.md): the protocol within small bounds, and some guards without which it
  * fails. Also runs the product's decision code in lockstep with the model.
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';

@@ -8,7 +8,7 @@ import { leaseAvailability, timingOf } from '../../worker/decide/leases/lease.ts
 import { PRODUCT, type Product, type ShellGuard } from './product.ts';
 
 export interface Mutant {
-  /** The rule's name in docs/model.md and protocol.md. */
+  /** The rule's name in docs/internals/model.md and protocol.md. */
   readonly rule: string;
   readonly about: string;
   /** The kinds of fault that kill the mutant. Default: those that the seeds draw. */

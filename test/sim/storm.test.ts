@@ -1,4 +1,4 @@
-/** A short run of the simulator (`npm run sim`, docs/simulator.md). */
+/** A short run of the simulator (`npm run sim`, docs/internals/simulator.md). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { requiredCoverage, staleExemptions } from './coverage.ts';

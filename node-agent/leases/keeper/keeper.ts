@@ -1,6 +1,6 @@
 /**
  * The lease keeper decides which groups this node may run, until when, and what it reports. It is pure: `keep` maps a
- * state and an event to the next state and effects, which agent/loop.ts executes in order. Rules: docs/protocol.md.
+ * state and an event to the next state and effects, which agent/loop.ts executes in order. Rules: docs/internals/protocol.md.
  *
  * All times are milliseconds of this host's CLOCK_BOOTTIME. A deadline counts from just before the request was sent
  * (O1), so the coordinator's own wait always ends later, however long the reply takes.

@@ -1,7 +1,7 @@
 /**
  * The faults of the storm: how each begins, and what ends it. All of them are of the kinds that the protocol promises to be safe from.
  *
- * Excluded, because docs/safety.md says that they are not covered: guard and agent of a host without a watchdog gone at the same time for good, and
+ * Excluded, because docs/internals/safety.md says that they are not covered: guard and agent of a host without a watchdog gone at the same time for good, and
  * `confirm-dead` of a node that is not off. So at any moment a host has one fault of its own.
  */
 import type { Random } from '../../sim/random.ts';

@@ -80,7 +80,7 @@ export const COORDINATOR_FAULTS: Kinds = {
   },
 };
 
-/** Not covered by the protocol (docs/simulator.md): injected only with `--only`. */
+/** Not covered by the protocol (docs/internals/simulator.md): injected only with `--only`. */
 export const UNCOVERED_COORDINATOR_FAULTS: Kinds = {
   'restore-older-copy': ({ cluster, random }) => cluster.coordinator.restore(random.exponential(30_000)),
   // the lost document and the next one applied have the same revision

@@ -25,7 +25,7 @@ function member(faults: Faults): Host | undefined {
 
 /**
  * A coordinator that has lost its data does not know which groups a machine may still run. Removing or replacing the
- * machine then means vouching for it (docs/safety.md).
+ * machine then means vouching for it (docs/internals/safety.md).
  */
 function knowsItsOwners({ coordinator, coordinators, isReplacing }: Cluster): boolean {
   const isAlone = coordinators.every((one) => one === coordinator || one.isRetired);

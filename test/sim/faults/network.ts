@@ -133,7 +133,7 @@ export const NETWORK: Kinds = {
   },
 };
 
-/** Not yet tolerated by the code (docs/simulator.md): injected only with `--only`. */
+/** Not yet tolerated by the code (docs/internals/simulator.md): injected only with `--only`. */
 export const BROKEN_NETWORK: Kinds = {
   'late-incarnations': (faults) => {
     faults.cluster.lateIncarnations = true;

@@ -78,7 +78,7 @@ export const NODE: Kinds = {
     powerCycle(faults, 20_000, 61_000);
   },
   shutdown: (faults) => shutDown(faults, faults.host()),
-  // only while the agent can still stop the groups: the loss of both is not covered (docs/safety.md)
+  // only while the agent can still stop the groups: the loss of both is not covered (docs/internals/safety.md)
   'guard-lost': (faults) => {
     const host = faults.hostWithAgent();
     if (host === undefined || host.guard === undefined || host.asleep) return;
@@ -139,7 +139,7 @@ export const NODE: Kinds = {
   },
 };
 
-/** Not covered by the protocol (docs/simulator.md): injected only with `--only`. */
+/** Not covered by the protocol (docs/internals/simulator.md): injected only with `--only`. */
 export const UNCOVERED_NODE_FAULTS: Kinds = {
   'cloned-identity': (faults) => {
     const original = faults.host();

@@ -42,7 +42,7 @@ const isInSnapshot = ({ node }: Host, host: Host) =>
 /**
  * The new coordinator does not wait for a machine that was removed or replaced, or that joined unknown to the adopting
  * node and its peers. If no voter knows of its lease either, only the lost data did, and the manual says to power it
- * off first (docs/safety.md).
+ * off first (docs/internals/safety.md).
  * @returns whether there is such a machine.
  */
 function powerOffUnknownHosts({ hosts, clones, coordinator }: Cluster, adopting: Host): boolean {

@@ -2,7 +2,7 @@
  * A state of the model as an array of bytes, and the offset of each variable.
  *
  * Deadlines and waits are countdowns in ticks of true time. A message in flight is the age of its request (the youngest
- * copy represents all, see docs/model.md). Sets of nodes are bit masks. Epochs are ranks among the epochs that are
+ * copy represents all, see docs/internals/model.md). Sets of nodes are bit masks. Epochs are ranks among the epochs that are
  * still relevant.
  */
 import { type Bounds, FAULTS } from './bounds.ts';

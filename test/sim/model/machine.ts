@@ -34,7 +34,7 @@ export class Machine {
   readonly takeover: number;
   readonly promiseLength: number;
   readonly quarantineLength: number;
-  /** Messages that only lengthen a lease are delivered at once (docs/model.md); not where a mutant makes lateness matter. */
+  /** Messages that only lengthen a lease are delivered at once (docs/internals/model.md); not where a mutant makes lateness matter. */
   readonly eager: boolean;
   /** Two guards that only C7 needs, enabled only with `restore`: everything else is shown to hold without them. */
   readonly keepsClaims: boolean;

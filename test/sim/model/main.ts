@@ -26,7 +26,7 @@ const USAGE = `npm run model [-- OPTION…]
   --states N, --seconds N   … and stop there
   --minutes N       with a suite: stop after N minutes, and skip the remaining runs
   --record FILE     appends the results to FILE, a line of JSON for each run; a suite skips the runs that are exhausted there
-  --tables FILE…    writes the tables of docs/model.md from such files`;
+  --tables FILE…    writes the tables of docs/internals/model.md from such files`;
 
 const LONG_LIMITS: Limits = { states: LONG_STATES, seconds: UNLIMITED.seconds };
 

@@ -1,4 +1,4 @@
-/** Normalises a state, so that states with no relevant difference become one. docs/model.md justifies each step. */
+/** Normalises a state, so that states with no relevant difference become one. docs/internals/model.md justifies each step. */
 import { abstainsFrom, counts, dropAbstentions } from './abstentions.ts';
 import { FAULTS } from './bounds.ts';
 import { AGENT, NONE } from './layout.ts';

@@ -1,4 +1,4 @@
-/** Generates the tables of docs/model.md from recorded runs. */
+/** Generates the tables of docs/internals/model.md from recorded runs. */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import * as z from 'zod';
 import { type Bounds, boundsText, FAULTS } from './bounds.ts';
@@ -6,7 +6,7 @@ import type { Exploration } from './explore.ts';
 import { GUARDS, type GuardName } from './guards.ts';
 import { MUTANTS, type Mutant } from './mutants.ts';
 
-const DOCUMENT = new URL('../../../docs/model.md', import.meta.url);
+const DOCUMENT = new URL('../../../docs/internals/model.md', import.meta.url);
 
 const runSchema = z.object({
   /** As boundsText names it. */
@@ -64,7 +64,7 @@ export function exhaustedIn(file: string | undefined): ReadonlyMap<string, numbe
   return new Map(whole.map(({ bounds, states }) => [bounds, states]));
 }
 
-/** Replaces the text between the markers of docs/model.md. The last run of each configuration counts. */
+/** Replaces the text between the markers of docs/internals/model.md. The last run of each configuration counts. */
 export function writeTables(files: readonly string[]): void {
   const runs = files.flatMap(runsIn);
   const last = new Map(runs.map((run) => [`${run.dropped.join()} ${run.bounds}`, run]));
@@ -77,7 +77,7 @@ export function writeTables(files: readonly string[]): void {
 function filled(text: string, marker: string, lines: readonly string[]): string {
   const [begin, end] = [`<!-- ${marker} -->`, `<!-- /${marker} -->`];
   const [from, to] = [text.indexOf(begin), text.indexOf(end)];
-  if (from < 0 || to < 0) throw new Error(`docs/model.md has no ${begin} … ${end}`);
+  if (from < 0 || to < 0) throw new Error(`docs/internals/model.md has no ${begin} … ${end}`);
   return [text.slice(0, from + begin.length), '', ...lines, '', text.slice(to)].join('\n');
 }
 

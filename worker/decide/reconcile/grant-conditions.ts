@@ -197,7 +197,7 @@ function awaitingReports({ volatile }: ClusterState, now: number, waitingFor: st
   return waitingFor.length === 0 ? [] : [{ rule: 'instance-new', waitingFor, remainingMs: volatile.doubtUntil - now }];
 }
 
-// What a group waits for before it may be granted. This is a safety condition of the grant: see C8 in docs/protocol.md.
+// What a group waits for before it may be granted. This is a safety condition of the grant: see C8 in docs/internals/protocol.md.
 
 /** `group` is the one that is waited for. */
 export type Wait =
