@@ -41,8 +41,8 @@ async function dryRun(t: TestContext, more: string): Promise<{ text: string; out
   return { text, out: join(dir, 'out') };
 }
 
-test('wrangler deploy --dry-run makes a Worker that runs, also for a domain of one’s own as docs/cloudflare.md gives it', async (t) => {
-  const guide = readFileSync(join(repoRoot, 'docs/cloudflare.md'), 'utf8');
+test('wrangler deploy --dry-run makes a Worker that runs, with the custom domain from docs/coordinator.md', async (t) => {
+  const guide = readFileSync(join(repoRoot, 'docs/coordinator.md'), 'utf8');
   const domain = /^ *\[\[routes\]\]\n[^`]*/m.exec(guide)?.[0] ?? '';
   match(domain, /custom_domain = true/);
   const { text, out } = await dryRun(t, domain);

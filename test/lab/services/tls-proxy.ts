@@ -1,4 +1,4 @@
-/** nginx with TLS in front of the coordinator, by the configuration that docs/coordinator.md gives, and an authority of its own. */
+/** An nginx TLS proxy for the coordinator, configured as in docs/coordinator.md, with a private certificate authority. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lab } from '../hosts/lab.ts';
@@ -15,7 +15,7 @@ export const proxyUnit = 'nginx-tls';
 async function documentedServer(): Promise<string> {
   const text = await readFile(join(repoRoot, 'docs/coordinator.md'), 'utf8');
   const block = /^```\n(server \{\n[\s\S]*?)^```$/m.exec(text)?.[1];
-  if (block === undefined) throw new Error('docs/coordinator.md has no server block of nginx any more');
+  if (block === undefined) throw new Error('docs/coordinator.md has no nginx server block');
   return block
     .replace(/ssl_certificate .*/, `ssl_certificate ${dir}/server.pem;`)
     .replace(/ssl_certificate_key .*/, `ssl_certificate_key ${dir}/server.key;`);
