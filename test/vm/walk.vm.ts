@@ -1,4 +1,4 @@
-/** docs/drbd.md from three fresh machines to a replicated database, typed as it is written; then the owner loses power. */
+/** Runs the DRBD recipe of docs/recipes.md verbatim on three fresh machines, then cuts the power of the owner. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -10,7 +10,7 @@ import type { Machine } from './machines/machine.ts';
 import { debFile } from './machines/packages.ts';
 import { Rack } from './machines/rack.ts';
 
-const SECTION = 'A database on two machines';
+const SECTION = 'DRBD';
 const MOST_COMMANDS = 9;
 const VIP = '192.0.2.10';
 const HOSTS = ['alice', 'bob', 'coordinator'];
@@ -22,7 +22,7 @@ const COMMAND_MS = 240_000;
 const AS_INSTALLED = `sed -i '/^datadir/d; /^bind-address/d' /etc/mysql/mariadb.conf.d/99-vm.cnf; systemctl enable --now mariadb`;
 
 function section(document: string, title: string): string {
-  const found = document.split(/^## /m).find((part) => part.startsWith(title));
+  const found = document.split(/^## /m).find((part) => part.startsWith(`${title}\n`));
   if (found === undefined) throw new Error(`there is no section “${title}”`);
   return found;
 }
@@ -121,7 +121,7 @@ async function follow(walk: Walk, step: Step): Promise<number> {
 }
 
 scenarioAlone(
-  'the database on two machines of docs/drbd.md: nine commands on fresh ones, then a power cut',
+  'the DRBD recipe of docs/recipes.md: nine commands on fresh machines, then a power cut',
   async (log, signal) => {
     const rack = await Rack.create({ names: HOSTS, emptyDisks: true });
     const switchOff = () => void rack.close().catch(() => undefined);
@@ -130,9 +130,9 @@ scenarioAlone(
     try {
       await fresh(rack);
       let commands = 0;
-      for (const step of stepsOf(section(readFileSync(join(repoRoot, 'docs/drbd.md'), 'utf8'), SECTION)))
+      for (const step of stepsOf(section(readFileSync(join(repoRoot, 'docs/recipes.md'), 'utf8'), SECTION)))
         commands += await follow(walk, step);
-      equal(commands, MOST_COMMANDS, 'as many commands as its title says');
+      equal(commands, MOST_COMMANDS, 'the number of commands in the recipe');
       const incident = await rack.machine('coordinator').mustExec('holdfast incident show last');
       log(`${commands} commands; holdfast incident show last:\n${incident}`);
     } catch (error) {

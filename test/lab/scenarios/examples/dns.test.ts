@@ -1,6 +1,6 @@
 /**
  * A DNS pair, probed with a real query by a script of the nodes' policy.
- * Covers: docs/examples.md node-agent/conditions node-agent/policy worker/decide/placement/needs
+ * Covers: docs/recipes.md node-agent/conditions node-agent/policy worker/decide/placement/needs
  */
 import { equal, match } from 'node:assert/strict';
 import { type Host, signalAll, until, VIP } from '../../index.ts';

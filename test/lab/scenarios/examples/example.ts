@@ -1,5 +1,5 @@
 /**
- * Runs an example from docs/examples.md or another page. The document, policy and settings come from the page; the
+ * Runs an example from docs/recipes.md or another page. The document, policy and settings come from the page; the
  * programs are Debian's, run by their own units.
  */
 import { deepEqual } from 'node:assert/strict';
@@ -25,7 +25,7 @@ const packages = [
 ];
 
 export interface ExampleOptions {
-  /** Default: docs/examples.md. */
+  /** Default: docs/recipes.md. */
   readonly page?: string;
   /** The section heading. Default: the whole page. */
   readonly example?: string;
@@ -42,7 +42,7 @@ export function playExample(
   options: ExampleOptions,
   play: (cluster: Cluster, t: TestContext) => Promise<void>,
 ): void {
-  const { page = 'docs/examples.md', example, before, setUp } = options;
+  const { page = 'docs/recipes.md', example, before, setUp } = options;
   test(name, { skip: labUnavailable() ?? false, timeout: options.timeoutMs ?? 120_000 }, async (t) => {
     const missing = await packagesUnavailable([...packages, ...systemdPackages]);
     if (missing !== undefined) return t.skip(missing);

@@ -1,6 +1,6 @@
 /**
  * A default gateway with an uplink on each of two nodes.
- * Covers: docs/examples.md node-agent/conditions worker/decide/placement/needs
+ * Covers: docs/recipes.md node-agent/conditions worker/decide/placement/needs
  */
 import { equal, match } from 'node:assert/strict';
 import { readlinkSync } from 'node:fs';
@@ -74,7 +74,7 @@ playExample(
       await reachesProvider();
     });
 
-    await step(t, 'both uplinks are away', async () => {
+    await step(t, 'both uplinks are down', async () => {
       const { epoch } = (await cluster.status()).groups.gateway ?? {};
       await uplink('alice', 'link', 'set', 'isp0', 'down');
       for (const node of ['alice', 'bob']) await unmet(cluster, 'gateway', node);

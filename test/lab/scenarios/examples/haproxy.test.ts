@@ -1,6 +1,6 @@
 /**
  * A HAProxy pair: the address leaves a HAProxy that is gone, hangs or has no back end, and stays where it is when none has one.
- * Covers: docs/examples.md node-agent/conditions worker/decide/placement/needs
+ * Covers: docs/recipes.md node-agent/conditions worker/decide/placement/needs
  */
 import { equal, match } from 'node:assert/strict';
 import { Client, type Cluster, type Host, installNginx, signalAll, VIP } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * An address that follows Patroni's leader: PostgreSQL, Patroni and etcd, and a client that writes through the address all the time.
- * Covers: docs/examples.md node-agent/conditions worker/decide/placement/needs
+ * Covers: docs/recipes.md node-agent/conditions worker/decide/placement/needs
  */
 import { deepEqual, match } from 'node:assert/strict';
 import { type Cluster, type Host, monotonicMs, until, VIP } from '../../index.ts';
@@ -98,7 +98,7 @@ class Writer {
 
 playExample(
   'an address follows Patroni’s leader through a switchover, a power cut and a Patroni that is stopped',
-  { example: 'Patroni’s leader', setUp: install, before: etcd },
+  { example: 'Patroni', setUp: install, before: etcd },
   async (cluster, t) => {
     const [alice, bob] = [cluster.host('alice'), cluster.host('bob')];
     const sql = async (text: string) =>

@@ -1,6 +1,6 @@
 /**
  * A RADIUS pair whose servers Holdfast runs, and probes with access requests.
- * Covers: docs/examples.md node-agent/conditions node-agent/policy node-agent/groups worker/decide/instances worker/decide/reconcile/rollout worker/decide/reconcile/instance-orders worker/decide/placement/needs
+ * Covers: docs/recipes.md node-agent/conditions node-agent/policy node-agent/groups worker/decide/instances worker/decide/reconcile/rollout worker/decide/reconcile/instance-orders worker/decide/placement/needs
  */
 import { deepEqual, match } from 'node:assert/strict';
 import { type Host, signalAll, until, VIP } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * The four promotable agents as Debian 13 ships them, one short scenario each. The databases are those of this machine's Debian.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { debian13Agents } from '../../hosts/ocf-agents.ts';

@@ -1,6 +1,6 @@
 /**
  * Galera by Debian's unchanged heartbeat:galera: every instance is promoted, and an address is on one of them.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, equal } from 'node:assert/strict';
 import { monotonicMs } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * The groups of a running PostgreSQL are renamed and removed.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view worker/decide/documents
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view worker/decide/documents
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { until } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Planned operations on PostgreSQL with heartbeat:pgsql: none fails a resource or needs a repair.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, match } from 'node:assert/strict';
 import type { Host } from '../../index.ts';

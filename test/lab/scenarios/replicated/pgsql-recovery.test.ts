@@ -1,6 +1,6 @@
 /**
  * How synchronous PostgreSQL by heartbeat:pgsql recovers, with the default lease and PostgreSQL's default time-outs.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { goesOnWithout } from '../outage-steps.ts';

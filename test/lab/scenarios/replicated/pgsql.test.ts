@@ -1,6 +1,6 @@
 /**
  * Synchronous PostgreSQL by Debian's unchanged heartbeat:pgsql, with a client that writes through the address all the time.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll, until } from '../../index.ts';
@@ -24,7 +24,7 @@ replicatedTest(
       /alice running promoted .*1000 .* bob running unpromoted .*100 /,
     );
 
-    /** Rebuilds a failed primary as docs/replicated.md describes. */
+    /** Rebuilds a failed primary as docs/recipes.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
       await waitForOutput(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
       await copy(host, primary);

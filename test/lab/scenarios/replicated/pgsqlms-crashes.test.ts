@@ -1,6 +1,6 @@
 /**
  * pgsqlms does not start a primary that has crashed. Where no standby can take over, `status` says failed, and its commands work as printed.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { equal } from 'node:assert/strict';
 import type { Host } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * PostgreSQL by Debian's unchanged pgsqlms on three nodes, which run already when the document is applied, as after another cluster manager.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { deepEqual, ok } from 'node:assert/strict';
 import type { Host } from '../../index.ts';
@@ -33,7 +33,7 @@ replicatedTest(
     deepEqual(await servers(), before, 'no server was restarted');
     const writer = await writerOf(cluster);
 
-    /** Rebuilds a failed primary as docs/replicated.md describes. */
+    /** Rebuilds a failed primary as docs/recipes.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
       await waitForOutput(cluster, ['status'], /probably crashed/);
       await copy(host, primary);

@@ -1,6 +1,6 @@
 /**
  * Asynchronous PostgreSQL, by both agents: a planned move loses nothing, and a standby that does not replicate is not promoted.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import type { TestContext } from 'node:test';
 import { type Cluster, type Host, monotonicMs } from '../../index.ts';

@@ -1,7 +1,7 @@
 /**
  * Redis keeps its newest data: a replica that lacks it is not promoted, and a primary that has lost it does not wipe
  * the replica.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll } from '../../index.ts';

@@ -1,6 +1,6 @@
 /**
  * Redis after an orderly stop of the whole database, and after the replacement of a node.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { equal } from 'node:assert/strict';
 import { step } from '../steps.ts';

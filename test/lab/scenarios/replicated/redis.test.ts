@@ -1,6 +1,6 @@
 /**
  * Redis by Debian's unchanged heartbeat:redis. Its replication is asynchronous, so only a planned move has to keep every acknowledged write.
- * Covers: docs/replicated.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
+ * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
 import { equal, ok } from 'node:assert/strict';
 import { signalAll } from '../../index.ts';

@@ -1,4 +1,4 @@
-/** Shared by the scenarios of promotable agents: the documents of docs/replicated.md, a writer, and a primary probe. */
+/** Shared by the scenarios of promotable agents: the documents of docs/recipes.md, a writer, and a primary probe. */
 import { deepEqual, match, notEqual } from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -61,7 +61,7 @@ export function replicatedTest(
   { agents = defaultAgents, names = {}, edit = (document) => document }: ReplicatedOptions = {},
 ): void {
   const renamed = new Map(Object.entries(names));
-  const page = readFileSync(join(repoRoot, 'docs/replicated.md'), 'utf8');
+  const page = readFileSync(join(repoRoot, 'docs/recipes.md'), 'utf8');
   const section = page.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
   const documented = (/```yaml\n(.*?)```/s.exec(section ?? '')?.[1] ?? '')
     // several databases on one machine may hold up an agent for longer than the default lease lasts
