@@ -1,4 +1,4 @@
-/** The tables of docs/internals/safety.md on how each type of resource ends on a node that has lost its lease, from the definitions of the types. */
+/** Generates the tables in docs/internals/safety.md on how each resource type is stopped and fenced. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ALL_KINDS, kindOf, OCF_REMAINDERS } from '../schemas/resources/index.ts';
@@ -24,12 +24,9 @@ export function endingTables(): string {
     return [entries.map(([agent]) => `\`${agent}\``).join(', '), why, instead === '' ? '' : `\`${instead}\``];
   });
   return [
-    table(
-      ['resource', 'it is gone when', 'taken away in time by', 'which needs', 'where the proof cannot come'],
-      kinds,
-    ),
-    'Of these agents it is known that they run something without a process of its own:',
-    table(['`ocf` agent', 'what stays when processes are killed', 'type that can be taken away'], agents),
+    table(['Resource', 'Proof', 'Fenced by', 'Fencing requires', 'Remedy if the stop fails'], kinds),
+    'The guard cannot fence the resources of these OCF agents:',
+    table(['OCF agent', 'Reason', 'Use instead'], agents),
   ].join('\n\n');
 }
 

@@ -50,7 +50,7 @@ export interface Teardown {
 
 /** Fencing of a resource that is not a process, address, file system or DRBD role. */
 export const BY_RESET = {
-  by: 'only its own stop; otherwise a watchdog resets the node',
+  by: 'a watchdog reset',
   needs: '`fence: watchdog` or `always`',
 };
 

@@ -162,7 +162,7 @@ export const vip: Kind<typeof vipSchema, typeof vipDeclaration> = {
   teardowns: [
     {
       proof: 'no interface has the address, except as the host’s own',
-      by: 'the guard; without one the address expires with the lease',
+      by: 'the guard, or the expiry of the address lifetime',
       needs: 'a running kernel',
       stuck: 'reset the machine',
     },
