@@ -68,7 +68,7 @@ function addShutdownStep(machines: readonly Machine[], hasAddresses: boolean, dr
     left.length > 0
       ? `${gap}. Do not kill it: the kernel state for ${left.join(', ')} would remain on that node`
       : hasAddresses
-        ? `${gap}; docs/keepalived.md shows how to stop it on the last node without that outage`
+        ? `${gap}; docs/migrate.md#from-keepalived shows how to stop it on the last node without that outage`
         : 'It must not run alongside Holdfast';
   draft.step(
     `Stop keepalived right before \`apply\`, on the backups first. ${more}`,

@@ -99,6 +99,6 @@ function mailOf({ top, globals }: Machine, draft: DraftBuilder): Judgement {
   const recipients = [...new Set(entries.map(({ word }) => word))].slice(0, 10).join(', ');
   if (!alerts || recipients === '')
     return ['not needed', 'keepalived sent no VRRP mail: that requires both notification_email and smtp_alert'];
-  draft.step(`Holdfast sends no mail: add a webhook that notifies ${recipients} (docs/webhooks.md)`);
+  draft.step(`Holdfast sends no mail: add a webhook that notifies ${recipients} (docs/integrate.md#webhooks)`);
   return ['differently', `add a webhook, which reports every change, to replace the mail to ${recipients}`];
 }

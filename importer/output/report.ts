@@ -21,7 +21,7 @@ export function reportText(output: Output): string {
   const section = (heading: string, instructions: readonly Instruction[]) =>
     parts.push([heading, ...instructions.flatMap((one) => stepLines(++number, one, config.nodes))].join('\n'));
   section(
-    'Before apply (in the directory of --out; docs/import.md says when to stop the old cluster manager)',
+    'Before apply (in the directory of --out; docs/migrate.md explains when to stop the old cluster manager)',
     steps.before,
   );
   section('Apply', [steps.apply]);

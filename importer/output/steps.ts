@@ -29,7 +29,7 @@ const LONGEST_PAUSE = '--for 30d';
 export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], config: Config): Instructions {
   const { before, after } = stateSteps(draft, groups);
   const { drbd, watchdog } = prerequisites(config);
-  const join = 'Join the cluster under this name (docs/install.md), then install the policy';
+  const join = 'Join the cluster under this name (docs/get-started.md#join-the-nodes), then install the policy';
   return {
     before: [
       ...leftOut(groups),
@@ -98,12 +98,12 @@ function prerequisites({ nodes, groups }: Config): Record<'drbd' | 'watchdog', I
   const fenced = Object.values(groups).filter(({ fence }) => fence === 'watchdog');
   const drbd = {
     nodes: nodesOf(replicated),
-    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/drbd.md). Do it once the old cluster manager has released the resources. \`doctor\` checks it`,
+    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/recipes.md#drbd-configuration). Do it once the old cluster manager has released the resources. \`doctor\` checks it`,
     commands: [...replicated.flatMap(drbdOf).map((name) => `drbdadm adjust ${shellWord(name)}`), 'holdfast doctor'],
   };
   const watchdog = {
     nodes: nodesOf(fenced),
-    why: `Give the node a watchdog: ${namesText(fenced.map(({ name }) => name))} start${fenced.length === 1 ? 's' : ''} only on a node that can fence itself. Join with --reset=watchdog (docs/operations.md, Watchdog); sbd must not hold the device. \`doctor\` lists the devices`,
+    why: `Give the node a watchdog: ${namesText(fenced.map(({ name }) => name))} start${fenced.length === 1 ? 's' : ''} only on a node that can fence itself. Join with --reset=watchdog (docs/operate.md#watchdog); sbd must not hold the device. \`doctor\` lists the devices`,
     commands: ['holdfast doctor'],
   };
   return { drbd: replicated.length === 0 ? [] : [drbd], watchdog: fenced.length === 0 ? [] : [watchdog] };

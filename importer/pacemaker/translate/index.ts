@@ -46,11 +46,11 @@ export function translate(configuration: Configuration, given: Given): Draft {
     files: [],
     steps: [
       {
-        why: 'Put Pacemaker into maintenance mode (with sbd, before all other steps); retire it after `apply` (docs/pacemaker.md)',
+        why: 'Put Pacemaker into maintenance mode (with sbd, before all other steps); retire it after `apply` (docs/migrate.md#from-pacemaker)',
         command: 'crm_attribute --name maintenance-mode --update true',
       },
       ...(groups.some(({ resources }) => resources.some(({ written }) => written.vip !== undefined))
-        ? [{ why: 'Mark each address as owned by its group (docs/pacemaker.md, step 4)' }]
+        ? [{ why: 'Mark each address as owned by its group (docs/migrate.md#4-adopt-the-resources)' }]
         : []),
     ],
     findings: distinct([

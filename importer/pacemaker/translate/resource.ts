@@ -28,7 +28,7 @@ const OBSOLETE = keywordMap({
   'HealthCPU HealthIOWait HealthSMART SystemHealth': 'it only writes a node attribute; see node-health-strategy',
 });
 
-/** Promotable agents that docs/replicated.md describes. */
+/** Promotable agents that docs/recipes.md#replicated-databases describes. */
 const KNOWN_PROMOTABLE = new Set(['pgsql', 'pgsqlms', 'redis', 'galera']);
 
 export interface Context {
@@ -114,7 +114,7 @@ function cloneLimitation({ primitive }: Part, clone: Clone, { nodes }: Context):
   if (!clone.promotable) return undefined;
   if (primitive.standard !== 'ocf') return 'only an OCF agent can be promoted';
   if (primitive.type === 'mysql' || primitive.type === 'mariadb')
-    return 'Holdfast rejects the values that this agent passes between nodes (docs/replicated.md): use Galera, or one server on DRBD';
+    return 'Holdfast rejects the values that this agent passes between nodes (docs/recipes.md#replicated-databases): use Galera, or one server on DRBD';
   if (primitive.type.startsWith('SAPHana'))
     return 'the agent depends on HANA’s replication hook, which writes to the CIB: keep Pacemaker for it';
   const instances = Math.min(cloneNumber(clone, 'clone-max') ?? nodes, nodes);
@@ -142,6 +142,6 @@ function asCloned(translation: Carried, part: Part, clone: Clone, call: AgentCal
   const tried = KNOWN_PROMOTABLE.has(call.type)
     ? ''
     : '; test a failover first: Holdfast emulates only part of Pacemaker’s tools';
-  const what = `ocf: ${written.ocf.agent} with promotable: ${promotable} (docs/replicated.md)${tried}`;
+  const what = `ocf: ${written.ocf.agent} with promotable: ${promotable} (docs/recipes.md#replicated-databases)${tried}`;
   return carried(call, { ocf: { ...written.ocf, promotable } }, ['differently', what]);
 }

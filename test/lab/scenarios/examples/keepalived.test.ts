@@ -1,6 +1,6 @@
 /**
  * A pair of keepalived and HAProxy changes over to Holdfast.
- * Covers: docs/keepalived.md node-agent/resources/vip worker/decide/placement/needs
+ * Covers: docs/migrate.md node-agent/resources/vip worker/decide/placement/needs
  */
 import { equal, match } from 'node:assert/strict';
 import { Client, type Host, monotonicMs, until, VIP } from '../../index.ts';
@@ -35,7 +35,8 @@ let firstRequestMs = 0;
 playExample(
   'a keepalived pair changes over under load, and its address goes where HAProxy runs',
   {
-    page: 'docs/keepalived.md',
+    page: 'docs/migrate.md',
+    example: 'From keepalived',
     setUp: async (host: Host, cluster) => {
       const path = '/etc/haproxy/haproxy.cfg';
       await host.writeFile(path, `${await host.readFile(path)}${site}`);

@@ -1,4 +1,4 @@
-/** A person who follows docs/pacemaker.md on two hosts with systemd. */
+/** Runs the Pacemaker procedures of docs/migrate.md on two hosts with systemd. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -20,7 +20,7 @@ import { installWatchdog, WATCHDOG_LOG, watchdogEnvironment } from '../../produc
 import { allOnline, pacemakerPackages } from '../../services/pacemaker.ts';
 import { type Step, stepsOf } from '../walk.ts';
 
-const PAGE = 'docs/pacemaker.md';
+const PAGE = 'docs/migrate.md';
 export const CLUSTER = 'shop';
 
 export class Changeover {

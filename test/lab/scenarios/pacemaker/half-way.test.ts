@@ -1,6 +1,6 @@
 /**
  * A changeover from Pacemaker with interruptions: the operator turns back, forgets a step, or a node reboots.
- * Covers: docs/pacemaker.md node-agent/agent/leave.ts node-agent/resources/ocf/adopt.ts node-agent/resources/vip
+ * Covers: docs/migrate.md node-agent/agent/leave.ts node-agent/resources/ocf/adopt.ts node-agent/resources/vip
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -23,14 +23,14 @@ function withoutWatchdog(text: string): string {
 
 shopTest('a changeover is broken off, begun again, and undone', 'agent', async (shop, t) => {
   const { alice, bob, product } = shop;
-  const [mark, apply] = stepsUnder('Let Holdfast adopt it');
+  const [mark, apply] = stepsUnder('Adopt the resources');
   ok(mark !== undefined && apply !== undefined);
 
   await step(t, 'a person turns back after marking the address', async () => {
     await shop.unnoticed('turn back', async () => {
-      await shop.follow('Import', 'Put Pacemaker into maintenance', 'Join');
+      await shop.follow('Import the CIB', 'Put Pacemaker into maintenance', 'Join the nodes');
       await shop.do(mark);
-      await shop.follow('Turn back half-way');
+      await shop.follow('Cancel the changeover');
       await pacemakerRunsOn(alice, 'bob');
     });
     match(
@@ -42,7 +42,7 @@ shopTest('a changeover is broken off, begun again, and undone', 'agent', async (
 
   await step(t, 'the other node reboots half-way, and the address is not marked at first', async () => {
     await shop.unnoticed('change over with a reboot', async () => {
-      await shop.follow('Put Pacemaker into maintenance', 'Join');
+      await shop.follow('Put Pacemaker into maintenance', 'Join the nodes');
       await alice.powerCut();
       await alice.boot();
       await allOnline([bob, alice]);
@@ -76,7 +76,7 @@ shopTest('a changeover is broken off, begun again, and undone', 'agent', async (
       await shop.follow('Leave the cluster', 'Delete the cluster', 'Start Pacemaker');
       await pacemakerRunsOn(alice, 'bob');
       await shop.createCluster();
-      await shop.follow('Put Pacemaker into maintenance', 'Retire Pacemaker', 'Join', 'Let Holdfast adopt it');
+      await shop.follow('Put Pacemaker into maintenance', 'Retire Pacemaker', 'Join the nodes', 'Adopt the resources');
       await shop.runsOn('bob');
     });
     await shop.ableToTakeOver('alice');
@@ -89,12 +89,12 @@ shopTest('a changeover is broken off, begun again, and undone', 'agent', async (
 });
 
 shopTest('the node that runs the group reboots half-way, and Holdfast starts the group', 'unit', async (shop) => {
-  await shop.follow('Import', 'Put Pacemaker into maintenance', 'Join');
+  await shop.follow('Import the CIB', 'Put Pacemaker into maintenance', 'Join the nodes');
   await shop.measured('the owner reboots', async () => {
     await shop.bob.powerCut();
     await shop.bob.boot();
     await allOnline([shop.alice, shop.bob]);
-    await shop.follow('Let Holdfast adopt it', 'Retire Pacemaker');
+    await shop.follow('Adopt the resources', 'Retire Pacemaker');
   });
   equal((await shop.status()).groups[GROUP]?.state, 'running');
 });

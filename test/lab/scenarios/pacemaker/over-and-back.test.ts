@@ -1,6 +1,6 @@
 /**
  * A Pacemaker cluster changes over to Holdfast and back, by the commands of the page, while clients use it.
- * Covers: docs/pacemaker.md importer node-agent/agent/leave.ts cli/commands/leave.ts node-agent/resources/ocf/adopt.ts node-agent/resources/vip/unmanage.ts cli/doctor/managers.ts
+ * Covers: docs/migrate.md importer node-agent/agent/leave.ts cli/commands/leave.ts node-agent/resources/ocf/adopt.ts node-agent/resources/vip/unmanage.ts cli/doctor/managers.ts
  */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -24,9 +24,9 @@ shopTest('a Pacemaker cluster changes over and back, and its clients notice neit
 
   await step(t, 'Holdfast adopts the group on bob, and Pacemaker goes', async () => {
     await shop.unnoticed('change over', async () => {
-      await shop.follow('Import');
+      await shop.follow('Import the CIB');
       deepEqual(await managers(bob, '--document', '/root/new/cluster.yaml', '--name', 'bob'), ['error']);
-      await shop.follow('Put Pacemaker into maintenance', 'Join', 'Let Holdfast adopt it');
+      await shop.follow('Put Pacemaker into maintenance', 'Join the nodes', 'Adopt the resources');
       deepEqual(await managers(bob), ['warning']);
       await shop.follow('Retire Pacemaker');
       await shop.runsOn('bob');

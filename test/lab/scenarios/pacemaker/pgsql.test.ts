@@ -1,6 +1,6 @@
 /**
  * Synchronous PostgreSQL by heartbeat:pgsql changes over from Pacemaker and back, by the commands of the page, while a client writes.
- * Covers: docs/pacemaker.md importer node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view node-agent/agent/leave.ts
+ * Covers: docs/migrate.md importer node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view node-agent/agent/leave.ts
  */
 import { deepEqual, doesNotMatch, equal } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -119,8 +119,13 @@ changeoverTest('heartbeat:pgsql changes over from Pacemaker and back', ['postgre
 
   await step(t, 'Holdfast adopts the primary on bob and its standby, and Pacemaker goes', async (t) => {
     await unnoticed(t, async () => {
-      await cluster.follow('Import');
-      await cluster.follow('Put Pacemaker into maintenance', 'Join', 'Let Holdfast adopt it', 'Retire Pacemaker');
+      await cluster.follow('Import the CIB');
+      await cluster.follow(
+        'Put Pacemaker into maintenance',
+        'Join the nodes',
+        'Adopt the resources',
+        'Retire Pacemaker',
+      );
       await primaryOn('bob', 2);
     });
     equal((await cluster.status()).groups[GROUP]?.epoch, 1);

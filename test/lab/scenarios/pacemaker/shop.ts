@@ -1,4 +1,4 @@
-/** The cluster of docs/pacemaker.md before the page begins, and its clients. */
+/** The cluster of docs/migrate.md#from-pacemaker before the changeover, and its clients. */
 import { deepEqual, equal } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { Why } from '../../../../schemas/api/api.ts';
