@@ -1,6 +1,6 @@
 /**
  * `doctor` on real hosts: it reports each fault with a fix, the fix is run verbatim, and the finding clears.
- * Covers: cli/doctor cli/commands/doctor docs/units.md
+ * Covers: cli/doctor cli/commands/doctor docs/internals/packaging.md
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -306,7 +306,7 @@ clusterTest(
         );
         const [, unit = ''] =
           /```ini [^\n]*system\/holdfast\.service\n(.*?)```/s.exec(
-            await readFile(join(repoRoot, 'docs/units.md'), 'utf8'),
+            await readFile(join(repoRoot, 'docs/internals/packaging.md'), 'utf8'),
           ) ?? [];
         const own = unit.replace('/usr/local/lib/holdfast/holdfast', cluster.product.binary);
         const run = async (name: string, text: string) => {
