@@ -1,4 +1,5 @@
 /** docs/reference/configuration.md: every key of the document, from the JSON Schema that editors are given. */
+import { isDeepStrictEqual } from 'node:util';
 import type { JSONSchema } from 'zod/v4/core';
 import { durationPattern } from '../schemas/duration.ts';
 import { MAX_BODY_BYTES, MAX_NAME_LENGTH, MAX_VALUE_LENGTH } from '../schemas/limits.ts';
@@ -34,11 +35,17 @@ function keysOf(schema: Schema, path: string): Key[] {
 
 function inside(schema: Schema, path: string): Key[] {
   return [
-    ...(schema.anyOf ?? []).flatMap((one) => inside(one, path)),
+    ...alternativesOf(schema).flatMap((one) => inside(one, path)),
     ...(schema.type === 'object' ? keysOf(schema, path) : []),
     ...(schema.additionalProperties ? inside(asSchema(schema.additionalProperties), `${path}.NAME`) : []),
     ...(schema.items ? inside(asSchema(schema.items), `${path}[]`) : []),
   ];
+}
+
+/** The alternatives of a union. Those that only repeat an item of its list are omitted. */
+function alternativesOf({ anyOf = [] }: Schema): Schema[] {
+  const items = anyOf.flatMap((one) => (one.items ? (asSchema(one.items).anyOf ?? []) : []));
+  return anyOf.filter((one) => !items.some((item) => isDeepStrictEqual(item, one)));
 }
 
 function keyOf(path: string, schema: Schema, required: boolean): Key {
@@ -59,7 +66,11 @@ function sentence(text: string): string {
 }
 
 function shapeOf(schema: Schema): string {
-  if (schema.anyOf !== undefined) return [...new Set(schema.anyOf.map(variantOf))].join(', or ');
+  if (schema.anyOf !== undefined) {
+    const alternatives = alternativesOf(schema);
+    const text = [...new Set(alternatives.map(variantOf))].join(', or ');
+    return alternatives.length < schema.anyOf.length ? `one entry or a ${text}` : text;
+  }
   if (schema.const !== undefined) return `\`${schema.const}\``;
   if (schema.enum !== undefined)
     return namesText(
@@ -69,6 +80,7 @@ function shapeOf(schema: Schema): string {
   switch (schema.type) {
     case 'string':
       if (schema.pattern === durationPattern.source) return 'duration';
+      if (schema.pattern === `^never$|${durationPattern.source}`) return 'duration, or `never`';
       if (schema.pattern === namePattern.source) return 'name';
       return schema.maxLength === undefined || schema.maxLength === MAX_VALUE_LENGTH
         ? 'text'
@@ -115,16 +127,25 @@ export function configurationReference(): string {
 
 const HEAD = `# Configuration reference
 
-Every key of the document, generated from the schema that reads it (\`npm run schema\`). What the kinds of resource do, with examples:
-[configuration.md](../configuration.md). The schema for editors: [config.v1.json](../schema/config.v1.json).
+This page lists every key of the document. For explanations and examples, see [Configuration](../configuration.md).
+\`npm run schema\` generates this page and the [JSON Schema for editors](../schema/config.v1.json).
 
-- A **name** is lower-case letters, digits, \`-\`, \`_\` and \`.\`, beginning and ending with a letter or digit, at most ${MAX_NAME_LENGTH} characters.
+- A **name** consists of lower-case letters, digits, \`-\`, \`_\` and \`.\`, beginning and ending with a letter or digit, at most ${MAX_NAME_LENGTH} characters.
 - A **duration** is a number with its unit: \`250ms\`, \`5s\`, \`2m\`, \`1h30m\`. The unit names of systemd are accepted too: \`5 min\`, \`90 sec\`.
 - A **text** is one line of at most ${MAX_VALUE_LENGTH} characters.
-- The whole document is at most ${MAX_BODY_BYTES / 1024} KiB. A key that is not listed here is refused.`;
+- The document is a UTF-8 or UTF-16 file of at most ${MAX_BODY_BYTES / 1024} KiB.
+- Unknown keys are refused. Top-level keys that begin with \`x-\` are ignored, so you can define an anchor with
+  \`x-common: &common\` and merge it with \`<<: *common\`.
+- These spellings are also accepted: \`UUID="…"\` for a device, \`192.0.2.10/255.255.255.0\`, Pacemaker’s \`systemd:nginx\` and
+  \`ocf:heartbeat:nginx\`, typographic quotes, and \`null\` for an omitted key.`;
+
+/** Descriptions name a page as `docs/PAGE.md#anchor`, because editors show them as plain text. */
+function withLinks(text: string): string {
+  return text.replaceAll(/\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g, '[$1](../$1)');
+}
 
 function section({ path, shape, otherwise, required, description }: Key): string {
   const needed = required ? '; required' : '';
   const left = otherwise === undefined ? '' : `\n- **Default:** ${otherwise}`;
-  return `## \`${path}\`\n\n- **Value:** ${shape}${needed}${left}\n\n${description}`;
+  return `## \`${path}\`\n\n- **Value:** ${shape}${needed}${left}\n\n${withLinks(description)}`;
 }

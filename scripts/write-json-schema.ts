@@ -21,9 +21,12 @@ export function configurationJsonSchema() {
       // zod drops the defaults of transformed values, such as durations
       const known = z.globalRegistry.get(zodSchema);
       if (known !== undefined && 'default' in known) jsonSchema.default = known.default;
+      // zod gives an unbounded integer the range of JavaScript's safe integers, which is not the range of the key
+      if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
+      if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
       if (zodSchema === documentSchema)
         jsonSchema.patternProperties = {
-          '^x-': { description: 'Not read; for what is merged elsewhere (`x-common: &common`, `<<: *common`).' },
+          '^x-': { description: 'Ignored. Use it to define YAML anchors (`x-common: &common`, `<<: *common`).' },
         };
       if (zodSchema === groupSchema)
         Object.assign(jsonSchema, { if: { required: ['onStart'] }, else: { required: ['resources'] } });

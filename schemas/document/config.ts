@@ -24,6 +24,8 @@ import {
   MAX_NEEDS,
   MAX_NODES,
   MAX_OPERATION_MS,
+  MAX_PREFERENCES,
+  MAX_RELATED_GROUPS,
   MAX_RESOURCES_PER_GROUP,
   MIN_INTERVAL_MS,
   MIN_LEASE_MS,
@@ -50,10 +52,10 @@ function defaultsText(time: keyof OperationTimes, unitDefault?: string): string 
   // `promote` has the times of its instance
   const defaults = RESOURCE_KINDS.filter((type) => type !== 'promote').map((type) => {
     const own = formatDuration(kindOf(type).times[time]);
-    if (type === 'ocf') return `ocf that of the agent’s meta-data, else ${own}`;
-    return `${type} ${type === 'service' ? (unitDefault ?? own) : own}`;
+    if (type === 'ocf') return `for \`ocf\`, the value in the OCF agent’s metadata, or else ${own}`;
+    return `for \`${type}\`, ${type === 'service' ? (unitDefault ?? own) : own}`;
   });
-  return `Default: ${defaults.join(', ')}.`;
+  return `Default: ${defaults.join('; ')}.`;
 }
 
 const timeouts = z
@@ -61,23 +63,23 @@ const timeouts = z
     start: durationSchema
       .optional()
       .describe(
-        `How long a start may take. ${defaultsText('startMs', 'as long as the unit’s TimeoutStartSec= allows, which may be unlimited')}`,
+        `How long a start may take. ${defaultsText('startMs', 'the unit’s TimeoutStartSec=, which may be unlimited')}`,
       ),
     stop: durationSchema
       .optional()
       .describe(
-        `How long a stop may take before it is forced. ${defaultsText('stopMs', 'as long as the unit’s TimeoutStopSec= allows, which may be unlimited')}`,
+        `How long a stop may take before it is forced. ${defaultsText('stopMs', 'the unit’s TimeoutStopSec=, which may be unlimited')}`,
       ),
     monitor: durationSchema.optional().describe(`How long a monitor may take. ${defaultsText('monitorMs')}`),
     promote: durationSchema
       .optional()
       .describe(
-        'How long the promotion of an `ocf` with `promotable` may take. Default: that of the agent’s meta-data, else as long as a start.',
+        'How long the promotion of an `ocf` with `promotable` may take. Default: the value in the OCF agent’s metadata, or else the start timeout.',
       ),
     demote: durationSchema
       .optional()
       .describe(
-        'How long the demotion of an `ocf` with `promotable` may take. Default: that of the agent’s meta-data, else as long as a stop.',
+        'How long the demotion of an `ocf` with `promotable` may take. Default: the value in the OCF agent’s metadata, or else the stop timeout.',
       ),
   })
   .describe(
@@ -88,7 +90,7 @@ const timeouts = z
 const failurePolicy = {
   onFail: z.enum(ON_FAIL).optional().meta({
     description:
-      'The reaction to a failure. restart: restart in place until `failures` is reached, then move; move: move to another node at once; stop: keep the group stopped until an operator cleans up; ignore: mark the group degraded; hold: take no action until an operator cleans up.',
+      'The reaction to a failure. `restart` restarts the resource in place until `failures` is reached, then moves the group. `move` moves the group immediately. `ignore` only marks the group as degraded. `stop` keeps the group stopped, and `hold` leaves it untouched, until you run `holdfast group cleanup`. See docs/configuration.md#failure-handling.',
     default: 'restart',
   }),
   failures: z
@@ -108,7 +110,8 @@ const failurePolicy = {
     default: 1,
   }),
   critical: z.boolean().optional().meta({
-    description: 'false: the group keeps running without the resource, shown as degraded, and retries it with backoff.',
+    description:
+      'If false, the group runs degraded when the resource fails, and the agent retries the resource with backoff.',
     default: true,
   }),
 };
@@ -139,38 +142,49 @@ export const labelSchema = z
     'write a label as key=value, for example disk=ssd',
   );
 
-const groupNames = z.union([nameSchema.transform((name) => [name]), z.array(nameSchema).max(MAX_GROUPS)]);
+/** The limit to publish. rules.ts enforces it, with a more helpful message than the schema's. */
+const RELATED_LIMIT = { maxItems: MAX_RELATED_GROUPS };
+
+const groupNames = z.union([
+  nameSchema.transform((name) => [name]),
+  z.array(nameSchema).max(MAX_GROUPS).meta(RELATED_LIMIT),
+]);
 
 /** A rule that names groups: one entry or a list, each a name or a mapping with options. */
 function entries<Mapping extends z.ZodObject>(mapping: Mapping) {
-  return z.union([nameSchema, z.array(z.union([nameSchema, mapping])).max(MAX_GROUPS), mapping]);
+  return z.union([
+    nameSchema,
+    z
+      .array(z.union([nameSchema, mapping]))
+      .max(MAX_GROUPS)
+      .meta(RELATED_LIMIT),
+    mapping,
+  ]);
 }
 
 const orderSchema = z.strictObject({
-  group: nameSchema.describe('The group that comes first.'),
+  group: nameSchema.describe('The group that starts first and stops last.'),
   optional: z.boolean().optional().meta({
     description:
-      'true: it orders only starts and stops that coincide. This group does not wait for one that is stopped, has failed or has no node.',
+      'If true, the order applies only when both groups start or stop together. This group does not wait for a group that is stopped, has failed or has no node.',
     default: false,
   }),
   only: z
     .enum(['start', 'stop'])
     .optional()
-    .describe(
-      'start: this group starts after the other, and they stop in any order; stop: this group stops before the other, and they start in any order. Default: both.',
-    ),
+    .describe('Applies the order only to starts, or only to stops. Default: both are ordered.'),
 });
 
 const apartSchema = z.strictObject({
   group: nameSchema.describe('The group with which this one never shares a node.'),
   givesWay: z.boolean().optional().meta({
-    description: 'true: when the other group needs this one’s node, this one stops there first, and moves or waits.',
+    description: 'If true, this group stops when the other group needs its node, and then moves or waits.',
     default: false,
   }),
 });
 
 const notNearSchema = z.strictObject({
-  not: nameSchema.describe('The group whose node this one avoids, as long as it has another.'),
+  not: nameSchema.describe('The group whose node this group avoids if another node is eligible.'),
 });
 
 const KIND_KEYS = RESOURCE_KINDS.map((type) => `\`${type}\``);
@@ -180,11 +194,11 @@ const groupKeys = z.strictObject({
     .array(nameSchema)
     .min(1, 'name at least one node, or leave `on` out for every node')
     .optional()
-    .describe('Nodes that may run it, best first. Default: every node, in the order of `nodes`.'),
+    .describe('The nodes that may run the group, best first. Default: every node, in the order of `nodes`.'),
   resources: z
     .array(resourceSchema)
     .describe(
-      `The resources of the group, started in this order and stopped in reverse; each item is exactly one of ${namesText(KIND_KEYS)}. Default: \`onStart\` alone, which the group then needs.`,
+      `The resources of the group, started in this order and stopped in reverse. Each item is exactly one of ${namesText(KIND_KEYS)}. Default: none, in which case \`onStart\` is required.`,
     )
     .min(1, 'a group needs at least one resource, or `onStart` in place of `resources`')
     .max(MAX_RESOURCES_PER_GROUP, `at most ${MAX_RESOURCES_PER_GROUP} resources`)
@@ -196,57 +210,59 @@ const groupKeys = z.strictObject({
     .max(MAX_NEEDS, `at most ${MAX_NEEDS} conditions`)
     .optional()
     .describe(
-      'Conditions that a node must meet before the group starts there, probed continuously on every node of `on`. The owner keeps the group as long as no other node meets them. Default: none.',
+      'Conditions that a node must meet before the group starts there, probed continuously on every node of `on`. The owner keeps the group as long as no other node meets them. See docs/configuration.md#needs. Default: none.',
     ),
   everywhere: z.boolean().optional().meta({
     description:
-      'true: it runs on each node of `on`, once each, and needs no lease. For services that may run on several nodes at once, never for an address, DRBD or a shared disk.',
+      'If true, the group runs one instance on each node in `on`, without a lease. It cannot contain a virtual IP, DRBD, a shared disk or a virtual machine. See docs/configuration.md#everywhere-groups.',
     default: false,
   }),
   after: entries(orderSchema)
     .optional()
     .describe(
-      'Groups that must be up, on whatever node, before this one starts; stopped together, this one stops first. Default: it waits for none.',
+      'Groups that must be up, on any node, before this group starts. When they stop together, this group stops first. See docs/configuration.md#rules-between-groups. Default: none.',
     ),
   with: groupNames
     .optional()
-    .describe(
-      'Groups on whose node this one runs: it starts where they are, and follows them when they move. Default: it follows none.',
-    ),
+    .describe('Groups that this group must share a node with. This group follows them when they move. Default: none.'),
   apart: entries(apartSchema)
     .optional()
     .describe(
-      'Groups on whose node this one never starts; it waits rather than share a node with them. Default: it shares with any.',
+      'Groups that this group must not share a node with. If no other node is eligible, this group waits. Default: none.',
     ),
   near: entries(notNearSchema)
     .optional()
     .describe(
-      'Groups whose node this one prefers, or avoids (`{ not: batch }`), the most important first. It outranks `prefer` and the order of `on`, and never keeps the group from starting; a running group moves for it only by `failback`. Default: none.',
+      'Groups whose node this group prefers or avoids (`{ not: batch }`), the most important first. The rule outranks `prefer` and the order of `on`, and never prevents a start. It moves a running group only if `failback` is set. Default: none.',
     ),
   prefer: z
-    .union([z.string().transform((entry) => [entry]), z.array(z.string()).max(MAX_NODES)])
+    .union([
+      z.string().transform((entry) => [entry]),
+      z.array(z.string()).max(MAX_NODES).meta({ maxItems: MAX_PREFERENCES }),
+    ])
     .optional()
     .describe(
-      'Nodes, or labels of nodes (`disk=ssd`), that are better than the others of `on`, best first. Default: the order of `on` alone.',
+      'Preferred nodes or node labels (`disk=ssd`), best first. They outrank the order of `on`. See docs/configuration.md#placement. Default: none.',
     ),
   failback: durationSchema
     .optional()
-    .describe('Move back once a better node has been able to run the group for this long. Default: no failback.'),
+    .describe('Moves the group to a better node once that node has been eligible for this long. Default: no failback.'),
   failover: z.enum(['automatic', 'manual']).optional().meta({
-    description: 'manual: after a failure of its node or of the group only `holdfast move` starts it on another node.',
+    description:
+      'With `manual`, only `holdfast move` starts the group on another node after the group or its owner fails.',
     default: 'automatic',
   }),
   fence: z
     .enum(WRITTEN_FENCES)
     .optional()
     .describe(
-      'How a node that cannot release the group is fenced. guard: the node’s guard is enough; watchdog: the group starts only on nodes whose guard has a watchdog (`holdfast join --reset=watchdog`), which resets the machine if a resource remains; always: like watchdog, and the machine is also reset whenever the lease ends without an orderly stop. Default: guard, or watchdog if a mount has `disk: shared` without `acceptRisk`.',
+      'The fencing that the group requires. `guard` needs no watchdog. With `watchdog`, the group starts only on nodes with a watchdog, which resets the node if a resource remains active. `always` also resets the node whenever the lease expires without an orderly stop. See docs/configuration.md#fencing. Default: `guard`, or `watchdog` if a mount has `disk: shared` without `acceptRisk`.',
     ),
   requires: z
     .literal('uplink')
     .optional()
     .describe(
-      'uplink: stop the group when its node loses the coordinator, even if the other nodes promise not to start it; for services that are useless without the uplink. Default: the group keeps running on the promises of the other voters.',
+      'Stops the group when its owner cannot reach the coordinator. See docs/configuration.md#outage-settings. Default: the group keeps running on the promises of the other voters.',
     ),
 });
 
@@ -269,7 +285,7 @@ const nodesSchema = z.union([
             .array(labelSchema)
             .max(MAX_LABELS)
             .optional()
-            .describe('`key=value`, for the `prefer` of groups. Default: none.'),
+            .describe('Labels of the form `key=value`, which a group can name in `prefer`. Default: none.'),
         }),
       ]),
     )
@@ -280,13 +296,12 @@ const nodesSchema = z.union([
 const DELAY_HINT = `${DURATION_HINT}; or never`;
 
 const profileNames = Object.keys(LEASE_PROFILES) as [keyof typeof LEASE_PROFILES];
-const profiles = profileNames.map((name) => `${name} ${formatDuration(LEASE_PROFILES[name].leaseMs)}`).join(', ');
 
 export const documentSchema = z
   .strictObject({
     cluster: nameSchema.describe('The name of the cluster that this document is for.'),
     nodes: nodesSchema.describe(
-      'The nodes, by the names under which they join, before or after they are listed here: a list of names, or a mapping from name to attributes (`alice: { labels: [disk=ssd] }`).',
+      'The nodes of the cluster, as a list of names or a mapping from name to attributes (`alice: { labels: [disk=ssd] }`). A node may join before or after you list it.',
     ),
     lease: z
       .union([
@@ -296,13 +311,14 @@ export const documentSchema = z
             `How long a lease lasts, ${formatDuration(MIN_LEASE_MS)} to ${formatDuration(MAX_LEASE_MS)}. A lost node is replaced soon after that.`,
           ),
           renew: durationSchema.describe(
-            `Renewal interval, at least ${formatDuration(MIN_RENEW_MS)}. Must leave room in \`ttl\` for two retries and the forced stop; otherwise the error shows the sum.`,
+            `Renewal interval, at least ${formatDuration(MIN_RENEW_MS)}. The interval must leave room in \`ttl\` for two retries and a forced stop.`,
           ),
         }),
       ])
       .optional()
       .meta({
-        description: `Timing of the leases, and with it of takeovers: a profile (${profiles}), or custom times. Shorter leases cost more: \`lan\` takes 3 % of a core on each machine and 8 syncs a second of the coordinator’s disk, \`default\` 0.5 % and one. \`lan\` needs a coordinator in the same network. See safety.md.`,
+        description:
+          'A lease profile or custom times. A shorter lease fails over sooner, but tolerates less network delay and loads the coordinator more. See docs/configuration.md#lease and docs/concepts.md#times.',
         default: DEFAULT_PROFILE,
       }),
     outage: z
@@ -313,7 +329,7 @@ export const documentSchema = z
           .transform((text) => parseDuration(text) ?? ('never' as const))
           .optional()
           .meta({
-            description: `How long the coordinator must be silent, without a break, before voters abstain; at most ${formatDuration(MAX_ABSTAIN_AFTER_MS)}. Until then a lost voter stops the group, and a lost owner is replaced when the coordinator is back. From then on a lost voter costs nothing, and a lost owner has to boot or be confirmed dead. never: nobody abstains. See operations.md.`,
+            description: `How long the coordinator must be continuously unreachable before voters abstain, at most ${formatDuration(MAX_ABSTAIN_AFTER_MS)}. With \`never\`, voters do not abstain. See docs/concepts.md#coordinator-outages.`,
             default: formatDuration(ABSTAIN_AFTER_MS),
           }),
       })
@@ -323,7 +339,7 @@ export const documentSchema = z
       .record(nameSchema, groupSchema)
       .default({})
       .describe(
-        `The resource groups by name, at most ${MAX_GROUPS}. The resources of a group run on one node: the group is the unit of placement and of the lease. Default: none.`,
+        `The resource groups by name, at most ${MAX_GROUPS}. The resources of a group run on the same node and move together. Default: none.`,
       ),
   })
   .describe('One Holdfast cluster');

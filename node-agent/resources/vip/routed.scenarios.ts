@@ -37,6 +37,9 @@ const table = (...family: string[]) => {
   return all.split('\n').filter((line) => line.includes(' table 100 '));
 };
 
+/** This scenario gets the example's declaration in `DOCUMENTED_VIP`, because its bundle cannot locate the page. */
+export const DOCUMENTED_ROUTES = 'the example in docs/configuration.md routes only remote clients through the gateway';
+
 /** Run by vip.scenarios.ts. */
 export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
   'routes and rules are added after the address, restored, and removed before it': async () => {
@@ -74,6 +77,18 @@ export const routedScenarios: Readonly<Record<string, () => Promise<void>>> = {
     end();
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.deepEqual([rules().length, table().length, has(V4)], [0, 0, false]);
+  },
+
+  [DOCUMENTED_ROUTES]: async () => {
+    const declaration: DeclarationOf<'vip'> = JSON.parse(process.env.DOCUMENTED_VIP ?? '');
+    const resource = await routed(declaration.address, declaration);
+    assert.equal(await resource.blocker(), undefined);
+    await resource.holdings();
+    assert.deepEqual(await resource.start(signal()), { ok: true });
+    assert.match(ip('route', 'get', '192.0.2.2', 'from', V4), /^192\.0\.2\.2 from 192\.0\.2\.10 dev lan0 /);
+    assert.match(ip('route', 'get', '203.0.113.1', 'from', V4), / via 192\.0\.2\.254 dev lan0 table 100 /);
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
+    assert.deepEqual([rules(), table()], [[], []]);
   },
 
   'IPv6 has rules of its own': async () => {

@@ -1,13 +1,16 @@
 /** Each scenario runs in a network namespace of its own, in a process of its own: see vip.scenarios.ts. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { parseDocument } from '../../../schemas/document/document.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { Addresses, silent } from '../../system/index.ts';
 import { notRoot } from '../../system/testing/system.ts';
 import { bundled } from '../testing/bundle.ts';
+import { DOCUMENTED_ROUTES } from './routed.scenarios.ts';
 import { scenarios } from './vip.scenarios.ts';
 import { VipResource } from './vip.ts';
 
@@ -31,6 +34,16 @@ function wire(node: string, neighbour: string): void {
     ip('-n', name, 'address', 'add', `192.0.2.${host}/24`, 'dev', 'lan0');
     ip('-n', name, 'address', 'add', `2001:db8::${host}/64`, 'dev', 'lan0', 'nodad');
   }
+}
+
+/** The declaration of the manual's example of `route` and `rule`, as JSON. */
+function documentedVip(): string {
+  const page = readFileSync(join(import.meta.dirname, '../../../docs/configuration.md'), 'utf8');
+  const [, example = ''] = /^#+ Routes and rules$.*?^```yaml\n(.*?)^```$/ms.exec(page) ?? [];
+  const resources = example.replaceAll(/^/gm, '      ');
+  const parsed = parseDocument(`cluster: shop\nnodes: [alice]\ngroups:\n  web:\n    resources:\n${resources}`);
+  assert.ok(parsed.ok, JSON.stringify(parsed));
+  return JSON.stringify(parsed.config.groups.web?.resources[0]);
 }
 
 test('an invalid interface name is refused before ip runs', async (t) => {
@@ -81,7 +94,8 @@ for (const [n, name] of Object.keys(scenarios).entries()) {
     try {
       wire(node, neighbour);
       const command = ['netns', 'exec', node, process.execPath, file, name];
-      const env = { ...process.env, NEIGHBOUR: neighbour, NODE_TEST_CONTEXT: '' };
+      const example = name === DOCUMENTED_ROUTES ? { DOCUMENTED_VIP: documentedVip() } : {};
+      const env = { ...process.env, ...example, NEIGHBOUR: neighbour, NODE_TEST_CONTEXT: '' };
       const { stdout } = await promisify(execFile)('ip', command, { env, timeout: 150_000 }).catch((error: unknown) => {
         const text = error instanceof Error && 'stderr' in error ? String(error.stderr) : String(error);
         return assert.fail(text);
