@@ -11,6 +11,8 @@ export const EXIT = {
   usage: 64,
   badConfiguration: 65,
   unreachable: 69,
+  /** A bug. The agent also exits with this code when it loses its guard. */
+  internal: 70,
   /** The command succeeded, but its output could not be written. */
   unwritten: 74,
   tryAgain: 75,

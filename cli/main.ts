@@ -4,7 +4,7 @@
  */
 
 import { VERSION } from '../node-agent/version.ts';
-import { CliError, errorText } from './exit.ts';
+import { CliError, EXIT, errorText } from './exit.ts';
 import { watchOutput } from './output-errors.ts';
 
 /** The grace period for the last writes of an agent that has ended. */
@@ -51,7 +51,7 @@ main(process.argv.slice(2)).then(
     } else {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
       report(`Error: this is a bug in Holdfast, please report it.\n${text}`);
-      process.exitCode = 70;
+      process.exitCode = EXIT.internal;
     }
   },
 );

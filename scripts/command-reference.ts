@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { processIo } from '../cli/io.ts';
 import { buildProgram } from '../cli/program.ts';
+import { page } from './reference/markdown.ts';
 
 /** Characters in a line of the page. */
 const WIDTH = 100;
@@ -15,12 +16,10 @@ export interface CommandHelp {
 
 /** @returns the text of the page, ending with a line break. */
 export function commandReference(): string {
-  const head = `# Command reference
-
-Every command as \`--help\` explains it, generated from the command line itself (\`npm run schema\`). The global options may follow any
-command; exit codes are in the [handbook](../handbook.md#exit-codes).`;
+  const head = `This page contains the \`--help\` output of every command. You can add the global options to any command. See also
+[exit codes](exit-codes.md).`;
   const sections = commandHelps(WIDTH).map(({ path, help }) => `## ${path}\n\n\`\`\`text\n${help}\n\`\`\``);
-  return `${[head, ...sections].join('\n\n')}\n`;
+  return page('Command reference', [head, ...sections].join('\n\n'));
 }
 
 /** The help of every command, parents first, wrapped at `width`. */

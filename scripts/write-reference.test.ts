@@ -5,6 +5,7 @@ import { describe, it } from 'node:test';
 import { parseDuration } from '../schemas/duration.ts';
 import { configurationKeys } from './configuration-reference.ts';
 import { endingTables, endingTablesInDocs } from './ending-table.ts';
+import { table } from './reference/markdown.ts';
 import { referenceDirectory, referencePages } from './write-reference.ts';
 
 for (const [name, text] of Object.entries(referencePages))
@@ -14,6 +15,10 @@ for (const [name, text] of Object.entries(referencePages))
 
 it('the resource tables of docs/internals/safety.md are up to date; `npm run schema` regenerates them', () => {
   assert.equal(endingTablesInDocs(), endingTables());
+});
+
+it('a table aligns its columns and escapes the bars in its cells', () => {
+  assert.equal(table(['A', 'B'], [['x|y', '']]), '| A    | B   |\n| ---- | --- |\n| x\\|y |     |');
 });
 
 describe('the configuration reference', () => {

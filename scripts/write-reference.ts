@@ -9,12 +9,26 @@ import { join, resolve } from 'node:path';
 import { commandReference } from './command-reference.ts';
 import { configurationReference } from './configuration-reference.ts';
 import { writeEndingTables } from './ending-table.ts';
+import { errorReference } from './reference/errors.ts';
+import { eventReference } from './reference/events.ts';
+import { exitCodeReference } from './reference/exit-codes.ts';
+import { findingReference } from './reference/findings.ts';
+import { metricReference } from './reference/metrics.ts';
+import { reasonReference } from './reference/reasons.ts';
+import { routeReference } from './reference/routes.ts';
 
 export const referenceDirectory = resolve(import.meta.dirname, '../docs/reference');
 
 export const referencePages: Readonly<Record<string, () => string>> = {
   'configuration.md': configurationReference,
   'commands.md': commandReference,
+  'events.md': eventReference,
+  'reasons.md': reasonReference,
+  'findings.md': findingReference,
+  'errors.md': errorReference,
+  'exit-codes.md': exitCodeReference,
+  'routes.md': routeReference,
+  'metrics.md': metricReference,
 };
 
 if (import.meta.main) {

@@ -21,7 +21,7 @@ import { type Scraped, scraped } from './sim/scraped.ts';
 const folder = join(repoRoot, 'packaging/monitoring');
 const read = (file: string) => readFileSync(join(folder, file), 'utf8');
 
-const page = readFileSync(join(repoRoot, 'docs/metrics.md'), 'utf8');
+const readPage = (file: string) => readFileSync(join(repoRoot, 'docs', file), 'utf8');
 
 interface Rule {
   readonly alert: string;
@@ -200,13 +200,13 @@ describe('monitoring', () => {
     ]);
   });
 
-  test('docs/metrics.md explains every metric that there is, and no other', () => {
-    const named = [...page.matchAll(/`(holdfast_\w+)/g)].map(([, name = '']) => name);
-    deepEqual([...new Set(named)].toSorted(), [...labelsIn(metrics + databaseMetrics).keys()].toSorted());
-    deepEqual(
-      rules.filter(({ alert }) => !page.includes(`\`${alert}\``)),
-      [],
-    );
+  test('the reference lists every scraped metric with its labels', () => {
+    const rows = readPage('reference/metrics.md').split('\n');
+    for (const [name, labels] of labelsIn(metrics + databaseMetrics)) {
+      const cell = rows.find((row) => row.startsWith(`| \`${name}\``))?.split('|')[2];
+      ok(cell !== undefined, name);
+      deepEqual(['cluster', ...(cell.match(/\w+/g) ?? [])], [...labels], name);
+    }
   });
 
   test('every kind of warning that the rules name is one that status gives', () => {
@@ -241,9 +241,10 @@ describe('monitoring', () => {
     },
   );
 
-  test('Prometheus takes the configuration of docs/metrics.md', promtool, async () => {
+  test('Prometheus accepts the configuration in docs/integrate.md', promtool, async () => {
     const work = mkdtempSync(join(tmpdir(), 'holdfast-metrics-'));
-    const [, example = ''] = /^ *```yaml\n([\s\S]*?)^ *```$/m.exec(page) ?? [];
+    const [, example = ''] =
+      /^#+ Prometheus$[\s\S]*?^ *```yaml.*\n([\s\S]*?)^ *```$/m.exec(readPage('integrate.md')) ?? [];
     writeFileSync(join(work, 'prometheus.yml'), example.replaceAll('/etc/prometheus', work));
     writeFileSync(join(work, 'holdfast.yml'), read('alerts.yml'));
     writeFileSync(join(work, 'holdfast.token'), 'x');

@@ -1,10 +1,9 @@
 import { deepEqual, equal } from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { statusResponseSchema } from '../../schemas/api/status.ts';
 import { clusterWith, db, healthy, troubled } from '../../schemas/testing/status.ts';
 import { verdictOf } from '../verdict.ts';
-import { CATALOGUE, findingsOf, together, withFindings } from './index.ts';
+import { findingsOf, together, withFindings } from './index.ts';
 
 const degraded = (reason: string) => ({ ...db, state: 'degraded', reason }) as const;
 
@@ -48,13 +47,4 @@ test('a finding of severity info does not degrade the cluster', () => {
     ['not-listening'],
   );
   equal(verdictOf(status).level, 'OK');
-});
-
-test('every code is documented with its severity', () => {
-  const docs = readFileSync(new URL('../../docs/api.md', import.meta.url), 'utf8');
-  const rows = [...docs.matchAll(/^\| `([a-z-]+)` +\| (critical|error|warning|info) /gm)];
-  deepEqual(
-    Object.fromEntries(rows.map(([, code, severity]) => [code, severity])),
-    Object.fromEntries(Object.entries(CATALOGUE).map(([code, { traits }]) => [code, traits.severity])),
-  );
 });

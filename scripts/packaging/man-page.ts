@@ -1,27 +1,10 @@
 /** Manual pages: texts of packaging/ with the commands and exit codes filled in. */
-import { EXIT } from '../../cli/exit.ts';
+
 import { type CommandHelp, commandHelps } from '../command-reference.ts';
+import { exitCodes } from '../reference/exit-codes.ts';
 
 /** The line length that fits an 80-column terminal after the indentation of a manual page. */
 const WIDTH = 72;
-
-/** Short forms of the handbook's explanations. */
-const EXIT_MEANS: Readonly<Record<keyof typeof EXIT, string>> = {
-  ok: 'done',
-  refused: 'refused or failed; nothing was changed',
-  planChanges: 'plan \\-\\-detailed\\-exitcode: there are changes',
-  wouldBeDown: 'simulate: a group would not be served',
-  usage: 'usage error',
-  badConfiguration: 'the document is refused',
-  unreachable: 'the coordinator cannot be reached',
-  unwritten: 'done, but the output could not be written',
-  tryAgain: 'temporary failure: try again',
-  notAllowed: 'the token does not allow it',
-  notSetUp: 'setup is required first',
-  unsafe: 'unsafe, and the risk was not accepted by its name',
-  outcomeUnknown: 'no response: the action may have been carried out',
-  timedOut: 'not finished within the timeout',
-};
 
 /**
  * @param source text of the page; @VERSION@, @DATE@, @COMMANDS@ and @EXIT@ are filled in.
@@ -46,9 +29,7 @@ function section({ path, help }: CommandHelp): string {
 }
 
 function exitTable(): string {
-  return Object.entries(EXIT_MEANS)
-    .map(([name, meaning]) => `${EXIT[name as keyof typeof EXIT]}\t${meaning}`)
-    .join('\n');
+  return exitCodes.map(({ code, meaning }) => `${code}\t${verbatim(meaning)}`).join('\n');
 }
 
 /** Escapes text for roff; hyphens stay as they are, so that commands can be copied. */

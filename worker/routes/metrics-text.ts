@@ -9,11 +9,15 @@ import type { Reason } from '../../schemas/api/decisions.ts';
 import { replicationStates } from '../../schemas/api/status.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
 import { resourceStates } from '../../schemas/wire/report.ts';
-import type { PastOutage } from '../cluster/index.ts';
-import type { Caller } from './context.ts';
 
 type Labels = Readonly<Record<string, string>>;
 type Labelled<T> = readonly { readonly labels: Labels; readonly shown: T }[];
+
+export interface Metric {
+  readonly name: string;
+  readonly help: string;
+  readonly samples: readonly { readonly labels: Labels; readonly value: number }[];
+}
 
 /** One line. Values are escaped: the URL of a webhook may contain anything. */
 function sampleText(name: string, labels: Labels, value: number): string {
@@ -23,16 +27,22 @@ function sampleText(name: string, labels: Labels, value: number): string {
 }
 
 /**
- * A metric with one series for each item. A metric without series is omitted.
+ * A metric with one series for each item.
  * @param value returns null to omit the item. A boolean counts as 1 or 0.
  */
-function metric<T>(name: string, help: string, all: Labelled<T>, value: (shown: T) => number | boolean | null): string {
+function metric<T>(name: string, help: string, all: Labelled<T>, value: (shown: T) => number | boolean | null): Metric {
   const samples = all.flatMap(({ labels, shown }) => {
     const is = value(shown);
-    return is === null ? [] : [sampleText(name, labels, Number(is))];
+    return is === null ? [] : [{ labels, value: Number(is) }];
   });
+  return { name, help, samples };
+}
+
+/** A metric without series is omitted. */
+function metricText({ name, help, samples }: Metric): string {
+  const lines = samples.map(({ labels, value }) => sampleText(name, labels, value));
   const type = name.endsWith('_total') ? 'counter' : 'gauge';
-  return samples.length === 0 ? '' : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${samples.join('')}`;
+  return samples.length === 0 ? '' : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
 }
 
 function secondsBetween(from: string, to: string): number {
@@ -40,7 +50,7 @@ function secondsBetween(from: string, to: string): number {
 }
 
 /** A metric with a series for each state: 1 for the present one, 0 for the others. */
-function stateMetric(name: string, help: string, all: Labelled<{ state: string }>, states: readonly string[]): string {
+function stateMetric(name: string, help: string, all: Labelled<{ state: string }>, states: readonly string[]): Metric {
   const each = all.flatMap(({ labels, shown }) =>
     states.map((state) => ({ labels: { ...labels, state }, shown: state === shown.state })),
   );
@@ -50,17 +60,21 @@ function stateMetric(name: string, help: string, all: Labelled<{ state: string }
 /** Reasons that mean an operator has taken the node out of service, or has not added it yet. */
 const ASIDE: ReadonlySet<Reason['rule']> = new Set(['standby', 'maintenance', 'not-joined', 'not-started'] as const);
 
+/** Uses no type that depends on the Workers runtime, because scripts/reference/ imports this file. */
 export interface Seen {
   readonly status: Status;
   /** Its sequence number: events are counted from 1 and never renumbered. */
   readonly newestEvent: number;
-  readonly past: readonly PastOutage[];
-  readonly webhooks: readonly Webhook[];
+  readonly past: readonly { readonly group: string; readonly endedAt: string; readonly outageMs: number }[];
+  readonly webhooks: readonly Pick<Webhook, 'id' | 'state' | 'last' | 'pending' | 'dropped'>[];
   /** The token that reads the metrics. */
-  readonly caller: Caller | undefined;
+  readonly caller: { readonly name: string; readonly expiresAt: string | null } | undefined;
 }
 
-export function metricsText({ status, newestEvent, past, webhooks, caller }: Seen): string {
+export const metricsText = (seen: Seen): string => metricsOf(seen).map(metricText).join('');
+
+/** Every metric, including those without series. */
+export function metricsOf({ status, newestEvent, past, webhooks, caller }: Seen): Metric[] {
   const { cluster } = status;
   const verdict = verdictOf(status);
   // Two notes may share kind and subject, and Prometheus rejects duplicate series.
@@ -228,5 +242,5 @@ export function metricsText({ status, newestEvent, past, webhooks, caller }: See
     ),
     metric('holdfast_webhook_pending', 'Undelivered notices of a webhook.', hooks, ({ pending }) => pending),
     metric('holdfast_webhook_dropped_total', 'Notices dropped from a full queue.', hooks, ({ dropped }) => dropped),
-  ].join('');
+  ];
 }
