@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { convertV4MiniflareOptions, type MiniflareOptions } from 'miniflare';
+import { convertV4MiniflareOptions, type MiniflareOptions, type Request, type Response } from 'miniflare';
 import { repoRoot } from '../lab/tools/paths.ts';
 
 export interface WorkerSetting {
@@ -13,9 +13,12 @@ export interface WorkerSetting {
   readonly dir: string;
   /** Whether a cluster object may start anew, as on Cloudflare; on a machine of one's own it stays. */
   readonly sleeps: boolean;
+  /** Answers the Worker's outbound requests in place of the network. */
+  readonly outboundService?: (request: Request) => Promise<Response>;
 }
 
-export async function workerOptions({ adminToken, vars, dir, sleeps }: WorkerSetting): Promise<MiniflareOptions> {
+export async function workerOptions(setting: WorkerSetting): Promise<MiniflareOptions> {
+  const { adminToken, vars, dir, sleeps, outboundService } = setting;
   const [{ script, page }, config] = await Promise.all([built(dir), readFile(join(repoRoot, 'wrangler.toml'), 'utf8')]);
   const compatibilityDate = /^compatibility_date = "([\d-]+)"/m.exec(config)?.[1];
   if (compatibilityDate === undefined) throw new Error('wrangler.toml names no compatibility date');
@@ -36,6 +39,7 @@ export async function workerOptions({ adminToken, vars, dir, sleeps }: WorkerSet
       WEBHOOKS: object('Webhooks'),
       ...(vars?.CLOUDFLARE_PLAN === undefined ? {} : { USAGE: object('UsageLedger') }),
     },
+    ...(outboundService && { outboundService }),
     serviceBindings: { PAGE: { disk: { path: page } } },
     bindings: { ADMIN_TOKEN_SHA256: createHash('sha256').update(adminToken).digest('hex'), ...vars },
   });

@@ -6,7 +6,7 @@ import { mustRun } from '../lab/index.ts';
 import { DEBIANS, nodeImage } from './world/debian.ts';
 import { lockedTarballs } from './world/npm.ts';
 import { sourceDir } from './world/paths.ts';
-import { readme, section, World } from './world/world.ts';
+import { firstCluster, section, World } from './world/world.ts';
 
 for (const { number, suite } of DEBIANS)
   test(`Debian ${number}: npm install git+file://`, async (t) => {
@@ -25,7 +25,7 @@ for (const { number, suite } of DEBIANS)
     await t.test('leads to a failover', async () => {
       await world.follow(section('From git'));
       await world.follow(section('From npm'), ['coordinator', 'bob']);
-      await world.follow(readme({ installed: true }));
+      await world.follow(firstCluster({ installed: true }));
       await world.witnessFailover();
     });
 

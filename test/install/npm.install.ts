@@ -10,7 +10,7 @@ import { launcherPackage, platformPackage, writeTarball } from '../../scripts/re
 import { mustRun, until } from '../lab/index.ts';
 import { DEBIANS, nodeImage } from './world/debian.ts';
 import { releaseDir, runDir } from './world/paths.ts';
-import { readme, section, World } from './world/world.ts';
+import { firstCluster, section, World } from './world/world.ts';
 
 const NEWER = '99.0.0';
 const newer = join(runDir, 'newer');
@@ -61,7 +61,7 @@ for (const { number, suite } of DEBIANS)
 
     await t.test('leads to a failover', async () => {
       await world.follow(section('From npm'));
-      await world.follow(readme({ installed: true }));
+      await world.follow(firstCluster({ installed: true }));
       await world.witnessFailover();
     });
 
@@ -80,7 +80,7 @@ for (const { number, suite } of DEBIANS)
       const [nginx, agent, guard] = await pids();
       const coordinator = await world.type('coordinator', pidOf('holdfast-coordinator'));
       await world.publish(globSync(join(newer, '*.tgz')));
-      await world.follow(section('Upgrade'));
+      await world.follow(section('Upgrade with npm', 'docs/operate.md'));
       await until(async () => (await pids())[2] !== guard, { deadlineMs: 30_000, everyMs: 200, what: 'a new guard' });
       await world.healthy();
       const after = await pids();
@@ -93,7 +93,7 @@ for (const { number, suite } of DEBIANS)
     });
 
     await t.test('the removal hands the service over, and leaves only data and settings', async () => {
-      await world.follow(section('Remove'), ['bob']);
+      await world.follow(section('Uninstall', 'docs/operate.md'), ['bob']);
       await world.servedBy('alice');
       equal(await world.type('bob', "find /usr/local /etc/systemd -name 'holdfast*'"), '');
       equal(await world.type('bob', 'cat /proc/[0-9]*/comm 2>/dev/null | grep holdfast || true'), '');

@@ -11,7 +11,7 @@ export const DEBIANS = [
 ] as const;
 export type Suite = (typeof DEBIANS)[number]['suite'];
 
-/** The packages that README.md and docs/install.md install, and those that Holdfast's depend on or recommend. */
+/** The packages that docs/get-started.md installs, and those that Holdfast's depend on or recommend. */
 const WANTED = 'ca-certificates curl e2fsprogs gcc git gpgv iproute2 iputils-ping libc6-dev nginx'.split(' ');
 
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };

@@ -15,20 +15,23 @@ const TYPING_MS = 900_000;
 const WAIT_MS = 60_000;
 const env = { NO_COLOR: '1', DEBIAN_FRONTEND: 'noninteractive' };
 
-/** The steps of one section of docs/install.md, up to the next heading of any level. */
-export function section(heading: string): Step[] {
-  const parts = readFileSync(join(repoRoot, 'docs/install.md'), 'utf8').split(/^##+ /m);
+/** The steps of one section of a page, up to the next heading of any level. */
+export function section(heading: string, page = 'docs/get-started.md'): Step[] {
+  const parts = readFileSync(join(repoRoot, page), 'utf8').split(/^##+ /m);
   const steps = stepsOf(parts.find((part) => part.startsWith(`${heading}\n`)) ?? '');
-  ok(steps.length > 0, `docs/install.md has no commands under "${heading}"`);
+  ok(steps.length > 0, `${page} has no commands under "${heading}"`);
   return steps;
 }
 
-/** README.md up to its first healthy cluster. @param installed skips the two .deb files. */
-export function readme({ installed }: { readonly installed: boolean }): Step[] {
-  const text = readFileSync(join(repoRoot, 'README.md'), 'utf8');
-  const [start = '', rest] = text.split('<!-- lab: healthy -->');
-  ok(rest !== undefined, 'README.md has no healthy cluster');
-  return stepsOf(installed ? start.replaceAll(/ \.\/holdfast\S*\.deb/g, '') : start);
+/** The steps of docs/get-started.md that lead to a running group. @param installed skips the two .deb files. */
+export function firstCluster({ installed }: { readonly installed: boolean }): Step[] {
+  return ['Install', 'On your own machine', 'Join the nodes', 'Configure a group']
+    .flatMap((heading) => section(heading))
+    .map((step) =>
+      installed && step.kind === 'commands'
+        ? { ...step, script: step.script.replaceAll(/ \.\/holdfast\S*\.deb/g, '') }
+        : step,
+    );
 }
 
 export class World implements AsyncDisposable {

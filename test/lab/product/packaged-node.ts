@@ -51,7 +51,7 @@ export async function offerPackages(host: Host, dir: string, names: readonly Pac
   for (const program of programs) await host.mustExec(['cp', join(repoRoot, 'dist', program), `${LIB}/${program}`]);
   const options = [...DPKG_OPTIONS, ...programs.map((program) => `path-exclude=${LIB}/${program}`), ''];
   await host.writeFile('/etc/dpkg/dpkg.cfg.d/lab', options.join('\n'));
-  const install = '#!/bin/sh\nexec dpkg --install $(printf "%s " "$@" | grep -o "[^ ]*[.]deb")\n';
+  const install = '#!/bin/sh\nprintf "%s " "$@" | grep -o "[^ ]*[.]deb" | xargs -r dpkg --install\n';
   await host.writeFile('/usr/local/bin/apt-get', install, 0o755);
   // this machine's policy-rc.d may forbid starting installed services
   await host.writeFile('/usr/sbin/policy-rc.d', '#!/bin/sh\nexit 0\n', 0o755);

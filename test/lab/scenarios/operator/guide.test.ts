@@ -1,13 +1,14 @@
 /**
- * README.md and docs/guide.md, walked (walk.ts) on three hosts with systemd.
- * Covers: README.md docs/guide.md cli/doctor node-agent/resources/service packaging
+ * README.md and docs/get-started.md, walked (walk.ts) on three hosts with systemd.
+ * Covers: README.md docs/get-started.md cli/doctor node-agent/resources/service packaging
  */
-import { equal, match } from 'node:assert/strict';
+import { equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { DeadlineError, type Finished, installNginx, Lab, labUnavailable, repoRoot, until } from '../../index.ts';
 import { offerPackages } from '../../product/packaged-node.ts';
+import { type Deployment, offerWrangler, startDeployment } from '../../services/cloudflare.ts';
 import { pattern, plain, type Step, stepsOf } from '../walk.ts';
 
 const HOSTS = ['coordinator', 'alice', 'bob'];
@@ -15,12 +16,29 @@ const env = { HOME: '/root', PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 /** Read-only commands, which may be retried until their output matches. */
 const READ_ONLY = /^(?:holdfast (?:status|why|events|version|doctor)|curl)\b/;
 
-for (const document of ['README.md', 'docs/guide.md'])
+const WORKER_URL = 'https://holdfast.SUBDOMAIN.workers.dev';
+
+const read = (page: string) => readFileSync(join(repoRoot, page), 'utf8');
+
+/** The tutorial without the section on one kind of coordinator. test/install/ covers the other ways to install. */
+function tutorialWithout(heading: string): string {
+  const [tutorial = ''] = read('docs/get-started.md').split('## Other ways to install');
+  const sections = tutorial.split(/^##+ /m);
+  return sections.filter((section) => !section.startsWith(`${heading}\n`)).join('');
+}
+
+const documents = {
+  'README.md': read('README.md'),
+  'docs/get-started.md on Cloudflare’s runtime': tutorialWithout('On your own machine'),
+  'docs/get-started.md with a self-hosted coordinator': tutorialWithout('On Cloudflare'),
+};
+
+for (const [document, text] of Object.entries(documents))
   test(`${document} works as written, step by step`, {
     skip: labUnavailable() ?? false,
     timeout: 300_000,
   }, async (t) => {
-    await using lab = await Lab.create({ hosts: HOSTS, init: 'systemd', packages: ['haproxy'] });
+    await using lab = await Lab.create({ hosts: HOSTS, init: 'systemd' });
     for (const host of HOSTS) {
       await offerPackages(
         lab.host(host),
@@ -28,7 +46,11 @@ for (const document of ['README.md', 'docs/guide.md'])
         host === 'coordinator' ? ['holdfast', 'holdfast-coordinator'] : ['holdfast'],
       );
       await installNginx(lab.host(host));
+      await lab.host(host).mustExec(['mkdir', '-p', '/var/www/html']);
     }
+
+    await offerWrangler(lab.host('coordinator'));
+    let deployment: Deployment | undefined;
 
     /** Join tokens by node, as `cluster create` printed them: the reader pastes them in place of TOKEN. */
     const tokens = new Map<string, string>();
@@ -38,7 +60,8 @@ for (const document of ['README.md', 'docs/guide.md'])
     }
 
     async function type(host: string, script: string): Promise<string> {
-      const done = await attempt(host, script.replace('join TOKEN', `join ${tokens.get(host)}`));
+      const typed = script.replace('join TOKEN', `join ${tokens.get(host)}`).replace(WORKER_URL, deployment?.url ?? '');
+      const done = await attempt(host, typed);
       equal(done.code, 0, `on ${host}:\n${script}\n${done.stdout}\n${await lab.logs()}`);
       for (const [, node = '', token = ''] of done.stdout.matchAll(/^on (\S+):\n +holdfast join (\S+)$/gm))
         tokens.set(node, token);
@@ -73,23 +96,19 @@ for (const document of ['README.md', 'docs/guide.md'])
           // systemd of the laboratory boots a target of its own, which wants nothing (test/lab/hosts/systemd.ts)
           await type(first, 'systemctl is-enabled --quiet holdfast && systemctl start holdfast');
           return;
-        case 'start':
-          // as its package does when it is installed
-          await type(second, `systemd-tmpfiles --create ${first}.conf; systemctl start ${first}`);
+        case 'deployed':
+          deployment = await startDeployment(lab, lab.host('coordinator'));
           return;
-        case 'stop':
-          await type(second, `systemctl stop ${first}`);
-          return;
-        case 'nothing-runs':
-          await type(
-            'coordinator',
-            "echo '{ cluster: shop, nodes: [alice, bob], groups: {} }' > none && holdfast apply --yes none",
-          );
-          return;
-        case 'runs':
-          await poll('coordinator', 'holdfast status', new RegExp(`^${first} running ${second} `, 'm'));
-          match(plain(await type('coordinator', 'holdfast status')), new RegExp(`^${first} running ${second} `, 'm'));
-          return;
+        case 'serves': {
+          const expected = pattern(second);
+          return match(await poll('coordinator', `curl -s -m 1 http://${first}/`, expected), expected);
+        }
+        case 'notified': {
+          const shown = /^```json\n([^`]*)/m.exec(text)?.[1];
+          ok(shown !== undefined, `${document} shows no notice`);
+          const sent = await until(() => deployment?.notices[0], { deadlineMs: 60_000, what: 'a webhook notice' });
+          return partialDeepStrictEqual(JSON.parse(plain(sent)), JSON.parse(plain(shown)));
+        }
         default:
           throw new Error(`${document} asks for what this test cannot do: ${what}`);
       }
@@ -123,7 +142,7 @@ for (const document of ['README.md', 'docs/guide.md'])
       }
     }
 
-    const steps = stepsOf(readFileSync(join(repoRoot, document), 'utf8'));
+    const steps = stepsOf(text);
     for (const step of steps) await follow(step);
     t.diagnostic(`${steps.length} steps`);
   });
