@@ -65,6 +65,7 @@ clusterTest(
     match((await cluster.event('node.refuses', { node: 'alice', group: 'web' })).detail, /policy\.yaml:\d+/);
     await cluster.event('group.released', { node: 'alice', group: 'web' });
     await setPolicy(cluster, cluster.host('carol'), () => withoutNginx);
+    await cluster.event('node.refuses', { node: 'carol', group: 'web' });
     await setPolicy(cluster, cluster.host('bob'), (text) => text.replace('192.0.2.0/24', '203.0.113.0/24'));
     // the guard finds and removes resources that are no longer in any plan
     await nothingLeft(cluster, cluster.host('bob'));
