@@ -1,5 +1,5 @@
 /**
- * A cluster's daily Cloudflare usage, and how many clusters fit each plan (docs/cloudflare.md).
+ * A cluster's daily Cloudflare usage, and how many clusters fit each plan (docs/coordinator.md#plans).
  *
  *   npm run bench:cloudflare -- --only day      days and hours on a simulated clock; --quick: five minutes each
  *   npm run bench:cloudflare -- --only real     ten real minutes on miniflare beside the simulated ones; --quick: one

@@ -2,7 +2,7 @@
 
 export const EXIT = {
   ok: 0,
-  /** Refused or failed; nothing was changed. */
+  /** Refused, failed or cancelled. */
   refused: 1,
   /** Only with `--detailed-exitcode` of `plan` and `import`. */
   planChanges: 2,

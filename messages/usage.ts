@@ -69,12 +69,12 @@ export function exceedsWording(
 }
 
 export function usageAdvice({ exceeds, monthlyUsd = PAID_A_MONTH.baseUsd }: Usage): string {
-  const pay = `take the Workers Paid plan (about $${Math.ceil(monthlyUsd)} a month) and set CLOUDFLARE_PLAN to paid (docs/cloudflare.md)`;
+  const pay = `take the Workers Paid plan (about $${Math.ceil(monthlyUsd)} a month) and set CLOUDFLARE_PLAN to paid (docs/coordinator.md#plans)`;
   return exceeds === undefined ? pay : `${REMEDIES[exceeds.measure]}; or ${pay}`;
 }
 
 /** The message for a caller if the error means that a limit of Cloudflare's free plan is exhausted. */
 export function usedUpText(error: Error): string | undefined {
   if (!/Durable Objects free tier/.test(error.message)) return undefined;
-  return 'a daily limit of Cloudflare’s free plan is used up: until 00:00 UTC groups keep running, but nothing fails over; the Workers Paid plan lifts the limit (docs/cloudflare.md)';
+  return 'a daily limit of Cloudflare’s free plan is used up: until 00:00 UTC groups keep running, but nothing fails over; the Workers Paid plan lifts the limit (docs/coordinator.md#plans)';
 }

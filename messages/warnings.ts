@@ -72,7 +72,7 @@ export function doubtText({ cannot, can: able, without = [], unmet = [], failing
 }
 
 export const ANOTHER_PLACE =
-  'take it to a machine that is no node (docs/operations.md, “The coordinator is away”), or to Cloudflare';
+  'move it to a machine that is not a node, or to Cloudflare (docs/coordinator.md#replace-the-coordinator)';
 
 /** Each dependency of the coordinator on its own cluster, worst first. */
 export function placesOf({ node, address }: CoordinatorPlace = {}): CoordinatorPlace[] {

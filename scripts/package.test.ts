@@ -16,11 +16,11 @@ import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { EXIT } from '../cli/exit.ts';
-import { commandHelps } from './command-reference.ts';
 import { currentRelease, makePackages } from './package.ts';
 import { debianChangelog, nodePackage } from './packaging/contents.ts';
 import { writeDeb } from './packaging/deb.ts';
 import { command, isInstalled } from './packaging/testing/root.ts';
+import { commandHelps } from './reference/commands.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');
@@ -266,7 +266,7 @@ describe('the packages', {
   });
 
   const UNITS = 'usr/lib/systemd/system';
-  /** Ten times the score of `systemd-analyze security`; docs/units.md has the reasons for what is left open. */
+  /** Ten times the score of `systemd-analyze security`; docs/internals/packaging.md has the reasons for what is left open. */
   const EXPOSURE = { holdfast: 78, 'holdfast-guard': 56, 'holdfast-coordinator': 14 };
   const analyze = isInstalled('systemd-analyze') ? false : 'systemd-analyze is not installed';
 

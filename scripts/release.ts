@@ -1,4 +1,4 @@
-/** `npm run release`: builds every architecture from scratch and adds the version to a signed folder. docs/install.md describes the folder. */
+/** `npm run release`: builds every architecture from scratch and adds the version to a signed folder. docs/internals/release.md describes the folder. */
 import { existsSync, globSync } from 'node:fs';
 import { mkdtempDisposable, open, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { parseDuration } from '../schemas/duration.ts';
-import { configurationKeys } from './configuration-reference.ts';
-import { endingTables, endingTablesInDocs } from './ending-table.ts';
+import { configurationKeys } from './reference/configuration.ts';
 import { table } from './reference/markdown.ts';
+import { teardownTables, teardownTablesInDocs } from './reference/teardowns.ts';
 import { referenceDirectory, referencePages } from './write-reference.ts';
 
 for (const [name, text] of Object.entries(referencePages))
@@ -14,7 +14,7 @@ for (const [name, text] of Object.entries(referencePages))
   });
 
 it('the resource tables of docs/internals/safety.md are up to date; `npm run schema` regenerates them', () => {
-  assert.equal(endingTablesInDocs(), endingTables());
+  assert.equal(teardownTablesInDocs(), teardownTables());
 });
 
 it('a table aligns its columns and escapes the bars in its cells', () => {

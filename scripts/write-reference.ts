@@ -6,9 +6,8 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { commandReference } from './command-reference.ts';
-import { configurationReference } from './configuration-reference.ts';
-import { writeEndingTables } from './ending-table.ts';
+import { commandReference } from './reference/commands.ts';
+import { configurationReference } from './reference/configuration.ts';
 import { errorReference } from './reference/errors.ts';
 import { eventReference } from './reference/events.ts';
 import { exitCodeReference } from './reference/exit-codes.ts';
@@ -16,6 +15,7 @@ import { findingReference } from './reference/findings.ts';
 import { metricReference } from './reference/metrics.ts';
 import { reasonReference } from './reference/reasons.ts';
 import { routeReference } from './reference/routes.ts';
+import { writeTeardownTables } from './reference/teardowns.ts';
 
 export const referenceDirectory = resolve(import.meta.dirname, '../docs/reference');
 
@@ -34,5 +34,5 @@ export const referencePages: Readonly<Record<string, () => string>> = {
 if (import.meta.main) {
   mkdirSync(referenceDirectory, { recursive: true });
   for (const [name, text] of Object.entries(referencePages)) writeFileSync(join(referenceDirectory, name), text());
-  writeEndingTables();
+  writeTeardownTables();
 }

@@ -1,14 +1,11 @@
-/** The documents keep up with the product: links lead somewhere, and nothing that an operator may meet is missing from the handbook. */
+/** The documents keep up with the product: links resolve in both directions, and examples are valid. */
 import { deepEqual } from 'node:assert/strict';
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import { describe, test } from 'node:test';
-import { EXIT } from '../cli/exit.ts';
-import { PROBLEMS } from '../schemas/api/api.ts';
-import { reasonSchema } from '../schemas/api/decisions.ts';
+import { test } from 'node:test';
+import { processIo } from '../cli/io.ts';
+import { buildProgram } from '../cli/program.ts';
 import { parseDocument } from '../schemas/document/document.ts';
-import { eventKinds } from '../schemas/events.ts';
-import { problemCodes } from '../schemas/wire/reply.ts';
 
 const root = resolve(import.meta.dirname, '..');
 
@@ -68,16 +65,43 @@ test('every source that a document names is there', () => {
   deepEqual(missing, []);
 });
 
-describe('the handbook knows', () => {
-  const handbook = readFileSync(join(root, 'docs/handbook.md'), 'utf8');
-  const missing = (words: readonly string[]) => words.filter((word) => !handbook.includes(`\`${word}\``));
+test('every page and anchor that a message, unit or comment names exists', () => {
+  const folders = '{bench,cli,importer,messages,node-agent,packaging,playground,schemas,scripts,test,worker}';
+  const files = globSync([`${folders}/**/*.{ts,tsx,c,h}`, 'packaging/*/*', 'wrangler.toml'], { cwd: root });
+  const missing = files.flatMap((file) =>
+    [...readFileSync(join(root, file), 'utf8').matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
+      .filter(([target]) => !leadsSomewhere('README.md', target))
+      .map(([target]) => `${file}: ${target}`),
+  );
+  deepEqual(missing, []);
+});
 
-  test('every kind of event', () => deepEqual(missing(eventKinds), []));
-  test('every reason', () => deepEqual(missing(reasonSchema.options.map((option) => option.shape.rule.value)), []));
-  test('every problem that the coordinator names', () => deepEqual(missing(Object.keys(PROBLEMS)), []));
-  test('every problem that an agent is told of', () => deepEqual(missing(problemCodes), []));
-  test('every exit code', () => {
-    const codes = Object.values(EXIT).filter((code) => !new RegExp(`^\\| ${code} +\\|`, 'm').test(handbook));
-    deepEqual(codes, []);
+const program = buildProgram(processIo());
+const childOf = (parent: typeof program, word: string) =>
+  parent.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
+
+/** The words of a `holdfast` command line that are neither a subcommand, an option nor an argument. */
+function unknownWords(words: readonly string[]): string[] {
+  let command = program;
+  for (const word of words) {
+    if (command.commands.length === 0 || !/^[a-z][a-z-]*$/.test(word)) break;
+    // `drill GROUP` is short for `drill group GROUP`
+    const child = childOf(command, word) ?? (command.name() === 'drill' ? childOf(command, 'group') : undefined);
+    if (child !== undefined) command = child;
+    else return [word];
+  }
+  const options = ['--help', ...[...program.options, ...command.options].map(({ long }) => long)];
+  return words.filter((word) => word.startsWith('--') && !options.includes(word.split('=')[0]));
+}
+
+test('every command and option in the manual exists', () => {
+  deepEqual(unknownWords(['node', 'drian']), ['drian']);
+  deepEqual(unknownWords(['move', 'web', '--to', 'bob', '--from=alice']), ['--from=alice']);
+  const unknown = globSync('{README.md,docs/*.md}', { cwd: root }).flatMap((page) => {
+    const text = readFileSync(join(root, page), 'utf8').replaceAll('\\\n', '');
+    return [...text.matchAll(/(?:^ *|`|&& |\$\()holdfast ([^\n`#|&;)]+)/gm)].flatMap(([, line = '']) =>
+      unknownWords(line.split(/ +/)).map((word) => `${page}: ${word} in holdfast ${line}`),
+    );
   });
+  deepEqual(unknown, []);
 });

@@ -35,7 +35,7 @@ test('every file of the laboratory names what it covers, and that is there', () 
 test('a change finds the files that name it most exactly, and every file where none does', () => {
   const covers: Record<string, readonly string[]> = {
     'test/lab/a.test.ts': ['worker/decide/forecast'],
-    'test/lab/b.test.ts': ['worker/decide', 'docs/guide.md'],
+    'test/lab/b.test.ts': ['worker/decide', 'docs/recipes.md'],
     'test/lab/c.test.ts': ['worker/decide'],
   };
   const all = Object.keys(covers);
@@ -45,14 +45,14 @@ test('a change finds the files that name it most exactly, and every file where n
       .join('');
   equal(chosen('worker/decide/forecast/world.ts'), 'a');
   equal(chosen('worker/decide/leases/lease.ts'), 'bc');
-  equal(chosen('docs/guide.md'), 'b');
+  equal(chosen('docs/recipes.md'), 'b');
   equal(
-    chosen('docs/api.md', 'README.md', 'schemas/wire/report.test.ts', 'test/sim/world.ts'),
+    chosen('docs/integrate.md', 'README.md', 'schemas/wire/report.test.ts', 'test/sim/world.ts'),
     '',
     'nothing of it is built',
   );
-  equal(chosen('test/lab/c.test.ts', 'docs/guide.md'), 'bc', 'and itself');
-  equal(chosen('docs/guide.md', 'schemas/wire/report.ts'), 'abc', 'nobody names it');
+  equal(chosen('test/lab/c.test.ts', 'docs/recipes.md'), 'bc', 'and itself');
+  equal(chosen('docs/recipes.md', 'schemas/wire/report.ts'), 'abc', 'nobody names it');
   equal(chosen('test/lab/hosts/host.ts'), 'abc', 'the laboratory itself');
   equal(chosen('package-lock.json'), 'abc');
 });

@@ -42,7 +42,7 @@ const REPLACES: Readonly<Record<RestoreResult['replaces'], string>> = {
 };
 
 function exceedsText({ rows, spare: remaining }: NonNullable<RestoreResult['exceedsFreePlan']>): string {
-  return `it writes about ${amountText(rows)} rows, and Cloudflare’s free plan has only ${amountText(remaining)} to spare today: from the limit until 00:00 UTC NOTHING FAILS OVER; take the Workers Paid plan first (docs/cloudflare.md)`;
+  return `it writes about ${amountText(rows)} rows, and Cloudflare’s free plan has only ${amountText(remaining)} to spare today: from the limit until 00:00 UTC NOTHING FAILS OVER; take the Workers Paid plan first (docs/coordinator.md#plans)`;
 }
 
 /** One line for each consequence. */

@@ -201,7 +201,7 @@ async function savedTlsUrls(url: URL, { stateDir }: ConnectionOptions, { env }: 
 export function warnIfPlain(url: URL, io: Pick<Io, 'note'>): void {
   if (url.protocol === 'http:' && !isLoopback(url.hostname))
     io.note(
-      `warning: ${url.origin} is plain HTTP, so the network can read tokens; docs/coordinator.md, “TLS”, says how to switch`,
+      `warning: ${url.origin} is plain HTTP, so the network can read tokens; to switch to TLS, see docs/coordinator.md#tls`,
     );
 }
 

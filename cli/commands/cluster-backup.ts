@@ -76,7 +76,7 @@ async function backup(setting: Setting, file: string, { keyFile }: BackupOptions
       EXIT.refused,
       `the backup is written, but a restore takes at most ${MAX_BACKUP_BYTES} bytes of contents`,
       {
-        next: 'copy the coordinator’s data directory too: docs/backup.md',
+        next: 'copy the coordinator’s data directory too: docs/coordinator.md#copy-the-data-directory',
       },
     );
 }

@@ -92,7 +92,7 @@ async function readRecoverySnapshot(stateDir: string, { cluster, history }: Node
   const isOwn = snapshot?.cluster === cluster && (history === null || snapshot.history === history);
   if (snapshot === undefined || !isOwn)
     throw new CliError(EXIT.refused, 'this node has no recovery snapshot', {
-      next: 'try another node; agents and coordinators of earlier versions store none: docs/operations.md, “Replace the coordinator”',
+      next: 'try another node; agents and coordinators of earlier versions store none: docs/coordinator.md#if-no-node-has-a-recovery-snapshot',
     });
   return { spare: snapshot, epochs, coordinator };
 }

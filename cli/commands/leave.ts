@@ -39,7 +39,7 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
       EXIT.refused,
       `this node runs ${left.groups.join(', ')} without a pause of more than a day: another node would start a second copy; nothing was changed`,
       {
-        next: 'holdfast group pause --all --for 30d, and leave a few seconds later; if holdfast status says that the guard here is of another version, replace it first (docs/upgrade.md)',
+        next: 'holdfast group pause --all --for 30d --reason leaving, and leave a few seconds later; if holdfast status says that the guard here is of another version, replace it first (docs/operate.md#replace-the-guard)',
       },
     );
   if (left.outcome === 'not-reported')
@@ -59,7 +59,9 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
   const { groups, addresses } = left;
   print(setting, { schema: 'holdfast/left/v1', groups, addresses }, leftText(left));
   if (!setting.json)
-    setting.io.note('next: holdfast leave on every other node, then holdfast cluster delete (docs/pacemaker.md)');
+    setting.io.note(
+      'next: holdfast leave on every other node, then holdfast cluster delete (docs/operate.md#leave-a-cluster)',
+    );
 }
 
 interface LeftRunning {

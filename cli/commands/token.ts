@@ -37,7 +37,7 @@ async function revoke(setting: Setting, which: string): Promise<void> {
   printDone(setting, `${which} is revoked; it is refused from now on`);
 }
 
-/** What each role may do, as docs/api.md has it. */
+/** What each role may do, as in docs/integrate.md#tokens. */
 const MAY: Readonly<Record<Me['role'], string>> = {
   viewer: 'read',
   operator: 'read, and act on groups and nodes',

@@ -132,7 +132,7 @@ export const registerWebhook: Register = (program, action) => {
     .description('Add a webhook; its signing secret is printed once')
     .epilogue(`
 The default of --events is: ${DEFAULT_WEBHOOK_EVENTS.join(' ')}
-What a receiver gets and how it verifies it: docs/webhooks.md
+What a receiver gets and how it verifies it: docs/integrate.md#webhooks
 
 \`failover\` is one notice for each failover, when it is over; \`attention\` is each problem that needs an operator, and its resolution.
 

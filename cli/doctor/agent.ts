@@ -44,7 +44,7 @@ export async function readAgentProcess(pid: number | undefined, systemd: Systemd
 }
 
 const { ok, warning, error, unknown } = findingMaker('agent');
-const UNIT_TEXT = 'docs/units.md has the unit';
+const UNIT_TEXT = 'see docs/internals/packaging.md#without-packages';
 
 export function agentFindings(facts: AgentProcessFacts, timing: LeaseTiming | undefined): Finding[] {
   const { answers, pid, stateDir } = facts;

@@ -48,7 +48,7 @@ const find = (differs: Partial<Status>, facts: Partial<ClusterFacts> = {}) =>
 test('a coordinator that runs on a node is reported first', () => {
   const [first] = find({ coordinator: { node: 'alice' } });
   expectFindings(first === undefined ? [] : [first], [
-    [/^error shop: THE COORDINATOR RUNS ON alice: /, /^take it to a machine that is no node/],
+    [/^error shop: THE COORDINATOR RUNS ON alice: /, /^move it to a machine that is not a node/],
   ]);
 });
 

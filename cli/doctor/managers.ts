@@ -78,7 +78,7 @@ export function managerFindings(facts: readonly ManagerFacts[], declared: Declar
       return unknown(name, `${state}; its configuration is not in the usual place, and was not checked`);
     const shared = sharedWith(name, configuration, declared);
     if (shared.length === 0) return ok(name, `${state}; its configuration names nothing that Holdfast runs here`);
-    const page = name === 'keepalived' ? 'docs/keepalived.md' : 'docs/pacemaker.md';
+    const page = name === 'keepalived' ? 'docs/migrate.md#from-keepalived' : 'docs/migrate.md';
     const has = `${state}, and its configuration also has ${shared.join(', ')}`;
     if (name === 'Pacemaker' && isInMaintenance(configuration))
       return warning(

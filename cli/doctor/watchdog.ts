@@ -27,7 +27,7 @@ export function readWatchdogs(stateDir: string, seen: readonly SeenProcess[]) {
 export type WatchdogFacts = ReturnType<typeof readWatchdogs>;
 
 const { ok, warning, error } = findingMaker('watchdog');
-const CHOOSE = '--reset=watchdog in reset.env of the state directory, which says how (docs/operations.md, Watchdog)';
+const CHOOSE = '--reset=watchdog in reset.env of the state directory, which says how (docs/operate.md#watchdog)';
 
 export function watchdogFindings(facts: WatchdogFacts, declared: Declared | undefined): Finding[] {
   return [...deviceFindings(facts, declared), ...demandFindings(facts, declared)];

@@ -106,7 +106,7 @@ async function checkInstallable(): Promise<void> {
   checkNoPackage('install and upgrade by apt-get');
   if (!existsSync(SYSTEMCTL))
     throw new CliError(EXIT.notSetUp, `this machine has no systemd (${SYSTEMCTL})`, {
-      next: 'let your supervisor run holdfast agent (docs/units.md says what it must do)',
+      next: 'let your supervisor run holdfast agent (requirements: docs/internals/packaging.md#without-packages)',
     });
   if (!existsSync(besideExecutable('units')))
     throw new CliError(EXIT.notSetUp, `${besideExecutable('units')} is missing`, {
@@ -125,7 +125,7 @@ async function checkInstallable(): Promise<void> {
   const why = await failureOf([besideExecutable('holdfast-guard'), '--version']);
   if (why !== undefined)
     throw new CliError(EXIT.notSetUp, `the guard does not run on this machine: ${why}`, {
-      next: 'docs/install.md lists the systems that Holdfast runs on',
+      next: 'docs/get-started.md#install lists the systems that Holdfast runs on',
     });
 }
 

@@ -108,7 +108,7 @@ export class NodeFencing {
     }
     if (requestedReset !== reset.kind)
       log.warn(
-        `the guard that runs has --reset=${reset.kind}, and this agent --reset=${requestedReset}: the guard’s setting applies until the guard is replaced (docs/operations.md, Watchdog)`,
+        `the guard that runs has --reset=${reset.kind}, and this agent --reset=${requestedReset}: the guard’s setting applies until the guard is replaced (docs/operate.md#watchdog)`,
       );
     if (reset.kind === 'watchdog' && reset.noWayOut)
       log.warn(

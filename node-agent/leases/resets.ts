@@ -49,7 +49,7 @@ export class LeaseEnds {
     this.#sent.set(group, { epoch, how });
     if (!known && how === 'reset')
       log.warn(
-        `${displayName(group)}: the guard is older than this agent and would not reset the machine for a resource that it cannot fence; replace it while the node is empty (docs/operations.md, Upgrade)`,
+        `${displayName(group)}: the guard is older than this agent and would not reset the machine for a resource that it cannot fence; replace it while the node is empty (docs/operate.md#replace-the-guard)`,
         { group },
       );
   }

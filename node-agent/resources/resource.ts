@@ -215,7 +215,7 @@ export interface Resource {
   /** Called shortly before a likely start, to do slow work in advance. Changes nothing. */
   prepare?(): void;
   start(signal: AbortSignal): Promise<Outcome>;
-  /** Succeeds only with the proof that the resource is gone (`endings` of its `Kind`; docs/internals/safety.md). */
+  /** Succeeds only with the proof that the resource is gone (`teardowns` of its `Kind`; docs/internals/safety.md). */
   stop(signal: AbortSignal, release?: ReleaseHoldings, why?: StopReason): Promise<Outcome>;
   /**
    * Called when `stop` has failed or the lease ends: releases every holding by force within the lease's stop time. Stop commands that do the

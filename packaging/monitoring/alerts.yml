@@ -1,4 +1,4 @@
-# Alert rules of Holdfast for Prometheus. docs/metrics.md says how to load them; the name of the job that scrapes has to begin with
+# Holdfast's alert rules for Prometheus; see docs/integrate.md#prometheus. The name of the scrape job must begin with
 # `holdfast`.
 #
 # A failover or a planned move is over before any of them fires. `critical`: clients notice it, or would after one more failure.
@@ -19,7 +19,7 @@ groups:
             Groups keep running, but while the coordinator is down nothing fails over. On its machine: systemctl status
             holdfast-coordinator. If it runs, Prometheus cannot reach it, its token has expired, or no job name begins
             with holdfast: the page of targets in Prometheus says which.
-          runbook_url: /usr/share/doc/holdfast/docs/operations.md#the-coordinator-is-away
+          runbook_url: /usr/share/doc/holdfast/docs/coordinator.md#during-an-outage
 
       - alert: HoldfastGroupNotServed
         # No `for`, so a failed scrape neither resolves nor delays the alert. A moving or starting group gets 5 minutes.

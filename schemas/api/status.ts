@@ -171,7 +171,7 @@ const partSchema = z.object({
 });
 export type Part = z.infer<typeof partSchema>;
 
-/** One problem of the cluster. docs/api.md lists the codes. */
+/** One problem of the cluster. docs/reference/findings.md lists the codes. */
 const findingSchema = z.object({
   /** Later versions may add codes. */
   code: z.string(),

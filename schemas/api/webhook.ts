@@ -1,4 +1,4 @@
-/** Webhooks and the notices that they deliver; for receivers: docs/webhooks.md. */
+/** Webhooks and the notices that they deliver; for receivers: docs/integrate.md#webhooks. */
 import * as z from 'zod';
 import { type EventKind, eventKinds, eventSchema, eventSeverities } from '../events.ts';
 import { nameSchema } from '../names.ts';

@@ -85,7 +85,7 @@ const timingKeys = (defaults: typeof CHECK_PACE, fallNote = '') => ({
 
 const responseKeys = {
   status: z
-    .union([z.int(), line('the status')])
+    .union([z.int().meta({ minimum: 100, maximum: 599 }), line('the status')])
     .optional()
     .describe(
       'For `http`: the status codes that count as healthy, such as `200-299` or `200, 401`. A redirect is not followed. Default: 200-399.',
@@ -100,11 +100,11 @@ const responseKeys = {
 
 /** One of the keys of which a condition has exactly one. */
 const targetKey = <Schema extends z.ZodType>(schema: Schema, meaning: string) =>
-  schema.optional().describe(`${meaning} Default: another key names the probe target.`);
+  schema.optional().describe(`${meaning} Set exactly one probe type.`);
 
 const http = targetKey(
   line('the URL'),
-  'An `http://` or `https://` URL of this machine. Its host is an address of the node or of the group, or `localhost`.',
+  'An `http://` or `https://` URL of this machine. Its host is `localhost` or an address of the node. A `check` can also use a virtual IP of the group.',
 );
 const tcp = targetKey(line('the address'), '`address:port` of this machine that must accept a connection.');
 const script = targetKey(

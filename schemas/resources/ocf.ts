@@ -30,13 +30,13 @@ const ocfSchema = z
       .optional()
       .meta({
         description:
-          'For an agent with the actions promote and demote, in a group that runs everywhere. true: each node runs it unpromoted, and a group with `promote` has one of them promoted; all: every instance is promoted when the agent allows it (Galera). See replicated.md.',
+          'For an agent with the actions promote and demote, in a group that runs everywhere. true: each node runs it unpromoted, and a group with `promote` has one of them promoted; all: every instance is promoted when the agent allows it (Galera). See docs/recipes.md#replicated-databases.',
         default: false,
       }),
     replicationScript: scriptNameSchema
       .optional()
       .describe(
-        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (replicated.md). Default: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
+        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (docs/recipes.md#replication-state). Default: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
       ),
     acceptRisk: twiceRiskSchema(
       'For an agent whose resource is not a process (a container, a volume group, an address): another node may start it while a lost node still has it.',
@@ -128,7 +128,7 @@ export const ocf: Kind<typeof ocfSchema, typeof ocfDeclaration> = {
       of: 'without processes (container, pool, export)',
       proof: 'its monitor reports "not running" after a `stop`; "not installed" (5) is no proof',
       ...BY_RESET,
-      stuck: 'repair the agent or reinstall its software; the next `stop` and monitor find it gone',
+      stuck: 'repair the agent or reinstall its software; the stop is retried',
     },
   ],
   remainder: ({ agent, params }) => remainderOf(agent, params),

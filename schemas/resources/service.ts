@@ -14,7 +14,9 @@ const serviceSchema = z
       ),
     }),
   ])
-  .describe('A systemd service unit, started and stopped by systemd. It must not be enabled at boot.');
+  .describe(
+    'A systemd service unit, started and stopped by systemd. It must not be enabled at boot, except in an everywhere group.',
+  );
 
 /** `unit`: its full name. */
 const serviceDeclaration = z.strictObject({ type: z.literal('service'), ...common, unit: z.string() });

@@ -44,10 +44,10 @@ const vipSchema = z
           `Grace period for a link that is down, after which the node releases the group. Default: ${formatDuration(LINK_GRACE_MS)}. \`0s\`: no grace period.`,
         ),
       route: routingLines('the route').describe(
-        'Routes that are added and removed with the address, in the syntax of `ip route`: `default via 192.0.2.1 table 100`. Known are `via`, `dev`, `table`, `metric` and `onlink`; their source is the address. Default: none.',
+        'Routes that are added and removed with the address, in the syntax of `ip route`: `[192.0.2.0/24 table 100, default via 192.0.2.254 table 100]`. The supported keywords are `via`, `dev`, `table`, `metric` and `onlink`. The routes use the address as their source. See docs/configuration.md#routes-and-rules. Default: none.',
       ),
       rule: routingLines('the rule').describe(
-        'Rules that are added and removed with the address, in the syntax of `ip rule`: `table 100`, which matches traffic from the address, or `to 198.51.100.0/24 table 100`. Known are `from`, `to`, `iif`, `oif`, `fwmark`, `priority` and `table`. Default: none.',
+        'Rules that are added and removed with the address, in the syntax of `ip rule`: `table 100`, which matches traffic from the address, or `to 198.51.100.0/24 table 100`. The supported keywords are `from`, `to`, `iif`, `oif`, `fwmark`, `priority` and `table`. Default: none.',
       ),
     }),
   ])

@@ -1,6 +1,6 @@
 /** Manual pages: texts of packaging/ with the commands and exit codes filled in. */
 
-import { type CommandHelp, commandHelps } from '../command-reference.ts';
+import { type CommandHelp, commandHelps } from '../reference/commands.ts';
 import { exitCodes } from '../reference/exit-codes.ts';
 
 /** The line length that fits an 80-column terminal after the indentation of a manual page. */

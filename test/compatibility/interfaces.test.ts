@@ -1,7 +1,7 @@
 /** Scripts, API clients and documents written for a release still work: its commands, routes and keys all exist. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { commandReference } from '../../scripts/command-reference.ts';
+import { commandReference } from '../../scripts/reference/commands.ts';
 import { jsonSchemaText } from '../../scripts/write-json-schema.ts';
 import { openapi } from '../../scripts/write-openapi.ts';
 import { FIRST_RELEASE, RELEASES, releaseUnavailable } from '../lab/product/released.ts';

@@ -118,7 +118,7 @@ export class Operator {
 
   /**
    * If an owner never released a group, only the voters of that lease may take over, and constraints may exclude them
-   * all (docs/handbook.md). No node takes a removed group, which keeps its resources from other groups. The fix is to
+   * all (docs/troubleshoot.md). No node takes a removed group, which keeps its resources from other groups. The fix is to
    * power the last owner off and confirm it dead.
    */
   #freeStranded(): void {

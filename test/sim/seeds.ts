@@ -1,4 +1,4 @@
-/** Seeds that failed once, and what was wrong. Each is replayed in every `npm test`. */
+/** Seeds that failed once, and what was wrong. Each is replayed in every `npm run test:slow`. */
 export interface FailedSeed {
   readonly bug: string;
   readonly seed: number;

@@ -20,7 +20,7 @@ import { linkNames } from './machines/network.ts';
 import { newerPackage } from './machines/packages.ts';
 import { Rack } from './machines/rack.ts';
 
-/** Enables the watchdog on a drained node, as in docs/operations.md. Syncs, as a reset may precede writeback. */
+/** Enables the watchdog on a drained node, as in docs/operate.md#watchdog. Syncs, as a reset may precede writeback. */
 async function enableWatchdog(cluster: VmCluster, machine: Machine): Promise<void> {
   if ((await machine.exec('test -e /dev/watchdog')).code === 0) return;
   await cluster.product.mustCli(['node', 'standby', machine.name]);

@@ -8,7 +8,6 @@ export { readRows, takePages, writeChanges } from './copy/target.ts';
 export type { WebhooksToRestore } from './copy/webhooks-to-restore.ts';
 export type { ReadDocument } from './documents.ts';
 export { isSameHash, randomHex } from './encoding.ts';
-export type { PastOutage } from './incident-records.ts';
 export { latestVersion, type Migration, migrate, versionOf } from './migrations/index.ts';
 export { Cluster, type ClusterEnv } from './object.ts';
 export type { AcceptedRisk } from './preflights.ts';

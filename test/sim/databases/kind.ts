@@ -61,7 +61,7 @@ export class DatabaseKind implements ClusterKind {
   /** A server that starts from a snapshot has lost its timeline. */
   readonly isRedis6: boolean;
 
-  /** The instances get another name or other parameters. With both at once they would be another group (docs/replicated.md). */
+  /** The instances get another name or other parameters. With both at once they would be another group (docs/recipes.md). */
   readonly #storeChanges: 'name' | 'parameters';
 
   readonly #random: Random;

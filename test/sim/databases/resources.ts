@@ -32,7 +32,7 @@ export function databaseResource(
   if (declared.type === 'promote')
     return new PromoteResource(declared, promotion.instances, promotion.nameOf(declared.group), cgroup);
   const isPgsql = server.database.kind.store.agent === 'pgsql';
-  // with the default lease, the interval that docs/replicated.md recommends
+  // with the default lease, the interval that docs/recipes.md recommends
   const times = { ...TIMES, monitorIntervalMs: Math.max(2_000, server.database.cluster.timing.leaseMs / 2) };
   const behaviour = isPgsql ? PGSQL : REDIS;
 

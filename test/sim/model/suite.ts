@@ -38,7 +38,7 @@ export const STANDARD: readonly Bounds[] = [
   boundsOf(3, { forfeit: 1, release: 1 }, third),
 ];
 
-/** Part of `npm test`. */
+/** Part of `npm run test:slow`. */
 export const SMOKE: readonly Bounds[] = [
   boundsOf(2, { pause: 1, power: 1 }),
   boundsOf(2, { crash: 1, release: 1, coordinator: 1 }),

@@ -85,7 +85,7 @@ const MAKE_VOLUMES = [
   'vgchange --activate n shop',
 ].join(' && ');
 
-/** As in docs/configuration.md, with a faster resync: by default DRBD yields to the writer and takes a minute. */
+/** As in docs/recipes.md#drbd-configuration, with a faster resync: by default DRBD yields to the writer and takes a minute. */
 const DRBD = `resource r0 {
   device /dev/drbd0;
   meta-disk internal;

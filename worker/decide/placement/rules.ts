@@ -118,7 +118,7 @@ function fencingViolation(config: GroupConfig | undefined, { fuse, abilities }: 
   const detail =
     abilities === undefined
       ? 'its agent does not support `fence: always`; upgrade it'
-      : 'its guard is older than its agent and does not support `fence: always`; replace it while the node is empty (docs/operations.md, Upgrade)';
+      : 'its guard is older than its agent and does not support `fence: always`; replace it while the node is empty (docs/operate.md#replace-the-guard)';
   return refuses('reset-unsupported', 'fence', detail);
 }
 

@@ -1,4 +1,4 @@
-/** The codes beside a group's `reason` and `outage.reason`. They are public: docs/api.md lists them. */
+/** The codes beside a group's `reason` and `outage.reason`. They are public: docs/reference/reasons.md lists them. */
 
 import { type Phrase, reasonFrom } from '../../../messages/reason-parts.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';

@@ -1,5 +1,5 @@
 /**
- * Rows of the table in docs/internals/safety.md, "Who may try what", that need whole machines.
+ * Rows of the table in docs/internals/safety.md#threat-model that need whole machines.
  * Covers: node-agent/leases/seen-epochs node-agent/peers/lan
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';

@@ -1,8 +1,8 @@
 /** Writes docs/reference/commands.md: the --help of every command. */
 import type { Command } from 'commander';
-import { processIo } from '../cli/io.ts';
-import { buildProgram } from '../cli/program.ts';
-import { page } from './reference/markdown.ts';
+import { processIo } from '../../cli/io.ts';
+import { buildProgram } from '../../cli/program.ts';
+import { page } from './markdown.ts';
 
 /** Characters in a line of the page. */
 const WIDTH = 100;

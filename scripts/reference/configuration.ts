@@ -1,11 +1,11 @@
 /** docs/reference/configuration.md: every key of the document, from the JSON Schema that editors are given. */
 import { isDeepStrictEqual } from 'node:util';
 import type { JSONSchema } from 'zod/v4/core';
-import { durationPattern } from '../schemas/duration.ts';
-import { MAX_BODY_BYTES, MAX_NAME_LENGTH, MAX_VALUE_LENGTH } from '../schemas/limits.ts';
-import { namePattern } from '../schemas/names.ts';
-import { namesText } from '../schemas/phrases.ts';
-import { configurationJsonSchema } from './write-json-schema.ts';
+import { durationPattern } from '../../schemas/duration.ts';
+import { MAX_BODY_BYTES, MAX_NAME_LENGTH, MAX_VALUE_LENGTH } from '../../schemas/limits.ts';
+import { namePattern } from '../../schemas/names.ts';
+import { namesText } from '../../schemas/phrases.ts';
+import { configurationJsonSchema } from '../write-json-schema.ts';
 
 type Schema = JSONSchema.BaseSchema;
 
@@ -139,7 +139,7 @@ This page lists every key of the document. For explanations and examples, see [C
 - These spellings are also accepted: \`UUID="…"\` for a device, \`192.0.2.10/255.255.255.0\`, Pacemaker’s \`systemd:nginx\` and
   \`ocf:heartbeat:nginx\`, typographic quotes, and \`null\` for an omitted key.`;
 
-/** Descriptions name a page as `docs/PAGE.md#anchor`, because editors show them as plain text. */
+/** Descriptions name a page as the path of a page, because editors show them as plain text. */
 function withLinks(text: string): string {
   return text.replaceAll(/\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g, '[$1](../$1)');
 }

@@ -1,14 +1,15 @@
 /** Generates the tables in docs/internals/safety.md on how each resource type is stopped and fenced. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { ALL_KINDS, kindOf, OCF_REMAINDERS } from '../schemas/resources/index.ts';
+import { ALL_KINDS, kindOf, OCF_REMAINDERS } from '../../schemas/resources/index.ts';
+import { table } from './markdown.ts';
 
-const DOCUMENT = resolve(import.meta.dirname, '../docs/internals/safety.md');
+const DOCUMENT = resolve(import.meta.dirname, '../../docs/internals/safety.md');
 const BEGIN = '<!-- ENDINGS -->';
 const END = '<!-- /ENDINGS -->';
 
 /** The text between the markers. */
-export function endingTables(): string {
+export function teardownTables(): string {
   const kinds = ALL_KINDS.flatMap((kind) =>
     kindOf(kind).teardowns.map(({ of, proof, by, needs, stuck }) => [
       [`\`${kind === 'script' ? 'onStop' : kind}\``, ...(of === undefined ? [] : [of])].join(' '),
@@ -30,20 +31,13 @@ export function endingTables(): string {
   ].join('\n\n');
 }
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = head.map((_, column) => Math.max(...[head, ...rows].map((row) => row[column]?.length ?? 0)));
-  const line = (cells: readonly string[], fill = ' ') =>
-    `| ${widths.map((width, column) => (cells[column] ?? '').padEnd(width, fill)).join(' | ')} |`;
-  return [line(head), line([], '-'), ...rows.map((row) => line(row))].join('\n');
-}
-
-export function endingTablesInDocs(): string | undefined {
+export function teardownTablesInDocs(): string | undefined {
   return readFileSync(DOCUMENT, 'utf8').split(`${BEGIN}\n`)[1]?.split(END)[0]?.trim();
 }
 
 /** @throws when the document has no markers. */
-export function writeEndingTables(): void {
+export function writeTeardownTables(): void {
   const [before = '', rest] = readFileSync(DOCUMENT, 'utf8').split(`${BEGIN}\n`);
   if (rest === undefined) throw new Error(`${DOCUMENT} has no line ${BEGIN}`);
-  writeFileSync(DOCUMENT, `${before}${BEGIN}\n\n${endingTables()}\n\n${rest.slice(rest.indexOf(END))}`);
+  writeFileSync(DOCUMENT, `${before}${BEGIN}\n\n${teardownTables()}\n\n${rest.slice(rest.indexOf(END))}`);
 }
