@@ -30,9 +30,9 @@ const redundant = (drop: GuardName, bounds: Bounds, why: string): Mutant => ({
 const third = { voters: 2 } as const;
 
 export const MUTANTS: readonly Mutant[] = [
-  killed('send-time', boundsOf(2), 'a late reply extends a lease whose wait has ended elsewhere'),
+  killed('send-time', boundsOf(2), 'a late reply extends a lease past the takeover wait'),
   killed('request-ids', boundsOf(2, { crash: 1 }), 'an old reply is mistaken for the reply to a current request'),
-  killed('all-voters', boundsOf(3), 'one voter promises, and another voter, which did not, takes the group over'),
+  killed('all-voters', boundsOf(3), 'one voter promises, and another takes over'),
   redundant(
     'lost-is-lost',
     boundsOf(2, { pause: 1 }),
@@ -41,43 +41,35 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     ['lost-is-lost', 'refuse-lower', 'refuse-holder'],
     boundsOf(2),
-    'the new owner’s own promise revives the lease of the old',
+    'the new owner’s own promise revives the old lease',
   ),
-  redundant(
-    'stop-at-deadline',
-    boundsOf(2, { pause: 1 }),
-    'the guard takes everything down at the same deadline (fuse)',
-  ),
-  killed(['stop-at-deadline', 'fuse'], boundsOf(2), 'nobody takes the group down'),
+  redundant('stop-at-deadline', boundsOf(2, { pause: 1 }), 'the guard fences the group at the same deadline (fuse)'),
+  killed(['stop-at-deadline', 'fuse'], boundsOf(2), 'nothing stops the group'),
   killed('fuse', boundsOf(2, { pause: 1 }), 'a paused agent keeps the group up past its lease'),
-  killed('fuse-margin', boundsOf(2, { pause: 1 }), 'the guard fires when the next owner has started already'),
+  killed('fuse-margin', boundsOf(2, { pause: 1 }), 'the guard fires after the next owner has started'),
   killed(
     'arm-first',
     boundsOf(2, { pause: 1 }),
-    'an agent paused between decision and start continues long after its lease has ended',
+    'an agent paused between decision and start continues after its lease has expired',
   ),
   killed('release-stopped', boundsOf(2, { release: 1 }), 'the next owner starts while this one still runs'),
   killed(
     'release-clean',
     boundsOf(3, { release: 1 }, third),
-    'an owner two epochs back lives on the promise that the releasing node has given',
+    'an owner two epochs back still relies on the releasing node’s promise',
   ),
   killed('release-final', boundsOf(2, { release: 1 }), 'a reply that arrives after the release revives the lease'),
-  killed(
-    'refuse-lower',
-    boundsOf(3, {}, third),
-    'a node that has had a newer epoch keeps the owner of an old one alive',
-  ),
+  killed('refuse-lower', boundsOf(3, {}, third), 'a node that has held a newer epoch extends an older lease'),
   redundant(
     'refuse-holder',
     boundsOf(3, {}, third),
-    'an owner’s own epoch is the highest it has seen, so requests that could hurt are below it (refuse-lower)',
+    'an owner’s own epoch is the highest it has seen, so any harmful request has a lower epoch (refuse-lower)',
   ),
   killed('promise-length', boundsOf(2), 'the voter starts while the owner still relies on its promise'),
   killed(
     'highest-durable',
     boundsOf(3, { power: 1 }, third),
-    'a node reboots, forgets its epoch and promises to the owner before it',
+    'a node reboots, forgets its epoch and promises to the previous owner',
   ),
   redundant(
     'epoch-fence',
@@ -93,7 +85,7 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'void-by-release',
     boundsOf(2, { release: 1 }),
-    'a grant after a mere wait voids the promise on which the old owner lives',
+    'a grant without a release voids a promise that the old owner relies on',
   ),
   killed('quarantine', boundsOf(2, { power: 1 }), 'a voter reboots, forgets its promise and starts'),
   killed(
@@ -111,7 +103,7 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'guard-keeps-voters',
     boundsOf(3, { crash: 1, voters: 1 }, third),
-    'the next agent lives on the promise of a former voter, while a new voter takes over',
+    'the next agent relies on the promise of a former voter, while a new voter takes over',
   ),
   redundant(
     'incarnation',
@@ -124,7 +116,7 @@ export const MUTANTS: readonly Mutant[] = [
     'a new incarnation adopts the lease that the old one had released',
   ),
   killed('output-gate', boundsOf(2, { coordinator: 1 }), 'a grant is forgotten, and another node is granted the group'),
-  killed('renew-match', boundsOf(2), 'the coordinator keeps an owner alive whose epoch is over'),
+  killed('renew-match', boundsOf(2), 'the coordinator renews a superseded epoch'),
   killed(
     'doubt-cleared',
     boundsOf(2, { coordinator: 2 }),
@@ -133,27 +125,23 @@ export const MUTANTS: readonly Mutant[] = [
   redundant(
     'wait-coordinator',
     boundsOf(2, { 'clock-forward': 1, 'clock-back': 1 }),
-    'the claimant’s clock has seen the same wait (wait-claimant); this is a second defence, against a claimant whose clock is wrong',
+    'the claimant measures the same wait (wait-claimant); this check protects against a faulty claimant clock',
   ),
-  killed(['wait-coordinator', 'wait-claimant'], boundsOf(2), 'nobody waits'),
+  killed(['wait-coordinator', 'wait-claimant'], boundsOf(2), 'a valid lease is granted again'),
   killed(
     'wait-claimant',
     boundsOf(2, { 'clock-forward': 1 }),
     'the coordinator’s clock jumps forward, and its wait is over at once',
   ),
-  killed('takeover-length', boundsOf(2), 'the next owner starts a moment before the lease has ended'),
-  killed('eligible', boundsOf(3, {}, third), 'a node is granted the lease whose promise the owner did not need'),
-  killed(
-    'repeat-renews',
-    boundsOf(2, { release: 1 }),
-    'an owner that had its grant repeated is overtaken while that still counts',
-  ),
+  killed('takeover-length', boundsOf(2), 'the next owner starts just before the lease expires'),
+  killed('eligible', boundsOf(3, {}, third), 'a non-voter is granted the lease'),
+  killed('repeat-renews', boundsOf(2, { release: 1 }), 'another node takes over while a repeated grant is still valid'),
   killed(
     'current-voters',
     boundsOf(3, { voters: 1 }),
     'a new voter takes over before the owner knows that it needs its promise',
   ),
-  killed('pending-voters', boundsOf(3, { voters: 1 }), 'a node takes over whose promise the owner needs no longer'),
+  killed('pending-voters', boundsOf(3, { voters: 1 }), 'a voter that the owner has dropped takes over'),
   killed(
     'restart-doubt',
     boundsOf(2, { coordinator: 1 }),
@@ -162,19 +150,15 @@ export const MUTANTS: readonly Mutant[] = [
   redundant(
     'clock-back',
     boundsOf(2, { 'clock-back': 1, 'clock-forward': 1, coordinator: 1 }),
-    'the claimant’s clock has seen the wait, whatever the coordinator’s says (wait-claimant)',
+    'the claimant measures the wait on its own clock (wait-claimant)',
   ),
-  killed(
-    'one-instance',
-    boundsOf(2, { coordinator: 1 }),
-    'an instance that was replaced keeps an owner alive whose epoch is over',
-  ),
+  killed('one-instance', boundsOf(2, { coordinator: 1 }), 'a replaced coordinator instance renews a superseded epoch'),
   killed('confirm', boundsOf(3, {}, third), 'a grant that was never received changes who may take over next'),
   killed('proof-true', boundsOf(2, { proof: 1 }), 'a living owner is declared dead'),
   killed(
     'proof-waits',
     boundsOf(3, { power: 1, proof: 1 }, third),
-    'the dead owner’s promise still keeps the one before it alive',
+    'the dead owner’s promise still extends the previous owner’s lease',
   ),
   killed(
     'proof-clean',
@@ -184,7 +168,7 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'proof-base',
     boundsOf(3, { power: 1, proof: 1 }, third),
-    'the dead owner never received its grant, boots, and keeps promising to the owner before it',
+    'the dead owner never received its grant, boots, and keeps promising to the previous owner',
   ),
   killed(
     'reported-late',
@@ -199,18 +183,18 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'enter-owner',
     boundsOf(3, { restore: 1 }, third),
-    'the owner has reported its epoch, is not recorded, and is overtaken while it lives on promises',
+    'the reported owner is not recorded, and another node takes over while promises extend its lease',
   ),
-  killed('enter-alone', boundsOf(3, { restore: 1 }, third), 'a node takes over whose promise the owner does not need'),
+  killed('enter-alone', boundsOf(3, { restore: 1 }, third), 'a node outside the owner’s actual voters takes over'),
   killed(
     'claim-or-promise',
     boundsOf(3, { restore: 1 }, third),
-    'a node has promised, is granted the lease by the lost data, and starts while the restored coordinator renews the owner',
+    'a node has promised, receives a grant from before the restore, and starts while the restored coordinator renews the owner',
   ),
   killed(
     'voters-in-time',
     boundsOf(3, { restore: 1, voters: 1 }, third),
-    'the owner applies voters that restored data lacks, and does without a node that takes over',
+    'the owner applies voters that restored data lacks, and a dropped voter takes over',
   ),
   killed(
     'newest-only',
@@ -220,7 +204,7 @@ export const MUTANTS: readonly Mutant[] = [
   killed(
     'abstention-durable',
     boundsOf(2, { abstain: 1, power: 1 }),
-    'a voter reboots, forgets that it abstains and starts; the owner lives without it',
+    'a voter reboots, forgets an abstention that the owner relies on, and starts',
   ),
   killed(
     'count-newer',
@@ -235,7 +219,7 @@ export const MUTANTS: readonly Mutant[] = [
   redundant(
     'count-when-guarded',
     boundsOf(2, { abstain: 1, crash: 1 }),
-    'the next agent needs every voter again, and says so (free-when-guarded); the guard’s list keeps an upgrade from costing an outage',
+    'the next agent requires every voter again and notifies them (free-when-guarded); the guard’s list only prevents downtime in an upgrade',
   ),
   killed(
     'abstainer-starts-nothing',
@@ -252,18 +236,18 @@ export const MUTANTS: readonly Mutant[] = [
     boundsOf(2, { abstain: 1, release: 1, restore: 1 }),
     'a repeated grant is for an epoch that the node has held itself, and it abstains only from later ones',
   ),
-  killed('free-when-guarded', boundsOf(2, { abstain: 1 }), 'the voter is free, and the owner still lives without it'),
+  killed('free-when-guarded', boundsOf(2, { abstain: 1 }), 'the owner still relies on a revoked abstention'),
   killed('free-by-number', boundsOf(2, { abstain: 1 }), 'a late revocation clears a newer abstention'),
   killed(
     'free-promises',
     boundsOf(2, { abstain: 1 }),
     'the voter starts before the deadline that the owner had when it revoked the abstention',
   ),
-  killed('over-known', boundsOf(2, { abstain: 1 }), 'a voter takes silence for the owner’s end'),
+  killed('over-known', boundsOf(2, { abstain: 1 }), 'a voter treats a silent owner as dead'),
   killed('followed-confirmed', boundsOf(2, { abstain: 1 }), 'a grant that no node has received yet frees the voters'),
   killed(
     'higher-promises',
     boundsOf(3, { abstain: 1 }, third),
-    'the next owner is still bound by its promise to the previous one; the voter that it has asked is not, and takes over',
+    'the next owner’s request frees a voter, which takes over while the previous owner still runs',
   ),
 ];

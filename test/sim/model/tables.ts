@@ -109,7 +109,7 @@ function verdicts(runs: readonly Run[]): string[] {
   return [
     ...table(['nodes', 'voters', 'L', 'faults', 'states', 'depth', 'violation'], rows, new Set([4, 5])),
     '',
-    `Exhausted: ${exhausted.length} configurations, ${sum(exhausted)} states. Cut short: ${cut.length}, ${sum(cut)} states. Together ${sum(runs)}.`,
+    `Exhausted: ${exhausted.length} configurations, ${sum(exhausted)} states. Incomplete: ${cut.length}, ${sum(cut)} states. Total: ${sum(runs)}.`,
   ];
 }
 
@@ -132,10 +132,10 @@ function mutants(last: ReadonlyMap<string, Run>): string[] {
     return [namesOf(mutant), ruleOf(mutant), states, mutant.why];
   });
   return [
-    ...table(['without', 'rule', 'steps', 'what goes wrong'], killed, new Set([2])),
+    ...table(['without', 'rule', 'steps', 'failure'], killed, new Set([2])),
     '',
-    'Redundant as long as the others are there: exhausted without them, also on three nodes with up to three faults.',
+    'These checks are individually redundant: exhaustive searches find no violation, even with three nodes and up to three faults.',
     '',
-    ...table(['guard', 'rule', 'states', 'why nothing goes wrong without it'], redundantRows, new Set([2])),
+    ...table(['check', 'rule', 'states', 'why it is redundant'], redundantRows, new Set([2])),
   ];
 }
