@@ -144,7 +144,7 @@ export const needSchema = z.strictObject({
   script,
   leader: z.boolean().optional().meta({
     description:
-      'true: only one node at a time meets the condition, such as the leader of a database, so the other nodes raise no warning.',
+      'Set this if only one node at a time meets the condition, such as a database leader. The group then follows that node without backoff, and the other nodes raise no warning.',
     default: false,
   }),
   ...timingKeys(NEED_PACE, ' The default is 1 for `service` and `interface`, which are event-driven.'),

@@ -12,11 +12,11 @@ export const drbdSchema = z
   .union([
     drbdName.describe('name of the DRBD resource'),
     z.strictObject({
-      resource: drbdName.describe('Its name in the DRBD configuration of every node of the group.'),
+      resource: drbdName.describe('The name of the DRBD resource, as configured on every node of the group.'),
     }),
   ])
   .describe(
-    'A DRBD resource: Primary on the node that has the group, Secondary and connected on the others. Its configuration stays in /etc/drbd.d on each node. A node whose replica misses writes is not granted the group.',
+    'A DRBD resource that is Primary on the owner and Secondary on the other nodes. Its configuration stays in /etc/drbd.d on each node. A node with an outdated replica cannot take the group.',
   );
 
 const drbdDeclaration = z.strictObject({ type: z.literal('drbd'), ...common, resource: z.string() });

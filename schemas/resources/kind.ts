@@ -71,7 +71,7 @@ export type Dependence = 'independent' | 'leaf';
 /** The `acceptRisk` value that lets another node start a resource that the guard could not remove. */
 export const TWICE_RISK = 'may-run-twice';
 export const twiceRiskSchema = (meaning: string) =>
-  z.literal(TWICE_RISK).optional().describe(`${meaning} Default: no risk is accepted, and a warning stays.`);
+  z.literal(TWICE_RISK).optional().describe(`${meaning} Default: no risk is accepted, and Holdfast warns about it.`);
 
 /** Reports an error in a value of the document. @param part the key or path inside that value. */
 export type ProblemAt = (part: string | readonly (string | number)[], detail: string, suggestion?: string) => undefined;

@@ -20,26 +20,26 @@ const mountSchema = z
       fstype: line('the file system').describe(`One of ${MOUNT_FILE_SYSTEMS.join(', ')}.`),
       options: line('the options')
         .optional()
-        .describe('As in /etc/fstab: noatime,commit=5. Default: the defaults of the file system.'),
+        .describe('Mount options as in /etc/fstab: `noatime,commit=5`. Default: the defaults of the file system.'),
       fsck: z.enum(FSCK_POLICIES).optional().meta({
         description:
-          'auto: checked before the mount, as at boot, when it is not clean and the kernel cannot recover it; never: not at all.',
+          'With `auto`, the agent runs `e2fsck -p` before mounting an ext file system that has errors, or that has no journal and was not unmounted cleanly. `never` skips this step.',
         default: DEFAULTS.fsck,
       }),
       disk: z.enum(['local', 'shared']).optional().meta({
         description:
-          'local: a disk of the node’s own, or DRBD; shared: one disk that several nodes reach, which demands a watchdog (`fence`).',
+          'Use `local` for a local disk or DRBD, and `shared` for a disk that several nodes can reach. A shared disk requires a watchdog.',
         default: DEFAULTS.disk,
       }),
       acceptRisk: z
         .literal(SHARED_DISK_RISK)
         .optional()
         .describe(
-          'Valid with `disk: shared` only: the group may run on nodes without a watchdog, which would reset a node that cannot release the disk. Default: no risk is accepted, and the group demands a watchdog.',
+          'With `disk: shared`, lets the group run on nodes without a watchdog. A hung node could then resume and write to the disk while another node has mounted it. Default: no risk is accepted, and the group requires a watchdog.',
         ),
     }),
   ])
-  .describe('A file system on a block device, mounted on the node that has the group.');
+  .describe('A file system on a block device, mounted on the node that runs the group.');
 
 const mountDeclaration = z.strictObject({
   type: z.literal('mount'),

@@ -23,23 +23,23 @@ const ocfSchema = z
       .refine((params) => Object.keys(params).length <= MAX_PARAMETERS, `at most ${MAX_PARAMETERS} parameters`)
       .optional()
       .describe(
-        `Parameters of the agent, at most ${MAX_PARAMETERS}. Checked against its meta-data and against the policy of the node. Numbers and booleans are taken as they are written. Default: the agent’s own defaults.`,
+        `Parameters of the OCF agent, at most ${MAX_PARAMETERS}. They are checked against its metadata and the node policy. Numbers and booleans are passed as written. Default: the defaults of the OCF agent.`,
       ),
     promotable: z
       .union([z.boolean(), z.literal('all')])
       .optional()
       .meta({
         description:
-          'For an agent with the actions promote and demote, in a group that runs everywhere. true: each node runs it unpromoted, and a group with `promote` has one of them promoted; all: every instance is promoted when the agent allows it (Galera). See docs/recipes.md#replicated-databases.',
+          'For an OCF agent with promote and demote actions, in an everywhere group. With `true`, each node runs an unpromoted instance, and a group with `promote` promotes one instance. With `all`, every instance is promoted when the OCF agent allows it, as in Galera. See docs/recipes.md#replicated-databases.',
         default: false,
       }),
     replicationScript: scriptNameSchema
       .optional()
       .describe(
-        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (docs/recipes.md#replication-state). Default: Holdfast’s own probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
+        'With `promotable: true`: name of a command in the `scripts` of the node’s policy that prints the replication state of the instance (docs/recipes.md#replication-state). Default: the built-in probe for pgsql, pgsqlms and redis; for other agents the promotion scores decide alone.',
       ),
     acceptRisk: twiceRiskSchema(
-      'For an agent whose resource is not a process (a container, a volume group, an address): another node may start it while a lost node still has it.',
+      'Accepts that another node may start the resource while it is still active on a lost node. This concerns resources that outlive their processes, such as containers, volume groups and addresses.',
     ),
   })
   .describe('A resource run by an OCF agent (1.0 or 1.1), as Pacemaker runs them.');

@@ -6,7 +6,7 @@ import { common } from './common.ts';
 import { type Capability, type Kind, nameFrom } from './kind.ts';
 
 const promoteSchema = nameSchema.describe(
-  'A group that runs everywhere and has an `ocf` with `promotable: true`. Its instance is promoted on the node that runs this group, and demoted when this group stops. See docs/recipes.md#replicated-databases.',
+  'An everywhere group that has an `ocf` with `promotable: true`. Its instance is promoted on the node that runs this group, and demoted when this group stops. See docs/recipes.md#replicated-databases.',
 );
 
 /** `group`: the document name of the group that runs the instances. */

@@ -9,7 +9,7 @@ import { nameSchema, scriptNameSchema } from '../names.ts';
 import { common } from './common.ts';
 import { type Bare, BY_RESET, definedFields, durationSchema, type Kind, twiceRiskSchema } from './kind.ts';
 
-const script = scriptNameSchema.describe('Its name in the `scripts` of the node’s policy.');
+const script = scriptNameSchema.describe('The name of a script in the node policy.');
 const timeout = (limitMs: number) =>
   durationSchema
     .optional()
@@ -19,7 +19,7 @@ const nameAlone = scriptNameSchema.describe('name of a script');
 export const onStartSchema = z
   .union([nameAlone, z.strictObject({ script, timeout: timeout(OPERATION_TIMES.script.startMs) })])
   .describe(
-    'A command by its name in the `scripts` of the node’s policy, run when every resource is up. If it fails, the group has failed there: it is restarted, then moved. Default: none.',
+    'A script from the node policy that runs after all resources have started. A failure of the script counts as a resource failure. See docs/configuration.md#hooks. Default: none.',
   );
 
 export const onStopSchema = z
@@ -29,7 +29,7 @@ export const onStopSchema = z
       script,
       timeout: timeout(OPERATION_TIMES.script.stopMs),
       acceptRisk: twiceRiskSchema(
-        'Accept that the script does not run on a node that loses its lease or its power, so that the state it would undo remains there while another node has the group.',
+        'Accepts that the script does not run on a node that loses its lease or its power. The state that the script would undo then remains while another node runs the group.',
       ),
     }),
   ])

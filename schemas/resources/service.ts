@@ -8,9 +8,9 @@ const serviceSchema = z
   .union([
     line('the unit').describe('name of the unit'),
     z.strictObject({
-      unit: line('the unit').describe('Its name; .service may be left out: mariadb, app@1.service.'),
+      unit: line('the unit').describe('The unit name, such as `mariadb` or `app@1`. You can omit `.service`.'),
       acceptRisk: twiceRiskSchema(
-        'For a unit that leaves state other than processes behind, such as a oneshot unit: another node may start it while a lost node still has it.',
+        'Accepts that another node may start the unit while it is still active on a lost node. This concerns units whose effects outlive their processes, such as oneshot units.',
       ),
     }),
   ])

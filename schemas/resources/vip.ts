@@ -36,7 +36,7 @@ const vipSchema = z
       interface: interfaceSchema
         .optional()
         .describe(
-          'Name or alternative name of the network interface on every node; or a name for each node of the group (`{ alice: eth0, bob: enp1s0 }`). Default: the one that has another address of the subnet.',
+          'Name or alternative name of the network interface on every node; or a name for each node of the group (`{ alice: eth0, bob: enp1s0 }`). Default: the interface that has another address in the subnet.',
         ),
       patience: durationSchema
         .optional()
@@ -52,7 +52,7 @@ const vipSchema = z
     }),
   ])
   .describe(
-    'One or several virtual IPs. Each is added as /32 or /128, with a route to its subnet if the interface has no other address in it, and is monitored and announced while the node owns it. An address for which a foreign host answers is not added.',
+    'One or several virtual IPs. The owner adds, announces and monitors each address, unless another machine already answers for it. See docs/configuration.md#virtual-ips.',
   );
 
 const vipDeclaration = z.strictObject({
