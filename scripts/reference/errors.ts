@@ -23,7 +23,7 @@ const ADVICE: Readonly<Record<ProblemCode, string>> = {
   'cluster-exists': 'Choose another name.',
   'revision-mismatch': 'Get the current document and repeat your change.',
   'if-match-required': 'Send the `ETag` of the revision that you are replacing.',
-  forbidden: "Check the token's role and groups with `holdfast token list`.",
+  forbidden: "Check the token's role and groups with `holdfast whoami`.",
   'token-exists': 'Revoke it, or choose another name.',
   'token-invalid': 'It is incomplete, or unknown to this cluster.',
   'token-used': 'Create a new one.',

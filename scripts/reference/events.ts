@@ -8,7 +8,7 @@ const MEANINGS: Readonly<Record<EventKind, string>> = {
   'cluster.key-changed': 'The cluster key was rotated. Take a new [backup](../coordinator.md#backup).',
   'config.applied': 'A new revision of the document is in effect.',
   'coordinator.started': 'The coordinator restarted. It treats earlier leases as valid until the time shown.',
-  'coordinator.clock-stepped': "The coordinator's clock jumped, or the coordinator was suspended. All timers restart.",
+  'coordinator.clock-stepped': "The coordinator's clock jumped, or its process stalled. Lease timeouts restart.",
   'coordinator.limit-near':
     "[Usage](../coordinator.md#usage) will exceed Cloudflare's free plan, which stops failover.",
   'coordinator.restored':
@@ -18,7 +18,7 @@ const MEANINGS: Readonly<Record<EventKind, string>> = {
   'node.joined': 'A node joined the cluster.',
   'node.rejoined': 'A node joined again with a new key, or proved its membership after a restore.',
   'node.rekeyed': "The node's key was [rotated](../operate.md#rotate-keys-and-tokens).",
-  'node.trusts-another-key': 'The node expects another cluster key because one side was restored. Join the node again.',
+  'node.trusts-another-key': 'The node expects another cluster key, as after a restore. Join the node again.',
   'node.new-incarnation': 'The node rebooted or lost its guard.',
   'node.lost': 'The node stopped reporting. See [node problems](../troubleshoot.md#node-problems).',
   'node.returned': 'A lost node is reporting again.',

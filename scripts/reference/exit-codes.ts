@@ -22,7 +22,10 @@ const MEANINGS: Readonly<Record<keyof typeof EXIT, readonly [meaning: string, de
     'The output could not be written',
     'The action itself may have succeeded. `import --out` writes no files in this case.',
   ],
-  tryAgain: ['Temporary failure; try again', 'For `agent` and `serve`, another process is using the directory.'],
+  tryAgain: [
+    'Temporary failure; try again',
+    'Also used when a restore or URL change still waits for nodes. For `agent` and `serve`, the directory is in use.',
+  ],
   notAllowed: ['Permission denied', 'The token is not valid, or does not allow the action.'],
   notSetUp: ['Setup is required', 'No coordinator is set, the node has not joined, or a directory is insecure.'],
   unsafe: ['A risk must be accepted first', 'The error message names the value for `--accept-risk`.'],

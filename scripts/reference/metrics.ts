@@ -79,7 +79,7 @@ The rules are in \`/usr/share/holdfast/alerts.yml\`. "For" is how long the condi
 
 ${table(['Alert', 'Severity', 'Condition', 'For'], alertRows())}
 
-A single successful failover or move fires no alert. Use [webhooks](../integrate.md#webhooks) to be notified of those.
+A failover or move within these times fires no alert. Use [webhooks](../integrate.md#webhooks) to be notified of those.
 
 While a node is drained, in maintenance or waiting to join, \`HoldfastNodeLost\` and \`HoldfastNoTakeover\` ignore the node and
 its groups. A pause does not silence alerts: a service that you stop during a pause counts as not served.

@@ -76,7 +76,7 @@ const STATES: Readonly<Record<StateCode, string>> = {
   'no-eligible-node': 'The nodes are excluded by different rules. See `candidates`.',
   'owner-lost': 'The owner is lost, and its lease has not expired yet.',
   'owner-restarted': 'The owner restarted, and its earlier lease has not expired yet.',
-  'owner-left': 'The owner left the cluster and may run the group until you confirm it dead.',
+  'owner-left': 'The owner left the cluster and may still run the group. Stop the group before `confirm-dead`.',
   'pause-extension': 'The owner is lost, and a pause has extended its lease.',
   'owner-replaced': "A pause has extended the lost owner's lease, and another machine reports under its name.",
   'claimant-waits': 'The extended lease has expired, but the successor must also wait by its own clock.',
