@@ -209,6 +209,12 @@ describe('monitoring', () => {
     }
   });
 
+  test('the manual names only metrics that exist', () => {
+    const known = labelsIn(metrics + databaseMetrics);
+    const prose = readPage('reference/metrics.md').replaceAll(/^\|.*/gm, '');
+    for (const [name] of `${readPage('integrate.md')}${prose}`.matchAll(/\bholdfast_\w+/g)) ok(known.has(name), name);
+  });
+
   test('every kind of warning that the rules name is one that status gives', () => {
     const known = Object.entries(CATALOGUE).map(([code, { traits }]) => traits.kind ?? code);
     const named = rules.flatMap(({ expr }) =>
