@@ -30,3 +30,7 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
     ].join(', ') || 'the wait to end'
   );
 }
+
+/** True if every node has reported, and the operator only has to choose a document. */
+export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored): boolean =>
+  waitingFor.length === 0 && revision !== undefined && gathers?.later === undefined;

@@ -143,6 +143,10 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
       notes: [/waiting for bob\. Only for nodes that are off: -> holdfast cluster confirm-history$/],
     },
   ],
+  'a restored coordinator waits only for the newest document': [
+    { ...healthy, restored: { since: healthy.at, waitingFor: [], revision: 3 } },
+    { notes: [/holdfast apply`\)\. To use the restored document instead: -> holdfast cluster confirm-history$/] },
+  ],
   'an outage of the coordinator would stop a group': [
     withOutage(unsafe),
     {

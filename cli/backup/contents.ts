@@ -57,6 +57,7 @@ export function consequencesOf(result: RestoreResult): string[] {
     ...(replacedRevision !== null && replacedRevision > revision
       ? [
           `revision ${replacedRevision} of the document is replaced by revision ${revision}; \`holdfast config get\` saves it beforehand`,
+          'nothing fails over until you then choose a document: `holdfast apply FILE`, or `holdfast cluster confirm-history` for the backup’s',
         ]
       : []),
     ...named(revokedTokens, 'tokens of the backup that stay revoked'),

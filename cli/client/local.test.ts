@@ -181,7 +181,7 @@ it('shows groups that run without their voters, and groups that wait for a lost 
   assert.match(text, /^db keeps running even without alice: it abstains$/m);
   assert.match(
     text,
-    /^web waits for alice, which ran it without this node: boot it, and bring the coordinator back; or, if it is off, `holdfast confirm-dead alice` then$/m,
+    /^web waits for alice, which ran it without this node: bring the coordinator back, then boot alice; or, if it is off, `holdfast confirm-dead alice`$/m,
   );
   assert.match(text, /^web .* abstaining: alice was the last owner$/m);
   const ended = localText({ ...known, groups: [{ ...web, phase: null, promisedTo: null, abstainsFrom: null }] });

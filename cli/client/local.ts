@@ -232,7 +232,9 @@ export function knowsDown({ groups = [] }: LocalStatus, only?: string): boolean 
 function waitsForOwner({ group, promisedTo, abstainsFrom }: LocalGroup, connected: boolean): string[] {
   if (abstainsFrom == null || promisedTo != null) return [];
   const off = `if it is off, \`holdfast confirm-dead ${abstainsFrom}\``;
-  const remedy = connected ? `boot it; or, ${off}` : `boot it, and bring the coordinator back; or, ${off} then`;
+  const remedy = connected
+    ? `boot it; or, ${off}`
+    : `bring the coordinator back, then boot ${abstainsFrom}; or, ${off}`;
   return [`${group} waits for ${abstainsFrom}, which ran it without this node: ${remedy}`];
 }
 

@@ -207,7 +207,7 @@ export const registerJoin: Register = (program, action) => {
 The token of \`holdfast node token create\` names coordinator, cluster and node, and pins the coordinator's certificate. It is valid once. Other users of
 this machine can see arguments: where that matters, give the token on standard input or in a file.
 
-Agents promise each other over the LAN not to start each other's groups, so that services keep running while the coordinator is away. For that each
+Agents promise each other over the LAN not to start each other's groups, so that services keep running while the coordinator is unreachable. For that each
 listens on UDP port ${PEER_PORT} of every address, or where --lan-address says; a firewall has to let it through between the nodes, both ways.
 Only those promises need the port.
 

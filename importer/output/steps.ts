@@ -98,7 +98,7 @@ function prerequisites({ nodes, groups }: Config): Record<'drbd' | 'watchdog', I
   const fenced = Object.values(groups).filter(({ fence }) => fence === 'watchdog');
   const drbd = {
     nodes: nodesOf(replicated),
-    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/recipes.md#drbd-configuration). Do it once the old cluster manager has released the resources. \`doctor\` checks it`,
+    why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/recipes.md#drbd-configuration). Do it right before \`apply\`, with the old cluster manager stopped or in maintenance mode. \`doctor\` checks it`,
     commands: [...replicated.flatMap(drbdOf).map((name) => `drbdadm adjust ${shellWord(name)}`), 'holdfast doctor'],
   };
   const watchdog = {

@@ -1,6 +1,6 @@
 /** Findings about the coordinator and the cluster as a whole. */
 import { formatElapsed } from '../../schemas/duration.ts';
-import { restoredText, restoredTitle, restoredWaitsFor } from '../restored.ts';
+import { awaitsOnlyDocument, restoredText, restoredTitle, restoredWaitsFor } from '../restored.ts';
 import { exceedsWording } from '../usage.ts';
 import { placesOf, placeWording } from '../warnings.ts';
 import { scoped } from './entry.ts';
@@ -37,14 +37,16 @@ export const CLUSTER_FINDINGS = {
     find: ({ status }) => status.restored,
     text: (restored) => ({
       title: restoredTitle(restored, restored.since),
-      effect: `waiting for ${restoredWaitsFor(restored)}. Only for nodes that are off:`,
+      effect: `waiting for ${restoredWaitsFor(restored)}. ${awaitsOnlyDocument(restored) ? 'To use the restored document instead' : 'Only for nodes that are off'}:`,
       fix: { command: 'holdfast cluster confirm-history' },
     }),
     summary: (_, { gathers }) =>
       gathers === undefined ? 'the coordinator was restored and grants nothing' : 'a new coordinator waits for nodes',
     doctor: (_, restored) => ({
       detail: restoredText(restored, restored.since),
-      fix: 'start the agents it waits for; or, sure that nothing runs there: holdfast cluster confirm-history',
+      fix: awaitsOnlyDocument(restored)
+        ? 'holdfast apply FILE; or, to use the restored document: holdfast cluster confirm-history'
+        : 'start the agents it waits for; or, sure that nothing runs there: holdfast cluster confirm-history',
     }),
     blocksUpgrade: () => ({
       detail: 'was restored, and each restart begins its wait for the nodes again',

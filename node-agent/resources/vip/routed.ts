@@ -30,7 +30,7 @@ interface Entry extends RoutingEntry {
 /**
  * An address with routes and rules, which are added after it and removed before it. Fencing leaves only harmless
  * orphans, which the agent deletes at startup: the kernel drops IPv4 routes in `main` with their source; only rules
- * lead to other tables; a rule for traffic from the address matches nothing; IPv6 routes expire within a minute.
+ * lead to other tables; a rule for traffic from the address matches nothing; IPv6 routes expire unless renewed.
  */
 export class RoutedVip implements Resource {
   readonly id;
