@@ -139,7 +139,7 @@ This page lists every key of the document. For explanations and examples, see [C
 - These spellings are also accepted: \`UUID="…"\` for a device, \`192.0.2.10/255.255.255.0\`, Pacemaker’s \`systemd:nginx\` and
   \`ocf:heartbeat:nginx\`, typographic quotes, and \`null\` for an omitted key.`;
 
-/** Descriptions name a page as the path of a page, because editors show them as plain text. */
+/** Descriptions name a page by its path, because editors show them as plain text. */
 function withLinks(text: string): string {
   return text.replaceAll(/\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g, '[$1](../$1)');
 }
