@@ -3,8 +3,6 @@ import { deepEqual } from 'node:assert/strict';
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { test } from 'node:test';
-import { processIo } from '../cli/io.ts';
-import { buildProgram } from '../cli/program.ts';
 import { parseDocument } from '../schemas/document/document.ts';
 
 const root = resolve(import.meta.dirname, '..');
@@ -74,34 +72,4 @@ test('every page and anchor that a message, unit or comment names exists', () =>
       .map(([target]) => `${file}: ${target}`),
   );
   deepEqual(missing, []);
-});
-
-const program = buildProgram(processIo());
-const childOf = (parent: typeof program, word: string) =>
-  parent.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
-
-/** The words of a `holdfast` command line that are neither a subcommand, an option nor an argument. */
-function unknownWords(words: readonly string[]): string[] {
-  let command = program;
-  for (const word of words) {
-    if (command.commands.length === 0 || !/^[a-z][a-z-]*$/.test(word)) break;
-    // `drill GROUP` is short for `drill group GROUP`
-    const child = childOf(command, word) ?? (command.name() === 'drill' ? childOf(command, 'group') : undefined);
-    if (child !== undefined) command = child;
-    else return [word];
-  }
-  const options = ['--help', ...[...program.options, ...command.options].map(({ long }) => long)];
-  return words.filter((word) => word.startsWith('--') && !options.includes(word.split('=')[0]));
-}
-
-test('every command and option in the manual exists', () => {
-  deepEqual(unknownWords(['node', 'drian']), ['drian']);
-  deepEqual(unknownWords(['move', 'web', '--to', 'bob', '--from=alice']), ['--from=alice']);
-  const unknown = globSync('{README.md,docs/*.md}', { cwd: root }).flatMap((page) => {
-    const text = readFileSync(join(root, page), 'utf8').replaceAll('\\\n', '');
-    return [...text.matchAll(/(?:^ *|`|&& |\$\()holdfast ([^\n`#|&;)]+)/gm)].flatMap(([, line = '']) =>
-      unknownWords(line.split(/ +/)).map((word) => `${page}: ${word} in holdfast ${line}`),
-    );
-  });
-  deepEqual(unknown, []);
 });

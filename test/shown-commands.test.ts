@@ -1,4 +1,4 @@
-/** What the coordinator and its page tell people to type exists, with these options. */
+/** The commands and options that the coordinator, the dashboard and the manual show exist. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -51,4 +51,16 @@ test('every command that the coordinator and its page show exists', () => {
     'holdfast grouip stop: no command grouip',
     'holdfast move X --into X: no option --into',
   ]);
+});
+
+test('every command in the manual exists', () => {
+  const shown = globSync('{README.md,docs/*.md}', { cwd: repoRoot }).flatMap((page) => {
+    const text = readFileSync(join(repoRoot, page), 'utf8').replaceAll('\\\n', '');
+    return text.match(/(?<=^ *|`|&& |\$\()holdfast [a-z][^\n`#|&;)]*/gm) ?? [];
+  });
+  ok(shown.length > 50);
+  deepEqual(
+    shown.flatMap((one) => errorIn(one.trim().replace(' --help', '')) ?? []),
+    [],
+  );
 });
