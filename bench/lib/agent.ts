@@ -1,7 +1,7 @@
 /** A minimal node: a key, signatures and reports. It decides nothing and runs nothing. */
 import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import type { Identity } from '../../node-agent/link/index.ts';
-import { LEASE_PROFILES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
+import { MAX_LEASE_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import {
   fingerprintOf,
@@ -66,7 +66,8 @@ export class BenchNode {
       history: null,
       revision: 0,
       quarantineMs: 0,
-      leaseMs: LEASE_PROFILES.default.leaseMs,
+      // a node is idle while the peer is measured, and must not be declared lost meanwhile
+      leaseMs: MAX_LEASE_MS,
       leases: [],
       claims: [],
       releases: [],
