@@ -76,6 +76,21 @@ function missing(before: readonly string[], now: readonly string[]): string[] {
   return [...new Set(before).difference(new Set(now))];
 }
 
+/** Limits of document keys that the releases enforce, although their JSON Schema has wider ones. */
+const ENFORCED_LIMITS = [
+  { keys: ['after', 'with', 'apart', 'near'], type: 'array', limits: { maxItems: 32 } },
+  { keys: ['prefer'], type: 'array', limits: { maxItems: 9 } },
+  { keys: ['status'], type: 'integer', limits: { minimum: 100, maximum: 599 } },
+];
+
+function withEnforcedLimits(released: Schema): Schema {
+  return JSON.parse(JSON.stringify(released), (key, value) => {
+    const enforced = ENFORCED_LIMITS.find(({ keys }) => keys.includes(key));
+    for (const one of value?.anyOf ?? []) if (one.type === enforced?.type) Object.assign(one, enforced?.limits);
+    return value;
+  });
+}
+
 for (const release of RELEASES) {
   const skip = releaseUnavailable(release) ?? false;
   // The second release has widened patterns of the first (durations, OCF agents, keys of webhooks), which `rejections` cannot
@@ -91,7 +106,9 @@ for (const release of RELEASES) {
       const now = today.get(route);
       if (now === undefined) return [`${route} is gone`];
       return [
-        ...(comparesInput ? rejections(requestOf(old), requestOf(now), 'forbidden', `${route} `) : []),
+        ...(comparesInput
+          ? rejections(withEnforcedLimits(requestOf(old)), requestOf(now), 'forbidden', `${route} `)
+          : []),
         ...missing(responseFieldsOf(old), responseFieldsOf(now)).map((field) => `${route} lacks ${field}`),
       ];
     });
@@ -120,6 +137,9 @@ for (const release of RELEASES) {
     test(`the configuration schema accepts every document of ${release.name}`, { skip }, async () => {
       const before: Schema = JSON.parse(await releasedFile(release, 'docs/schema/config.v1.json'));
       ok(before.properties?.groups);
-      deepEqual(rejections(dereferenced(before), dereferenced(JSON.parse(jsonSchemaText())), 'forbidden'), []);
+      deepEqual(
+        rejections(withEnforcedLimits(dereferenced(before)), dereferenced(JSON.parse(jsonSchemaText())), 'forbidden'),
+        [],
+      );
     });
 }
