@@ -137,8 +137,8 @@ async function bundled(): Promise<readonly string[]> {
 }
 
 /**
- * sea-config.json has the flags of the executable: no debugger by signal, no optimising compilers and a small young generation, which saves 9 MiB
- * (docs/internals/benchmarks.md). V8 uses the code cache only if the process that made it had the same flags.
+ * sea-config.json has the flags of the executable: no debugger by signal, no optimising compilers and a small young generation, which saves 9 MiB.
+ * V8 uses the code cache only if the process that made it had the same flags.
  */
 async function executable(output: string): Promise<void> {
   const target = platform();
