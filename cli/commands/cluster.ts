@@ -189,7 +189,7 @@ Example: holdfast cluster create shop --location weur   (western Europe)`)
     .action(action(list));
   cluster
     .command('confirm-history')
-    .description('After the coordinator’s data was restored: grant again without waiting for every node')
+    .description('After a restore: use the restored document, and grant leases without waiting for missing nodes')
     .epilogue('Example: holdfast cluster confirm-history   (once the silent nodes are known to be off)')
     .action(action(confirmHistory));
   cluster

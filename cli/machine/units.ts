@@ -106,7 +106,7 @@ async function checkInstallable(): Promise<void> {
   checkNoPackage('install and upgrade by apt-get');
   if (!existsSync(SYSTEMCTL))
     throw new CliError(EXIT.notSetUp, `this machine has no systemd (${SYSTEMCTL})`, {
-      next: 'let your supervisor run holdfast agent (requirements: docs/internals/packaging.md#without-packages)',
+      next: 'let your supervisor run holdfast agent (requirements: docs/internals/packaging.md#agent)',
     });
   if (!existsSync(besideExecutable('units')))
     throw new CliError(EXIT.notSetUp, `${besideExecutable('units')} is missing`, {

@@ -1,4 +1,4 @@
-/** Takes the picture of the README again, of a cluster that has just had a failover: `node test/browser/picture.ts`. */
+/** Takes the picture in docs/get-started.md again, of a cluster that has just had a failover: `node test/browser/picture.ts`. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { startPlayground } from '../../playground/index.ts';
