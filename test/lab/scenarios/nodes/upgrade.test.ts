@@ -101,7 +101,8 @@ async function upgradeUnderLoad(earlier: Release): Promise<void> {
     await cluster.heard('alice', sinceMs);
     await cluster.healthy();
     await client.nextAnswer(10_000);
-    deepEqual(client.failures.slice(0, 3), []);
+    const events = await cluster.product.mustCli(['events']);
+    equal(client.failures.length, 0, `a client saw ${client.failures[0]?.error}\n${events}`);
     deepEqual(await state(cluster, alice), before);
     await until(() => pidsOf(alice, 'holdfast-guard').length === 1, { deadlineMs: 10_000, what: 'one guard alone' });
     equal((await alice.exec(['systemctl', 'is-active', ...UNITS])).stdout, 'active\nactive\n');
