@@ -258,10 +258,11 @@ describe('the packages', {
 
   test('the changelog is one that Debian’s tools read', () => {
     const release = { version: '1.2.0~rc.1', architecture: 'amd64', epoch };
-    const changes = '# Changelog\n\n## 1.2.0 (unreleased)\n\n- One\n  line.\n- Another.\n\n## 1.1.0\n\n- Old.\n';
+    const changes =
+      '# Changelog\n\n## 1.2.0 (unreleased)\n\n- One\n  line.\n\n### Fixed\n\n- Another.\n\n## 1.1.0\n\n- Old.\n';
     equal(
       debianChangelog('holdfast', changes, release).replace(/<.*>/, '<>'),
-      'holdfast (1.2.0~rc.1) unstable; urgency=medium\n\n  * One line.\n  * Another.\n\n -- Holdfast developers <>  Tue, 02 Oct 2096 07:06:40 +0000\n',
+      'holdfast (1.2.0~rc.1) unstable; urgency=medium\n\n  * One line.\n  [ Fixed ]\n  * Another.\n\n -- Holdfast developers <>  Tue, 02 Oct 2096 07:06:40 +0000\n',
     );
   });
 

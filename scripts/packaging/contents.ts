@@ -164,13 +164,15 @@ async function documents(name: string, release: Release, builtIn: readonly Built
 /** The newest section of CHANGELOG.md in the form of deb-changelog(5). */
 export function debianChangelog(name: string, changes: string, { version, epoch }: Release): string {
   const [, newest = ''] = changes.split(/^## .*$/m);
-  const items = newest
-    .trim()
-    .split(/\n(?=- )/)
-    .map((item) => item.replace(/^- /, '').split(/\n\s*/).join(' '));
+  const blocks = newest.trim().split(/\n+(?=- |### )/);
   const date = new Date(epoch * 1_000).toUTCString().replace('GMT', '+0000');
-  const text = items.map((item) => wrapped(item).join('\n')).join('\n');
+  const text = blocks.flatMap(changelogLines).join('\n');
   return `${name} (${version}) unstable; urgency=medium\n\n${text}\n\n -- ${process.env.DEBEMAIL ?? MAINTAINER}  ${date}\n`;
+}
+
+function changelogLines(block: string): string[] {
+  if (block.startsWith('### ')) return [`  [ ${block.slice('### '.length)} ]`];
+  return wrapped(block.replace(/^- /, '').replaceAll(/\n\s*/g, ' '));
 }
 
 function wrapped(item: string): string[] {
