@@ -1,4 +1,4 @@
-/** A resource of a make-believe machine: it takes about as long as a real one, and fails when somebody wants it to. */
+/** A resource of a simulated machine: it takes about as long as a real one, and fails when somebody wants it to. */
 import type { GroupContext } from '../node-agent/groups/machine.ts';
 import {
   type Holding,

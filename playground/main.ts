@@ -7,7 +7,7 @@ import { servePage } from './page.ts';
 // all components end with this process and delete their data
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit());
 
-console.log('Starting a coordinator and three make-believe machines …');
+console.log('Starting a coordinator and three simulated machines …');
 const shop = await startPlayground();
 const { url } = await servePage(shop);
 const root = resolve(import.meta.dirname, '..');
@@ -16,7 +16,7 @@ console.log(`
   ${url}
 
   1. Switch off alice's power, at the top of the page. Within seconds web runs on bob.
-  2. Look under Incidents what happened, and why bob.
+  2. Open Incidents to see what happened, and why bob took over.
   3. Switch alice on again. Then pull bob's cable, or switch off the coordinator.
 
 The page names the command for whatever it does. To try them, paste this line into another terminal:

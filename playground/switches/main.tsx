@@ -41,7 +41,7 @@ if (location.hash.length < 2) location.replace(`#/${cluster}`);
 
 const strip = document.createElement('aside');
 strip.id = 'playground';
-strip.ariaLabel = 'Switches of the make-believe machines';
+strip.ariaLabel = 'Switches of the simulated machines';
 document.body.prepend(strip);
 render(<Switches />, strip);
 import.meta.hot?.on('playground:switches', (now: readonly Switch[]) => {
