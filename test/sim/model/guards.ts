@@ -44,7 +44,7 @@ export const GUARDS = {
   'current-voters': { rule: 'C3', text: 'while a change of voters is under way the old ones still count' },
   'pending-voters': { rule: 'C3', text: 'while a change of voters is under way the new ones count already' },
   'restart-doubt': { rule: 'C4', text: 'after a restart the wait counts from then' },
-  'clock-back': { rule: 'C2', text: 'a clock that stepped back makes every lease suspect' },
+  'clock-back': { rule: 'C4', text: 'a clock that stepped back makes every lease suspect' },
   'one-instance': { rule: 'C5', text: 'an instance that was replaced extends nothing' },
   confirm: { rule: 'C6', text: 'voters of an epoch count only after its owner’s first renewal' },
   'proof-true': { rule: 'proof', text: 'only the confirmation that a machine is off frees its lease, not silence' },

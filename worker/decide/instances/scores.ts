@@ -14,7 +14,7 @@ import { type PromotionViolation, promotionViolation } from './eligibility.ts';
 import { isLasting, violationText } from './messages.ts';
 import { probedOn } from './standbys.ts';
 
-/** More than `prefer` and `on` together, less than being the owner. */
+/** More than `prefer` and `on` together. An owner that may be promoted gets it too, and so keeps its lead. */
 const HIGHEST_SCORE = 900;
 
 const NONE: readonly Reason[] = [];

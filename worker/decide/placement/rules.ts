@@ -30,7 +30,7 @@ import { orphanViolation } from './orphans.ts';
 import { isPlacedBefore, precedenceOf } from './precedence.ts';
 import { leadersOf, type Projection, plannedNodes, relationsOf, steadyNode } from './related.ts';
 
-/** Stickiness. Each weight exceeds the sum of all lower ones: `near` is added to this, and a target gets double. */
+/** Stickiness. The highest weight of `near` is added to this, and a target gets double. */
 const OWNER = 1_000;
 /** For the last entry of `prefer`. Each entry before it adds the same again. */
 const PREFERENCE = 100;
