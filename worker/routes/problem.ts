@@ -3,7 +3,7 @@ import { PROBLEMS, type ProblemCode, type ProblemError } from '../../schemas/api
 import { nearest } from '../../schemas/spelling.ts';
 import type { Refused, Result } from '../cluster/index.ts';
 
-/** Ends a request with a problem document; thrown by handlers, rendered in worker/index.ts. */
+/** Ends a request with a problem document; thrown by handlers, rendered in worker/app.ts. */
 export class ProblemException extends Error {
   override name = 'ProblemException';
   readonly refused: Refused;
