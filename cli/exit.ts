@@ -64,6 +64,8 @@ export function errorText(error: CliError): string {
 const READ_ERRORS: Readonly<Record<string, string>> = {
   ENOENT: 'there is no such file',
   EISDIR: 'it is a directory',
+  ENOTDIR: 'a part of its path is not a directory',
+  ENAMETOOLONG: 'its name is too long',
   EACCES: 'permission denied',
   EPERM: 'permission denied',
 };

@@ -1,8 +1,6 @@
 /** Input and output of the command line, passed in so that tests can read them. */
 import { createInterface } from 'node:readline/promises';
-import { buffer } from 'node:stream/consumers';
 import { styleText } from 'node:util';
-import { readText } from '../schemas/text.ts';
 import { writeOut } from './output-errors.ts';
 import { printable, printableInColour } from './text/format.ts';
 
@@ -23,8 +21,7 @@ export interface Io {
   readonly mayAsk: boolean;
   readonly rows: () => number;
   readonly env: Readonly<Record<string, string | undefined>>;
-  readonly readStdin: () => Promise<string>;
-  /** The bytes as they are. */
+  /** For `readInput`, which limits the size. */
   readonly stdinBytes: () => AsyncIterable<Uint8Array>;
   readonly ask: (question: string) => Promise<string>;
   /** Milliseconds of the wall clock. */
@@ -62,7 +59,6 @@ export function processIo(): Io {
     mayAsk: stdin.isTTY === true && stderr.isTTY === true,
     rows: () => stdout.rows ?? 24,
     env,
-    readStdin: async () => decoded(await buffer(stdin)),
     stdinBytes: () => stdin,
     async ask(question) {
       using lines = createInterface({ input: stdin, output: stderr });
@@ -78,28 +74,10 @@ export function processIo(): Io {
   };
 }
 
-/** Decodes text. Invalid input is passed on as UTF-8, for the caller's validation to reject. */
-export function decoded(bytes: Uint8Array): string {
-  const read = readText(bytes);
-  return read.ok ? read.text : Buffer.from(bytes).toString();
-}
-
 function abortOnInterrupt(): AbortSignal {
   const controller = new AbortController();
   const abort = () => controller.abort();
   process.once('SIGINT', abort);
   process.once('SIGTERM', abort);
   return controller.signal;
-}
-
-/** @returns undefined if there are more than `limit` bytes. */
-export async function readAtMost(source: AsyncIterable<Uint8Array>, limit: number): Promise<Buffer | undefined> {
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for await (const part of source) {
-    length += part.byteLength;
-    if (length > limit) return undefined;
-    parts.push(part);
-  }
-  return Buffer.concat(parts);
 }

@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { DEFAULT_STATE_DIR } from '../node-agent/state/index.ts';
 import { Client } from './client/client.ts';
 import { type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
+import { checkDirectory } from './input-file.ts';
 import type { Io } from './io.ts';
 import { jsonText, table } from './text/format.ts';
 
@@ -35,6 +36,8 @@ export function actionsWith(io: Io) {
       const command = words.pop() as Command;
       const options = command.optsWithGlobals<ConnectionOptions & { readonly json?: boolean }>();
       const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
+      await checkDirectory('--state-dir', options.stateDir);
+      await checkDirectory('--data', options.data);
       // connects once: a token on standard input cannot be read twice
       let client: Client | undefined;
       const connect = async () => (client ??= new Client(await connectionFrom(options, io)));

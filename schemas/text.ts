@@ -21,6 +21,9 @@ export function readText(bytes: Uint8Array): ReadText {
   }
 }
 
+/** Like {@link readText}, but replaces invalid bytes, for the caller's validation to reject. */
+export const decoded = (bytes: Uint8Array): string => new TextDecoder(encodingOf(bytes)).decode(bytes);
+
 /** The encoding by the first two bytes (YAML 1.2, 5.2): documents begin with an ASCII character. */
 function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';

@@ -1,11 +1,11 @@
 /** Reads and writes backup files and their keys. */
-import { createReadStream } from 'node:fs';
 import { open, readlink, realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { errnoOf, FileWriteError, writeFileDurably } from '../../node-agent/system/index.ts';
 import { CliError, EXIT, whyUnreadable } from '../exit.ts';
-import { type Io, readAtMost } from '../io.ts';
-import { type Fault, MAGIC, MAX_UNPACKED_BYTES, type Unpacked, unpack } from './format.ts';
+import { inputName, readInput, warnIfExposed } from '../input-file.ts';
+import type { Io } from '../io.ts';
+import { beginsAsBackup, type Fault, MAGIC, MAX_UNPACKED_BYTES, type Unpacked, unpack } from './format.ts';
 
 const KEY_BYTES = { least: 16, most: 4_096 };
 /** Enough to contain the cluster's name in a backup's header. */
@@ -25,35 +25,44 @@ const FAULTS: Readonly<Record<Fault, readonly [what: string, next: string]>> = {
   'not-encrypted': ['is not encrypted, so the key cannot prove who wrote it', 'if you trust it, omit --key-file'],
 };
 
-async function read(io: Io, file: string, what: string, limit: number): Promise<Buffer> {
-  const bytes = await readAtMost(file === '-' ? io.stdinBytes() : createReadStream(file), limit).catch((error) => {
-    throw new CliError(EXIT.refused, `cannot read ${what} ${file}: ${whyUnreadable(error)}`, { cause: error });
-  });
-  if (bytes === undefined) throw new CliError(EXIT.refused, `${what} ${file} has more than ${limit} bytes`);
-  return bytes;
-}
+const KEY_FILE = {
+  what: 'the key file',
+  maxBytes: KEY_BYTES.most,
+  exit: EXIT.refused,
+  next: `name the backup’s key, or ${MAKE_KEY}`,
+};
+const BACKUP_FILE = {
+  what: 'the backup',
+  maxBytes: MAX_UNPACKED_BYTES,
+  exit: EXIT.refused,
+  next: 'name a file that `holdfast cluster backup` wrote',
+};
 
 /** Strips trailing line breaks, which editors and `echo` add. @param file `-` for standard input. */
 export async function readKey(io: Io, file: string | undefined): Promise<Uint8Array | undefined> {
   if (file === undefined) return undefined;
-  const bytes = await read(io, file, 'the key file', KEY_BYTES.most);
+  const bytes = await readInput(file, KEY_FILE, io);
   const key = Buffer.from(bytes.toString('latin1').replace(/[\r\n]+$/, ''), 'latin1');
   if (key.length < KEY_BYTES.least)
     throw new CliError(EXIT.refused, `the key in ${file} has ${key.length} bytes, and needs ${KEY_BYTES.least}`, {
       next: MAKE_KEY,
     });
-  const found = file === '-' ? undefined : await stat(file);
-  if (found?.isFile() === true && (found.mode & 0o077) !== 0)
-    io.note(`warning: ${file} can be read by others; chmod 600 ${file}`);
+  await warnIfExposed(file, io);
   return key;
 }
 
 /** @param file `-`: standard input. @throws {CliError} that names the fault. */
 export async function readBackupFile(io: Io, file: string, key?: Uint8Array): Promise<Unpacked & { ok: true }> {
-  const unpacked = unpack(await read(io, file, 'the backup', MAX_UNPACKED_BYTES), key);
-  if (unpacked.ok) return unpacked;
-  const [what, next] = FAULTS[unpacked.fault];
-  throw new CliError(EXIT.refused, `${file === '-' ? 'standard input' : file} ${what}; nothing was changed`, { next });
+  const refusal = (fault: Fault) => {
+    const [what, next] = FAULTS[fault];
+    return new CliError(EXIT.refused, `${inputName(file)} ${what}; nothing was changed`, { next });
+  };
+  const checkHead = (head: Buffer) => {
+    if (!beginsAsBackup(head)) throw refusal('foreign');
+  };
+  const unpacked = unpack(await readInput(file, { ...BACKUP_FILE, checkHead }, io), key);
+  if (!unpacked.ok) throw refusal(unpacked.fault);
+  return unpacked;
 }
 
 /**

@@ -58,13 +58,18 @@ export function pack(head: Omit<Head, 'encryption'>, json: string, secret?: Uint
   return { text: `${covered}sha256 ${sha256}\n`, sha256 };
 }
 
-export function unpack(file: Buffer, secret?: Uint8Array): Unpacked {
-  const refused = (fault: Fault) => ({ ok: false, fault }) as const;
-  // a transfer as text may have changed the ends of lines, and put a byte order mark first
-  const text = file
+/** A transfer as text may have changed the ends of lines, and put a byte order mark first. */
+const textOf = (file: Buffer) =>
+  file
     .toString('latin1')
     .replace(/^\xef\xbb\xbf/, '')
     .replaceAll('\r\n', '\n');
+
+export const beginsAsBackup = (head: Buffer): boolean => textOf(head).startsWith(MAGIC);
+
+export function unpack(file: Buffer, secret?: Uint8Array): Unpacked {
+  const refused = (fault: Fault) => ({ ok: false, fault }) as const;
+  const text = textOf(file);
   if (!text.startsWith(MAGIC)) return refused(MAGIC.startsWith(text) ? 'truncated' : 'foreign');
   if (Number.parseInt(text.slice(MAGIC.length, MAGIC.length + 9), 10) > FORMAT) return refused('newer');
   const end = text.lastIndexOf('\nsha256 ') + 1;

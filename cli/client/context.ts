@@ -4,17 +4,18 @@
  * its file is saved.
  */
 import { existsSync } from 'node:fs';
-import { chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, rename, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { IdentityError, Reader, readNodeFile } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
-import { errnoOf, handshakeWith, ignoring, parseJson } from '../../node-agent/system/index.ts';
+import { errnoOf, handshakeWith, parseJson } from '../../node-agent/system/index.ts';
 import { plainValue, readText } from '../../schemas/text.ts';
 import { pinIn, withPin } from '../../schemas/wire/pin.ts';
-import { CliError, EXIT, whyUnreadable } from '../exit.ts';
+import { CliError, EXIT, orUndefined } from '../exit.ts';
+import { inputName, MAX_SECRET_FILE_BYTES, MAX_SMALL_FILE_BYTES, readInput, warnIfExposed } from '../input-file.ts';
 import type { Io } from '../io.ts';
 import {
   byTls,
@@ -39,7 +40,7 @@ export interface ConnectionOptions {
   readonly data?: string | undefined;
 }
 
-type ConnectionIo = Pick<Io, 'env' | 'note' | 'readStdin'>;
+type ConnectionIo = Pick<Io, 'env' | 'note' | 'stdinBytes'>;
 
 export interface Connection {
   readonly url: URL;
@@ -66,17 +67,15 @@ export function contextPath(env: Io['env']): string {
 /** @returns the saved context; an empty one if nothing was saved. */
 export async function readContext(env: Io['env']): Promise<SavedContext> {
   const path = contextPath(env);
-  const text = await readFile(path, 'utf8')
-    .catch(ignoring(['ENOENT', 'ENOTDIR']))
-    .catch((error: unknown) => {
-      throw new CliError(EXIT.notSetUp, `cannot read ${path}: ${whyUnreadable(error)}`);
-    });
-  if (text === undefined) return {};
-  const parsed = savedSchema.safeParse(parseJson(text));
+  const next = 'remove the file, then run `holdfast context set`';
+  const bytes = await orUndefined(
+    readInput(path, { maxBytes: MAX_SMALL_FILE_BYTES, exit: EXIT.notSetUp, next }),
+    ({ cause }) => errnoOf(cause) === 'ENOENT' || errnoOf(cause) === 'ENOTDIR',
+  );
+  if (bytes === undefined) return {};
+  const parsed = savedSchema.safeParse(parseJson(bytes.toString()));
   if (parsed.success) return parsed.data;
-  throw new CliError(EXIT.notSetUp, `${path} is not a saved context`, {
-    next: 'remove the file, then run `holdfast context set`',
-  });
+  throw new CliError(EXIT.notSetUp, `${path} is not a saved context`, { next });
 }
 
 /** The options that are saved. */
@@ -272,22 +271,19 @@ async function tokenFrom(
   return file === undefined ? undefined : readToken(file, io);
 }
 
+const TOKEN_FILE = {
+  what: 'the token file',
+  maxBytes: MAX_SECRET_FILE_BYTES,
+  exit: EXIT.notSetUp,
+  next: 'name a file that contains only the token: --token-file FILE',
+};
+
 /** Reads a token from a file, or from standard input for `-`. Warns if others can read the file. */
 export async function readToken(file: string, io: ConnectionIo, check = checkedToken): Promise<string> {
-  if (file === '-') return check(await io.readStdin(), 'standard input');
-  const path = resolve(file);
-  try {
-    const read = readText(await readFile(path));
-    const { mode } = await stat(path);
-    if ((mode & 0o077) !== 0 && (mode & 0o170000) === 0o100000)
-      io.note(`warning: ${path} can be read by others; chmod 600 ${path}`);
-    return check(read.ok ? read.text : '', path);
-  } catch (error) {
-    if (error instanceof CliError) throw error;
-    throw new CliError(EXIT.notSetUp, `cannot read the token file ${path}: ${whyUnreadable(error)}`, {
-      next: 'name a file that contains only the token: --token-file FILE',
-    });
-  }
+  const path = file === '-' ? file : resolve(file);
+  const read = readText(await readInput(path, TOKEN_FILE, io));
+  await warnIfExposed(path, io);
+  return check(read.ok ? read.text : '', inputName(path));
 }
 
 function checkedToken(text: string, where: string): string {

@@ -130,7 +130,7 @@ test('a user who cannot read the node’s key is advised to run as root', {
 
 test('a change needs a token on a node too, and the advice has the node’s URL and cluster', async (t) => {
   const { stateDir, stub } = await node(t, () => assert.fail('the node’s key was used'));
-  const io = { env: { XDG_CONFIG_HOME: '/nonexistent' }, note() {}, readStdin: async () => '' };
+  const io = { env: { XDG_CONFIG_HOME: '/nonexistent' }, note() {}, async *stdinBytes() {} };
   await assert.rejects(connectionFrom({ stateDir }, io), {
     exit: 78,
     next: `holdfast context set --url ${stub.url}/ --cluster shop --token-file FILE`,

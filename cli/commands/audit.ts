@@ -1,5 +1,4 @@
 /** `audit`: shows the changes made by the API, and verifies that no line was altered. */
-import { readFile } from 'node:fs/promises';
 import { parseJson } from '../../node-agent/system/index.ts';
 import { type AuditEntry, MAX_AUDIT_PER_PAGE } from '../../schemas/api/access.ts';
 import {
@@ -9,9 +8,10 @@ import {
   auditFault,
   copyFault,
 } from '../../schemas/api/audit-chain.ts';
+import { decoded } from '../../schemas/text.ts';
 import type { Client } from '../client/client.ts';
-import { CliError, EXIT, unreadable } from '../exit.ts';
-import { decoded } from '../io.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { inputName, readInput } from '../input-file.ts';
 import { printJson, type Register, type Setting } from '../setting.ts';
 import { jsonText, oneLine, table } from '../text/format.ts';
 import { sinceMs } from './events.ts';
@@ -109,23 +109,19 @@ async function verdict(setting: Setting, file: string | undefined, offline: bool
   return { lines, fault: copyFault(copy, lines), where: file ?? '' };
 }
 
+const EXPORT_FILE = { maxBytes: 400_000_000, exit: EXIT.usage, next: 'name a file that `holdfast audit export` wrote' };
+
 async function readCopy({ io }: Setting, file: string): Promise<AuditLine[]> {
-  const text =
-    file === '-'
-      ? await io.readStdin()
-      : await readFile(file).then(decoded, (error: unknown) => {
-          throw unreadable(file, error);
-        });
-  return text
+  const parse = (line: string, index: number) => {
+    const parsed = anyAuditLineSchema.safeParse(parseJson(line));
+    if (parsed.success) return parsed.data;
+    const { exit, next } = EXPORT_FILE;
+    throw new CliError(exit, `${inputName(file)}, line ${index + 1}: not a line of the audit`, { next });
+  };
+  const checkHead = (head: Buffer) => parse(decoded(head).trimStart().split('\n', 1).join(), 0);
+  return decoded(await readInput(file, { ...EXPORT_FILE, checkHead }, io))
     .split('\n')
-    .filter((line) => line.trim() !== '')
-    .map((line, index) => {
-      const parsed = anyAuditLineSchema.safeParse(parseJson(line));
-      if (parsed.success) return parsed.data;
-      throw new CliError(EXIT.usage, `${file}, line ${index + 1}: not a line of the audit`, {
-        next: 'holdfast audit export writes such a file',
-      });
-    });
+    .flatMap((line, index) => (line.trim() === '' ? [] : parse(line, index)));
 }
 
 export const registerAudit: Register = (program, action) => {

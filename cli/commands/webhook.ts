@@ -1,7 +1,5 @@
 /** `webhook`: creates, lists, tests and removes webhooks, and shows their deliveries. */
-import { readFile } from 'node:fs/promises';
 import { Option } from 'commander';
-import { textOf } from '../../node-agent/system/index.ts';
 import {
   DEFAULT_WEBHOOK_EVENTS,
   type Delivery,
@@ -9,9 +7,9 @@ import {
   OWN_HOST,
   webhookFormats,
 } from '../../schemas/api/webhook.ts';
-import { plainValue } from '../../schemas/text.ts';
+import { decoded, plainValue } from '../../schemas/text.ts';
 import { CliError, EXIT } from '../exit.ts';
-import { decoded } from '../io.ts';
+import { MAX_SECRET_FILE_BYTES, readInput } from '../input-file.ts';
 import { print, printDone, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
@@ -42,13 +40,9 @@ async function create(setting: Setting, url: string, options: CreateOptions): Pr
 }
 
 async function keyFrom({ io }: Setting, file: string): Promise<string> {
-  try {
-    return plainValue(file === '-' ? await io.readStdin() : decoded(await readFile(file)));
-  } catch (error) {
-    throw new CliError(EXIT.usage, `--key-file ${file}: ${textOf(error)}`, {
-      next: 'put the integration key or token into a file, one line',
-    });
-  }
+  const next = 'put the integration key or token into a file, one line';
+  const kind = { what: '--key-file', maxBytes: MAX_SECRET_FILE_BYTES, exit: EXIT.usage, next };
+  return plainValue(decoded(await readInput(file, kind, io)));
 }
 
 async function list(setting: Setting): Promise<void> {

@@ -23,7 +23,7 @@ export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io
 const suggest = (value: string, description: string): Suggestion => ({ value, description });
 
 async function fetchNames(kind: NameKind, options: ConnectionOptions, io: Io, signal: AbortSignal) {
-  const silent = { env: io.env, note() {}, readStdin: async () => '' };
+  const silent = { env: io.env, note() {}, async *stdinBytes() {} };
   const client = new Client(await readingConnectionFrom(options, silent));
   switch (kind) {
     case 'clusters': {

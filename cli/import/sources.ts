@@ -1,10 +1,11 @@
 /** Reads the input files and the files they reference, and enforces the input limits. */
-import { createReadStream, readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, normalize } from 'node:path';
 import { decode, MAX_IMPORT_BYTES, MAX_IMPORT_FILES, MAX_IMPORT_LINES, type Source } from '../../importer/index.ts';
 import { tolerating } from '../../node-agent/system/index.ts';
 import { CliError, EXIT, unreadable } from '../exit.ts';
-import { type Io, readAtMost } from '../io.ts';
+import { inputName, readInput } from '../input-file.ts';
+import type { Io } from '../io.ts';
 
 export interface NamedFile {
   /** `-` is standard input. */
@@ -12,7 +13,6 @@ export interface NamedFile {
   readonly node?: string;
 }
 
-const STANDARD_INPUT = 'standard input';
 const MAX_PATH_LENGTH = 4096;
 const SMALLER = 'pass only the configuration: `cibadmin --query --scope configuration` prints a CIB without its status';
 
@@ -27,7 +27,7 @@ export class Sources {
     if (files.length > MAX_IMPORT_FILES) throw tooManyFiles();
     const sources: Source[] = [];
     for (const { path, node } of files) {
-      const name = path === '-' ? STANDARD_INPUT : path;
+      const name = inputName(path);
       const text = this.#texts.get(name) ?? this.#take(name, await this.#bytesOf(path, name, io));
       sources.push({ name, text, node });
     }
@@ -48,29 +48,15 @@ export class Sources {
   #textOf(name: string, size: number): string {
     const known = this.#texts.get(name);
     if (known !== undefined) return known;
-    this.#refuseBeyond(size, name);
+    if (this.#bytes + size > MAX_IMPORT_BYTES) throw this.#tooLarge(name);
     const bytes = reading(name, () => readFileSync(name));
     return this.#take(name, bytes);
   }
 
   async #bytesOf(path: string, name: string, io: Pick<Io, 'stdinBytes'>): Promise<Buffer> {
-    const found = path === '-' ? undefined : reading(name, () => statSync(path));
-    if (found?.isDirectory() === true)
-      throw new CliError(EXIT.usage, `${name} is a directory`, {
-        next: 'name the files in it, such as cib.xml, keepalived.conf, or haresources and ha.cf',
-      });
-    this.#refuseBeyond(found?.size ?? 0, name);
-    // the length of a pipe is known only at its end
-    const stream = path === '-' ? io.stdinBytes() : createReadStream(path, { highWaterMark: 1 << 20 });
-    const bytes = await readAtMost(stream, MAX_IMPORT_BYTES - this.#bytes).catch((error: unknown) => {
-      throw unreadable(name, error);
-    });
-    if (bytes === undefined) throw this.#tooLarge(name);
-    return bytes;
-  }
-
-  #refuseBeyond(bytes: number, name: string): void {
-    if (this.#bytes + bytes > MAX_IMPORT_BYTES) throw this.#tooLarge(name);
+    const next = 'name files such as cib.xml, keepalived.conf, or haresources and ha.cf';
+    const maxBytes = MAX_IMPORT_BYTES - this.#bytes;
+    return await readInput(path, { maxBytes, exit: EXIT.usage, next, tooLarge: () => this.#tooLarge(name) }, io);
   }
 
   #tooLarge(name: string, limit = `${MAX_IMPORT_BYTES / 2 ** 20} MiB`): CliError {

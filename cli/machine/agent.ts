@@ -5,6 +5,7 @@ import { IdentityError } from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { FileWriteError } from '../../node-agent/system/index.ts';
 import { CliError, EXIT, type ExitCode } from '../exit.ts';
+import { checkDirectory } from '../input-file.ts';
 import { besideExecutable } from '../installed.ts';
 import { agentOptionsPlace } from './environment.ts';
 
@@ -32,6 +33,7 @@ export function agentOptions(args: readonly string[]): AgentOptions | undefined 
 export async function startAgent({ stateDir, reset, watchdog }: AgentOptions): Promise<ExitCode | number> {
   const choice = resetChoice(reset, watchdog);
   if ('problem' in choice) throw new CliError(EXIT.usage, choice.problem, { next: agentOptionsPlace(process.env) });
+  await checkDirectory('--state-dir', stateDir);
   const { runAgent } = await import('../../node-agent/agent/index.ts');
   try {
     return await runAgent({ stateDir, guardPath: besideExecutable('holdfast-guard'), reset: choice });

@@ -2,7 +2,7 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Problem } from '../../schemas/api/api.ts';
-import { decoded, type Io } from '../io.ts';
+import type { Io } from '../io.ts';
 import { run } from '../program.ts';
 
 export interface Ran {
@@ -13,7 +13,7 @@ export interface Ran {
 
 export interface Machine {
   readonly env?: Readonly<Record<string, string>>;
-  readonly stdin?: string | Uint8Array;
+  readonly stdin?: string | Uint8Array | (() => Iterable<Uint8Array>);
   /** What the operator answers; without it nobody can be asked. */
   readonly answer?: string;
   readonly terminal?: boolean;
@@ -42,9 +42,9 @@ export async function ran(args: readonly string[], machine: Machine = {}): Promi
     mayAsk: machine.answer !== undefined,
     rows: () => 24,
     env: { XDG_CONFIG_HOME: '/nonexistent', ...machine.env },
-    readStdin: async () => decoded(Buffer.from(machine.stdin ?? '')),
     async *stdinBytes() {
-      yield Buffer.from(machine.stdin ?? '');
+      const { stdin = '' } = machine;
+      yield* typeof stdin === 'function' ? stdin() : [Buffer.from(stdin)];
     },
     ask: async (question) => {
       err += question;

@@ -1,10 +1,10 @@
 /** The certificate of `--cert` and `--key`. The files are polled by path, so any kind of renewal is noticed. */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { textOf } from '../../../node-agent/system/index.ts';
-import { whyUnreadable } from '../../exit.ts';
+import { EXIT } from '../../exit.ts';
+import { MAX_SMALL_FILE_BYTES, readInput } from '../../input-file.ts';
 import type { TlsChoice } from '../environment.ts';
 import { isLoopback } from '../own-addresses.ts';
 import { CertificateError, type KeyPair } from './own-certificate.ts';
@@ -118,9 +118,10 @@ function invalidity(loaded: Loaded, now: number): string | undefined {
 }
 
 async function readPair(files: CertificateFiles): Promise<KeyPair> {
+  const next = 'name a PEM file that the coordinator’s user can read';
   const read = (file: string) =>
-    readFile(file, 'utf8').catch((error: unknown) => {
-      throw new CertificateError(`cannot read ${file} as the coordinator’s user: ${whyUnreadable(error)}`);
+    readInput(file, { maxBytes: MAX_SMALL_FILE_BYTES, exit: EXIT.notSetUp, next }).then(String, (error: unknown) => {
+      throw new CertificateError(`${textOf(error)}; ${next}`);
     });
   return { cert: await read(files.cert), key: await read(files.key) };
 }
