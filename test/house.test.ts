@@ -240,3 +240,12 @@ test('the lease keeper, the runner and the decisions have no clock, no I/O and n
   );
   deepEqual(impure, []);
 });
+
+test('a cluster’s object sets timers only through its Time, because any other would clamp its clock', () => {
+  const setters = sources('worker/cluster').filter(
+    (file) =>
+      !helpsTests(file) &&
+      /setTimeout|setInterval|AbortSignal\.timeout|scheduler\.wait/.test(readFileSync(join(root, file), 'utf8')),
+  );
+  deepEqual(setters, ['worker/cluster/clock.ts']);
+});

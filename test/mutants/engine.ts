@@ -3,6 +3,7 @@ import type { Mutant } from './mutant.ts';
 import { force, move, remove, set } from './source/edits.ts';
 
 const TEST = 'worker/cluster/engine-guards.test.ts';
+const STALL = ['test/sim/stall.test.ts', 'a stall on Cloudflare is reported, and no healthy node is lost'] as const;
 
 export const ENGINE: readonly Mutant[] = [
   {
@@ -36,6 +37,22 @@ export const ENGINE: readonly Mutant[] = [
     edit: force(false),
     why: 'a coordinator that was stalled considers every owner silent',
     check: [TEST, 'a late tick is decided before any other event'],
+  },
+  {
+    name: 'clock-clamped',
+    rule: 'clock',
+    guard: 'on Cloudflare, a timer’s callback runs in a later event',
+    edit: set('', 'timer.act();'),
+    why: 'a late tick appears punctual, and reports healthy nodes as lost',
+    check: STALL,
+  },
+  {
+    name: 'clock-clamped/overdue',
+    rule: 'clock',
+    guard: 'on Cloudflare, overdue timers are removed before the clock is read',
+    edit: force(true),
+    why: 'a wait begins in the past, and ends too early',
+    check: STALL,
   },
   {
     name: 'signature',

@@ -1,8 +1,8 @@
 /**
  * The coordinator's runtime: the product's engine without a Durable Object, with a wall clock that steps, late timers
  * and alarms, and its own disk. There is one instance at a time, which may end at any moment; a replaced instance may
- * not notice for a while. On Cloudflare the engine sleeps, and an instance with no timer is hibernated after ten idle
- * seconds.
+ * not notice for a while. On Cloudflare the clock is clamped, the engine sleeps, and an instance with no timer is
+ * hibernated after ten idle seconds.
  */
 import type { CoordinatorLocation } from '../../node-agent/link/index.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
@@ -17,8 +17,10 @@ import { planRestore, writeBackup } from '../../worker/cluster/copy/restore.ts';
 import { type Decisions, Engine, type EngineDeps } from '../../worker/cluster/engine.ts';
 import { RecoverySnapshots } from '../../worker/cluster/recovery-snapshots.ts';
 import { done } from '../../worker/cluster/result.ts';
+import { UnclampedTime } from '../../worker/cluster/unclamped-time.ts';
 import type { Reporter } from '../../worker/cluster/usage/reporter.ts';
 import { adoptsSnapshot, type ClusterState, type CoordinatorEvent, emptyState } from '../../worker/decide/index.ts';
+import { CoordinatorClock } from './coordinator-clock.ts';
 import { CoordinatorDisk, StorageError, textOf, type Writer } from './coordinator-disk.ts';
 import { operationsOf } from './coverage.ts';
 import { watchedDecisions } from './decisions.ts';
@@ -28,14 +30,17 @@ import { Timer, type World } from './world.ts';
 /** The retry delay of an alarm that finds no instance. */
 const ALARM_RETRY_MS = 1_000;
 
+type Source = 'timers' | 'reports';
+
 interface Instance extends Writer {
   ended: boolean;
   /** Undefined while the instance starts. */
   engine: Engine | undefined;
-  /** How many of its timers are pending. */
-  timers: number;
+  /** The runtime's clock, and the product's view of it. */
+  readonly clock: CoordinatorClock;
+  readonly time: Time;
   readonly spares: RecoverySnapshots;
-  reporter?: Reporter | undefined;
+  readonly reporter: Reporter | undefined;
 }
 
 /** The defaults describe a self-hosted coordinator. */
@@ -67,6 +72,8 @@ export class Coordinator {
   isRetired = false;
   /** There is no instance, and the next event starts one. */
   #isHibernated = false;
+  /** The events that wait for the end of a stall. */
+  #stalled: { readonly source: Source; readonly act: () => void }[] | undefined;
   timersLateMs = 0;
 
   /** @param config absent: the coordinator has no cluster yet, and starts when it is given one. */
@@ -81,9 +88,9 @@ export class Coordinator {
     this.#offset = platform.beginsAt ?? 1_700_000_000_000;
     this.#idle = new Timer(world, () => this.#hibernate());
     this.#send = send;
-    this.#decisions = watchedDecisions(world);
+    this.#decisions = watchedDecisions(world, () => this.wall());
     this.#rate = world.random.between(1 - 1e-3, 1 + 1e-3);
-    this.#alarm = new Timer(world, () => this.alarm());
+    this.#alarm = new Timer(world, () => this.#afterStall('timers', () => this.alarm()));
     this.disk = new CoordinatorDisk(world);
     if (platform.reporter !== undefined) this.disk.onRows = (rows) => this.#current?.reporter?.meter.wrote(rows);
     if (config === undefined) return;
@@ -125,14 +132,7 @@ export class Coordinator {
     this.#isHibernated = false;
     const name = `i${this.#world.newId()}`;
     this.#world.note('coordinator', () => `starts as instance ${name}`);
-    const instance: Instance = {
-      ended: false,
-      engine: undefined,
-      timers: 0,
-      spares: new RecoverySnapshots(this.disk.database.sql),
-      fails: () => this.#fails(instance),
-    };
-    instance.reporter = this.#platform.reporter?.(this.#timeOf(instance));
+    const instance = this.#newInstance();
     this.#current = instance;
     const stored = this.disk.open(instance);
     this.#run(instance, () => {
@@ -147,7 +147,7 @@ export class Coordinator {
         if (!instance.ended) this.#send(node, message);
       });
     return {
-      time: instance.reporter?.time ?? this.#timeOf(instance),
+      time: instance.time,
       sleeps: this.#platform.sleeps === true,
       storage: this.disk.storageFor(instance),
       decisions: this.#decisions,
@@ -165,28 +165,42 @@ export class Coordinator {
     };
   }
 
-  #timeOf(instance: Instance): Time {
+  #newInstance(): Instance {
     const world = this.#world;
-    return {
-      now: () => this.wall(),
-      elapsed: () => world.now,
-      after: (ms, act) => {
-        let isCancelled = false;
-        const cancel = () => {
-          if (!isCancelled) instance.timers -= 1;
-          isCancelled = true;
-        };
-        instance.timers += 1;
-        // batched renewals are written on time: a process that is put to sleep has nothing to write
-        const isLate = this.timersLateMs > 0 && ms > RENEWAL_BATCH_MS;
-        world.after(ms + (isLate ? world.random.between(0, this.timersLateMs) : 0), () => {
-          if (isCancelled) return;
-          cancel();
-          this.#run(instance, act);
-        });
-        return cancel;
-      },
+    const isClamped = this.#platform.sleeps === true;
+    const dispatch = (act: () => void) => this.#afterStall('timers', () => this.#run(instance, act));
+    // batched renewals are written on time: a process that is put to sleep has nothing to write
+    const lateMs = (ms: number) =>
+      this.timersLateMs > 0 && ms > RENEWAL_BATCH_MS ? world.random.between(0, this.timersLateMs) : 0;
+    const clock = new CoordinatorClock(world, { wall: () => this.wall(), lateMs, dispatch, isClamped });
+    const time = isClamped ? new UnclampedTime(clock, (act) => world.after(0, () => dispatch(act))) : clock;
+    const reporter = this.#platform.reporter?.(time);
+    const instance: Instance = {
+      ended: false,
+      engine: undefined,
+      clock,
+      time: reporter?.time ?? time,
+      reporter,
+      spares: new RecoverySnapshots(this.disk.database.sql),
+      fails: () => this.#fails(instance),
     };
+    return instance;
+  }
+
+  /** Freezes the process: reports, timers and alarms wait until `resume`, or until an operator's request. */
+  stall(): void {
+    this.#stalled ??= [];
+  }
+
+  /** @param first the kind of waiting event that the runtime handles before the other. */
+  resume(first: Source = 'reports'): void {
+    for (const { source, act } of this.#stalled ?? []) this.#world.after(source === first ? 0 : 1, act);
+    this.#stalled = undefined;
+  }
+
+  #afterStall(source: Source, act: () => void): void {
+    if (this.#stalled === undefined) act();
+    else this.#stalled.push({ source, act });
   }
 
   /** Like the runtime, ends an instance silently when its storage fails. */
@@ -203,7 +217,7 @@ export class Coordinator {
   }
 
   #hibernate(): void {
-    if (this.#current?.timers !== 0) return;
+    if (this.#current === undefined || this.#current.clock.hasTimers) return;
     this.#end();
     this.#isHibernated = true;
     this.#world.count('hibernated');
@@ -311,6 +325,10 @@ export class Coordinator {
 
   /** @param stale the report arrives at the replaced instance, if there is one. */
   receive(report: Report, respond: (message: DownMessage) => void, stale: boolean): void {
+    this.#afterStall('reports', () => this.#receive(report, respond, stale));
+  }
+
+  #receive(report: Report, respond: (message: DownMessage) => void, stale: boolean): void {
     const instance = stale && this.#stale?.ended === false ? this.#stale : this.#woken();
     const engine = instance?.engine;
     if (instance === undefined || engine === undefined) return;
@@ -328,6 +346,7 @@ export class Coordinator {
 
   /** Performs an operator's request. @returns whether it was accepted; the write may still fail. */
   act(event: CoordinatorEvent, document = event.type === 'apply' ? textOf(event.config) : undefined): boolean {
+    this.resume();
     const instance = this.#woken();
     const engine = instance?.engine;
     if (instance === undefined || engine === undefined) return false;

@@ -3,12 +3,15 @@ import type { Decisions } from '../../worker/cluster/engine.ts';
 import type { ClusterState, Effect, Outcome, Pause } from '../../worker/decide/index.ts';
 import type { World } from './world.ts';
 
-export function watchedDecisions(world: World): Decisions {
+/** @param wall the wall clock of the coordinator's machine. */
+export function watchedDecisions(world: World, wall: () => number): Decisions {
   const { decide, restart, buildReply } = world.product;
   return {
     restart,
     buildReply,
     decide: (state, event, now) => {
+      // a wait that began in the past would end too early
+      if (now < wall()) throw world.violated(`the coordinator decides by a clock that lags by ${wall() - now} ms`);
       const outcome = decide(state, event, now);
       checkPauses(world, state, outcome, now);
       for (const effect of outcome.effects) observe(world, effect);
@@ -21,6 +24,7 @@ function observe(world: World, effect: Effect): void {
   if (effect.kind === 'decision' && effect.decision.cause !== undefined) world.count(`grant: ${effect.decision.cause}`);
   if (effect.kind !== 'event') return;
   const { kind, node, group, epoch, detail } = effect.event;
+  if (kind === 'coordinator.clock-stepped' || kind === 'node.lost') world.count(`event: ${kind}`);
   if (kind === 'invariant.broken') throw world.violated(`${group}: ${detail}`);
   if (kind === 'coordinator.restored' && group !== undefined) world.count('owner entered after a restore');
   world.note('coordinator', () => [kind, node, group, epoch, detail].join(' '));

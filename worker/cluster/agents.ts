@@ -63,7 +63,7 @@ export class Agents extends RpcTarget {
   readonly #polls: Waiters;
   /** By node, a key that it trusts and that this cluster never had. */
   readonly #unknownKeys = new Map<string, string>();
-  readonly preflights: Preflights = new Preflights((node) => this.wake(node));
+  readonly preflights: Preflights;
   readonly recoverySnapshots: RecoverySnapshots;
   /** Nodes to wake as soon as they connect. */
   readonly #pendingWakes = new Set<string>();
@@ -73,17 +73,17 @@ export class Agents extends RpcTarget {
   /**
    * @param engine returns the cluster's engine, or why there is none.
    * @param read serves read requests from operators on a node (reads.ts).
-   * @param time for the timers of long polls.
    */
   constructor(
     ctx: DurableObjectState,
     sql: Sql,
     engine: () => Result<Engine>,
     read: (question: Uint8Array) => Promise<Result<string>>,
-    time?: Time,
+    time: Time,
   ) {
     super();
     this.#polls = new Waiters(1, time);
+    this.preflights = new Preflights((node) => this.wake(node), time);
     this.#read = read;
     this.#tokens = new JoinTokens(sql);
     this.#keys = new ClusterKeys(sql);

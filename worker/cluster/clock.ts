@@ -11,11 +11,11 @@ export function now(): number {
   return Date.now() + offsetMs;
 }
 
-/** The engine's source of time, real or simulated. */
+/** An object's clock and timers, real or simulated. */
 export interface Time {
   /** The wall clock, ms. It may step either way. */
   now(): number;
-  /** Milliseconds of a clock that never steps. */
+  /** Milliseconds for durations. The test hook does not shift it, but in workerd it steps with the host's clock. */
   elapsed(): number;
   /** Calls `act` after this delay. @returns a function that cancels the call. */
   after(ms: number, act: () => void): () => void;
@@ -29,6 +29,8 @@ export const realTime: Time = {
     return () => clearTimeout(timer);
   },
 };
+
+export const delay = (time: Time, ms: number) => new Promise<void>((resolve) => time.after(ms, resolve));
 
 /** Test hook: shifts {@link now} by `milliseconds` against the host's clock. Not cumulative. */
 export function shiftClock(milliseconds: number): void {

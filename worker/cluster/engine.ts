@@ -100,7 +100,7 @@ export class Engine {
   #tickPauseMs = TICK_PAUSE_FIRST_MS;
   /** A tick is due, and no timer is set for it. */
   #isAsleep = false;
-  /** When the stored alarm fires at the latest, on the monotonic clock; null: none is set. */
+  /** When the stored alarm fires at the latest, by `Time.elapsed`; null: none is set. */
   #alarmAt: number | null;
   /** The far tick that is left to the stored alarm, and the one for which that alarm was set. */
   #farTick: number | null = null;

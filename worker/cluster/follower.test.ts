@@ -1,13 +1,14 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import { Follower, type Following } from './follower.ts';
+import { realTime } from './clock.ts';
+import { Follower } from './follower.ts';
 
 /** @param answer of the webhooks' object. */
 async function woken(answer: unknown): Promise<Follower> {
   const work: Promise<unknown>[] = [];
-  const ctx = { waitUntil: (promise: Promise<unknown>) => work.push(promise) } as unknown as DurableObjectState;
+  const ctx = { waitUntil: (promise: Promise<unknown>) => work.push(promise) };
   const webhooks = { getByName: () => ({ wake: async () => answer }) };
-  const follower = new Follower(ctx, { WEBHOOKS: webhooks } as unknown as Following);
+  const follower = new Follower(ctx, { WEBHOOKS: webhooks }, realTime);
   follower.set('shop');
   follower.wake();
   await Promise.all(work);

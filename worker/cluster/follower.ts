@@ -3,6 +3,7 @@ import type { IncidentStory } from '../../schemas/api/incident.ts';
 import type { DisabledWebhook } from '../../schemas/api/warnings.ts';
 import type { Delivery } from '../../schemas/api/webhook.ts';
 import { ESTIMATES } from '../../schemas/cloudflare.ts';
+import { delay, type Time } from './clock.ts';
 import type { RestoresWebhooks } from './copy/webhooks-to-restore.ts';
 import type { Meter } from './usage/meter.ts';
 
@@ -23,6 +24,7 @@ export interface Following {
 export class Follower {
   readonly #ctx: DurableObjectState;
   readonly #env: Following;
+  readonly #time: Time;
   readonly #meter: Meter | undefined;
   /** Name of the cluster; null while it has no webhooks. */
   #cluster: string | null = null;
@@ -30,7 +32,8 @@ export class Follower {
   #more = false;
   #disabled: readonly DisabledWebhook[] = [];
 
-  constructor(ctx: DurableObjectState, env: Following, meter?: Meter) {
+  constructor(ctx: DurableObjectState, env: Following, time: Time, meter?: Meter) {
+    this.#time = time;
     this.#meter = meter;
     this.#ctx = ctx;
     this.#env = env;
@@ -78,7 +81,7 @@ export class Follower {
       } catch (error) {
         console.warn('webhooks cannot be woken:', error instanceof Error ? error.message : error);
         this.#more = true;
-        await new Promise((resolve) => setTimeout(resolve, pauseMs));
+        await delay(this.#time, pauseMs);
         pauseMs = Math.min(2 * pauseMs, BACKOFF_MAX_MS);
       }
     }

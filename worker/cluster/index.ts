@@ -1,7 +1,7 @@
 export { iso, type Schedulable } from '../decide/index.ts';
 export type { Action, InstantAction } from './actions.ts';
 export { type AgentAnswer, type AgentRequest, agentRequest } from './authentication.ts';
-export { shiftClock } from './clock.ts';
+export { realTime, shiftClock } from './clock.ts';
 export { Copies } from './copy/copies.ts';
 export { CopySource } from './copy/source.ts';
 export { readRows, takePages, writeChanges } from './copy/target.ts';
@@ -15,4 +15,5 @@ export { eventPage, incidentList } from './reads.ts';
 export { done, type Refused, type Result, refuse } from './result.ts';
 export { readSecret } from './secrets.ts';
 export { type Database, insert, keysOf, type Sql, select } from './sql.ts';
+export { Queue } from './time-slices.ts';
 export { UsageLedger } from './usage/object.ts';

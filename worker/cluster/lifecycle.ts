@@ -16,7 +16,7 @@ import { ESTIMATES } from '../../schemas/cloudflare.ts';
 import { parseJson } from '../../schemas/json.ts';
 import { deletionProblem, membersOf } from '../decide/index.ts';
 import type { Begun } from './audit.ts';
-import { now } from './clock.ts';
+import { now, type Time } from './clock.ts';
 import type { KnownStandbys } from './copy/known-standbys.ts';
 import { planRestore, writeBackup } from './copy/restore.ts';
 import { rowsOfDeletion, rowsOfRestore } from './copy/rows-written.ts';
@@ -54,6 +54,7 @@ interface Unfinished {
 
 interface Parts {
   readonly engine: () => Result<Engine>;
+  readonly time: Time;
   readonly people: People;
   readonly standbys: KnownStandbys;
   /** The object's database, with its rows counted. */
@@ -139,7 +140,7 @@ export class Lifecycle extends RpcTarget {
   resume(): void {
     const again = (error: unknown) => {
       console.warn('the restore is not complete yet:', error instanceof Error ? error.message : error);
-      setTimeout(() => this.resume(), FINISH_AGAIN_MS);
+      this.#parts.time.after(FINISH_AGAIN_MS, () => this.resume());
     };
     this.#ctx.waitUntil(this.#finish().catch(again));
   }

@@ -25,7 +25,7 @@ import {
 } from '../decide/index.ts';
 import { Actions } from './actions.ts';
 import { Agents } from './agents.ts';
-import { now, realTime } from './clock.ts';
+import { now, realTime, type Time } from './clock.ts';
 import { CommitTimes } from './commit-times.ts';
 import { Copies } from './copy/copies.ts';
 import { standbyText, writeCopy } from './copy/copy-on-disk.ts';
@@ -88,7 +88,9 @@ export class Cluster extends DurableObject<ClusterEnv> {
   readonly #actions: Actions;
   readonly #simulations: Simulations;
   readonly #commits = new CommitTimes(this.ctx.storage);
-  readonly #polls = new Waiters(MAX_POLLS);
+  readonly #polls: Waiters;
+  /** Sets every timer of the object (unclamped-time.ts). */
+  readonly #time: Time;
   #cluster: Loaded = { kind: 'absent' };
   readonly #machine = this.env.MACHINE ?? undefined;
   /** Counts what the object uses; only on Cloudflare. */
@@ -102,13 +104,15 @@ export class Cluster extends DurableObject<ClusterEnv> {
     super(ctx, env);
     const engine = () => this.#engine();
     this.#usage = reporterOf(ctx, env, engine);
+    this.#time = this.#usage?.time ?? realTime;
+    this.#polls = new Waiters(MAX_POLLS, this.#time);
     const counted = metered(ctx.storage, this.#usage?.meter);
-    const database = new CopySource(counted);
+    const database = new CopySource(counted, this.#time);
     this.#storage = new ClusterStorage(database);
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
     this.#people = new People(database.sql, engine, () => this.#agents.recoverySnapshots.invalidate());
-    this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#usage?.time);
+    this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#time);
     this.#documents = new Documents({
       withEngine: this.#withEngine,
       records: this.#records,
@@ -117,15 +121,15 @@ export class Cluster extends DurableObject<ClusterEnv> {
       machine: this.#machine,
     });
     this.#actions = new Actions(this.#withEngine, this.#records, this.#agents, this.#polls);
-    this.#simulations = new Simulations(engine, this.#machine);
-    this.#follower = new Follower(ctx, env, this.#usage?.meter);
+    this.#simulations = new Simulations(engine, this.#machine, this.#time);
+    this.#follower = new Follower(ctx, env, this.#time, this.#usage?.meter);
     this.#standbys = new MeteredStandbys(counted.sql, this.#usage?.meter);
     this.#copies = new Copies(database, {
       readable: engine,
       write: (pages) => this.#takeCopy(database, pages),
       standbys: this.#standbys,
     });
-    const parts = { engine, people: this.#people, standbys: this.#standbys };
+    const parts = { engine, time: this.#time, people: this.#people, standbys: this.#standbys };
     this.#lifecycle = new Lifecycle(ctx, env, { ...parts, database: counted, usage: this.#usage });
     ctx.waitUntil(ctx.blockConcurrencyWhile(() => this.#load()).then(() => this.#lifecycle.resume()));
   }
@@ -178,7 +182,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   /** The engine's dependencies. */
   #dependencies(): EngineDeps {
     return {
-      time: this.#usage?.time ?? realTime,
+      time: this.#time,
       sleeps: this.#usage !== undefined,
       storage: {
         transaction: (body) => this.#storage.transaction(body),

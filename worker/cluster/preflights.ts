@@ -14,7 +14,7 @@ import {
   type PreflightResults,
   planPreflight,
 } from '../decide/index.ts';
-import { now } from './clock.ts';
+import type { Time } from './clock.ts';
 import { randomHex } from './encoding.ts';
 import { done, type Result } from './result.ts';
 
@@ -41,9 +41,11 @@ export class Preflights {
   /** Oldest first: a node gets one question at a time. */
   readonly #open = new Set<Preflight>();
   readonly #wake: (node: string) => void;
+  readonly #time: Time;
 
   /** @param wake makes a node report at once. */
-  constructor(wake: (node: string) => void) {
+  constructor(wake: (node: string) => void, time: Time) {
+    this.#time = time;
     this.#wake = wake;
   }
 
@@ -52,7 +54,7 @@ export class Preflights {
    * @returns their findings; or a refusal, if no node can run some group and the sender has not accepted that risk.
    */
   async run(state: ClusterState, config: Config, accepted: AcceptedRisk): Promise<Result<PreflightOutcome>> {
-    const inquiry = planPreflight(state, config, now());
+    const inquiry = planPreflight(state, config, this.#time.now());
     const { refused, doubts, preflight } = evaluatePreflight(inquiry, await this.#ask(inquiry));
     const [first] = refused;
     if (first === undefined || accepted === UNABLE_RISK)
@@ -67,18 +69,18 @@ export class Preflights {
     const answers = new Map<string, Answer>();
     if (questions.size === 0) return answers;
     const { promise, resolve } = Promise.withResolvers<void>();
-    let idleTimer = setTimeout(resolve, PREFLIGHT_REPLY_MS);
+    let cancelIdle = this.#time.after(PREFLIGHT_REPLY_MS, resolve);
     const extend = () => {
-      clearTimeout(idleTimer);
-      idleTimer = setTimeout(resolve, PREFLIGHT_REPLY_MS);
+      cancelIdle();
+      cancelIdle = this.#time.after(PREFLIGHT_REPLY_MS, resolve);
     };
     const preflight: Preflight = { id: randomHex(8), questions, free, answers, end: resolve, extend };
     this.#open.add(preflight);
-    const limit = setTimeout(resolve, PREFLIGHT_LONGEST_MS);
+    const cancelLimit = this.#time.after(PREFLIGHT_LONGEST_MS, resolve);
     for (const node of questions.keys()) this.#wake(node);
     await promise;
-    clearTimeout(idleTimer);
-    clearTimeout(limit);
+    cancelIdle();
+    cancelLimit();
     this.#open.delete(preflight);
     return answers;
   }

@@ -12,11 +12,11 @@ import {
   simulated,
   type WhatIf,
 } from '../decide/index.ts';
-import { Queue } from '../time-slices.ts';
-import { now } from './clock.ts';
+import { now, type Time } from './clock.ts';
 import type { Engine } from './engine.ts';
 import type { PreflightOutcome } from './preflights.ts';
 import { done, type Result, refuse } from './result.ts';
+import { Queue } from './time-slices.ts';
 import { Waiters } from './waiters.ts';
 
 /** The queue limit, including the running simulation. Each takes half a second in the largest cluster. */
@@ -34,18 +34,21 @@ export type Assumed = Omit<WhatIf, 'config' | 'preflight'>;
 export class Simulations {
   readonly #engine: () => Result<Pick<Engine, 'state'>>;
   readonly #machine: string | undefined;
-  readonly #queue = new Queue(MAX_SIMULATIONS);
-  readonly #alone = new Queue(1);
-  readonly #waiting = new Waiters(Number.POSITIVE_INFINITY);
+  readonly #queue: Queue;
+  readonly #alone: Queue;
+  readonly #waiting: Waiters;
   /** Counts the calls of `failures`. */
   #asked = 0;
   /** The cached answer, its cache key, and the last call for which it was validated. */
   #cached: { readonly answer: Failures; readonly basis: string; readonly asked: number } | undefined;
 
   /** @param machine the identity of the coordinator's machine, in the form that agents report. */
-  constructor(engine: () => Result<Pick<Engine, 'state'>>, machine: string | undefined) {
+  constructor(engine: () => Result<Pick<Engine, 'state'>>, machine: string | undefined, time: Time) {
     this.#engine = engine;
     this.#machine = machine;
+    this.#queue = new Queue(MAX_SIMULATIONS, time);
+    this.#alone = new Queue(1, time);
+    this.#waiting = new Waiters(Number.POSITIVE_INFINITY, time);
   }
 
   /** Queues a forecast, which changes no state. @param checked the nodes' preflight results for `config`. */

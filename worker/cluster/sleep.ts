@@ -18,7 +18,7 @@ export const ALARM_AHEAD_MS = 60_000;
 /** Whether a tick is so far off that it is worth an alarm and a restart. */
 export const isFar = (tickInMs: number): boolean => tickInMs > 2 * ALARM_AHEAD_MS;
 
-/** All times are of the clock that never steps. */
+/** All times are those of `Time.elapsed`. */
 export class Sleep {
   #reportedAt = Number.NEGATIVE_INFINITY;
   #awakeUntil = Number.NEGATIVE_INFINITY;

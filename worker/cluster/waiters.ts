@@ -1,5 +1,5 @@
 /** Long polls: requests that wait until something happens or their time is up. */
-import { realTime, type Time } from './clock.ts';
+import type { Time } from './clock.ts';
 
 type Waiter = (woken: boolean) => void;
 
@@ -9,7 +9,7 @@ export class Waiters {
   readonly #time: Time;
 
   /** @param maximum the number of waiters per topic; one more evicts the oldest. */
-  constructor(maximum: number, time: Time = realTime) {
+  constructor(maximum: number, time: Time) {
     this.#maximum = maximum;
     this.#time = time;
   }

@@ -3,8 +3,7 @@ import type { Plan } from '../../schemas/api/api.ts';
 import { parseIncrementally } from '../../schemas/document/document.ts';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
-import { type AcceptedRisk, iso, type ReadDocument, type Result } from '../cluster/index.ts';
-import { Queue } from '../time-slices.ts';
+import { type AcceptedRisk, iso, Queue, type ReadDocument, type Result, realTime } from '../cluster/index.ts';
 import { readDocumentText, YAML } from './body.ts';
 import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
 import { difference } from './difference.ts';
@@ -101,7 +100,7 @@ function expectedRevisions(c: RequestContext): readonly number[] | 'any' {
  * Documents are parsed in the Worker, because the cluster's object has renewals to serve. All clusters share one queue:
  * parsing a large document takes as long as a short lease lasts.
  */
-const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE);
+const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE, realTime);
 
 /** @throws {ProblemException} `invalid-configuration` with every error and its position; `too-many-requests`. */
 export async function parsedDocument(written: string): Promise<ReadDocument> {

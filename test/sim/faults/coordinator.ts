@@ -29,6 +29,14 @@ export const COORDINATOR_FAULTS: Kinds = {
       () => coordinator.begin(),
     );
   },
+  'coordinator-stall': (faults) => {
+    const { coordinator } = faults.cluster;
+    faults.lasting(
+      4_000,
+      () => coordinator.stall(),
+      () => coordinator.resume(faults.random.pick(['timers', 'reports'])),
+    );
+  },
   'stale-instance': (faults) => {
     const { cluster, random } = faults;
     faults.lasting(

@@ -3,6 +3,7 @@
  * of changed rows are kept in memory, so that later polls read only those rows.
  */
 import type { CopiedChange, CopyPage } from '../../../schemas/api/copy.ts';
+import { realTime, type Time } from '../clock.ts';
 import { randomHex } from '../encoding.ts';
 import { versionOf } from '../migrations/index.ts';
 import { type Database, keysOf, type Rows, rowsOf, type Sql, type SqlValue, select } from '../sql.ts';
@@ -52,7 +53,7 @@ type Batch = { readonly cursor: Cursor; readonly changes: CopiedChange[] };
 export class CopySource implements Database {
   readonly sql: Sql = { exec: (query, ...bindings) => this.#exec(query, bindings) };
   readonly #storage: Database;
-  readonly #waiting = new Waiters(MAX_WAITING);
+  readonly #waiting: Waiters;
   /** The key column of each table; null while tracking is off, before the first poll. */
   #keys: ReadonlyMap<string, string> | null = null;
   #version = 0;
@@ -64,7 +65,8 @@ export class CopySource implements Database {
   /** The newest change of each row, oldest first. */
   readonly #rows = new Map<string, Changed>();
 
-  constructor(storage: Database) {
+  constructor(storage: Database, time: Time = realTime) {
+    this.#waiting = new Waiters(MAX_WAITING, time);
     this.#storage = storage;
   }
 

@@ -8,6 +8,7 @@ import { KnownStandbys } from '../copy/known-standbys.ts';
 import type { Engine } from '../engine.ts';
 import type { Result } from '../result.ts';
 import type { Database, Sql, SqlValue } from '../sql.ts';
+import { UnclampedTime } from '../unclamped-time.ts';
 import type { Meter } from './meter.ts';
 import type { UsageLedger } from './object.ts';
 import { Reporter } from './reporter.ts';
@@ -30,8 +31,10 @@ const STANDBY_LISTS_MS = 5_000;
 export function reporterOf(ctx: DurableObjectState, env: UsageEnv, engine: () => Result<Engine>): Reporter | undefined {
   const { USAGE: ledger } = env;
   if (ledger === undefined) return undefined;
+  // an empty critical section returns through the runtime, and waits for neither a timer nor the disk
+  const defer = (act: () => void) => ctx.waitUntil(ctx.blockConcurrencyWhile(async () => undefined).then(act));
   return new Reporter({
-    time: realTime,
+    time: new UnclampedTime(realTime, defer),
     plan: env.CLOUDFLARE_PLAN || 'free',
     enter: (amounts, countedMs, named) => {
       const opened = engine();
@@ -76,7 +79,7 @@ export function metered(storage: DurableObjectStorage, meter: Meter | undefined)
   };
 }
 
-/** A standby's long poll keeps the object awake. */
+/** Adds a standby's calls of the registry, which has no meter. */
 export class MeteredStandbys extends KnownStandbys {
   readonly #meter: Meter | undefined;
 
@@ -87,7 +90,7 @@ export class MeteredStandbys extends KnownStandbys {
 
   override async waits(host: string, forMore: Promise<unknown>): Promise<void> {
     const began = realTime.elapsed();
-    await super.waits(host, this.#meter?.during(forMore) ?? forMore);
+    await super.waits(host, forMore);
     this.#meter?.add({ requests: (realTime.elapsed() - began) / STANDBY_LISTS_MS });
   }
 }

@@ -4,7 +4,8 @@
  *
  * An isolate's requests share this state. It holds no promises: on Cloudflare a request may not await another's.
  */
-import type { Incremental } from '../schemas/document/incremental.ts';
+import type { Incremental } from '../../schemas/document/incremental.ts';
+import { delay, type Time } from './clock.ts';
 
 /** The minimum idle time between two slices, even of different requests. */
 const IDLE_MS = 1;
@@ -14,14 +15,12 @@ const POLL_MS = 5;
 
 let sliceEndedAt = Number.NEGATIVE_INFINITY;
 
-const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
-
 /** Ends a time slice. Resolves when the next one may begin. */
-export async function nextSlice(): Promise<void> {
-  sliceEndedAt = performance.now();
+async function nextSlice(time: Time): Promise<void> {
+  sliceEndedAt = time.elapsed();
   // waits twice as long as the others do, so that they come first
-  await pause(2 * IDLE_MS);
-  while (Math.abs(performance.now() - sliceEndedAt) < IDLE_MS) await pause(IDLE_MS);
+  await delay(time, 2 * IDLE_MS);
+  while (Math.abs(time.elapsed() - sliceEndedAt) < IDLE_MS) await delay(time, IDLE_MS);
 }
 
 /** Does one piece of work at a time, first come, first served. */
@@ -29,9 +28,11 @@ export class Queue {
   /** When each request was last active, in order of arrival. */
   readonly #seenAt = new Map<symbol, number>();
   readonly #capacity: number;
+  readonly #time: Time;
 
   /** @param capacity the maximum number of waiting and running requests. */
-  constructor(capacity: number) {
+  constructor(capacity: number, time: Time) {
+    this.#time = time;
     this.#capacity = capacity;
   }
 
@@ -40,16 +41,16 @@ export class Queue {
     const me = Symbol();
     if (this.#first() !== undefined && this.#seenAt.size >= this.#capacity) return undefined;
     try {
-      this.#seenAt.set(me, performance.now());
+      this.#seenAt.set(me, this.#time.elapsed());
       while (this.#first() !== me) {
-        await pause(POLL_MS);
-        this.#seenAt.set(me, performance.now());
+        await delay(this.#time, POLL_MS);
+        this.#seenAt.set(me, this.#time.elapsed());
       }
       for (;;) {
         const { done, value } = work.next();
         if (done === true) return { result: value };
-        this.#seenAt.set(me, performance.now());
-        await nextSlice();
+        this.#seenAt.set(me, this.#time.elapsed());
+        await nextSlice(this.#time);
       }
     } finally {
       this.#seenAt.delete(me);
@@ -57,7 +58,7 @@ export class Queue {
   }
 
   #first(): symbol | undefined {
-    const now = performance.now();
+    const now = this.#time.elapsed();
     for (const [one, seenAt] of this.#seenAt) if (Math.abs(now - seenAt) > ABANDONED_MS) this.#seenAt.delete(one);
     const [first] = this.#seenAt.keys();
     return first;
