@@ -94,7 +94,7 @@ const ROOMS: Record<string, readonly string[]> = {
   resources: ['system'],
   guard: ['resources', 'system'],
   state: ['system'],
-  link: ['state', 'system'],
+  link: ['state', 'system', 'version.ts'],
   policy: ['resources', 'state', 'system'],
   leases: ['guard', 'link', 'resources', 'state', 'system'],
   peers: ['leases', 'link', 'state', 'system'],

@@ -2,11 +2,12 @@
  * The client of the coordinator's API. It uses node:http, because fetch (undici) costs memory and start-up time.
  * Responses are validated, and every error carries advice for the operator.
  */
-import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
+import { request as httpRequest, type RequestOptions } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import type * as z from 'zod';
+import { explainCloudflareError } from '../../messages/cloudflare-errors.ts';
 import { hasUnknownName, unknownPathOf } from '../../messages/legacy/problems.ts';
-import type { Reader } from '../../node-agent/link/index.ts';
+import { clientHeaders, type Reader } from '../../node-agent/link/index.ts';
 import {
   agentFor,
   errnoOf,
@@ -20,6 +21,7 @@ import {
 import { type Problem, type ProblemCode, problemSchema } from '../../schemas/api/api.ts';
 import type { PathParameter, QueryOf, ResponseOf, Route } from '../../schemas/api/route.ts';
 import { ROUTES, type RouteId, type Routes } from '../../schemas/api/routes.ts';
+import { type CloudflareError, cloudflareErrorIn, type HttpResponse } from '../../schemas/cloudflare-errors.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { CliError, EXIT, type ExitCode } from '../exit.ts';
 import { oneLine } from '../text/format.ts';
@@ -30,6 +32,7 @@ const RESPONSE_TIMEOUT_MS = 20_000;
 const MEMBER_TIMEOUT_MS = 10_000;
 /** How long a request is retried after status 429. */
 const RETRY_TIMEOUT_MS = 60_000;
+const MIN_RETRY_MS = 250;
 /** Larger than any response of the API. */
 const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
@@ -113,6 +116,35 @@ export class NodeReadsUnsupported extends CliError {
   }
 }
 
+const CLOUDFLARE_EXITS: Readonly<Record<CloudflareError['cause'], ExitCode>> = {
+  access: EXIT.notAllowed,
+  'browser-check': EXIT.notAllowed,
+  challenge: EXIT.notAllowed,
+  firewall: EXIT.notAllowed,
+  'rate-limit': EXIT.tryAgain,
+  'daily-limit': EXIT.unreachable,
+  'no-worker': EXIT.unreachable,
+  // the coordinator may have received the request
+  'worker-exception': EXIT.outcomeUnknown,
+  'worker-resources': EXIT.outcomeUnknown,
+  origin: EXIT.outcomeUnknown,
+  other: EXIT.outcomeUnknown,
+};
+
+/** Cloudflare responded in place of the coordinator. */
+export class CloudflareFailure extends CliError {
+  readonly error: CloudflareError;
+
+  constructor(error: CloudflareError, origin: string, { method, advice }: Request) {
+    const { reason, remedy } = explainCloudflareError(error);
+    const usual = CLOUDFLARE_EXITS[error.cause];
+    const exit = usual === EXIT.outcomeUnknown && method === 'GET' ? EXIT.unreachable : usual;
+    const unknown = `Whether the request was carried out is unknown: ${advice?.unknown ?? UNKNOWN_ADVICE}`;
+    super(exit, `${origin}: ${reason}`, { next: remedy, lines: exit === EXIT.outcomeUnknown ? [unknown] : [] });
+    this.error = error;
+  }
+}
+
 export class Client {
   readonly #connection: Connection;
 
@@ -149,7 +181,7 @@ export class Client {
     const fill = (_: string, name: string) => encodeURIComponent(input.params?.[name] ?? this.cluster);
     const request = { body: body && {}, ...input, method, path: pattern.slice(1).replaceAll(/:(\w+)/g, fill) };
     const answer = await this.#sendWithRetries(request);
-    const sent = parseJson(answer.text);
+    const sent = parseJson(answer.body);
     if (answer.status >= 200 && answer.status < 300) {
       const parsed = clientResponse?.safeParse(sent);
       if (parsed?.success) return { sent, value: parsed.data };
@@ -172,7 +204,7 @@ export class Client {
     return new Refused(problem, by, hasUnknownName(problem) ? UPGRADE_ADVICE : undefined);
   }
 
-  #proxyError({ status }: RawResponse, { method, advice }: Request): CliError {
+  #proxyError({ status }: HttpResponse, { method, advice }: Request): CliError {
     const what = `the coordinator behind the proxy at ${this.base.origin} does not answer: the proxy says ${status}`;
     // 503: a proxy had no server for the request
     if (method !== 'GET' && status !== 503)
@@ -184,7 +216,7 @@ export class Client {
     });
   }
 
-  #unexpectedResponse(answer: RawResponse, issue?: z.core.$ZodIssue): CliError {
+  #unexpectedResponse(answer: HttpResponse, issue?: z.core.$ZodIssue): CliError {
     const { location } = answer.headers;
     if (answer.status >= 300 && answer.status < 400 && location !== undefined)
       return new CliError(EXIT.unreachable, `${this.base.origin} redirects to ${location}`, {
@@ -203,18 +235,20 @@ export class Client {
     );
   }
 
-  /** Retries after status 429, as `Retry-After` specifies. */
-  async #sendWithRetries(request: Request): Promise<RawResponse> {
+  /** Retries after status 429, as `Retry-After` specifies. @throws {CloudflareFailure} without a retry. */
+  async #sendWithRetries(request: Request): Promise<HttpResponse> {
     const until = performance.now() + RETRY_TIMEOUT_MS;
     for (;;) {
       const answer = await this.#sendOnce(request);
+      const cloudflare = cloudflareErrorIn(answer);
+      if (cloudflare !== undefined) throw new CloudflareFailure(cloudflare, this.base.origin, request);
       const seconds = answer.status === 429 ? Number(answer.headers['retry-after']) : Number.NaN;
       if (!(seconds >= 0 && performance.now() + seconds * 1_000 <= until)) return answer;
-      await pause(seconds * 1_000, undefined, { signal: request.signal });
+      await pause(Math.max(MIN_RETRY_MS, seconds * 1_000), undefined, { signal: request.signal });
     }
   }
 
-  async #sendOnce(request: Request): Promise<RawResponse> {
+  async #sendOnce(request: Request): Promise<HttpResponse> {
     const url = new URL(request.path, this.base);
     const { member } = this.#connection;
     if (member !== undefined) {
@@ -232,7 +266,7 @@ export class Client {
       if (value !== undefined && value !== false) url.searchParams.set(key, value === true ? '1' : String(value));
     const body = typeof request.body === 'object' ? JSON.stringify(request.body) : request.body;
     const headers: Record<string, string> = {
-      accept: 'application/json, application/problem+json',
+      ...clientHeaders(url, this.#connection.serviceTokens),
       ...request.headers,
     };
     const { token, socketPath } = this.#connection;
@@ -256,18 +290,18 @@ export class Client {
  * Sends a read-only request without a token, signed with the local node's key (node-agent/link/reader.ts).
  * @throws {CliError}; Error when the coordinator cannot be reached.
  */
-async function askAsMember(reader: Reader, { path, query, signal, extraTimeMs = 0 }: Request): Promise<RawResponse> {
+async function askAsMember(reader: Reader, { path, query, signal, extraTimeMs = 0 }: Request): Promise<HttpResponse> {
   const { url, cluster } = reader.identity;
   const { origin } = new URL(url);
   const below = path.slice(`v1/clusters/${cluster}/`.length);
   const answer = await reader.ask({ ...query, path: below }, MEMBER_TIMEOUT_MS + extraTimeMs, signal);
   const { status, headers, body, authentic, code } = answer;
   if (status === 404 && code === 'not-found' && !authentic) throw new NodeReadsUnsupported(origin);
-  if ([200, 401].includes(status) && !authentic)
+  if ([200, 401].includes(status) && !authentic && cloudflareErrorIn(answer) === undefined)
     throw new CliError(EXIT.unreachable, `the server at ${origin} does not have the key of this cluster`, {
       next: 'holdfast doctor',
     });
-  return { status, headers, text: body };
+  return { status, headers, body };
 }
 
 /** Advice for a URL that ends with a cluster name, as the URL for `join` does. */
@@ -278,15 +312,9 @@ function clusterInUrlAdvice(url: URL): string | undefined {
 }
 
 /** True if the error comes from a proxy. The coordinator's own errors are problem documents. */
-function isProxyError({ status, headers }: RawResponse): boolean {
+function isProxyError({ status, headers }: HttpResponse): boolean {
   const isPage = headers['content-type']?.includes('html') === true;
   return [502, 503, 504].includes(status) || (status >= 500 && isPage);
-}
-
-interface RawResponse {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly text: string;
 }
 
 /** A network error. If `connected` is true, the request may have arrived. */
@@ -314,12 +342,12 @@ async function send(url: URL, options: RequestOptions, body: string | undefined,
       clearTimeout(connectTimer);
     }),
   );
-  return await new Promise<RawResponse>((resolve, reject) => {
+  return await new Promise<HttpResponse>((resolve, reject) => {
     const fail = (error: Error) => reject(new TransportFailure(error, connected));
     outgoing.on('error', fail);
     outgoing.on('response', (incoming) => {
       readAnswer(incoming, MAX_RESPONSE_BYTES).then((bytes) => {
-        resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, text: bytes.toString('utf8') });
+        resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, body: bytes.toString('utf8') });
       }, fail);
     });
     outgoing.end(body);

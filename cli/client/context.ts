@@ -9,7 +9,13 @@ import { isIP } from 'node:net';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
-import { IdentityError, Reader, readNodeFile } from '../../node-agent/link/index.ts';
+import {
+  IdentityError,
+  Reader,
+  readNodeFile,
+  readServiceTokens,
+  type ServiceTokens,
+} from '../../node-agent/link/index.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { errnoOf, handshakeWith, parseJson } from '../../node-agent/system/index.ts';
 import { plainValue, readText } from '../../schemas/text.ts';
@@ -29,6 +35,7 @@ import {
 } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
 import { bare, isLoopback } from '../machine/own-addresses.ts';
+import { serviceTokenFor } from './service-token.ts';
 
 export interface ConnectionOptions {
   readonly url?: string | undefined;
@@ -46,6 +53,7 @@ export interface Connection {
   readonly url: URL;
   readonly cluster: string | undefined;
   readonly token: string | undefined;
+  readonly serviceTokens?: ServiceTokens | undefined;
   /** Signs read-only requests with the node's key if there is no token. */
   readonly member?: Reader;
   /** A Unix socket to connect to, in place of the URL's host. */
@@ -120,7 +128,7 @@ export async function readingConnectionFrom(options: ConnectionOptions, io: Conn
   const isOwnUrl = named === undefined || [given?.url.href, coordinatorUrl(named).href].includes(url.href);
   const isOwn = isOwnUrl && cluster === member.identity.cluster;
   if (token === undefined && isOwn) return { url, cluster, token, member };
-  return given ?? { url, cluster, token };
+  return given ?? { url, cluster, token, serviceTokens: await serviceTokensFrom(url, options, io) };
 }
 
 /** @throws {CliError} `notSetUp` if no coordinator is named anywhere. */
@@ -131,12 +139,26 @@ export async function connectionFrom(options: ConnectionOptions, io: ConnectionI
   const cluster = clusterFrom(options, saved, io);
   if (urlText !== undefined) {
     const named = coordinatorUrl(urlText, fromVariable === undefined ? '' : 'HOLDFAST_URL: ');
-    return { url: await withKnownTls(named, options, io), cluster, token: await tokenFrom(options, saved, io) };
+    const url = await withKnownTls(named, options, io);
+    const serviceTokens = await serviceTokensFrom(url, options, io);
+    return { url, cluster, token: await tokenFrom(options, saved, io), serviceTokens };
   }
   const here = await coordinatorHere(options, io);
   if (here === undefined) throw await noCoordinatorError(options);
   const token = (await tokenFrom(options, saved, io)) ?? (await readToken(here.tokenFile, io));
   return { url: urlsOf(here)[0], cluster, token };
+}
+
+/** The service tokens of the local node, overridden by those of the context. */
+export async function savedServiceTokens({ stateDir }: ConnectionOptions, { env }: Pick<Io, 'env'>) {
+  return {
+    ...(await readServiceTokens(stateDir ?? DEFAULT_STATE_DIR)),
+    ...(await readServiceTokens(dirname(contextPath(env)))),
+  };
+}
+
+async function serviceTokensFrom(url: URL, options: ConnectionOptions, io: Pick<Io, 'env'>): Promise<ServiceTokens> {
+  return { ...(await savedServiceTokens(options, io)), ...serviceTokenFor(url, io.env) };
 }
 
 /** Finds the local coordinator: in `--data`, else beside the token file, else in the package's directory. */

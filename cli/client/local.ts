@@ -11,7 +11,7 @@ import { someOf } from '../../schemas/phrases.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { printJson, type Setting } from '../setting.ts';
 import { oneLine, table } from '../text/format.ts';
-import { type Client, NodeReadsUnsupported, Refused } from './client.ts';
+import { type Client, CloudflareFailure, NodeReadsUnsupported, Refused } from './client.ts';
 
 const ANSWER_WITHIN_MS = 2_000;
 /** Longer, because the agent may have to wait for the coordinator. */
@@ -113,7 +113,8 @@ function fallbackReason(failure: unknown): string | undefined {
     return 'The coordinator requires a token, and none was given';
   if (rejected === 'node') return 'The coordinator no longer accepts this node';
   if (!(failure instanceof CliError)) return undefined;
-  if (failure.exit === EXIT.unreachable) return 'The coordinator did not answer';
+  if (failure.exit === EXIT.unreachable || failure instanceof CloudflareFailure)
+    return 'The coordinator did not answer';
   return failure.exit === EXIT.notSetUp ? `The coordinator was not asked: ${oneLine(failure.message)}` : undefined;
 }
 

@@ -7,7 +7,14 @@ import { count } from '../../schemas/phrases.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import type { Adoption } from '../../schemas/wire/recovery-snapshot.ts';
 import { Client } from '../client/client.ts';
-import { connectionFrom, coordinatorHere, coordinatorUrl, withKnownPin, withoutCluster } from '../client/context.ts';
+import {
+  connectionFrom,
+  coordinatorHere,
+  coordinatorUrl,
+  savedServiceTokens,
+  withKnownPin,
+  withoutCluster,
+} from '../client/context.ts';
 import { askLocalAgent, switchLocalNode } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { DEFAULT_DATA_DIR, urlsOf } from '../machine/endpoint.ts';
@@ -36,7 +43,8 @@ async function adopt(setting: Setting, urlText: string, options: { readonly wait
   const adoption = await readRecoverySnapshot(stateDir, node);
   const connection = await connectionFrom({ ...setting.options, url: url.href, cluster: node.cluster }, io);
   if (node.url !== url.href) await requireOldCoordinatorDown(setting, node);
-  const client = new Client(connection);
+  // a service token in the environment may be that of the old coordinator
+  const client = new Client({ ...connection, serviceTokens: await savedServiceTokens(setting.options, io) });
   const { value } = await client.call('adoptCluster', {
     body: adoption,
     advice: {

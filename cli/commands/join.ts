@@ -1,7 +1,14 @@
 /** `join`: makes this machine a node of a cluster. */
 
 import { ANOTHER_PLACE, placeWarnings } from '../../messages/warnings.ts';
-import { IdentityError, joinCluster, membership, type NodeFile } from '../../node-agent/link/index.ts';
+import {
+  IdentityError,
+  joinCluster,
+  membership,
+  type NodeFile,
+  readServiceTokens,
+  saveServiceTokens,
+} from '../../node-agent/link/index.ts';
 import { allowCommand, renderPolicy, TYPE_FORMS } from '../../node-agent/policy/index.ts';
 import { DEFAULT_STATE_DIR, identityFiles, resetFile } from '../../node-agent/state/index.ts';
 import {
@@ -13,8 +20,9 @@ import {
   textOf,
 } from '../../node-agent/system/index.ts';
 import { PEER_PORT } from '../../schemas/limits.ts';
-import { Client } from '../client/client.ts';
+import { Client, CloudflareFailure } from '../client/client.ts';
 import { warnIfPlain } from '../client/context.ts';
+import { serviceTokenFor } from '../client/service-token.ts';
 import { CliError, EXIT, orUndefined } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { type LanAddress, lanAddress, sameAddress } from '../machine/lan-address.ts';
@@ -55,8 +63,11 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   const lan = options.lanAddress === undefined ? undefined : lanAddress(options.lanAddress);
   const { url, cluster, node, token } = await invitation();
   warnIfPlain(url, io);
-  const client = new Client({ url, cluster, token: undefined });
   const { stateDir } = options;
+  const fail = (error: unknown) => failWithAdvice(error, io.env);
+  const given = serviceTokenFor(url, io.env);
+  const serviceTokens = given ?? (await readServiceTokens(stateDir).catch(fail));
+  const client = new Client({ url, cluster, token: undefined, serviceTokens });
   const result = await joinCluster({
     stateDir,
     url: url.href,
@@ -67,8 +78,12 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
     lan,
     reset: { text: resetFileText(reset), chosen: options.reset !== undefined },
     membership: () => membership(stateDir),
-    enrol: async (body) => (await client.call('agentEnrol', { body, advice: ADVICE })).value,
-  }).catch((error: unknown) => failWithAdvice(error, io.env));
+    enrol: async (body) => {
+      const { value } = await client.call('agentEnrol', { body, advice: ADVICE });
+      if (given !== undefined) await saveServiceTokens(stateDir, given);
+      return value;
+    },
+  }).catch(fail);
   const { outcome } = result;
   if (!setting.json)
     io.data(
@@ -84,6 +99,7 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
       io.note(`--lan-address was not applied: to change it, edit \`lan\` in ${nodeFile} and restart the agent`);
     if (result.identity.url !== url.href)
       io.note(`it reaches the coordinator at ${result.identity.url}; holdfast node set-url URL --here changes that`);
+    if (given !== undefined) io.note('the service token was not saved: holdfast node set-access does that');
     if (options.reset !== undefined) io.note(`--reset was not applied: ${resetFile(stateDir)} says how to change it`);
   } else {
     if (reset.kind !== 'none')
@@ -142,7 +158,8 @@ function whatNext(unit: UnitStart | undefined, stateDir: string, guardOptions: r
 
 /** A proxy variable suggests that this machine has no direct route to the coordinator. */
 function withProxyAdvice(error: CliError, env: Io['env']): CliError {
-  if (isValidityError(error.cause) || errnoOf(error.cause) === PIN_MISMATCH) return error;
+  if (error instanceof CloudflareFailure || isValidityError(error.cause) || errnoOf(error.cause) === PIN_MISMATCH)
+    return error;
   const proxy = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'].find((name) => (env[name] ?? '') !== '');
   if (proxy === undefined) return error;
   return new CliError(error.exit, `${error.message}; ${proxy} is set, and Holdfast uses no proxy`, {
@@ -210,6 +227,8 @@ this machine can see arguments: where that matters, give the token on standard i
 Agents promise each other over the LAN not to start each other's groups, so that services keep running while the coordinator is unreachable. For that each
 listens on UDP port ${PEER_PORT} of every address, or where --lan-address says; a firewall has to let it through between the nodes, both ways.
 Only those promises need the port.
+
+A Cloudflare Access service token in CF_ACCESS_CLIENT_ID and CF_ACCESS_CLIENT_SECRET is saved for the agent.
 
 Examples:
   holdfast join hfj1_…

@@ -4,8 +4,9 @@ import { textOf } from '../../node-agent/system/index.ts';
 import { MAX_COORDINATOR_URL } from '../../schemas/wire/peer.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import type { NodeMove, UrlProgress } from '../../schemas/wire/url-order.ts';
-import { Client } from '../client/client.ts';
+import { Client, CloudflareFailure } from '../client/client.ts';
 import {
+  type Connection,
   connectionFrom,
   contextPath,
   coordinatorHere,
@@ -40,7 +41,7 @@ export async function setUrl(setting: Setting, urlText: string, options: SetUrlO
   const connection = await connectionFrom(setting.options, io);
   const { cluster } = new Client(connection);
   const url = await newUrl(setting, urlText, cluster, connection.url);
-  if (options.check) await requireReachable(url);
+  if (options.check) await requireReachable(url, connection);
   const isSame = await isSameServer(setting, url, connection.url);
   const client = new Client(isSame ? { ...connection, url } : connection);
   let { value: progress } = await client.call('setNodeUrl', { body: { url: url.href } });
@@ -82,12 +83,12 @@ async function newUrl({ options, io }: Setting, text: string, cluster: string, b
   return url;
 }
 
-/** Catches a mistyped URL before it is sent to the nodes. Sends no token. */
-async function requireReachable(url: URL): Promise<void> {
+/** Catches a mistyped URL before it is sent to the nodes. Sends no API token. */
+async function requireReachable(url: URL, { serviceTokens }: Connection): Promise<void> {
   try {
-    await new Client({ url, cluster: undefined, token: undefined }).call('health');
+    await new Client({ url, cluster: undefined, token: undefined, serviceTokens }).call('health');
   } catch (error) {
-    if (!(error instanceof CliError)) throw error;
+    if (!(error instanceof CliError) || error instanceof CloudflareFailure) throw error;
     throw new CliError(error.exit, error.message, {
       next: 'nothing was changed; let the coordinator answer there first (for https: HOLDFAST_TLS=yes, or `serve --tls`), or give --no-check if only the nodes reach that URL',
       cause: error,

@@ -9,6 +9,7 @@ import { DEFAULT_WAIT, durationOption } from '../options.ts';
 import { print, printDone, type Register, type Setting } from '../setting.ts';
 import { nodeTable } from '../text/status.ts';
 import { createToken } from './join-token.ts';
+import { setAccess } from './node-set-access.ts';
 import { setUrl } from './node-set-url.ts';
 import { awaitPauseAck, awaitResumeAck, DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
 
@@ -123,6 +124,17 @@ follows when it is back. The saved context gets the new URL. Exit code 75: some 
 Example: holdfast node set-url https://198.51.100.11:8443
 Example: holdfast node set-url https://ha.example.org --here   (on a node that cannot reach the old URL)`)
     .action(action(setUrl));
+  node
+    .command('set-access')
+    .argument('[url]', 'the coordinator URL that the token is for (default: this node’s)')
+    .option('--state-dir <dir>', 'state directory of the local node', DEFAULT_STATE_DIR)
+    .description('Save a Cloudflare Access service token on this node')
+    .epilogue(`
+Run it as root, with the token in CF_ACCESS_CLIENT_ID and CF_ACCESS_CLIENT_SECRET. The node sends it only to the origin of that URL.
+
+Example: holdfast node set-access
+Example: holdfast node set-access https://ha.example.org   (before the nodes move there)`)
+    .action(action(setAccess));
   const token = node.command('token').description('One-time tokens for joining');
   token
     .command('create')

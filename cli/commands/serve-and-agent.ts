@@ -2,6 +2,7 @@
 
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { REQUESTS_PER_MINUTE } from '../../schemas/limits.ts';
+import { serviceTokenFor } from '../client/service-token.ts';
 import { besideExecutable } from '../installed.ts';
 import type { Io } from '../io.ts';
 import type { AgentOptions } from '../machine/agent.ts';
@@ -26,6 +27,7 @@ export const registerServe: Register = (program, action) => {
 In its environment:
   HOLDFAST_REQUESTS_PER_MINUTE  rate limit per token (default ${REQUESTS_PER_MINUTE}; 0: no limit); agents are not counted
   HOLDFAST_STANDBY_OF           as --standby-of
+  CF_ACCESS_CLIENT_ID           with CF_ACCESS_CLIENT_SECRET, the Cloudflare Access service token for --standby-of
   HOLDFAST_TLS=yes              as --tls; HOLDFAST_TLS_CERT, HOLDFAST_TLS_KEY and HOLDFAST_ALLOW_HTTP=yes likewise
 
 With TLS the same port keeps serving nodes that joined by http://; \`holdfast node set-url\` moves them over.
@@ -64,7 +66,11 @@ async function standbyFrom(standbyOf: string | undefined, tokenFile: string | un
   if (given === '') return undefined;
   const { coordinatorUrl, readToken } = await import('../client/context.ts');
   const url = coordinatorUrl(given, standbyOf === undefined ? `HOLDFAST_STANDBY_OF in ${COORDINATOR_FILE}: ` : '');
-  return { url, token: tokenFile === undefined ? undefined : await readToken(tokenFile, io) };
+  return {
+    url,
+    serviceTokens: serviceTokenFor(url, io.env),
+    token: tokenFile === undefined ? undefined : await readToken(tokenFile, io),
+  };
 }
 
 /** Shared by `agent` and `join`. */

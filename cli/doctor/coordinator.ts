@@ -1,8 +1,9 @@
 /** Checks that the coordinator responds to this node fast enough for the lease. */
 
 import { request as httpRequest } from 'node:http';
+import { explainCloudflareError } from '../../messages/cloudflare-errors.ts';
 import { ANOTHER_PLACE, placeWarnings } from '../../messages/warnings.ts';
-import type { Membership, NodeFile } from '../../node-agent/link/index.ts';
+import { clientHeaders, type Membership, type NodeFile, type ServiceTokens } from '../../node-agent/link/index.ts';
 import {
   agentFor,
   isValidityError,
@@ -14,17 +15,17 @@ import {
 } from '../../node-agent/system/index.ts';
 import { healthSchema } from '../../schemas/api/api.ts';
 import { problemSchema } from '../../schemas/api/problem.ts';
+import { type CloudflareError, cloudflareErrorIn } from '../../schemas/cloudflare-errors.ts';
 import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
+type ErrorResponse = { readonly unhealthy: string } | { readonly cloudflare: CloudflareError };
+
 export interface CoordinatorFacts {
   readonly url: string;
-  /** Round-trip times in ms, the coordinator's own error, or a connection error (`byClock`: check the local clock). */
-  readonly trips:
-    | readonly number[]
-    | { readonly unhealthy: string }
-    | { readonly unreachable: string; readonly byClock?: boolean };
+  /** Round-trip times in ms, an error response, or a connection error (`byClock`: check the local clock). */
+  readonly trips: readonly number[] | ErrorResponse | { readonly unreachable: string; readonly byClock?: boolean };
   /** The coordinator runs on this machine. */
   readonly here?: true;
 }
@@ -89,6 +90,10 @@ function latencyFindings({ url, trips }: CoordinatorFacts, timing: LeaseTiming |
         ? 'timedatectl; if the clock is right, renew the certificate'
         : `check routing, firewall and DNS: curl ${isPinned ? '-k ' : ''}${new URL('healthz', url)}${isPinned ? MOVED : ''}`,
     );
+  if ('cloudflare' in trips) {
+    const { reason, remedy } = explainCloudflareError(trips.cloudflare);
+    return error(url, reason, remedy);
+  }
   if ('unhealthy' in trips) return error(url, trips.unhealthy, 'check the coordinator’s machine and its log');
   const slowest = Math.max(...trips);
   const ms = `${slowest.toFixed(slowest < 10 ? 1 : 0)} ms`;
@@ -115,23 +120,32 @@ function latencyFindings({ url, trips }: CoordinatorFacts, timing: LeaseTiming |
 
 const TRIPS = 5;
 const TRIP_MS = 5_000;
-const MAX_HEALTH_BYTES = 64 * 1024;
+/** Allows for a proxy's error page. */
+const MAX_HEALTH_BYTES = 1024 * 1024;
 
-/** The coordinator responded with an error. */
-class UnhealthyError extends Error {}
+class UnhealthyError extends Error {
+  readonly response: ErrorResponse;
+  constructor(response: ErrorResponse) {
+    super('the health check failed');
+    this.response = response;
+  }
+}
 
 /** Times small requests on an open connection, excluding connection setup. Needs no token. */
-export async function readCoordinator(url: string): Promise<CoordinatorFacts> {
+export async function readCoordinator(url: string, serviceTokens?: ServiceTokens): Promise<CoordinatorFacts> {
   const target = new URL('healthz', url);
   const agent = agentFor(new URL(url), { keepAlive: true, maxSockets: 1 });
+  const headers = clientHeaders(target, serviceTokens);
   const once = () =>
     new Promise<string | undefined>((resolve, reject) => {
-      const outgoing = httpRequest(target, { agent, signal: AbortSignal.timeout(TRIP_MS) }, (incoming) => {
+      const outgoing = httpRequest(target, { agent, headers, signal: AbortSignal.timeout(TRIP_MS) }, (incoming) => {
         readAnswer(incoming, MAX_HEALTH_BYTES).then((bytes) => {
-          const body = parseJson(bytes.toString('utf8'));
-          if (incoming.statusCode === 200) return resolve(healthSchema.safeParse(body).data?.machine);
-          const problem = problemSchema.safeParse(body);
-          reject(new UnhealthyError(problem.data?.detail ?? `it answered ${incoming.statusCode}`));
+          const { statusCode: status = 0 } = incoming;
+          const body = bytes.toString('utf8');
+          if (status === 200) return resolve(healthSchema.safeParse(parseJson(body)).data?.machine);
+          const cloudflare = cloudflareErrorIn({ status, headers: incoming.headers, body });
+          const unhealthy = problemSchema.safeParse(parseJson(body)).data?.detail ?? `it answered ${status}`;
+          reject(new UnhealthyError(cloudflare === undefined ? { unhealthy } : { cloudflare }));
         }, reject);
       });
       outgoing.on('error', reject);
@@ -148,7 +162,7 @@ export async function readCoordinator(url: string): Promise<CoordinatorFacts> {
     }
     return { url, trips, ...(here ? { here } : {}) };
   } catch (error) {
-    if (error instanceof UnhealthyError) return { url, trips: { unhealthy: error.message } };
+    if (error instanceof UnhealthyError) return { url, trips: error.response };
     return { url, trips: { unreachable: unreachableBecause(error, new URL(url)), byClock: isValidityError(error) } };
   } finally {
     agent.destroy();

@@ -1,6 +1,6 @@
 /** Checks one machine. A check whose facts cannot be read reports that, and the other checks continue. */
 
-import { membership, type NodeFile } from '../../node-agent/link/index.ts';
+import { membership, type NodeFile, readServiceTokens } from '../../node-agent/link/index.ts';
 import { LIST_TYPES, listsUsedBy, notifyPath, Policy, PolicyError, readNotify } from '../../node-agent/policy/index.ts';
 import type { Owner } from '../../node-agent/resources/index.ts';
 import { identityFiles } from '../../node-agent/state/index.ts';
@@ -137,7 +137,7 @@ async function diagnoseAgent(
   return [
     ...membershipErrors,
     ...(await guarded('coordinator', joined.url, async () =>
-      coordinatorFindings(await readCoordinator(joined.url), declared?.timing),
+      coordinatorFindings(await readCoordinator(joined.url, await readServiceTokens(stateDir)), declared?.timing),
     )),
     ...(await guarded('agent', 'agent', async () => agentFindings(await agent(), declared?.timing))),
     ...(await guarded('guard', 'guard', async () => guardFindings(readGuard(stateDir, seen, options.oldGuard)))),

@@ -24,6 +24,7 @@ import {
   textAt,
   textOf,
 } from '../../node-agent/system/index.ts';
+import type { Connection } from '../client/context.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { printable } from '../text/format.ts';
 import { DEFAULT_DATA_DIR, type Endpoint, lacksName, urlsOf, writeEndpoint } from './endpoint.ts';
@@ -46,8 +47,7 @@ interface ServeOptions {
 
 type Address = Pick<Endpoint, 'host' | 'port'>;
 
-interface StandbyOf {
-  readonly url: URL;
+interface StandbyOf extends Pick<Connection, 'url' | 'serviceTokens'> {
   /** The administrator's token of the primary. Defaults to this coordinator's. */
   readonly token?: string | undefined;
 }
@@ -170,7 +170,7 @@ async function follow(socketPath: string, token: string, of: StandbyOf, signal: 
   log(
     `this coordinator is a standby of ${of.url.href}: it replicates all clusters, and serves no node until \`holdfast coordinator adopt\``,
   );
-  const from = { url: of.url, token: of.token ?? token };
+  const from = { ...of, token: of.token ?? token };
   const to = { url: new URL('http://localhost/'), socketPath, token };
   await standBy({ from, to, host: hostname(), log, signal });
 }

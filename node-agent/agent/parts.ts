@@ -18,7 +18,7 @@ import {
   secondsLeft,
   waitingForOwner,
 } from '../leases/index.ts';
-import { Journal, MovableLink, nodeKeys, updateNodeFile } from '../link/index.ts';
+import { Journal, MovableLink, nodeKeys, readServiceTokens, updateNodeFile } from '../link/index.ts';
 import { Lan } from '../peers/index.ts';
 import { Instances } from '../resources/index.ts';
 import { CoordinatorSwitch } from './coordinator-switch.ts';
@@ -156,6 +156,7 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
       following.setClusterKey(clusterKey);
     },
     onMember: (member) => updateNodeFile(stateDir, { member }),
+    serviceTokens: () => readServiceTokens(stateDir),
     keys: async () => {
       const keys = await nodeKeys(stateDir);
       await loop.exitIfRejoined();

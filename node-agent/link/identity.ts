@@ -25,6 +25,7 @@ import {
 } from '../../schemas/wire/session.ts';
 import { identityFiles, resetFile, StateFile } from '../state/index.ts';
 import { ignoring, parseJson, readIfThere, writeFileDurably } from '../system/index.ts';
+import { readServiceTokens, type ServiceTokens } from './service-tokens.ts';
 
 const nodeFileSchema = z.object({
   /** Base URL of the coordinator's API, ending in a slash, with an optional certificate pin (schemas/wire/pin.ts). */
@@ -57,6 +58,7 @@ export type NodeFile = z.infer<typeof nodeFileSchema>;
 
 export interface Identity extends NodeFile {
   readonly key: KeyObject;
+  readonly serviceTokens?: ServiceTokens;
 }
 
 /** The identity cannot be used. The message says what is wrong with which file, and what to do. */
@@ -106,7 +108,7 @@ export async function loadIdentity(stateDir: string): Promise<Identity> {
   const path = identityFiles(stateDir).key;
   const key = await readKey(path);
   if (key === undefined) throw new IdentityError('damaged', `${path} is missing; join again, with a new token`);
-  return { ...node, key };
+  return { ...node, key, serviceTokens: await readServiceTokens(stateDir) };
 }
 
 export async function saveNodeFile(stateDir: string, file: NodeFile): Promise<void> {

@@ -23,4 +23,11 @@ export {
   probeCoordinator,
 } from './relocation.ts';
 export { reportOnce } from './report-once.ts';
+export {
+  clientHeaders,
+  readServiceTokens,
+  type ServiceTokens,
+  saveServiceTokens,
+  serviceTokenSchema,
+} from './service-tokens.ts';
 export { Transport, type TransportOptions } from './transport.ts';

@@ -1,4 +1,6 @@
 /** Checks whether the coordinator still accepts this node's identity. For `join` and `doctor`; needs no agent. */
+
+import { cloudflareErrorIn } from '../../schemas/cloudflare-errors.ts';
 import { textOf, unreachableBecause } from '../system/index.ts';
 import { type Identity, loadIdentity, type Membership, nodeKeys, readNodeFile } from './identity.ts';
 import { askForKey } from './rekey.ts';
@@ -17,12 +19,12 @@ export async function membership(stateDir: string): Promise<Membership> {
     try {
       const answer = await askForKey({ ...identity, key }, key, async () => true);
       if (!answer.authentic)
-        return answer.status === 200 || answer.status === 401
+        return answer.status === 200 || (answer.status === 401 && cloudflareErrorIn(answer) === undefined)
           ? { is: 'stranger' }
-          : { is: 'unknown', why: `status ${answer.status}: ${problemText(answer.body)}` };
+          : { is: 'unknown', why: `status ${answer.status}: ${problemText(answer)}` };
       if (answer.status === 200) return { is: 'member' };
       if (answer.code === 'unauthorized') return { is: 'removed' };
-      if (answer.code !== 'signature-invalid') return { is: 'unknown', why: problemText(answer.body) };
+      if (answer.code !== 'signature-invalid') return { is: 'unknown', why: problemText(answer) };
     } catch (error) {
       return { is: 'unknown', why: unreachableBecause(error, new URL(identity.url)) };
     }

@@ -44,7 +44,7 @@ async function change(stateDir: string, identity: Identity, next: KeyObject): Pr
   let answer = await askForKey(identity, next, trust);
   // an earlier try may have succeeded and only its answer got lost
   if (answer.code === 'signature-invalid') answer = await askForKey({ ...identity, key: next }, next, trust);
-  if (answer.status !== 200) throw new RekeyRefused(problemText(answer.body));
+  if (answer.status !== 200) throw new RekeyRefused(problemText(answer));
   if (!answer.authentic || fieldIn(answer.body, 'publicKey') !== publicKey)
     throw new RekeyRefused(`the server at ${identity.url} does not have the key of this cluster`);
   // written, not renamed: another `rekey` may have put its own key there meanwhile

@@ -37,7 +37,7 @@ export async function probeCoordinator(
     };
     try {
       const answer = await askForKey(identity, key, trust);
-      if (answer.status !== 200) problem = `it answers with status ${answer.status}: ${problemText(answer.body)}`;
+      if (answer.status !== 200) problem = `it answers with status ${answer.status}: ${problemText(answer)}`;
       else if (!answer.authentic)
         problem = `the server there does not have the key ${clusterKey === undefined ? 'of this cluster' : 'that was named'}`;
       else return verify(identity, parseJson(answer.body));

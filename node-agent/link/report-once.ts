@@ -10,8 +10,9 @@ export async function reportOnce(identity: Identity, report: Report, timeoutMs: 
   // the agent stores a new cluster key
   const http = new SignedHttp(identity, report.incarnation, async () => true);
   try {
-    const { status, body, authentic } = await http.post('report', JSON.stringify(report), timeoutMs);
-    if (status !== 200) throw new Error(`status ${status}: ${problemText(body)}`);
+    const answer = await http.post('report', JSON.stringify(report), timeoutMs);
+    const { status, body, authentic } = answer;
+    if (status !== 200) throw new Error(`status ${status}: ${problemText(answer)}`);
     if (!authentic) throw new Error('the server does not have the key of this cluster');
     return replySchema.parse(parseJson(body));
   } finally {

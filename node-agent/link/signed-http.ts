@@ -4,7 +4,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import { type Agent, request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from 'node:http';
+import { cloudflareErrorText } from '../../messages/cloudflare-errors.ts';
 import { nonceSchema } from '../../schemas/api/api.ts';
+import { cloudflareErrorIn, type HttpResponse } from '../../schemas/cloudflare-errors.ts';
 import {
   fingerprintOf,
   isSignedBy,
@@ -20,12 +22,11 @@ import {
 } from '../../schemas/wire/session.ts';
 import { agentFor, connectInTime, parseJson, readAnswer, withSystemAuthorities } from '../system/index.ts';
 import type { Identity } from './identity.ts';
+import { clientHeaders } from './service-tokens.ts';
 
 /** Size limit of a response, which may contain a whole configuration. */
 export const MAX_REPLY_BYTES = 4 * 1024 * 1024;
 const NONCE_TIMEOUT_MS = 3_000;
-
-type Headers = Readonly<Record<string, string | string[] | undefined>>;
 
 export interface SignedResponse {
   readonly status: number;
@@ -46,7 +47,7 @@ export class NoNonceError extends Error {
     super(
       answer.status === 200
         ? 'the server does not have the key of this cluster'
-        : `no nonce: status ${answer.status}: ${problemText(answer.body)}`,
+        : `no nonce: status ${answer.status}: ${problemText(answer)}`,
     );
     this.name = 'NoNonceError';
     this.answer = answer;
@@ -65,7 +66,7 @@ export class SignedHttp {
   readonly #incarnation: string;
   readonly #trust: (clusterKey: string) => Promise<boolean>;
   readonly #http: Agent;
-  /** Both keys may change while the agent runs. */
+  /** Keys and service tokens may change while the agent runs. */
   identity: Identity;
   #nonce: string | undefined;
   #following: Promise<boolean> | undefined;
@@ -102,7 +103,11 @@ export class SignedHttp {
 
   /** Signed headers for the upgrade to a WebSocket. */
   upgrade(path: string, nonce: string, sessionKey: string): Record<string, string> {
-    return { ...this.#sign('GET', path, nonce, sessionKey), [SIGNATURE_HEADERS.sessionKey]: sessionKey };
+    return {
+      ...clientHeaders(this.base, this.identity.serviceTokens),
+      ...this.#sign('GET', path, nonce, sessionKey),
+      [SIGNATURE_HEADERS.sessionKey]: sessionKey,
+    };
   }
 
   /** A nonce for one request, from the last answer or a request of its own. @throws as `post`. */
@@ -147,7 +152,7 @@ export class SignedHttp {
   }
 
   /** Keeps a response's nonce, if any. It needs no signature: a forged one only gets the next request refused. */
-  keepNonce(headers: Headers): boolean {
+  keepNonce(headers: HttpResponse['headers']): boolean {
     const fresh = headers[SIGNATURE_HEADERS.nextNonce];
     if (typeof fresh === 'string') this.#nonce = fresh;
     return this.#nonce !== undefined;
@@ -178,6 +183,7 @@ export class SignedHttp {
     // the trusted key may change before the response arrives
     const { clusterKey } = this.identity;
     const headers = {
+      ...clientHeaders(url, this.identity.serviceTokens),
       ...signed,
       [SIGNATURE_HEADERS.request]: id,
       'content-type': 'application/json',
@@ -222,8 +228,11 @@ export function fieldIn(body: string, name: 'code' | 'detail' | 'publicKey'): st
   return typeof value === 'string' ? value : undefined;
 }
 
-/** The text of a problem document, or the beginning of any other answer. */
-export function problemText(body: string): string {
+/** The text of a problem document or Cloudflare error, or the beginning of any other answer. */
+export function problemText(response: HttpResponse): string {
+  const cloudflare = cloudflareErrorIn(response);
+  if (cloudflare !== undefined) return cloudflareErrorText(cloudflare);
+  const { body } = response;
   const detail = fieldIn(body, 'detail');
   if (detail !== undefined) return detail;
   if (/^\s*<(!doctype|html)/i.test(body)) return 'a web page: the coordinator behind the proxy does not answer';

@@ -8,6 +8,7 @@
 
 import type { KeyObject } from 'node:crypto';
 import { waitedSchema } from '../../schemas/api/api.ts';
+import { cloudflareErrorIn } from '../../schemas/cloudflare-errors.ts';
 import { LONG_POLL_MS, MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import { definedFields } from '../../schemas/resources/kind.ts';
 import { downMessageSchema, type Renewals, type Reply, replySchema } from '../../schemas/wire/reply.ts';
@@ -24,6 +25,7 @@ import { type Log, machineIdentity, parseJson, textOf, UpgradeRefused, unreachab
 import { AdaptiveTimeout } from './adaptive-timeout.ts';
 import { openSession, type Session } from './handshake.ts';
 import type { Identity } from './identity.ts';
+import type { ServiceTokens } from './service-tokens.ts';
 import { fieldIn, NoNonceError, problemText, SignedHttp, type SignedResponse } from './signed-http.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -56,6 +58,8 @@ export interface TransportOptions {
   readonly onMember: (member: Member) => Promise<void>;
   /** Reloads this node's keys after the coordinator has rejected the current one. */
   readonly keys: () => Promise<readonly KeyObject[]>;
+  /** Reloads the service tokens after Cloudflare Access has rejected a request. */
+  readonly serviceTokens?: () => Promise<ServiceTokens>;
 }
 
 export class Transport {
@@ -196,6 +200,7 @@ export class Transport {
       if (this.#closed) session.socket.close();
       if (!session.socket.open) throw new Error('it was closed at once');
       this.#session = session;
+      this.#problems.delete('http');
       this.#address = session.socket.remoteAddress;
       this.#silentSinceMs = undefined;
       const early = session.early ?? [];
@@ -204,11 +209,11 @@ export class Transport {
       this.#options.onTransportChange();
     } catch (error) {
       if (isTimeout(error)) this.#connectTimeout.onTimeout(this.#connectTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
-      // a removal is logged once, when a report is refused
-      if (!this.#closed && !(error instanceof NoNonceError && isRemoval(error.answer)))
+      if (error instanceof NoNonceError) this.#onHttpError(error);
+      else if (!this.#closed)
         this.#warnOnce(
           'websocket',
-          `no WebSocket: ${error instanceof UpgradeRefused ? `${error.message}: ${problemText(error.body)}` : unreachableBecause(error, this.#http.base)}`,
+          `no WebSocket: ${error instanceof UpgradeRefused ? `${error.message}: ${problemText(error)}` : unreachableBecause(error, this.#http.base)}`,
         );
       this.#scheduleReconnect();
     } finally {
@@ -290,7 +295,7 @@ export class Transport {
       const answer = await this.#http.post('report', text, timeoutMs, this.#replyTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
       if (answer.status !== 200) {
         if (!isRemoval(answer))
-          this.#warnOnce('http', `a report was answered with status ${answer.status}: ${problemText(answer.body)}`);
+          this.#warnOnce('http', `a report was answered with status ${answer.status}: ${problemText(answer)}`);
         await this.#tryOtherKey(answer.body);
         this.#onRefusal(answer);
         return false;
@@ -309,14 +314,19 @@ export class Transport {
       this.#onReply(reply.data);
       return true;
     } catch (error) {
-      if (error instanceof NoNonceError) this.#onRefusal(error.answer);
       if (isTimeout(error)) this.#replyTimeout.onTimeout(timeoutMs);
-      if (!(error instanceof NoNonceError && isRemoval(error.answer)))
-        this.#warnOnce('http', `the coordinator cannot be reached: ${unreachableBecause(error, this.#http.base)}`);
+      this.#onHttpError(error);
       return false;
     } finally {
       this.#posting -= 1;
     }
+  }
+
+  #onHttpError(error: unknown): void {
+    if (error instanceof NoNonceError) this.#onRefusal(error.answer);
+    // the lease keeper logs a removal
+    if (!(error instanceof NoNonceError && isRemoval(error.answer)))
+      this.#warnOnce('http', `the coordinator cannot be reached: ${unreachableBecause(error, this.#http.base)}`);
   }
 
   /**
@@ -326,7 +336,17 @@ export class Transport {
   #onRefusal(answer: SignedResponse): void {
     const code = refusalIn(answer);
     if (answer.authentic) this.#removed = code === 'node-removed';
-    if (code !== undefined) this.#options.onRefused({ code, detail: problemText(answer.body) });
+    if (code !== undefined) this.#options.onRefused({ code, detail: problemText(answer) });
+    if (cloudflareErrorIn(answer)?.cause === 'access') void this.#reloadServiceTokens();
+  }
+
+  async #reloadServiceTokens(): Promise<void> {
+    try {
+      const serviceTokens = (await this.#options.serviceTokens?.()) ?? {};
+      this.#http.identity = { ...this.#http.identity, serviceTokens };
+    } catch (error) {
+      this.#warnOnce('http', `the service token of Cloudflare Access cannot be read: ${textOf(error)}`);
+    }
   }
 
   /** After a rejected signature, switches to this node's other key, if there is one. */

@@ -90,7 +90,7 @@ export class TextWebSocket {
       request.on('response', (response) => {
         const { statusCode = 0, headers } = response;
         readAnswer(response, MAX_REFUSAL_BYTES, 'the answer to the upgrade').then(
-          (bytes) => reject(new UpgradeRefused(statusCode, headers, bytes.toString('utf8').slice(0, 2_000))),
+          (bytes) => reject(new UpgradeRefused(statusCode, headers, bytes.toString('utf8'))),
           reject,
         );
       });

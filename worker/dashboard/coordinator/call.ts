@@ -1,7 +1,10 @@
 /** Calls of the coordinator's API. */
 
 import { useEffect, useState } from 'preact/hooks';
+import { cloudflareErrorText } from '../../../messages/cloudflare-errors.ts';
 import type { Problem } from '../../../schemas/api/problem.ts';
+import { cloudflareErrorIn } from '../../../schemas/cloudflare-errors.ts';
+import { parseJson } from '../../../schemas/json.ts';
 import { logOut, tokenOf } from './session.ts';
 
 /** The coordinator refused, or did not answer (`problem` is undefined then). */
@@ -53,14 +56,25 @@ export async function send(cluster: string, path: string, options: Call): Promis
     },
     ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
     ...(signal === undefined ? {} : { signal }),
-    credentials: 'omit',
+    // Cloudflare Access authenticates by cookie.
+    credentials: 'same-origin',
     cache: 'no-store',
   };
   const response = await fetch(url, request).catch((error: unknown) => {
     throw new CallError(`The coordinator does not answer (${error instanceof Error ? error.message : error}).`);
   });
   if (response.ok) return response;
-  const problem = (await response.json().catch(() => undefined)) as Problem | undefined;
+  const text = await response.text().catch(() => '');
+  const cloudflare = cloudflareErrorIn({
+    status: response.status,
+    headers: Object.fromEntries(response.headers),
+    body: text,
+  });
+  if (cloudflare?.cause === 'access')
+    throw new CallError('The Cloudflare Access session has expired. Reload the page.');
+  if (cloudflare !== undefined)
+    throw new CallError(`The coordinator does not answer: ${cloudflareErrorText(cloudflare)}.`);
+  const problem = parseJson(text) as Problem | undefined;
   // The token expired or was revoked while the page was open.
   if (response.status === 401 && options.token === undefined) logOut(cluster);
   throw new CallError(problem?.detail ?? `The coordinator answers ${response.status}.`, problem);
