@@ -1,6 +1,8 @@
 /** The `holdfast` program: its commands, their common options, and its errors. */
+
 import { type Command, CommanderError } from 'commander';
 import { VERSION } from '../node-agent/version.ts';
+import { redactSecrets } from '../schemas/secrets.ts';
 import { nearest } from '../schemas/spelling.ts';
 import { registerOperation } from './client/operation.ts';
 import { misplaced, withHelp } from './command-suggestions.ts';
@@ -91,7 +93,7 @@ export function buildProgram(io: Io): Command {
       writeErr: (text) => io.note(text.trimEnd()),
       outputError(text, write) {
         // `usage` adds similar commands
-        if (!text.startsWith(UNKNOWN_COMMAND)) write(text.replace(/^error: /, 'Error: '));
+        if (!text.startsWith(UNKNOWN_COMMAND)) write(redactSecrets(text).replace(/^error: /, 'Error: '));
       },
     })
     .showSuggestionAfterError()
@@ -161,9 +163,9 @@ function usage(error: CommanderError, program: Command, args: readonly string[],
   const path = commandPath(command).join(' ');
   if (error.code === 'commander.unknownCommand') {
     const { word, meant = [], line } = misplaced(program, args) ?? {};
-    io.note(`Error: unknown command '${word}'`);
+    io.note(redactSecrets(`Error: unknown command '${word}'`));
     if (line === undefined && meant.length > 0) io.note(`(Did you mean ${meant.join(', or ')}?)`);
-    io.note(`Next: ${line ?? `${path} --help`}`);
+    io.note(redactSecrets(`Next: ${line ?? `${path} --help`}`));
     return EXIT.usage;
   }
   if (error.code === 'commander.unknownOption' && !error.message.includes('Did you mean')) {

@@ -1,10 +1,12 @@
 /** The context of a command: input and output, and a connection to the coordinator on demand. */
+
 import { Command } from 'commander';
 import { DEFAULT_STATE_DIR } from '../node-agent/state/index.ts';
 import { Client } from './client/client.ts';
-import { type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
+import { type Connection, type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
 import { checkDirectory } from './input-file.ts';
 import type { Io } from './io.ts';
+import { refuseMisplacedSecrets } from './misplaced-secrets.ts';
 import { jsonText, table } from './text/format.ts';
 
 export interface Setting {
@@ -38,11 +40,16 @@ export function actionsWith(io: Io) {
       const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
       await checkDirectory('--state-dir', options.stateDir);
       await checkDirectory('--data', options.data);
+      refuseMisplacedSecrets(command, io.env);
+      const clientFor = (connection: Connection) => {
+        refuseMisplacedSecrets(command, io.env, connection.token);
+        return new Client(connection);
+      };
       // connects once: a token on standard input cannot be read twice
       let client: Client | undefined;
-      const connect = async () => (client ??= new Client(await connectionFrom(options, io)));
+      const connect = async () => (client ??= clientFor(await connectionFrom(options, io)));
       const call: Client['call'] = async (id, ...input) => (await connect()).call(id, ...input);
-      const connectToRead = async () => new Client(await readingConnectionFrom(options, io));
+      const connectToRead = async () => clientFor(await readingConnectionFrom(options, io));
       await act({ io, json, options, stateDir, connect, call, connectToRead }, ...(words as Given));
     };
 }
