@@ -5,7 +5,7 @@ import { cloudflareErrorText } from '../../../messages/cloudflare-errors.ts';
 import type { Problem } from '../../../schemas/api/problem.ts';
 import { cloudflareErrorIn } from '../../../schemas/cloudflare-errors.ts';
 import { parseJson } from '../../../schemas/json.ts';
-import { logOut, tokenOf } from './session.ts';
+import { logOut, rejectedIn, tokenOf } from './session.ts';
 
 /** The coordinator refused, or did not answer (`problem` is undefined then). */
 export class CallError extends Error {
@@ -76,7 +76,10 @@ export async function send(cluster: string, path: string, options: Call): Promis
     throw new CallError(`The coordinator does not answer: ${cloudflareErrorText(cloudflare)}.`);
   const problem = parseJson(text) as Problem | undefined;
   // The token expired or was revoked while the page was open.
-  if (response.status === 401 && options.token === undefined) logOut(cluster);
+  if (response.status === 401 && options.token === undefined && token !== undefined) {
+    rejectedIn.value = cluster;
+    logOut(cluster);
+  }
   throw new CallError(problem?.detail ?? `The coordinator answers ${response.status}.`, problem);
 }
 

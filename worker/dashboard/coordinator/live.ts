@@ -124,8 +124,10 @@ async function listen(cluster: string, end: AbortSignal, wake: () => void): Prom
       const response = await send(cluster, '/events', { headers: { accept: 'text/event-stream' }, signal: end });
       const text = response.body?.pipeThrough(new TextDecoderStream()).getReader();
       for (let part = await text?.read(); part?.done === false; part = await text?.read())
-        // Ignore keep-alive comments, which begin with a colon.
-        if (/^data:/m.test(part.value)) wake();
+        // A stream also begins with an id, which covers the events since the previous stream. Comments have none.
+        if (/^id:/m.test(part.value)) wake();
+      // The token may have been revoked.
+      wake();
     } catch {
       // The next poll reports that the coordinator is unreachable.
     }

@@ -1,15 +1,22 @@
 /** The login form. Cluster and token act as user name and password, so that a password manager can fill them in. */
+
 import { useEffect, useState } from 'preact/hooks';
 import type { Me } from '../../../schemas/api/access.ts';
+import { redactSecrets } from '../../../schemas/secrets.ts';
 import { hrefOf } from '../address.ts';
 import { CallError, call, errorText } from '../coordinator/call.ts';
-import { logIn } from '../coordinator/session.ts';
+import { logIn, rejectedIn } from '../coordinator/session.ts';
 import { Mark } from '../frame.tsx';
 import { Command } from '../parts/elements.tsx';
 
+const LOGGED_OUT = 'You were logged out: the token was revoked or has expired, or the cluster was deleted.';
+
 /** @param cluster the cluster in the URL. */
 export function LogIn({ cluster }: { cluster: string | undefined }) {
-  const [state, setState] = useState<{ isSent?: boolean; problem?: string }>({});
+  const wasRejected = cluster !== undefined && rejectedIn.value === cluster;
+  const [state, setState] = useState<{ isSent?: boolean; problem?: string }>(
+    wasRejected ? { problem: LOGGED_OUT } : {},
+  );
   document.title = 'Log in · Holdfast';
   useEffect(() => scrollTo(0, 0), []);
   const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
@@ -17,6 +24,9 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
     const form = new FormData(event.currentTarget);
     const name = String(form.get('cluster')).trim();
     const token = String(form.get('token')).trim();
+    // the name becomes part of a URL, which proxies log
+    if (redactSecrets(name) !== name)
+      return setState({ problem: 'The Cluster field contains a token. Enter the name of the cluster.' });
     setState({ isSent: true });
     try {
       await call<Me>(name, '/me', { token });
