@@ -67,6 +67,10 @@ export const MAX_OPERATION_MS = 24 * 3_600_000;
 export const MIN_INTERVAL_MS = 100;
 /** Configuration document and every other request body of the API, bytes. */
 export const MAX_BODY_BYTES = 256 * 1024;
+/** The body of a request without credentials, bytes. The largest is an enrolment with a long join token. */
+export const MAX_PUBLIC_BODY_BYTES = 4_096;
+/** A slower request body is closed. */
+export const MIN_UPLOAD_RATE = { bytes: 8_192, perMs: 20_000 } as const;
 /** The file of a document, bytes: larger than the body, because it may be in UTF-16 or have CRLF line ends. */
 export const MAX_DOCUMENT_FILE_BYTES = 2 * MAX_BODY_BYTES;
 /** Documents that wait at a coordinator to be parsed. */

@@ -48,6 +48,12 @@ function firstBadLine(bytes: Uint8Array): number {
 /** Turns CRLF and CR into LF. */
 export const withPlainLines = (text: string): string => text.replaceAll(/\r\n?/g, '\n');
 
+/** Turns line breaks and tabs into a space, and other controls, direction overrides and lone surrogates into U+FFFD. */
+export const singleLine = (text: string): string =>
+  text
+    .replaceAll(/[\t-\r\u0085\u2028\u2029]+/g, ' ')
+    .replaceAll(/[\p{Cc}\p{Cs}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');
+
 /** Characters that look like a blank. */
 const ODD_BLANKS = '\\u00a0\\u1680\\u2000-\\u200a\\u202f\\u205f\\u3000';
 /** Invisible characters: soft hyphens, joiners, marks of writing direction and byte order. */

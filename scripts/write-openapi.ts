@@ -88,7 +88,9 @@ function problemsOf(route: Route): readonly ProblemCode[] {
     ...(access === 'public' ? [] : (['unauthorized'] as const)),
     ...(access === 'public' || access === 'node' ? [] : (['forbidden', 'too-many-requests'] as const)),
     ...(access === 'public' ? [] : (['invalid-value'] as const)),
-    ...(body === undefined ? [] : (['malformed-body', 'body-too-large', 'unsupported-media-type'] as const)),
+    ...(body === undefined
+      ? []
+      : (['malformed-body', 'request-timeout', 'body-too-large', 'unsupported-media-type'] as const)),
     'internal',
   ];
 }

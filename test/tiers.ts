@@ -37,7 +37,7 @@ export const SLOW: Tier = {
     'worker/decide/instances/{chained-replication,documents}.test.ts',
     'worker/decide/forecast/forecast.test.ts',
     'worker/decide/{placement/needs,reconcile/rollout}.test.ts',
-    'worker/routes/{bad-input,openapi,plan-flood,simulate}.test.ts',
+    'worker/routes/{bad-input,odd-input,openapi,plan-flood,simulate,stalled-body}.test.ts',
     'scripts/{package,packaging/install}.test.ts',
     'node-agent/agent/hostile-{coordinator,preflight}.test.ts',
     'playground/index.test.ts',

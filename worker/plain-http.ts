@@ -8,7 +8,8 @@ import { type Bindings, problem, problemResponse } from './routes/index.ts';
 const OPEN = /^\/(healthz|v1\/clusters\/[^/]+\/agent\/\w+)$/;
 
 /** @returns undefined if the request is to be served. */
-export function refusePlainHttp({ env, req }: Context<Bindings>): Response | undefined {
+export function refusePlainHttp(c: Context<Bindings>): Response | undefined {
+  const { env, req } = c;
   if (env.TLS_ONLY !== '1' || req.header('x-forwarded-proto') === 'https' || OPEN.test(req.path)) return undefined;
   const url = new URL(req.url);
   const secure = `https://${url.hostname}:${url.port || 80}`;
@@ -16,6 +17,7 @@ export function refusePlainHttp({ env, req }: Context<Bindings>): Response | und
   if (req.method === 'GET' && req.header('authorization') === undefined && req.header('accept')?.includes('text/html'))
     return new Response(null, { status: 307, headers: { location: `${secure}${url.pathname}${url.search}` } });
   return problemResponse(
+    c,
     problem(
       'forbidden',
       `this coordinator accepts tokens only over TLS: use ${secure}, with the fingerprint that \`holdfast coordinator url\` prints on its machine`,

@@ -1,8 +1,10 @@
 /** Request and response bodies for clusters, joining, documents and operations. routes.ts declares the routes. */
+
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
 import { MAX_PAUSE_REASON, PAUSE_MAX_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
+import { singleLine } from '../text.ts';
 import { NEWER_WRITES_RISK } from '../wire/replicas.ts';
 import { deletionSchema } from './backup.ts';
 import { drilledSchema, roundTripSchema } from './drill.ts';
@@ -173,7 +175,12 @@ export const restartSchema = z.strictObject({ resource: nameSchema.optional() })
 /** A pause of one or all groups, or the maintenance of a node. `forMs` defaults to an hour. */
 export const pauseSchema = z.strictObject({
   forMs: z.int().positive().max(PAUSE_MAX_MS).optional(),
-  reason: z.string().trim().min(1, 'a reason is required: other operators will see it').max(MAX_PAUSE_REASON),
+  reason: z
+    .string()
+    .overwrite(singleLine)
+    .trim()
+    .min(1, 'a reason is required: other operators will see it')
+    .max(MAX_PAUSE_REASON),
 });
 export const removeNodeSchema = z.strictObject({ force: z.boolean().optional() });
 export const confirmDeadSchema = z.strictObject({ acceptRisk: z.literal('not-really-off') });

@@ -26,6 +26,8 @@ interface Details {
   readonly body?: z.ZodType | 'document';
   /** Default: MAX_BODY_BYTES. */
   readonly maxBodyBytes?: number;
+  /** Keys of the body that may contain URLs and secrets. Elsewhere these are rejected, so that none is stored. */
+  readonly verbatimKeys?: readonly string[];
   /** The router does not read the body: it is streamed to a Durable Object, which validates it. */
   readonly streamsBody?: true;
   /** Default: 200. */

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
-import { CONFIRM_MAX_MS, CONFIRM_MIN_MS, MAX_EVENTS_PER_PAGE } from '../limits.ts';
+import { CONFIRM_MAX_MS, CONFIRM_MIN_MS, MAX_EVENTS_PER_PAGE, MAX_PUBLIC_BODY_BYTES } from '../limits.ts';
 import { adoptionSchema } from '../wire/recovery-snapshot.ts';
 import { setUrlSchema, urlProgressSchema } from '../wire/url-order.ts';
 import * as access from './access.ts';
@@ -135,6 +135,7 @@ export const ROUTES = {
   simulate: route('POST', `${CLUSTER}/simulate`, 'viewer', {
     summary: 'Predict the effect of a scenario on each group; changes nothing',
     body: api.simulateSchema,
+    verbatimKeys: ['document'],
     response: api.simulationSchema,
     problems: ['invalid-configuration', 'node-unknown', 'not-possible'],
   }),
@@ -243,6 +244,7 @@ export const ROUTES = {
   setNodeUrl: route('POST', `${CLUSTER}/node-url`, 'admin', {
     summary: 'Send every node to another URL of this coordinator; each checks it before it moves',
     body: setUrlSchema,
+    verbatimKeys: ['url'],
     response: urlProgressSchema,
   }),
   listKeys: route('GET', `${CLUSTER}/keys`, 'viewer', {
@@ -306,6 +308,7 @@ export const ROUTES = {
   createWebhook: route('POST', `${CLUSTER}/webhooks`, 'admin', {
     summary: 'Create a webhook; only this response contains its secret',
     body: webhook.createWebhookSchema,
+    verbatimKeys: ['url', 'key'],
     status: 201,
     response: webhook.webhookCreatedSchema,
     responseHeaders: ['location'],
@@ -355,6 +358,7 @@ export const ROUTES = {
   }),
   adoptCluster: route('POST', `${CLUSTER}/adopt`, 'admin', {
     body: adoptionSchema,
+    verbatimKeys: ['spare'],
     // room for the largest document as a JSON string, and for the rest of the snapshot
     maxBodyBytes: 1024 * 1024,
     response: api.adoptedSchema,
@@ -364,9 +368,14 @@ export const ROUTES = {
   // The agents' protocol (schemas/wire/). Two routes are public: `enrol` carries a join token, `nonce` reveals nothing.
   agentEnrol: route('POST', `${CLUSTER}/agent/enrol`, 'public', {
     body: api.enrolSchema,
+    maxBodyBytes: MAX_PUBLIC_BODY_BYTES,
+    verbatimKeys: ['token'],
     response: api.enrolledSchema,
   }),
-  agentNonce: route('POST', `${CLUSTER}/agent/nonce`, 'public', { body: api.nonceRequestSchema }),
+  agentNonce: route('POST', `${CLUSTER}/agent/nonce`, 'public', {
+    body: api.nonceRequestSchema,
+    maxBodyBytes: MAX_PUBLIC_BODY_BYTES,
+  }),
   agentSocket: route('GET', `${CLUSTER}/agent/socket`, 'node', {}),
   agentReport: route('POST', `${CLUSTER}/agent/report`, 'node', {}),
   agentWait: route('POST', `${CLUSTER}/agent/wait`, 'node', {}),

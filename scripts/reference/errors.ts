@@ -13,6 +13,7 @@ const ADVICE: Readonly<Record<ProblemCode, string>> = {
   'incident-unknown': '',
   'token-unknown': '',
   'body-too-large': '',
+  'request-timeout': 'Nothing was changed. Check the connection, and send the request again.',
   'malformed-body': 'Check its syntax.',
   'invalid-configuration': '`errors` lists the mistakes. The current revision stays in effect.',
   'invalid-value': 'If a query parameter or body key is unknown, `unknownName` names it.',

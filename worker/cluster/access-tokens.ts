@@ -77,6 +77,12 @@ export class AccessTokens {
     return row.expiresAt > now ? toToken(row) : null;
   }
 
+  /** @returns the time until the token expires; 0 if it has expired or was revoked. */
+  validForMs(id: string, now: number): number {
+    const [row] = this.#rows('WHERE id = ?', id);
+    return row === undefined ? 0 : Math.max(0, row.expiresAt - now);
+  }
+
   #insert({ id, name, role, groups, secretSha256, createdAt, expiresAt }: StoredToken): void {
     insert(this.#sql, 'access_token', {
       id,

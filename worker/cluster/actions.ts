@@ -5,9 +5,9 @@ import type { EventOf, Schedulable } from '../decide/index.ts';
 import type { Agents } from './agents.ts';
 import { operationId } from './encoding.ts';
 import type { Engine } from './engine.ts';
+import type { LongPolls } from './long-polls.ts';
 import type { Records } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
-import type { Waiters } from './waiters.ts';
 
 /** An event that starts an operation, without the operation's id. */
 export type Action =
@@ -22,9 +22,9 @@ export class Actions extends RpcTarget {
   readonly #withEngine: With<Engine>;
   readonly #records: Records;
   readonly #agents: Agents;
-  readonly #polls: Waiters;
+  readonly #polls: LongPolls;
 
-  constructor(withEngine: With<Engine>, records: Records, agents: Agents, polls: Waiters) {
+  constructor(withEngine: With<Engine>, records: Records, agents: Agents, polls: LongPolls) {
     super();
     this.#withEngine = withEngine;
     this.#records = records;
@@ -51,11 +51,12 @@ export class Actions extends RpcTarget {
   }
 
   /** Waits up to `waitMs` for the operation to end. */
-  operation(id: string, waitMs: number): Promise<Result<Operation>> {
+  operation(id: string, waitMs: number, tokenId?: string): Promise<Result<Operation>> {
     return this.#withEngine(async (engine) => {
       const read = () => running(engine, id) ?? this.#records.operation(id);
-      const operation = await this.#polls.poll('stored', waitMs, read, (found) => found?.state !== 'running');
-      if (operation !== null) return done(operation);
+      const operation = await this.#polls.poll(waitMs, tokenId, read, (found) => found?.state !== 'running');
+      if (!operation.ok) return operation;
+      if (operation.value !== null) return done(operation.value);
       return refuse(
         'operation-unknown',
         `no operation ${id} (only the newest are kept); \`holdfast op list\` shows them`,

@@ -2,8 +2,10 @@
  * The audit of the API. An action is recorded before it is done, so that none is missing. Lines are only added, each with the hash of the one
  * before (schemas/api/audit-chain.ts).
  */
+
 import { type AuditEntry, MAX_STORED_AUDIT } from '../../schemas/api/access.ts';
 import { type AuditLine, auditHash } from '../../schemas/api/audit-chain.ts';
+import { singleLine } from '../../schemas/text.ts';
 import { iso } from '../decide/index.ts';
 import { insert, type Sql, select } from './sql.ts';
 
@@ -37,8 +39,8 @@ export interface Given {
 /** The idempotency data, stored with a line but not covered by its hash. */
 type Unhashed = { readonly whoId: string; readonly repeatable?: Repeatable | null; readonly answer?: Given | null };
 
-/** Replaces lone surrogates: the database would store another character than the one that was hashed. */
-const cut = (text: string | null) => text?.slice(0, MAX_TEXT).toWellFormed() ?? null;
+/** Also replaces lone surrogates: the database would store another character than the one that was hashed. */
+const cut = (text: string | null) => (text === null ? null : singleLine(text.slice(0, MAX_TEXT)));
 
 export class Audit {
   readonly #sql: Sql;

@@ -16,4 +16,5 @@ export { done, type Refused, type Result, refuse } from './result.ts';
 export { readSecret } from './secrets.ts';
 export { type Database, insert, keysOf, type Sql, select } from './sql.ts';
 export { Queue } from './time-slices.ts';
+export { receive, tooLarge } from './upload.ts';
 export { UsageLedger } from './usage/object.ts';

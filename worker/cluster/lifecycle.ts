@@ -13,7 +13,6 @@ import {
 } from '../../schemas/api/backup.ts';
 import type { Versions } from '../../schemas/api/versions.ts';
 import { ESTIMATES } from '../../schemas/cloudflare.ts';
-import { parseJson } from '../../schemas/json.ts';
 import { deletionProblem, membersOf } from '../decide/index.ts';
 import type { Begun } from './audit.ts';
 import { now, type Time } from './clock.ts';
@@ -27,6 +26,7 @@ import type { People } from './people.ts';
 import { done, type Result, refuse } from './result.ts';
 import { type Database, insert, keysOf, select } from './sql.ts';
 import { ClusterStorage } from './storage.ts';
+import { FIRST_ISSUE_ONLY, receiveJson } from './upload.ts';
 import type { Reporter } from './usage/reporter.ts';
 
 /** Steps of a restore that cannot join its transaction: webhooks have another database, and audit hashing is async. */
@@ -88,7 +88,7 @@ export class Lifecycle extends RpcTarget {
   /** @returns a refusal, or the result of a dry run. A restore that is carried out ends the instance instead. */
   async restore(body: ReadableStream, request: RestoreRequest): Promise<Result<RestoreResult>> {
     const { id, cluster, dryRun, confirmed, origin, line } = request;
-    const backup = await readBackup(body);
+    const backup = await readBackup(body, this.#parts.time);
     if (!backup.ok) return backup;
     const { database: storage } = this.#parts;
     const remaining = dryRun ? await this.#remainingRows(cluster) : null;
@@ -216,19 +216,13 @@ export class Lifecycle extends RpcTarget {
   }
 }
 
-async function readBackup(body: ReadableStream<Uint8Array>): Promise<Result<Backup>> {
-  const decoder = new TextDecoder();
-  let text = '';
-  let bytes = 0;
-  for await (const chunk of body) {
-    bytes += chunk.byteLength;
-    if (bytes > MAX_BACKUP_BYTES) return refuse('body-too-large', `at most ${MAX_BACKUP_BYTES} bytes`);
-    text += decoder.decode(chunk, { stream: true });
-  }
-  const value = parseJson(text);
+async function readBackup(body: ReadableStream<Uint8Array>, time: Time): Promise<Result<Backup>> {
+  const received = await receiveJson(body, { maxBytes: MAX_BACKUP_BYTES, time });
+  if (!received.ok) return received;
+  const { value } = received;
   if (value === undefined)
     return refuse('malformed-body', 'the body is not JSON; `holdfast cluster restore FILE` unpacks a backup file');
-  const read = backupSchema.safeParse(value);
+  const read = backupSchema.safeParse(value, FIRST_ISSUE_ONLY);
   if (read.success) return done(read.data);
   const [issue] = read.error.issues;
   return refuse('invalid-value', `this is not a backup: ${issue?.path.join('.') || 'the body'}: ${issue?.message}`);

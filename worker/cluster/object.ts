@@ -38,6 +38,7 @@ import { Follower, type Following } from './follower.ts';
 import { Incidents, type Outcome, type PastOutage } from './incident-records.ts';
 import type { Ended } from './incident-spans.ts';
 import { Lifecycle } from './lifecycle.ts';
+import { LongPolls } from './long-polls.ts';
 import { People } from './people.ts';
 import type { AcceptedRisk } from './preflights.ts';
 import { answerRead } from './reads.ts';
@@ -49,10 +50,6 @@ import type { Database } from './sql.ts';
 import { ClusterStorage, hasWebhooks, type NotOpen } from './storage.ts';
 import { MeteredStandbys, meterCalls, metered, reporterOf, type UsageEnv } from './usage/cluster-usage.ts';
 import type { Reporter } from './usage/reporter.ts';
-import { Waiters } from './waiters.ts';
-
-/** How many long polls may wait for events, and for one operation. */
-const MAX_POLLS = 64;
 
 /** What the runtime binds to the object (worker/env.ts). */
 export interface ClusterEnv extends Following, UsageEnv {
@@ -88,9 +85,9 @@ export class Cluster extends DurableObject<ClusterEnv> {
   readonly #actions: Actions;
   readonly #simulations: Simulations;
   readonly #commits = new CommitTimes(this.ctx.storage);
-  readonly #polls: Waiters;
   /** Sets every timer of the object (unclamped-time.ts). */
   readonly #time: Time;
+  readonly #polls: LongPolls;
   #cluster: Loaded = { kind: 'absent' };
   readonly #machine = this.env.MACHINE ?? undefined;
   /** Counts what the object uses; only on Cloudflare. */
@@ -105,13 +102,16 @@ export class Cluster extends DurableObject<ClusterEnv> {
     const engine = () => this.#engine();
     this.#usage = reporterOf(ctx, env, engine);
     this.#time = this.#usage?.time ?? realTime;
-    this.#polls = new Waiters(MAX_POLLS, this.#time);
     const counted = metered(ctx.storage, this.#usage?.meter);
     const database = new CopySource(counted, this.#time);
     this.#storage = new ClusterStorage(database);
     this.#records = new Records(database.sql);
     this.#incidents = new Incidents(database.sql, this.#records);
-    this.#people = new People(database.sql, engine, () => this.#agents.recoverySnapshots.invalidate());
+    this.#polls = new LongPolls(database.sql, this.#time);
+    this.#people = new People(database.sql, engine, () => {
+      this.#agents.recoverySnapshots.invalidate();
+      this.#polls.wake();
+    });
     this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#time);
     this.#documents = new Documents({
       withEngine: this.#withEngine,
@@ -125,6 +125,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#follower = new Follower(ctx, env, this.#time, this.#usage?.meter);
     this.#standbys = new MeteredStandbys(counted.sql, this.#usage?.meter);
     this.#copies = new Copies(database, {
+      time: this.#time,
       readable: engine,
       write: (pages) => this.#takeCopy(database, pages),
       standbys: this.#standbys,
@@ -195,7 +196,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
       notify: (node, message) => this.#agents.notify(node, message),
       lost: (node) => this.#agents.lost(node),
       stored: () => {
-        this.#polls.wake('stored');
+        this.#polls.wake();
         this.#follower.wake();
       },
       setAlarm: (afterMs) => {
@@ -311,11 +312,9 @@ export class Cluster extends DurableObject<ClusterEnv> {
   }
 
   /** Events after a sequence number, or the newest. With `waitMs` it waits until there is one. */
-  events(after: number | null, limit: number, waitMs: number): Promise<Result<ClusterEvent[]>> {
+  events(after: number | null, limit: number, waitMs: number, tokenId?: string): Promise<Result<ClusterEvent[]>> {
     const read = () => this.#records.events(after, limit);
-    return this.#withEngine(async () =>
-      done(await this.#polls.poll('stored', waitMs, read, ({ length }) => length > 0)),
-    );
+    return this.#withEngine(() => this.#polls.poll(waitMs, tokenId, read, ({ length }) => length > 0));
   }
 
   /** Access tokens and the audit. */

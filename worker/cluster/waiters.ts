@@ -31,17 +31,6 @@ export class Waiters {
     });
   }
 
-  /** Reads again whenever `topic` is woken, until the value is final, the time is up or a newer request evicts this one. */
-  async poll<T>(topic: string, waitMs: number, read: () => T, isFinal: (value: T) => boolean): Promise<T> {
-    const until = Date.now() + waitMs;
-    for (let woken = true; ; ) {
-      const value = read();
-      const leftMs = until - Date.now();
-      if (isFinal(value) || leftMs <= 0 || !woken) return value;
-      woken = await this.wait(topic, leftMs);
-    }
-  }
-
   /** @returns how many were waiting. */
   wake(topic: string): number {
     const waiting = [...(this.#waiting.get(topic) ?? [])];

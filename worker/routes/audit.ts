@@ -5,13 +5,13 @@
 import { idempotencyKeyPattern } from '../../schemas/api/access.ts';
 import { PROBLEMS } from '../../schemas/api/api.ts';
 import { type Route, takesIdempotencyKey } from '../../schemas/api/route.ts';
-import { MAX_BODY_BYTES } from '../../schemas/limits.ts';
 import { sha256Hex } from '../../schemas/wire/session.ts';
 import { ADMINISTRATOR } from './authorise.ts';
-import { readBytes } from './body.ts';
+import { readBody } from './body.ts';
 import { clusterOf, clusterStub, type RequestContext } from './context.ts';
 import { revisionsIn } from './entity-tags.ts';
 import { invalidValue, ProblemException, unwrap } from './problem.ts';
+import { shownText } from './problem-document.ts';
 
 const KEY = 'idempotency-key';
 
@@ -32,7 +32,9 @@ export function auditIfRejected<T>(c: RequestContext, name: string, change: Prom
   const recorded = change.catch(async (error: unknown) => {
     if (error instanceof ProblemException) {
       const { code, detail } = error.refused;
-      await clusterStub(c, name).people.auditCompleted(auditLineOf(c), PROBLEMS[code].status, { problem: detail });
+      await clusterStub(c, name).people.auditCompleted(auditLineOf(c), PROBLEMS[code].status, {
+        problem: shownText(c, detail),
+      });
     }
     throw error;
   });
@@ -40,14 +42,16 @@ export function auditIfRejected<T>(c: RequestContext, name: string, change: Prom
 }
 
 export async function audited(c: RequestContext, route: Route, authorise: () => void, act: () => Promise<Response>) {
-  const cluster = await clusterOf(c);
   const line = { ...auditLineOf(c), before: revisionIn(c.req.header('if-match')) };
   try {
     authorise();
   } catch (error) {
-    if (error instanceof ProblemException) await cluster.people.auditRefused(line, error.refused.detail);
+    if (error instanceof ProblemException) await (await clusterOf(c)).people.auditRefused(line, error.refused.detail);
     throw error;
   }
+  // No entry stays open during an upload, which a restore or deletion could overtake. `act` reports an upload's error.
+  if (route.body !== undefined) await readBody(c, route.maxBodyBytes).catch(() => undefined);
+  const cluster = await clusterOf(c);
   const begun = unwrap(await cluster.people.auditBegin({ ...line, repeatable: await idempotencyOf(c, route) }));
   if ('given' in begun) {
     const { status, body, location } = begun.given;
@@ -72,7 +76,7 @@ export async function audited(c: RequestContext, route: Route, authorise: () => 
   } catch (error) {
     // after an internal error it is unknown whether the change was made: the line stays without a result
     if (error instanceof ProblemException && error.refused.code !== 'internal')
-      await end(PROBLEMS[error.refused.code].status, error.refused.detail, null);
+      await end(PROBLEMS[error.refused.code].status, shownText(c, error.refused.detail), null);
     throw error;
   }
 }
@@ -84,10 +88,7 @@ async function idempotencyOf(c: RequestContext, route: Route) {
     ? 'Idempotency-Key: 1 to 64 visible ASCII characters'
     : 'Idempotency-Key: this request takes none; actions on groups and nodes do';
   if (!takesIdempotencyKey(route) || !idempotencyKeyPattern.test(key)) throw invalidValue('Idempotency-Key', detail);
-  // read once and put back: a clone would buffer all that the other branch has not read
-  const body = await readBytes(c.req.raw, MAX_BODY_BYTES);
-  c.req.raw = new Request(c.req.raw, { body: body.byteLength === 0 ? null : body });
-  return { key, bodySha256: sha256Hex(body) };
+  return { key, bodySha256: sha256Hex(await readBody(c)) };
 }
 
 /** `"rev-7"` gives `rev-7`; a condition with several tags or none is returned unchanged. */

@@ -34,10 +34,20 @@ export function permitGroup({ name, groups }: Caller, group: string | null): voi
   throw problem('forbidden', `the token ${name} may act on ${groups.join(', ')} only`);
 }
 
+export const bearerToken = (c: RequestContext) => /^Bearer +(\S+)$/i.exec(c.req.header('authorization') ?? '')?.[1];
+
+/** The id of the request's token, if that can be revoked or expire. */
+export const revocableId = ({ var: { caller } }: RequestContext) => (caller === ADMINISTRATOR ? undefined : caller?.id);
+
+/** Call it after waiting for the client. @throws {ProblemException} if the token is no longer valid. */
+export async function reauthenticate(c: RequestContext): Promise<void> {
+  if (revocableId(c) !== undefined) await holderOf(c, bearerToken(c) ?? '', true);
+}
+
 /** @throws {ProblemException} `unauthorized` without a valid bearer token. */
 export async function authenticate(c: RequestContext, route: Route): Promise<Caller> {
-  const token = /^Bearer +(\S+)$/i.exec(c.req.header('authorization') ?? '')?.[1];
-  if (token === undefined) throw unauthorized('send a token: authorization: Bearer TOKEN');
+  const token = bearerToken(c);
+  if (token === undefined) throw problem('unauthorized', 'send a token: authorization: Bearer TOKEN');
   return await holderOf(c, token, isClusterScoped(route));
 }
 
@@ -53,16 +63,15 @@ export async function holderOf(c: RequestContext, token: string, isScoped: boole
   }
   if (isSameHash(sha256Hex(token), administrator)) return ADMINISTRATOR;
   const presented = readSecret('hfa1', token);
-  if (presented === null) throw unauthorized('the token is not valid');
+  if (presented === null) throw problem('unauthorized', 'the token is not valid');
   if (!isScoped)
-    throw unauthorized('a cluster’s token is valid only for that cluster; this needs the administrator’s token');
+    throw problem(
+      'unauthorized',
+      'a cluster’s token is valid only for that cluster; this needs the administrator’s token',
+    );
   // without a token for it, a caller must not learn whether the cluster exists
   const cluster = await clusterOf(c).catch(() => null);
   const holder = cluster === null ? null : unwrap(await cluster.people.holderOf(presented));
-  if (holder === null) throw unauthorized('the token is unknown in this cluster, revoked or expired');
+  if (holder === null) throw problem('unauthorized', 'the token is unknown in this cluster, revoked or expired');
   return holder;
-}
-
-function unauthorized(detail: string) {
-  return problem('unauthorized', detail, { 'www-authenticate': 'Bearer' });
 }

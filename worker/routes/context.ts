@@ -17,7 +17,12 @@ export interface Caller extends Pick<AccessToken, 'id' | 'name' | 'role' | 'grou
 
 export type Bindings = {
   Bindings: Env;
-  Variables: { reason?: string; caller?: Caller; headers?: Readonly<Record<string, string>> };
+  Variables: {
+    body?: Promise<Uint8Array<ArrayBuffer>>;
+    reason?: string;
+    caller?: Caller;
+    headers?: Readonly<Record<string, string>>;
+  };
 };
 export type App = Hono<Bindings>;
 export type RequestContext = Context<Bindings>;

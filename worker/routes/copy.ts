@@ -1,11 +1,13 @@
 /** Replication: a standby (`holdfast serve --standby-of`) reads its coordinator and writes its own objects. */
+
 import { RELEASE_HEADER, releaseIn } from '../../schemas/api/versions.ts';
 import { nameSchema } from '../../schemas/names.ts';
+import { singleLine } from '../../schemas/text.ts';
 import type { Env } from '../env.ts';
 import { register } from '../registry/index.ts';
 import { callCluster, clusterOf, clusterStub, DONE, type Handlers, webhooksOf, webhooksStub } from './context.ts';
+import { longPoll } from './long-poll.ts';
 import { problem, unwrap } from './problem.ts';
-import { longPollMs } from './query.ts';
 
 const MAX_HOST_LENGTH = 253;
 
@@ -29,11 +31,13 @@ export function forgetCopied(cluster: string): void {
 
 export const copy = {
   async readCopy(c, { query }) {
-    const host = (query.standby ?? '').slice(0, MAX_HOST_LENGTH);
-    const object = query.part === 'webhooks' ? await webhooksOf(c) : await clusterOf(c);
+    const host = singleLine((query.standby ?? '').slice(0, MAX_HOST_LENGTH));
+    const objectOf = query.part === 'webhooks' ? webhooksOf : clusterOf;
     const { after = null, wait } = query;
     const release = releaseIn(c.req.header(RELEASE_HEADER));
-    const page = unwrap(await object.copies.page(after, longPollMs(wait), host || 'an unnamed host', release));
+    const page = await longPoll(c, wait, async (waitMs) =>
+      (await objectOf(c)).copies.page(after, waitMs, host || 'an unnamed host', release),
+    );
     return c.body(page, 200, { 'content-type': 'application/json' });
   },
 

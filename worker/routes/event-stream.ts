@@ -1,14 +1,24 @@
 /** Events as they happen, as server-sent events: https://html.spec.whatwg.org/multipage/server-sent-events.html */
+
 import { streamSSE } from 'hono/streaming';
+import type { ClusterEvent } from '../../schemas/events.ts';
 import { LONG_POLL_MS, MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
-import type { Cluster } from '../cluster/index.ts';
+import { type Cluster, refuse } from '../cluster/index.ts';
+import { revocableId } from './authorise.ts';
 import type { RequestContext } from './context.ts';
 import { ProblemException, unwrap } from './problem.ts';
 
-/** A stream ends after this time and the client reconnects, so that none outlives its token for long. */
+/** A stream ends after this time and the client reconnects. */
 const MAX_STREAM_MS = 15 * 60_000;
+/**
+ * On Cloudflare it also ends after this many polls or one page of events. A stream is a single invocation, for which the
+ * free plan allows 10 ms of CPU time and 50 subrequests.
+ */
+const MAX_CLOUDFLARE_POLLS = 16;
 /** Pause after a wait that ended early and without events, because another request replaced it. */
 const PAUSE_MS = 1_000;
+
+const INSTANCE_ENDED = refuse('internal', 'the cluster was deleted or restored, or its coordinator has restarted');
 
 export function wantsStream(c: RequestContext): boolean {
   return (c.req.header('accept') ?? '').split(',').some((type) => type.trim().startsWith('text/event-stream'));
@@ -34,19 +44,24 @@ export async function eventStream(
   let known = last === undefined ? after : Number(last);
   known ??= unwrap(await cluster.events(null, 1, 0)).at(-1)?.seq ?? 0;
   const endsAt = Date.now() + MAX_STREAM_MS;
+  let [polls, sent] = [0, 0];
+  const isSpent = () => c.env.DATA === undefined && (polls >= MAX_CLOUDFLARE_POLLS || sent >= MAX_EVENTS_PER_PAGE);
   return streamSSE(c, async (stream) => {
-    // an immediate first line shows the client that the stream is open
-    await stream.write(': events follow\n\n');
-    while (!stream.closed && !stream.aborted && Date.now() < endsAt) {
+    // An id without data is no event, but sets Last-Event-ID: a client that reconnects before any event misses none.
+    await stream.write(`: events follow\nid: ${known}\n\n`);
+    for (; !stream.closed && !stream.aborted && Date.now() < endsAt && !isSpent(); polls++) {
       const polledAt = Date.now();
-      const events = unwrap(await cluster.events(known, MAX_EVENTS_PER_PAGE, LONG_POLL_MS));
-      for (const event of events) {
-        await stream.writeSSE({ id: String(event.seq), event: event.kind, data: JSON.stringify(event) });
-        known = event.seq;
-      }
-      if (events.length > 0) continue;
-      if (Date.now() - polledAt < PAUSE_MS) await stream.sleep(PAUSE_MS);
-      await stream.write(': nothing new\n\n');
+      const polled = await cluster
+        .events(known, MAX_EVENTS_PER_PAGE, LONG_POLL_MS, revocableId(c))
+        .catch(() => INSTANCE_ENDED);
+      if (!polled.ok) return void (await stream.write(`: closed: ${polled.problem.detail}\n\n`));
+      const events = polled.value;
+      if (events.length === 0 && Date.now() - polledAt < PAUSE_MS) await stream.sleep(PAUSE_MS);
+      await stream.write(events.map(messageOf).join('') || ': nothing new\n\n');
+      known = events.at(-1)?.seq ?? known;
+      sent += events.length;
     }
   });
 }
+
+const messageOf = (event: ClusterEvent) => `event: ${event.kind}\ndata: ${JSON.stringify(event)}\nid: ${event.seq}\n\n`;

@@ -25,7 +25,9 @@ import { webhooks } from './webhooks.ts';
 
 export { dropBody } from './body.ts';
 export type { App, Bindings, RequestContext } from './context.ts';
-export { ProblemException, problem, problemResponse } from './problem.ts';
+export { ProblemException, problem } from './problem.ts';
+export { problemResponse } from './problem-document.ts';
+export { redacted, rejectSecretsInHead } from './secrets.ts';
 
 /** A route without a handler does not compile. */
 const handlers: Required<Handlers> = {
@@ -84,7 +86,7 @@ async function handle(c: RequestContext, id: RouteId): Promise<Response> {
   const route: Route = ROUTES[id];
   beforeBody[id]?.(c);
   const isJson = typeof route.body === 'object' && !route.streamsBody;
-  const body = isJson ? await readJson(c, route.body, route.maxBodyBytes) : undefined;
+  const body = isJson ? await readJson(c, route, route.body) : undefined;
   // the compiler cannot see that the handler and its input derive from the same record
   const handler = handlers[id] as (c: RequestContext, input: object) => Promise<object>;
   const result = await handler(c, { params: c.req.param(), query: queryOf(c, route), body });

@@ -3,8 +3,8 @@ import { DRILL_DEFAULT_MS } from '../../schemas/limits.ts';
 import type { Action, InstantAction, Schedulable } from '../cluster/index.ts';
 import { permitGroup } from './authorise.ts';
 import { callCluster, clusterOf, doneAfter, type Handlers, nameIn, type RequestContext } from './context.ts';
+import { longPoll } from './long-poll.ts';
 import { unwrap } from './problem.ts';
-import { longPollMs } from './query.ts';
 
 export const operations = {
   drill: (c, { body: { forMs = DRILL_DEFAULT_MS } }) => start(c, { type: 'drill', forMs }),
@@ -12,7 +12,7 @@ export const operations = {
   listDrills: async (c) => operationList(await callCluster(c, ({ actions }) => actions.drillReports())),
   listOperations: async (c) => operationList(await callCluster(c, (cluster) => cluster.operations())),
   getOperation: (c, { params, query }) =>
-    callCluster(c, ({ actions }) => actions.operation(params.operation, longPollMs(query.wait))),
+    longPoll(c, query.wait, async (...poll) => (await clusterOf(c)).actions.operation(params.operation, ...poll)),
 
   async cancelOperation(c, { params }) {
     const cluster = await clusterOf(c);

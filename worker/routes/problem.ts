@@ -1,9 +1,9 @@
 /** Every error of the API is a problem document (RFC 9457). */
-import { PROBLEMS, type ProblemCode, type ProblemError } from '../../schemas/api/api.ts';
+import type { ProblemCode, ProblemError } from '../../schemas/api/api.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import type { Refused, Result } from '../cluster/index.ts';
 
-/** Ends a request with a problem document; thrown by handlers, rendered in worker/app.ts. */
+/** Ends a request with a problem document; thrown by handlers, rendered in problem-document.ts. */
 export class ProblemException extends Error {
   override name = 'ProblemException';
   readonly refused: Refused;
@@ -37,18 +37,4 @@ export function unknownNameError(name: string, known: readonly string[], what: s
 export function unwrap<T>(result: Result<T>, headers?: Readonly<Record<string, string>>): T {
   if (result.ok) return result.value;
   throw new ProblemException(result.problem, headers);
-}
-
-export function problemResponse({ refused, headers }: ProblemException): Response {
-  const { code, detail, errors, unknownPath, unknownName } = refused;
-  const { status, title } = PROBLEMS[code];
-  const body = { type: `urn:holdfast:problem:${code}`, title, status, code, detail, errors, unknownPath, unknownName };
-  return new Response(`${JSON.stringify(body)}\n`, {
-    status,
-    headers: {
-      'content-type': 'application/problem+json',
-      ...(code === 'too-many-requests' ? { 'retry-after': '1' } : {}),
-      ...headers,
-    },
-  });
 }

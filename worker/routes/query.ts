@@ -1,6 +1,5 @@
 /** Parses query parameters as their route declares them. */
 import type { QueryParameter, Route } from '../../schemas/api/route.ts';
-import { LONG_POLL_MS } from '../../schemas/limits.ts';
 import type { RequestContext } from './context.ts';
 import { invalidValue, ProblemException, unknownNameError } from './problem.ts';
 import { switchOf } from './text-values.ts';
@@ -43,6 +42,3 @@ function parse(name: string, parameter: QueryParameter, raw: string | undefined)
       return parameter satisfies never;
   }
 }
-
-/** How long a request with `?wait=SECONDS` is held. */
-export const longPollMs = (seconds = 0) => Math.min(seconds * 1_000, LONG_POLL_MS);

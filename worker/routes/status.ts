@@ -7,9 +7,9 @@ import { eventPage, incidentList } from '../cluster/index.ts';
 import openapi from '../openapi.json';
 import { callCluster, clusterOf, type Handlers, nameIn, webhooksOf } from './context.ts';
 import { eventStream, wantsStream } from './event-stream.ts';
+import { longPoll } from './long-poll.ts';
 import { metricsText } from './metrics-text.ts';
 import { unwrap } from './problem.ts';
-import { longPollMs } from './query.ts';
 
 export const status = {
   getStatus: async (c) => withFindings(await callCluster(c, (cluster) => cluster.status())),
@@ -19,9 +19,9 @@ export const status = {
 
   async listEvents(c, { query }) {
     const { after = null, limit = MAX_EVENTS_PER_PAGE } = query;
-    const cluster = await clusterOf(c);
-    if (wantsStream(c)) return await eventStream(c, cluster, after);
-    return eventPage(unwrap(await cluster.events(after, limit, longPollMs(query.wait))), after);
+    if (wantsStream(c)) return await eventStream(c, await clusterOf(c), after);
+    const events = await longPoll(c, query.wait, async (...poll) => (await clusterOf(c)).events(after, limit, ...poll));
+    return eventPage(events, after);
   },
 
   async getMetrics(c) {

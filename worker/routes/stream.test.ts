@@ -82,6 +82,26 @@ describe('the stream of events', () => {
     );
   });
 
+  test('on Cloudflare it ends before the subrequest limit, and starts with the id from which to resume', async () => {
+    const { next } = (await coordinator.admin('GET', `${shop}/events`)).body;
+    const response = await fetch(`${coordinator.origin}${shop}/events`, {
+      headers: { authorization: 'Bearer an-administrator-of-tests', accept: 'text/event-stream' },
+    });
+    let [text, polls] = ['', 0];
+    for await (const chunk of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+      text += chunk;
+      ok(++polls < 40, 'the stream has not ended');
+      await pause(polls);
+    }
+    const ids = [...text.matchAll(/^id: (\d+)$/gm)].map(([, id]) => Number(id));
+    const resumed = await follow(1, { 'last-event-id': String(ids.at(-1)) });
+    ids.push(Number(resumed[0]?.id));
+    deepEqual(
+      ids,
+      ids.map((_, index) => next + index),
+    );
+  });
+
   test('an invalid id is refused', async () => {
     const headers = { accept: 'text/event-stream', 'last-event-id': 'x' };
     const { status, body } = await coordinator.admin('GET', `${shop}/events`, undefined, headers);

@@ -1,12 +1,16 @@
 /** The RPC interface (`cluster.copies`) by which standbys and backups read an object, and a standby writes its own. */
+
 import { RpcTarget } from 'cloudflare:workers';
 import { type CopyPage, takenPagesSchema } from '../../../schemas/api/copy.ts';
 import type { Release } from '../../../schemas/api/versions.ts';
+import type { Time } from '../clock.ts';
 import { done, mapResult, type Result, refuse } from '../result.ts';
+import { FIRST_ISSUE_ONLY, receiveJson } from '../upload.ts';
 import type { KnownStandbys } from './known-standbys.ts';
 import type { CopySource } from './source.ts';
 
 interface CopiesOptions {
+  readonly time?: Time;
   /** Fails if there is no data to copy. */
   readonly readable: () => Result<unknown>;
   /** Writes the pages received from the primary coordinator. */
@@ -48,7 +52,9 @@ export class Copies extends RpcTarget {
 
   /** Writes pages of a copy. */
   async take(body: ReadableStream): Promise<Result<null>> {
-    const read = takenPagesSchema.safeParse(await new Response(body).json().catch(() => undefined));
+    const received = await receiveJson(body, { maxBytes: Number.POSITIVE_INFINITY, time: this.#options.time });
+    if (!received.ok) return received;
+    const read = takenPagesSchema.safeParse(received.value, FIRST_ISSUE_ONLY);
     if (!read.success) return refuse('malformed-body', 'the body does not contain snapshot pages');
     try {
       return this.#options.write(read.data);
