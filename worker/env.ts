@@ -7,6 +7,8 @@ export interface Env extends ClusterEnv, RegistryEnv, WebhooksEnv {
   readonly WEBHOOKS: DurableObjectNamespace<Webhooks>;
   /** SHA-256 of the administrator's token, lower-case hex. */
   readonly ADMIN_TOKEN_SHA256?: string | null;
+  /** Set by `npm run deploy`, which waits until `/healthz` reports it. */
+  readonly DEPLOYMENT_ID?: string;
   /** The rate limit per token; 0 disables it. Default: REQUESTS_PER_MINUTE of schemas/limits.ts. */
   readonly REQUESTS_PER_MINUTE?: string | null;
   /** `1` opens the test hooks (`POST /v1/test/clock`). Never set on Cloudflare; see worker/cluster/clock.ts. */

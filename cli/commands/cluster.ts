@@ -104,19 +104,21 @@ async function invite(setting: Setting, client: Client, names: readonly string[]
 }
 
 /**
- * Saves the options of the connection if nothing is saved yet. Errors are only printed, because the cluster exists already.
+ * Saves the connection if the context is empty or lacks only the cluster. Errors are only printed, because the cluster exists already.
  * @returns whether the saved context names this cluster.
  */
 async function saveFirstContext({ io, options }: Setting, { base, cluster }: Client): Promise<boolean> {
-  const { url, tokenFile } = options;
-  if (url === undefined || tokenFile === undefined || tokenFile === '-') return false;
   const path = contextPath(io.env);
-  const wanted = contextOf({ url: base.href, cluster, tokenFile });
-  const again = `holdfast context set --url ${wanted.url} --cluster ${cluster} --token-file ${wanted.tokenFile}`;
   try {
     const before = await readContext(io.env);
+    // `npm run deploy` saves a context without a cluster
+    const defaults = before.url === base.href && before.cluster === undefined ? before : {};
+    const { url = defaults.url, tokenFile = defaults.tokenFile } = options;
+    if (url === undefined || tokenFile === undefined || tokenFile === '-') return false;
+    const wanted = { ...before, ...contextOf({ url: base.href, cluster, tokenFile }) };
     if (isDeepStrictEqual(before, wanted)) return true;
-    if (Object.keys(before).length > 0) {
+    if (Object.keys(before).length > 0 && !isDeepStrictEqual({ cluster, ...before }, wanted)) {
+      const again = `holdfast context set --url ${wanted.url} --cluster ${cluster} --token-file ${wanted.tokenFile}`;
       io.note(`warning: ${path} has another context and was not changed. To use this cluster by default: ${again}`);
       return false;
     }

@@ -38,6 +38,8 @@ export const healthSchema = z.object({
   status: z.literal('ok'),
   /** A hash of the coordinator's machine id. Absent on Cloudflare. */
   machine: z.string().optional(),
+  /** Identifies the run of `npm run deploy` that uploaded the Worker. */
+  deployment: z.string().optional(),
   /** On a standby: the number of replicated clusters and the largest lag, which is null until one is replicated. */
   standby: z.object({ clusters: z.int(), behindMs: z.int().nullable() }).optional(),
 });

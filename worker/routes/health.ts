@@ -17,6 +17,7 @@ export const health = {
       return {
         status: 'ok',
         ...(c.env.MACHINE == null ? {} : { machine: c.env.MACHINE }),
+        ...(c.env.DEPLOYMENT_ID === undefined ? {} : { deployment: c.env.DEPLOYMENT_ID }),
         ...(isStandby(c.env) ? { standby: replicationLag() } : {}),
       };
     const place = c.env.DATA_DIRECTORY ?? 'its data directory';

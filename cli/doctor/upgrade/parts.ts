@@ -64,7 +64,7 @@ const FEATURES: Readonly<Record<string, string>> = {
 export const featureOf = (capability: string): string => FEATURES[capability] ?? capability;
 
 /** Compares semantic versions: 0.9.0 < 0.10.0-rc.1 < 0.10.0. */
-function byVersion(a: string, b: string): number {
+export function byVersion(a: string, b: string): number {
   const split = (version: string) => /^([^-+]*)(?:-([^+]*))?/.exec(version)?.slice(1) ?? [];
   const [[coreA = '', preA], [coreB = '', preB]] = [split(a), split(b)];
   const compare = (x: string, y: string) => x.localeCompare(y, 'en', { numeric: true });
