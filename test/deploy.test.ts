@@ -216,7 +216,11 @@ describe('npm run deploy', { skip: !isIsolated && 'needs root, unshare, ip and o
 
   test('a downgrade needs consent', async () => {
     await admin.run('npm pkg set version=0.1.9; npm run deploy', EXIT.unsafe);
-    await admin.run('npm run deploy -- --allow-downgrade');
+  });
+
+  test('a block by Cloudflare ends the wait at once', async () => {
+    cannedResponses.push('HTTP/1.1 403 Forbidden\r\nserver: cloudflare\r\ncf-mitigated: challenge\r\n\r\n');
+    match(await admin.run('npm run deploy -- --allow-downgrade', EXIT.notAllowed), /deployed, but not ready/);
   });
 
   test('the stand-in refuses a version that Cloudflare would refuse', async () => {

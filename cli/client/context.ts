@@ -157,7 +157,11 @@ export async function savedServiceTokens({ stateDir }: ConnectionOptions, { env 
   };
 }
 
-async function serviceTokensFrom(url: URL, options: ConnectionOptions, io: Pick<Io, 'env'>): Promise<ServiceTokens> {
+export async function serviceTokensFrom(
+  url: URL,
+  options: ConnectionOptions,
+  io: Pick<Io, 'env'>,
+): Promise<ServiceTokens> {
   return { ...(await savedServiceTokens(options, io)), ...serviceTokenFor(url, io.env) };
 }
 

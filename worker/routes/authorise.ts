@@ -57,8 +57,7 @@ export async function holderOf(c: RequestContext, token: string, isScoped: boole
   if (!SHA256_HEX.test(administrator)) {
     throw problem(
       'internal',
-      'no administrator is configured: set the secret ADMIN_TOKEN_SHA256 to the SHA-256 of the token in lower-case hex ' +
-        '(printf %s "$TOKEN" | sha256sum | cut -d" " -f1 | npx wrangler secret put ADMIN_TOKEN_SHA256)',
+      'no administrator is configured: the secret ADMIN_TOKEN_SHA256 is missing or malformed; run `npm run deploy -- --rotate-token`',
     );
   }
   if (isSameHash(sha256Hex(token), administrator)) return ADMINISTRATOR;

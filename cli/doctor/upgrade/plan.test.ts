@@ -111,7 +111,7 @@ test('the costs depend on the lease, the platform and the groups that an outage 
   const text = textOf(planOf(exposed, {}, { platform: 'cloudflare', timing: LEASE_PROFILES.fast }));
   match(
     text,
-    /npx wrangler deploy.*stop if it is down for more than .*: web.*node drain alice.*node ready alice.*only 1\.2s/s,
+    /npm run deploy.*stop if it is down for more than .*: web.*node drain alice.*node ready alice.*only 1\.2s/s,
   );
 });
 

@@ -20,7 +20,7 @@ export interface Step {
 /** With less time than this for its restart, the agent of a slow or busy machine loses its leases. */
 const TIGHT_MS = 2_000;
 const DATA = '/var/lib/holdfast-coordinator';
-const DEPLOY = 'git pull && npm install && npx wrangler deploy';
+const DEPLOY = 'git pull && npm install && npm run deploy';
 
 const install = (packages: string) => `apt-get update && apt-get install --only-upgrade ${packages}`;
 

@@ -1,43 +1,33 @@
-/** A stand-in for wrangler and Cloudflare, so that the manual's steps can be typed. test/deploy.test.ts runs the real wrangler. */
+/** Cloudflare's stand-in (test/cloudflare/) on the arbiter, so that the manual's `npm run deploy` can be typed. */
 import { join } from 'node:path';
+import { certificateIn, cloneCommand, HOST_NAMES, wranglerEnv } from '../../cloudflare/index.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Lab } from '../hosts/lab.ts';
 import { repoRoot } from '../tools/paths.ts';
 import { until } from '../tools/until.ts';
-import { authorityFile, tlsProxy } from './tls-proxy.ts';
 
-const SECRET = '/run/worker/ADMIN_TOKEN_SHA256';
+const DIR = '/srv/cloudflare';
 
-const NPX = `#!/bin/sh
-case "$*" in
-  'wrangler login') ;;
-  'wrangler deploy') mkdir /run/worker ;;
-  'wrangler secret put ADMIN_TOKEN_SHA256') cat >${SECRET} ;;
-  *) echo "unknown: npx $*"; exit 1 ;;
-esac
-`;
-
-export interface Deployment {
-  readonly url: string;
-  /** The bodies of the webhook requests so far. */
-  readonly notices: readonly string[];
-}
-
-export async function offerWrangler(host: Host): Promise<void> {
-  await host.writeFile('/usr/local/bin/npx', NPX, 0o755);
-}
-
-/** Runs the Worker with the secret that was set on `admin`, behind a certificate that every host trusts. */
-export async function startDeployment(lab: Lab, admin: Host): Promise<Deployment> {
-  const { url } = await tlsProxy(lab);
-  for (const host of lab.hosts.values())
-    await host.mustExec(['cp', authorityFile, '/etc/ssl/certs/ca-certificates.crt']);
-  const secret = (await admin.readFile(SECRET)).trim();
+/**
+ * Every host resolves and trusts the Worker's name, and `admin` gets a clone in /root.
+ * @returns wrangler's environment, and the bodies of the webhook requests so far.
+ */
+export async function offerCloudflare(lab: Lab, admin: Host) {
+  const address = lab.arbiter.address('uplink');
   const lines: string[] = [];
-  await lab.arbiter.spawn([process.execPath, join(import.meta.dirname, 'cloudflare-worker.ts'), '8443', secret], {
-    env: { HOLDFAST_TEST_WORKER: join(repoRoot, 'dist/coordinator') },
+  await lab.arbiter.spawn([process.execPath, join(repoRoot, 'test/cloudflare/main.ts'), DIR, address], {
     onLine: (line) => lines.push(line),
   });
-  await until(() => lines.shift() === 'ready', { deadlineMs: 60_000, what: 'the Worker to start' });
-  return { url, notices: lines };
+  await until(() => lines.shift() === 'ready', { deadlineMs: 60_000, what: 'the stand-in to start' });
+  const certificate = await lab.arbiter.readFile(certificateIn(DIR));
+  for (const host of lab.hosts.values()) {
+    await host.writeFile('/etc/ssl/certs/ca-certificates.crt', certificate, 0o644);
+    await host.writeFile(
+      '/etc/hosts',
+      `${await host.readFile('/etc/hosts')}${address} ${HOST_NAMES.join(' ')}\n`,
+      0o644,
+    );
+  }
+  await admin.mustExec(cloneCommand('/root'));
+  return { env: wranglerEnv(address), notices: lines };
 }

@@ -80,7 +80,8 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
         />
         <p>Nobody has one yet? On the machine of the coordinator:</p>
         <Command text="cat /var/lib/holdfast-coordinator/admin.token" />
-        <p>With the coordinator on Cloudflare it is the token that you made when you deployed it.</p>
+        <p>For Cloudflare, on the machine that deployed the coordinator:</p>
+        <Command text="cat ~/.config/holdfast/*/admin.token" />
         <p class="soft">Let your password manager keep it: then it is on your phone when you are woken.</p>
       </section>
     </main>

@@ -1,6 +1,6 @@
 /**
  * README.md and docs/get-started.md, walked (walk.ts) on three hosts with systemd.
- * Covers: README.md docs/get-started.md cli/doctor node-agent/resources/service packaging
+ * Covers: README.md docs/get-started.md cli/doctor node-agent/resources/service packaging scripts/deploy
  */
 import { equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -8,15 +8,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { DeadlineError, type Finished, installNginx, Lab, labUnavailable, repoRoot, until } from '../../index.ts';
 import { offerPackages } from '../../product/packaged-node.ts';
-import { type Deployment, offerWrangler, startDeployment } from '../../services/cloudflare.ts';
+import { offerCloudflare } from '../../services/cloudflare.ts';
 import { pattern, plain, type Step, stepsOf } from '../walk.ts';
 
 const HOSTS = ['coordinator', 'alice', 'bob'];
 const env = { HOME: '/root', PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', NO_COLOR: '1', LC_ALL: 'C.UTF-8' };
 /** Read-only commands, which may be retried until their output matches. */
 const READ_ONLY = /^(?:holdfast (?:status|why|events|version|doctor)|curl)\b/;
-
-const WORKER_URL = 'https://holdfast.SUBDOMAIN.workers.dev';
 
 const read = (page: string) => readFileSync(join(repoRoot, page), 'utf8');
 
@@ -49,18 +47,18 @@ for (const [document, text] of Object.entries(documents))
       await lab.host(host).mustExec(['mkdir', '-p', '/var/www/html']);
     }
 
-    await offerWrangler(lab.host('coordinator'));
-    let deployment: Deployment | undefined;
+    const cloudflare = await offerCloudflare(lab, lab.host('coordinator'));
 
     /** Join tokens by node, as `cluster create` printed them: the reader pastes them in place of TOKEN. */
     const tokens = new Map<string, string>();
 
     async function attempt(host: string, script: string): Promise<Finished> {
-      return await lab.host(host).exec(['bash', '-ec', `exec 2>&1\n${script}`], { cwd: '/root', env });
+      const options = { cwd: '/root', env: { ...env, ...cloudflare.env }, deadlineMs: 180_000 };
+      return await lab.host(host).exec(['bash', '-ec', `exec 2>&1\n${script}`], options);
     }
 
     async function type(host: string, script: string): Promise<string> {
-      const typed = script.replace('join TOKEN', `join ${tokens.get(host)}`).replace(WORKER_URL, deployment?.url ?? '');
+      const typed = script.replace('join TOKEN', `join ${tokens.get(host)}`);
       const done = await attempt(host, typed);
       equal(done.code, 0, `on ${host}:\n${script}\n${done.stdout}\n${await lab.logs()}`);
       for (const [, node = '', token = ''] of done.stdout.matchAll(/^on (\S+):\n +holdfast join (\S+)$/gm))
@@ -96,9 +94,6 @@ for (const [document, text] of Object.entries(documents))
           // systemd of the laboratory boots a target of its own, which wants nothing (test/lab/hosts/systemd.ts)
           await type(first, 'systemctl is-enabled --quiet holdfast && systemctl start holdfast');
           return;
-        case 'deployed':
-          deployment = await startDeployment(lab, lab.host('coordinator'));
-          return;
         case 'serves': {
           const expected = pattern(second);
           return match(await poll('coordinator', `curl -s -m 1 http://${first}/`, expected), expected);
@@ -106,7 +101,7 @@ for (const [document, text] of Object.entries(documents))
         case 'notified': {
           const shown = /^```json\n([^`]*)/m.exec(text)?.[1];
           ok(shown !== undefined, `${document} shows no notice`);
-          const sent = await until(() => deployment?.notices[0], { deadlineMs: 60_000, what: 'a webhook notice' });
+          const sent = await until(() => cloudflare.notices[0], { deadlineMs: 60_000, what: 'a webhook notice' });
           return partialDeepStrictEqual(JSON.parse(plain(sent)), JSON.parse(plain(shown)));
         }
         default:
