@@ -9,6 +9,7 @@ import { type NodeNotice, WEBHOOK_TIMEOUT_MS } from '../../schemas/api/webhook.t
 import { signedHeaders } from '../../schemas/api/webhook-signature.ts';
 import type { EventKind } from '../../schemas/events.ts';
 import { definedFields } from '../../schemas/resources/kind.ts';
+import { singleLine } from '../../schemas/text.ts';
 import type { Waiting } from '../leases/index.ts';
 import type { Journal, JournalEntry } from '../link/index.ts';
 import { type Notify, readNotify } from '../policy/index.ts';
@@ -102,9 +103,10 @@ export class Notifier {
     });
   }
 
-  #notice({ kind, severity, detail, group: lease, resource, epoch }: Entry, agoMs: number): NodeNotice {
+  #notice({ kind, severity, detail: text, group: lease, resource, epoch }: Entry, agoMs: number): NodeNotice {
     const { cluster, node, displayName } = this.#options;
     const group = lease === undefined ? undefined : displayName(lease);
+    const detail = singleLine(text);
     const subject = [group, resource].filter((part) => part !== undefined).join('/');
     return {
       schema: 'holdfast/node-notice/v1',

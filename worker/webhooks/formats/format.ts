@@ -15,6 +15,10 @@ export interface Format {
   readonly body: (notice: Notice, to: Recipient, now: number) => unknown;
   /** The receiver keeps an alarm open until it is resolved, and gets one for each group. Others show messages. */
   readonly keepsAlarms?: true;
+  /** Operators cannot close an alarm at the receiver, so it gets resolving events that its filter omits. */
+  readonly needsResolutions?: true;
+  /** The receiver compares times in the body with its own clock, which may differ from `now` by this much. */
+  readonly maxClockSkewMs?: number;
   /** Whether requests are signed. */
   readonly signed?: true;
   /** The URL is a credential, so the API hides it. */
@@ -26,6 +30,9 @@ export interface Format {
   /** Describes a valid URL, for the error when `endpoint` returns null. */
   readonly urlIs?: string;
 }
+
+/** An invisible character that interrupts markup for which the receiver has no escape. */
+export const WORD_JOINER = '\u2060';
 
 /** A token or `user:password`, for the Authorization header. */
 export const CREDENTIALS = {

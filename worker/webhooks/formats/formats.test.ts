@@ -43,7 +43,7 @@ test('standard: the notice is the data, its kind the type, without hyphens', () 
 test('slack: a summary line with the facts below, and control characters escaped', () => {
   const sly = { ...running, summary: '<!channel> a & b' };
   const body = bodyOf('slack', sly) as { text: string; blocks: { elements?: { text: string }[] }[] };
-  equal(body.text, ':white_check_mark: &lt;!channel&gt; a &amp; b');
+  equal(body.text, '✅ &lt;!channel&gt; a &amp; b');
   match(
     body.blocks[1]?.elements?.[0]?.text ?? '',
     /cause lease-expired · from alice · to bob · epoch 2 · outage 8\.9 s/,
@@ -122,7 +122,7 @@ test('a failover reads well in the formats for people', () => {
     [title, message, priority],
     ['shop: db, web failed over to bob', 'alice stopped answering; outage 8.9 s at most', 4],
   );
-  match((bodyOf('slack', failover) as { text: string }).text, /^:warning: shop: failover of db, web from alice to bob/);
+  match((bodyOf('slack', failover) as { text: string }).text, /^⚠️ shop: failover of db, web from alice to bob/);
 });
 
 test('pagerduty: an info event that resolves nothing is not sent', () => {
@@ -172,7 +172,7 @@ test('ntfy: the topic is in the URL, and the message is published at the server'
   for (const wrong of ['https://ntfy.sh/', 'https://ntfy.sh/a/b', 'https://ntfy.sh/ops.json'])
     equal(endpoint?.(new URL(wrong)), null, wrong);
   const long = bodyOf('ntfy', { ...failedOver, detail: 'é'.repeat(4_000) }, null, url) as { message: string };
-  equal(Buffer.byteLength(long.message), 996, 'whole letters, below the limit');
+  equal(Buffer.byteLength(long.message), 999, 'whole letters, below the limit');
 });
 
 test('alertmanager: an alert is resolved by its labels, which do not depend on the owner', () => {

@@ -2,9 +2,10 @@
 import type { Notice } from '../../../schemas/api/webhook.ts';
 import { CREDENTIALS, type Format } from './format.ts';
 import { textOf, titleOf } from './title.ts';
+import { truncate } from './truncate.ts';
 
 const TOPIC = /^\/([-_A-Za-z0-9]{1,64})\/?$/;
-/** In bytes. The JSON is limited to 8 kB, and an escaped character takes up to six. */
+/** In bytes. Older servers and push services limit the whole JSON to 4 kB, and escapes can double a text. */
 const MAX_MESSAGE = 1_000;
 
 /** Priority 3 is the default and 5 the most urgent. Tags appear as emoji before the title. */
@@ -18,7 +19,7 @@ export const ntfy: Format = {
   body: (notice, { url }) => ({
     topic: TOPIC.exec(new URL(url).pathname)?.[1],
     title: titleOf(notice),
-    message: shortened(textOf(notice), MAX_MESSAGE),
+    message: truncate(textOf(notice), MAX_MESSAGE),
     ...STYLES[notice.severity],
     ...(notice.links.page === undefined ? {} : { click: notice.links.page }),
   }),
@@ -29,10 +30,3 @@ export const ntfy: Format = {
   endpoint: (url) => (TOPIC.test(url.pathname) ? new URL(`/${url.search}`, url).href : null),
   urlIs: 'that of a topic: https://ntfy.sh/TOPIC',
 };
-
-/** Truncates to at most `bytes`, at a character boundary. */
-function shortened(text: string, bytes: number): string {
-  const all = new TextEncoder().encode(text);
-  if (all.length <= bytes) return text;
-  return new TextDecoder().decode(all.subarray(0, bytes - 3), { stream: true });
-}

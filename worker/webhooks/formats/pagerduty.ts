@@ -5,6 +5,7 @@
 import { FAILOVER, type Notice } from '../../../schemas/api/webhook.ts';
 import { concernsAlarm, endsAlarm, subjectOf } from './alarm.ts';
 import type { Format } from './format.ts';
+import { truncate } from './truncate.ts';
 
 const MAX_SUMMARY = 1_024;
 const MAX_KEY = 255;
@@ -27,7 +28,7 @@ export const pagerduty: Format = {
   takes: concernsAlarm,
   body: (notice, { key, url }) => {
     const { page } = notice.links;
-    const payload = { summary: notice.summary.slice(0, MAX_SUMMARY), timestamp: notice.at, custom_details: notice };
+    const payload = { summary: truncate(notice.summary, MAX_SUMMARY), timestamp: notice.at, custom_details: notice };
     if (notice.kind === FAILOVER && changesAt(new URL(url)) !== undefined)
       return { routing_key: key, payload: { ...payload, source: notice.cluster }, links: linksOf(notice) };
     return {
