@@ -23,6 +23,9 @@ export const PAID_A_MONTH = {
   usdPerMillion: { rowsWritten: 1, requests: 0.15, durationGbS: 12.5, rowsRead: 0.001 },
 } as const satisfies { baseUsd: number; days: number; included: Amounts; usdPerMillion: Amounts };
 
+/** workers/platform/limits/: fetches on the free plan, and how many may await a response at once on any plan. */
+export const PER_INVOCATION = { subrequests: 50, connections: 6 } as const;
+
 /** durable-objects/platform/pricing/: so many incoming WebSocket messages are billed as one request. Outgoing ones are free. */
 export const MESSAGES_PER_REQUEST = 20;
 

@@ -14,6 +14,7 @@ const webhook = {
   createdAt: at,
   state: 'disabled',
   reason: 'the receiver answered 410: it is not there any more',
+  warning: 'expect 429',
   pending: 2,
   dropped: 0,
   nextAttemptAt: null,
@@ -90,6 +91,11 @@ describe('webhook', () => {
     const { out, err } = await webhooks('list');
     match(out, /wh_0123456789abcdef {2}DISABLED {2}standard {2}2 {8}0 {8}answered 410/);
     match(err, /is DISABLED and sends nothing: the receiver answered 410.*: holdfast webhook enable wh_/);
+  });
+
+  it('create and list print the coordinator’s warning', async () => {
+    for (const args of [['create', webhook.url], ['list']])
+      match((await webhooks(...args)).err, /warning: wh_\w+: expect 429/);
   });
 
   it('test fails with the receiver’s error response', async () => {

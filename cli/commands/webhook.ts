@@ -5,6 +5,7 @@ import {
   type Delivery,
   MAX_WEBHOOK_DELIVERED,
   OWN_HOST,
+  type Webhook,
   webhookFormats,
 } from '../../schemas/api/webhook.ts';
 import { decoded, plainValue } from '../../schemas/text.ts';
@@ -36,6 +37,7 @@ async function create(setting: Setting, url: string, options: CreateOptions): Pr
     setting.io.note(
       `links in notices lead to ${client.base.origin}, which opens on that machine alone: create it with --url, the address that people use`,
     );
+  warn(setting, webhook);
   setting.io.note(`next: holdfast webhook test ${webhook.id}`);
 }
 
@@ -43,6 +45,10 @@ async function keyFrom({ io }: Setting, file: string): Promise<string> {
   const next = 'put the integration key or token into a file, one line';
   const kind = { what: '--key-file', maxBytes: MAX_SECRET_FILE_BYTES, exit: EXIT.usage, next };
   return plainValue(decoded(await readInput(file, kind, io)));
+}
+
+function warn({ io }: Setting, { id, warning }: Webhook): void {
+  if (warning !== undefined) io.note(`warning: ${id}: ${oneLine(warning)}`);
 }
 
 async function list(setting: Setting): Promise<void> {
@@ -53,6 +59,7 @@ async function list(setting: Setting): Promise<void> {
     return [id, state === 'disabled' ? 'DISABLED' : state, sendsAs, String(pending), String(dropped), attempt, url];
   });
   printTable(setting, sent, header, rows, 'no webhook yet; holdfast webhook create URL creates one');
+  if (!setting.json) for (const webhook of value.webhooks) warn(setting, webhook);
   for (const { id, reason } of value.webhooks)
     if (reason !== undefined && !setting.json)
       setting.io.note(

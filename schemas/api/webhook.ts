@@ -123,6 +123,8 @@ export const webhookSchema = z.object({
   state: z.enum(['active', 'disabled']),
   /** Why it is disabled. */
   reason: z.string().optional(),
+  /** Why deliveries from this coordinator may fail. */
+  warning: z.string().optional(),
   /** Notices that are not delivered yet. */
   pending: z.int(),
   /** Undelivered notices that were dropped for newer ones. */

@@ -8,7 +8,7 @@ import { Miniflare } from 'miniflare';
 import { LEASE_PROFILES, MAX_LEASE_MS } from '../../schemas/limits.ts';
 import { type Answer, readAnswer } from './answer.ts';
 import { TestNode } from './node.ts';
-import { workerOptions } from './worker.ts';
+import { type WorkerSetting, workerOptions } from './worker.ts';
 
 export { type Answer, readAnswer };
 
@@ -46,10 +46,13 @@ export interface Coordinator {
 
 const CLASSES = { CLUSTER: 'Cluster', WEBHOOKS: 'Webhooks' } as const;
 
-export async function startCoordinator(vars: Readonly<Record<string, string>> = {}): Promise<Coordinator> {
+export async function startCoordinator(
+  vars: Readonly<Record<string, string>> = {},
+  more: Pick<WorkerSetting, 'main' | 'outboundService'> = {},
+): Promise<Coordinator> {
   const dir = await mkdtemp(join(tmpdir(), 'holdfast-coordinator-'));
   const forget = () => rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
-  const setting = { adminToken: ADMIN_TOKEN, vars: { TEST_HOOKS: '1', ...vars }, dir, sleeps: true };
+  const setting = { adminToken: ADMIN_TOKEN, vars: { TEST_HOOKS: '1', ...vars }, dir, sleeps: true, ...more };
   const server = new Miniflare({ ...(await workerOptions(setting)), unsafeInspectDurableObjects: true });
   // after its own listener, which ends workerd
   process.on('exit', forget);

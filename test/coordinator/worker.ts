@@ -15,10 +15,12 @@ export interface WorkerSetting {
   readonly sleeps: boolean;
   /** Answers the Worker's outbound requests in place of the network. */
   readonly outboundService?: (request: Request) => Promise<Response>;
+  /** The source of an entry point that wraps the product's `./index.js`. */
+  readonly main?: string;
 }
 
 export async function workerOptions(setting: WorkerSetting): Promise<MiniflareOptions> {
-  const { adminToken, vars, dir, sleeps, outboundService } = setting;
+  const { adminToken, vars, dir, sleeps, outboundService, main } = setting;
   const [{ script, page }, config] = await Promise.all([built(dir), readFile(join(repoRoot, 'wrangler.toml'), 'utf8')]);
   const compatibilityDate = /^compatibility_date = "([\d-]+)"/m.exec(config)?.[1];
   if (compatibilityDate === undefined) throw new Error('wrangler.toml names no compatibility date');
@@ -32,7 +34,10 @@ export async function workerOptions(setting: WorkerSetting): Promise<MiniflareOp
     resourceTmpPath: dir,
     name: 'coordinator',
     compatibilityDate,
-    modules: [{ type: 'ESModule', path: 'index.js', contents: script }],
+    modules: [
+      ...(main === undefined ? [] : [{ type: 'ESModule', path: 'main.js', contents: main } as const]),
+      { type: 'ESModule', path: 'index.js', contents: script },
+    ],
     durableObjects: {
       CLUSTER: object('Cluster'),
       REGISTRY: object('Registry'),

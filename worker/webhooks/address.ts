@@ -35,12 +35,16 @@ export function originOfLinks(origin: string, known: string | undefined): string
   return known !== undefined && OWN_HOST.test(new URL(origin).hostname) ? known : origin;
 }
 
+/** @param hostname from a URL, which normalises other spellings (0x7f000001, 2130706433, 127.1, ①②⑦.⓪.⓪.①). */
+export function ipAddressOf(hostname: string): ipaddr.IPv4 | ipaddr.IPv6 | null {
+  const literal = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
+  return ipaddr.isValid(literal) ? ipaddr.process(literal) : null;
+}
+
 function hostProblem(hostname: string): string | null {
   const why = 'a receiver there needs --allow-private and a self-hosted coordinator';
-  // URL has already normalised other spellings of an address (0x7f000001, 2130706433, 127.1, ①②⑦.⓪.⓪.①).
-  const literal = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
-  if (ipaddr.isValid(literal)) {
-    const range = ipaddr.process(literal).range();
+  const range = ipAddressOf(hostname)?.range();
+  if (range !== undefined) {
     return range === 'unicast' ? null : `${hostname} is not a public address (${range}): ${why}`;
   }
   if (hostname.endsWith('.')) return `${hostname}: remove the trailing dot`;

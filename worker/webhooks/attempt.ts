@@ -6,8 +6,9 @@ import {
   WEBHOOK_TIMEOUT_MS,
 } from '../../schemas/api/webhook.ts';
 import { signedHeaders } from '../../schemas/api/webhook-signature.ts';
-import { iso } from '../cluster/index.ts';
-import { authorization, CREDENTIALS, FORMATS } from './formats/index.ts';
+import { singleLine } from '../../schemas/text.ts';
+import { cloudflareCause } from './cloudflare.ts';
+import { authorization, CREDENTIALS, FORMATS, truncate } from './formats/index.ts';
 import { isPermanentError, retryAfterMs } from './schedule.ts';
 import type { Subscription } from './store.ts';
 
@@ -28,22 +29,44 @@ interface Attempted {
   /** A permanent error: the receiver rejects this notice, or all notices. */
   readonly refused: boolean;
   readonly retryAfterMs: number | null;
+  /** How far the receiver's clock is ahead, if it sent a Date header. */
+  readonly clockSkewMs?: number;
 }
 
+export interface Outgoing {
+  readonly id: string;
+  readonly notice: Notice;
+}
+
+/** @param admit runs each request when the platform's limits allow it. */
 export async function attempt(
   env: Networks,
   webhook: Subscription,
-  message: { readonly id: string; readonly notice: Notice },
+  message: Outgoing,
+  admit: (request: () => Promise<Attempted>) => Promise<Attempted>,
 ): Promise<Attempted> {
+  const first = await admit(() => post(env, webhook, message, 0));
+  const { delivery, clockSkewMs = 0 } = first;
+  const { maxClockSkewMs = Number.POSITIVE_INFINITY } = FORMATS[webhook.format];
+  // The measured skew includes the response time.
+  const isSkewed = Math.abs(clockSkewMs) + delivery.latencyMs > maxClockSkewMs;
+  // The receiver has accepted times that it misreads, so repeat them by its own clock.
+  return delivery.ok && isSkewed ? await admit(() => post(env, webhook, message, clockSkewMs)) : first;
+}
+
+async function post(env: Networks, webhook: Subscription, message: Outgoing, clockSkewMs: number): Promise<Attempted> {
   const format = FORMATS[webhook.format];
   const at = Date.now();
-  const body = JSON.stringify(format.body(message.notice, webhook, at));
+  // Strict JSON parsers reject half of a surrogate pair, which a truncated parameter can end with.
+  const body = JSON.stringify(format.body(message.notice, webhook, at + clockSkewMs), (_, value: unknown) =>
+    typeof value === 'string' ? value.toWellFormed() : value,
+  );
   const headers = {
     ...(format.signed ? await signedHeaders(message.id, at, body, secretsOf(webhook, at)) : {}),
     ...(format.key === CREDENTIALS && webhook.key !== null ? { authorization: authorization(webhook.key) } : {}),
   };
   const url = format.endpoint?.(new URL(webhook.url), message.notice.kind) ?? webhook.url;
-  const common = { id: message.id, seq: message.notice.seq, kind: message.notice.kind, at: iso(at) };
+  const common = { id: message.id, seq: message.notice.seq, kind: message.notice.kind, at: new Date(at).toISOString() };
   try {
     const response = await outbound(env, webhook.allowPrivate)(url, {
       method: 'POST',
@@ -58,12 +81,15 @@ export async function attempt(
     // The body of an error is only displayed. The status decides about a retry.
     const excerpt = ok ? '' : await beginningOf(response).catch(() => '');
     if (ok) await response.body?.cancel().catch(() => undefined);
-    const detail = `answered ${status}`;
+    const cause = cloudflareCause(response, excerpt);
+    const detail = cause === undefined ? `answered ${status}` : `answered ${status} (${cause})`;
+    const date = Date.parse(response.headers.get('date') ?? '');
     return {
       delivery: { ...common, status, latencyMs, ok, detail, ...(excerpt === '' ? {} : { said: excerpt }) },
       gone: status === GONE,
       refused: isPermanentError(status),
       retryAfterMs: BUSY.includes(status) ? retryAfterMs(response.headers.get('retry-after'), Date.now()) : null,
+      ...(Number.isNaN(date) ? {} : { clockSkewMs: date - at }),
     };
   } catch (error) {
     const latencyMs = Date.now() - at;
@@ -96,5 +122,5 @@ async function beginningOf(response: Response): Promise<string> {
     text += decoder.decode(chunk, { stream: true });
     if (text.length >= MAX_WEBHOOK_RESPONSE_BYTES) break;
   }
-  return text.slice(0, MAX_WEBHOOK_RESPONSE_BYTES).replaceAll(/\s+/g, ' ').trim();
+  return truncate(singleLine(text.replaceAll(/\s+/g, ' ').trim()), MAX_WEBHOOK_RESPONSE_BYTES);
 }

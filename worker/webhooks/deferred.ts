@@ -7,7 +7,7 @@ import type { Result } from '../cluster/result.ts';
 import { joined, judge, messageKey, resolvedNotice } from './attention.ts';
 import type { DeferredStore } from './deferred-store.ts';
 import { FORMATS } from './formats/index.ts';
-import { failoverNotice, wants } from './notice.ts';
+import { failoverNotice, receives } from './notice.ts';
 import type { Source, Subscription } from './store.ts';
 
 /** The cluster that the webhooks belong to. */
@@ -32,8 +32,8 @@ const keepsAlarms = ({ format }: Pick<Subscription, 'format'>) => FORMATS[format
 /** Selects the subscribers of `attention` that do not receive the event itself. */
 const wantsAlert =
   (notice: Notice): Addressed['isFor'] =>
-  ({ events }) =>
-    events.includes(ATTENTION) && !wants(events, notice.kind);
+  (webhook) =>
+    webhook.events.includes(ATTENTION) && !receives(webhook, notice.kind);
 
 /**
  * Updates the deferred notices for a new event.

@@ -2,12 +2,13 @@
 
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident } from '../../schemas/api/incident.ts';
-import { type Delivery, FAILOVER, type Notice } from '../../schemas/api/webhook.ts';
+import { ATTENTION, type Delivery, FAILOVER, type Notice } from '../../schemas/api/webhook.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import type { Outcome } from '../cluster/incident-records.ts';
 import type { RecordedEvent } from '../cluster/records.ts';
-import { outageText, readable } from './formats/index.ts';
+import { endsAlarm, FORMATS, outageText, readable } from './formats/index.ts';
+import type { Subscription } from './store.ts';
 
 /** Events about one grant: their notices carry its cause and outage. */
 const OF_A_GRANT: readonly string[] = ['group.granted', 'group.running', 'group.degraded'];
@@ -146,6 +147,12 @@ export function refusedNotice(webhook: string, refused: Notice, { detail: answer
   const what = [kind, group, node].filter((part) => part !== undefined).join(' ');
   const detail = `this receiver refused a notice (${answer}): ${what}. See: holdfast webhook deliveries ${webhook}`;
   return { schema, cluster, seq, kind: 'test.ping', severity, summary: `${cluster}: ${detail}`, detail, at, links };
+}
+
+/** True if the webhook gets events of this kind as they occur. */
+export function receives({ events, format }: Pick<Subscription, 'events' | 'format'>, kind: string): boolean {
+  const hasEventPatterns = events.some((pattern) => pattern !== FAILOVER && pattern !== ATTENTION);
+  return wants(events, kind) || (hasEventPatterns && endsAlarm(kind) && FORMATS[format].needsResolutions === true);
 }
 
 /** The event filter of a webhook. @param patterns event kinds, prefixes such as `group.*`, or `*`. */

@@ -20,6 +20,7 @@ import {
   type Webhook,
 } from '../../schemas/api/webhook.ts';
 import { newSecret } from '../../schemas/api/webhook-signature.ts';
+import { PER_INVOCATION } from '../../schemas/cloudflare.ts';
 import {
   type Cluster,
   Copies,
@@ -32,17 +33,17 @@ import {
   type WebhooksToRestore,
 } from '../cluster/index.ts';
 import { addressProblem, originOfLinks } from './address.ts';
-import { attempt, type Networks } from './attempt.ts';
+import { attempt, type Networks, type Outgoing } from './attempt.ts';
+import { unreachableFromCloudflare, warningOnCloudflare } from './cloudflare.ts';
 import { type Addressed, sendDeferred, trackEvent, valueIn } from './deferred.ts';
 import { FORMATS } from './formats/index.ts';
-import { noticeOf, refusedNotice, testNotice, wants } from './notice.ts';
+import { noticeOf, receives, refusedNotice, testNotice } from './notice.ts';
 import { pauseAfter, refusals } from './schedule.ts';
 import { type Message, type Source, type Subscription, WebhookStore } from './store.ts';
+import { type Priority, Subrequests, UNLIMITED } from './subrequests.ts';
 
 /** Events read from the cluster at once. */
 const PAGE = 50;
-/** Deliveries of one webhook before its queue is read again. */
-const DELIVERIES_PER_BATCH = 50;
 /** If this instance ends during a delivery, the alarm starts the next one after this time. */
 const BACKSTOP_MS = 30_000;
 /** A webhook is disabled only after the cluster has stored an event about it. This is the retry delay for that. */
@@ -64,6 +65,8 @@ export interface WebhooksEnv extends Networks {
 export class Webhooks extends DurableObject<WebhooksEnv> {
   readonly #store: WebhookStore;
   readonly #copies: Copies;
+  readonly #subrequests: Subrequests;
+  readonly #isSelfHosted = this.env.PRIVATE_RECEIVERS === '1';
   /** Ids of the webhooks that are delivering now. */
   readonly #queues = new Set<string>();
   #reading: Promise<void> | null = null;
@@ -73,6 +76,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     super(ctx, env);
     const database = new CopySource(ctx.storage);
     this.#store = new WebhookStore(database);
+    const limits = env.PUBLIC_NETWORK === undefined ? PER_INVOCATION : UNLIMITED;
+    this.#subrequests = new Subrequests(limits, () => ctx.waitUntil(this.#arm()));
     this.#copies = new Copies(database, {
       readable: () => done(null),
       write: (pages) =>
@@ -92,6 +97,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
    * @returns the disabled webhooks, for the cluster's status.
    */
   async wake(): Promise<DisabledWebhook[]> {
+    this.#subrequests.reset();
+    await this.#disableUnreachable();
     await this.#readEvents();
     this.#deliver();
     return this.#store
@@ -103,6 +110,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   /** Does not wait for deliveries: the next alarm cannot fire before this one returns. */
   override async alarm(): Promise<void> {
+    this.#subrequests.reset();
     this.#deliver();
     await this.#readEvents();
     this.#deliver();
@@ -137,7 +145,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const invalid = this.#validate(wanted, origin);
     if (invalid !== null) return refuse('invalid-value', invalid);
     const { allowPrivate } = wanted;
-    if (allowPrivate && this.env.PRIVATE_RECEIVERS !== '1')
+    if (allowPrivate && !this.#isSelfHosted)
       return refuse(
         'not-possible',
         'receivers on private addresses can only be reached by a self-hosted coordinator (`holdfast serve`)',
@@ -173,17 +181,34 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     // A concurrent removal of the last webhook may have unsubscribed this object.
     await this.#cluster(cluster).follow(true);
     await this.#note(cluster, 'webhook.created', { id, host: new URL(url).host, format });
-    return done({ webhook: this.#store.shown(added), secret });
+    return done({ webhook: this.#shown(added), secret });
   }
 
   #validate({ url, allowPrivate, format, key }: CreateWebhook, origin: string): string | null {
-    const problem = addressProblem(url, allowPrivate, [origin]);
+    const problem = addressProblem(url, allowPrivate, [origin]) ?? (allowPrivate ? null : this.#unreachable(url));
     if (problem !== null) return `url: ${problem}`;
     const { key: wanted, endpoint, urlIs } = FORMATS[format];
     if (endpoint?.(new URL(url)) === null) return `url: the format ${format} needs ${urlIs}`;
     if (key === undefined) return wanted?.needed ? `key: the format ${format} needs ${wanted.is}` : null;
     if (wanted === undefined) return `key: the format ${format} has none`;
     return wanted.pattern.test(key) ? null : `key: it must be ${wanted.is}`;
+  }
+
+  #unreachable(url: string): string | null {
+    return this.#isSelfHosted ? null : unreachableFromCloudflare(url);
+  }
+
+  /** Webhooks from a backup, a replica or an older release have not been validated for this coordinator. */
+  async #disableUnreachable(): Promise<void> {
+    for (const webhook of this.#store.webhooks()) {
+      const reason = webhook.disabled === null ? this.#unreachable(webhook.url) : null;
+      if (reason !== null && (await this.#recordDisabled(webhook, reason))) this.#store.setDisabled(webhook.id, reason);
+    }
+  }
+
+  #shown(webhook: Subscription): Webhook {
+    const warning = this.#isSelfHosted ? null : warningOnCloudflare(webhook.url);
+    return { ...this.#store.shown(webhook), ...(warning === null ? {} : { warning }) };
   }
 
   /** Updates the links in notices after the coordinator's URL has changed. */
@@ -193,11 +218,11 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   }
 
   async list(): Promise<Webhook[]> {
-    return this.#store.webhooks().map((webhook) => this.#store.shown(webhook));
+    return this.#store.webhooks().map((webhook) => this.#shown(webhook));
   }
 
   async get(id: string): Promise<Result<Webhook>> {
-    return this.#known(id, (webhook) => done(this.#store.shown(webhook)));
+    return this.#known(id, (webhook) => done(this.#shown(webhook)));
   }
 
   async remove(id: string): Promise<Result<null>> {
@@ -214,13 +239,16 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   /** Enables a disabled webhook. Its backlog is delivered first. */
   async enable(id: string): Promise<Result<Webhook>> {
     return this.#known(id, (webhook) => {
+      const problem = this.#unreachable(webhook.url);
+      if (problem !== null)
+        return refuse('not-possible', `${problem}. Create another webhook, then \`holdfast webhook delete ${id}\``);
       this.#store.transaction(() => {
         this.#store.setDisabled(id, null);
         this.#store.retryNow(id, Date.now());
       });
       this.#deliver();
       this.ctx.waitUntil(this.#showState());
-      return done(this.#store.shown({ ...webhook, disabled: null }));
+      return done(this.#shown({ ...webhook, disabled: null }));
     });
   }
 
@@ -240,7 +268,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const source = this.#store.source();
     const known = this.#known(id, done);
     if (!known.ok || source === null) return known.ok ? refuse('internal', 'there is no source') : known;
-    const { delivery } = await attempt(this.env, known.value, {
+    this.#subrequests.reset();
+    const { delivery } = await this.#attempt('first', known.value, {
       id: `msg_${randomHex(12)}`,
       notice: testNotice(source.cluster, source.origin, iso(Date.now())),
     });
@@ -259,10 +288,11 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   /** Sends a delivered notice again. */
   async replay(id: string, message: string): Promise<Result<null>> {
-    return this.#known(id, ({ disabled }) => {
+    return this.#known(id, (webhook) => {
+      const { disabled } = webhook;
       if (disabled !== null)
         return refuse('not-possible', `it is disabled (${disabled}): \`holdfast webhook enable ${id}\` first`);
-      if (!this.#store.replay(id, message, Date.now()))
+      if (!this.#store.replay(webhook, message, Date.now()))
         return refuse('not-found', `no notice ${message} is kept for this webhook (any more)`);
       this.#deliver();
       return done(null);
@@ -310,7 +340,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
         for (const recorded of events) {
           const notice = noticeOf(source.cluster, recorded, source.origin);
           for (const webhook of webhooks) {
-            if (!wants(webhook.events, notice.kind) || FORMATS[webhook.format].takes?.(notice) === false) continue;
+            if (!receives(webhook, notice.kind) || FORMATS[webhook.format].takes?.(notice) === false) continue;
             this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
           }
           if (isAsked) this.#enqueue(trackEvent(this.#store.deferred, notice, ended, Date.now()));
@@ -360,7 +390,9 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   /** Sets the alarm for the next due delivery, or as a backstop in case this instance ends during one. */
   async #arm(): Promise<void> {
-    const due = this.#store.dueAt(this.#queues) ?? Number.POSITIVE_INFINITY;
+    const due = this.#subrequests.exhausted
+      ? Date.now()
+      : (this.#store.dueAt(this.#queues) ?? Number.POSITIVE_INFINITY);
     const backstop = this.#queues.size > 0 ? Date.now() + BACKSTOP_MS : Number.POSITIVE_INFINITY;
     // Notices that are due now were just checked. If that failed, wait before the retry.
     const deferred = Math.max(
@@ -373,18 +405,22 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   }
 
   async #drain(id: string): Promise<void> {
-    for (let n = 0; n < DELIVERIES_PER_BATCH; n++) {
+    for (let priority: Priority = 'first'; ; priority = 'backlog') {
       const webhook = this.#store.webhook(id);
       if (webhook === null || webhook.disabled !== null) return;
       const message = this.#store.head(id);
       if (message === null || message.nextAt > Date.now()) return;
-      await this.#deliverOne(webhook, message);
+      await this.#deliverOne(message.attempts > 0 ? 'retry' : priority, webhook, message);
     }
   }
 
-  async #deliverOne(webhook: Subscription, message: Message): Promise<void> {
+  #attempt(priority: Priority, webhook: Subscription, message: Outgoing) {
+    return attempt(this.env, webhook, message, (request) => this.#subrequests.run(priority, request));
+  }
+
+  async #deliverOne(priority: Priority, webhook: Subscription, message: Message): Promise<void> {
     const { id } = webhook;
-    const { delivery, gone, refused, retryAfterMs } = await attempt(this.env, webhook, message);
+    const { delivery, gone, refused, retryAfterMs } = await this.#attempt(priority, webhook, message);
     const attempts = message.attempts + 1;
     const refusedTimes = refused ? 1 + this.#refusedBefore(id, message) : 0;
     const given = refusedTimes < MAX_REFUSALS ? 'nothing' : await this.#probeReceiver(webhook, message, delivery);
@@ -429,7 +465,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
   ): Promise<'taken' | 'refused' | 'nothing'> {
     const { id } = webhook;
     const inPlace = { id: `msg_${randomHex(12)}`, notice: refusedNotice(id, message.notice, delivery) };
-    const { delivery: probe, refused, gone } = await attempt(this.env, webhook, inPlace);
+    const { delivery: probe, refused, gone } = await this.#attempt('retry', webhook, inPlace);
     if (this.#store.webhook(id) === null) return 'taken';
     this.#store.transaction(() => {
       if (probe.ok) this.#store.record(id, delivery);

@@ -27,7 +27,7 @@ import {
   writeChanges,
 } from '../cluster/index.ts';
 import { DEFERRED_TABLES, DeferredStore } from './deferred-store.ts';
-import { FORMATS } from './formats/index.ts';
+import { FORMATS, subjectOf } from './formats/index.ts';
 
 const migrations: readonly Migration[] = [
   {
@@ -319,10 +319,26 @@ export class WebhookStore {
     this.#sql.exec(query, now, webhook);
   }
 
-  /** Queues a notice once more. @returns false if it is not kept any more. */
-  replay(webhook: string, id: string, now: number): boolean {
-    const query = `UPDATE message SET state = 'pending', attempts = 0, next_at = ? WHERE webhook = ? AND id = ? RETURNING seq`;
-    return this.#sql.exec(query, now, webhook, id).toArray().length > 0;
+  /**
+   * Queues a notice once more. If the receiver keeps alarms, the later notices about the same alarm follow it: otherwise
+   * it would reopen a resolved alarm, or resolve a current one.
+   * @returns false if the notice is not kept any more.
+   */
+  replay(webhook: Subscription, id: string, now: number): boolean {
+    const rows = select<Pick<MessageRow, 'id' | 'notice'>>(
+      this.#sql,
+      `SELECT id, notice FROM message WHERE webhook = ? AND seq >= (SELECT seq FROM message WHERE id = ?) ORDER BY seq`,
+      webhook.id,
+      id,
+    );
+    const [first] = rows;
+    if (first?.id !== id) return false;
+    const subject = ({ notice }: typeof first) => subjectOf(JSON.parse(notice) as Notice);
+    const replayed = FORMATS[webhook.format].keepsAlarms
+      ? rows.filter((row) => subject(row) === subject(first))
+      : [first];
+    for (const row of replayed) this.settle(webhook.id, row.id, 'pending', 0, now);
+    return true;
   }
 
   record(webhook: string, delivery: Delivery): void {

@@ -31,7 +31,7 @@ export function Receivers({ view, webhooks, onChange }: Props) {
 }
 
 function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook: Webhook; onChange: () => void }) {
-  const { id, url, state, reason, last, pending, nextAttemptAt, format, sendsAs = format } = webhook;
+  const { id, url, state, reason, warning, last, pending, nextAttemptAt, format, sendsAs = format } = webhook;
   const [result, setResult] = useState<string | undefined>();
   const [isOpen, open] = useState(false);
   const [isRemoving, remove] = useState(false);
@@ -64,6 +64,7 @@ function Receiver({ view: { status }, webhook, onChange }: { view: View; webhook
           )}
         </span>
         {state === 'disabled' ? <span class="line warn">Disabled: {reason}</span> : null}
+        {warning === undefined ? null : <span class="line warn">{warning}</span>}
         {pending === 0 ? null : (
           <span class="line">
             {count(pending, 'alert')} waiting
