@@ -32,7 +32,7 @@ export const SLOW: Tier = {
     'test/{deploy,monitoring}.test.ts',
     'test/situations/{incidents,situations}.test.ts',
     'node-agent/resources/{mount/mount,vip/vip}.test.ts',
-    'worker/webhooks/deferred.test.ts',
+    'worker/webhooks/{alertmanager,deferred}.test.ts',
     'worker/cluster/incident-records.test.ts',
     'worker/decide/instances/{chained-replication,documents}.test.ts',
     'worker/decide/forecast/forecast.test.ts',

@@ -74,7 +74,7 @@ export class Prometheus {
     const started = spawn('prometheus', [...options, '--web.listen-address=127.0.0.1:0'], {
       stdio: ['ignore', 'ignore', 'pipe'],
     });
-    return new Prometheus(started, target, folder, `http://${await toldAddress(started.stderr)}`);
+    return new Prometheus(started, target, folder, `http://${await loggedAddress(started.stderr)}`);
   }
 
   /** Waits until the expression gives something. */
@@ -112,8 +112,8 @@ export class Prometheus {
   }
 }
 
-/** Where it listens, by its log, which is read on so that it never waits for that. */
-async function toldAddress(log: Readable): Promise<string> {
+/** The address that Prometheus or Alertmanager listens on. Keeps reading the log, so that the server never blocks. */
+export async function loggedAddress(log: Readable): Promise<string> {
   let said = '';
   const address = new Promise<string>((found, failed) => {
     log.setEncoding('utf8').on('data', (text: string) => {
@@ -121,9 +121,9 @@ async function toldAddress(log: Readable): Promise<string> {
       const [, told] = /"Listening on".* address=(\S+)\n/.exec(said) ?? [];
       if (told !== undefined) found(told);
     });
-    log.on('end', () => failed(new Error(`Prometheus ended: ${said}`)));
+    log.on('end', () => failed(new Error(`the server exited: ${said}`)));
   });
-  return await within(address, { deadlineMs: DEADLINE_MS, what: 'Prometheus to listen' });
+  return await within(address, { deadlineMs: DEADLINE_MS, what: 'the server to listen' });
 }
 
 async function listening(server: Server): Promise<string> {

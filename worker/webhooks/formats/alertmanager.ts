@@ -15,6 +15,11 @@ const STANDS_MS = 365 * 24 * HOUR_MS;
 const POINT_MS = 24 * HOUR_MS;
 /** The expiry for finished failovers and tests. It exceeds `group_interval`, so that a notification is sent first. */
 const SHORT_MS = HOUR_MS / 4;
+/**
+ * Resolutions are backdated by this much. When Alertmanager merges two alerts, it keeps the later `endsAt` unless the new
+ * one has passed by its own clock (`Alert.Merge`).
+ */
+const MAX_CLOCK_SKEW_MS = 5 * 60_000;
 
 const NAMES: Readonly<Record<string, string>> = {
   incident: 'HoldfastFailover',
@@ -61,19 +66,22 @@ export const alertmanager: Format = {
     const begins = {
       labels: { ...labels, severity: present },
       ...common,
-      startsAt: notice.at,
+      // Alertmanager rejects an alert that starts after its end.
+      startsAt: new Date(Math.min(Date.parse(notice.at), now)).toISOString(),
       endsAt: new Date(now + lastsMs(notice)).toISOString(),
     };
     const ends = (severity: string) => ({
       labels: { ...labels, severity },
       ...common,
-      endsAt: new Date(now).toISOString(),
+      endsAt: new Date(now - MAX_CLOCK_SKEW_MS).toISOString(),
     });
     // Severity is a label, for routing. One subject may therefore have an alert of each severity.
     if (endsAlarm(notice.kind)) return [ends('critical'), ends('warning')];
     return notice.kind === 'group.degraded' && present === 'warning' ? [ends('critical'), begins] : [begins];
   },
   keepsAlarms: true,
+  needsResolutions: true,
+  maxClockSkewMs: MAX_CLOCK_SKEW_MS,
   key: CREDENTIALS,
   endpoint: (url) => {
     const base = url.pathname.replace(/\/+$/, '');
