@@ -3,6 +3,7 @@ import type { Reason, RefusalReason } from '../schemas/api/decisions.ts';
 import { stateText } from '../schemas/phrases.ts';
 import { refusalCode } from './legacy/reasons.ts';
 import { restoredText } from './restored.ts';
+import { joinRich, plainText, type RichText, rich } from './spans.ts';
 
 /** The group and node of a reason, for the commands in its text. */
 interface About {
@@ -15,19 +16,19 @@ interface About {
 function refusalReasonText(
   reason: RefusalReason,
   { group = 'the group', node, brief }: About,
-  command: string,
-): string {
+  command: RichText,
+): RichText {
   const { resource, detail, holder, since } = reason;
   switch (refusalCode(reason)) {
     case 'orphan': {
       const still = `still has ${resource} of ${group} without a lease`;
       if (node !== holder) return `has to wait for ${holder}, which ${still}`;
-      return `${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
+      return rich`${still} (${detail}); stop it there; or switch ${holder} off, and \`holdfast confirm-dead ${holder}\``;
     }
     case 'abstains-rejoined':
-      return `abstains, as ${detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
+      return rich`abstains, as ${detail}, and has joined again: if the machine that ran the group is off or has rebooted, ${command}`;
     case 'abstains':
-      return `abstains, as ${detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
+      return rich`abstains, as ${detail}: boot ${reason.abstains}, or, if it is off, ${command}`;
     case 'not-promotable':
       return `cannot be promoted: ${detail}`;
     case 'needs-unknown':
@@ -35,8 +36,8 @@ function refusalReasonText(
     case 'need-unmet':
     case 'not-leader':
     case 'companion-down':
-      if (brief) return `does not meet \`${resource}\``;
-      return `does not meet \`${resource}\`${since === undefined ? '' : ` since ${since}`}: ${detail}`;
+      if (brief) return rich`does not meet \`${resource}\``;
+      return rich`does not meet \`${resource}\`${since === undefined ? '' : ` since ${since}`}: ${detail}`;
     case 'node-unavailable':
       return `could start nothing: ${detail}`;
     case 'resource-unavailable':
@@ -49,14 +50,19 @@ function refusalReasonText(
 }
 
 /** C6: explains why a group stays blocked if its dead owner had not confirmed the lease. */
-export function unconfirmedText(voters: readonly string[], earlierOwners: readonly string[]): string {
+export function unconfirmedText(voters: readonly string[], earlierOwners: readonly string[]): RichText {
   const earlier = earlierOwners.length === 0 ? 'an earlier owner' : earlierOwners.join(' or ');
-  const proofs = earlierOwners.map((node) => `\`holdfast confirm-dead ${node}\``).join(' and ');
+  const proofs = earlierOwners.map((node) => rich`\`holdfast confirm-dead ${node}\``);
   const remedies = [
     ...(voters.length === 0 ? [] : [`only ${voters.join(' or ')} may take over`]),
-    ...(proofs === '' ? [] : [`${proofs}, if the machine that ran the group is off, frees it for any node`]),
+    ...(proofs.length === 0
+      ? []
+      : [rich`${joinRich(proofs, ' and ')}, if the machine that ran the group is off, frees it for any node`]),
   ];
-  return [`the last owner had not confirmed its lease, so ${earlier} may still run the group`, ...remedies].join('; ');
+  return joinRich(
+    [`the last owner had not confirmed its lease, so ${earlier} may still run the group`, ...remedies],
+    '; ',
+  );
 }
 
 /** @returns the command that removes the reason, or undefined if no single command does. */
@@ -96,12 +102,15 @@ export function fixCommand(reason: Reason, { group = 'GROUP', node = 'NODE' }: A
 }
 
 /** @returns the predicate of a sentence about the node: `is drained`. */
-export function reasonText(reason: Reason, about: About = {}): string {
+export const reasonText = (reason: Reason, about: About = {}): string => plainText(richReason(reason, about));
+
+/** Like {@link reasonText}, with commands and keys marked as code. */
+export function richReason(reason: Reason, about: About): RichText {
   const { group = 'GROUP', brief } = about;
-  const command = `\`${fixCommand(reason, about)}\``;
+  const command = rich`\`${fixCommand(reason, about)}\``;
   switch (reason.rule) {
     case 'not-listed':
-      return 'is not in the group’s `on` list';
+      return rich`is not in the group’s \`on\` list`;
     case 'not-joined':
       return 'is named in the configuration, but has not joined';
     case 'removed':
@@ -122,7 +131,7 @@ export function reasonText(reason: Reason, about: About = {}): string {
       return refusalReasonText(reason, about, command);
     case 'failed-here':
       if (brief) return `failed to run ${reason.resource} at ${reason.since}`;
-      return `failed to run ${reason.resource} at ${reason.since}: ${reason.detail}; it tries again ${reason.until === undefined ? '' : `at ${reason.until}, or at once `}after ${command}`;
+      return rich`failed to run ${reason.resource} at ${reason.since}: ${reason.detail}; it tries again ${reason.until === undefined ? '' : `at ${reason.until}, or at once `}after ${command}`;
     case 'quarantine':
       return `restarted; may activate in ${(reason.remainingMs / 1000).toFixed(1)} s`;
     case 'outdated-config':
@@ -130,11 +139,11 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'declared-dead':
       return `was declared dead ${reason.since} and has not restarted since`;
     case 'maintenance':
-      return `${reason.node === undefined ? '' : `${reason.node}, which has it, `}is in maintenance until ${reason.until} (${reason.detail}); ${command} ends it`;
+      return rich`${reason.node === undefined ? '' : `${reason.node}, which has it, `}is in maintenance until ${reason.until} (${reason.detail}); ${command} ends it`;
     case 'leaving':
       return 'is shutting down';
     case 'no-watchdog':
-      return `has no watchdog${reason.has === 'sysrq' ? ', only a reset by sysrq' : ''}, and ${group} starts only on nodes that have one (\`fence\`, or a disk that is shared)`;
+      return rich`has no watchdog${reason.has === 'sysrq' ? ', only a reset by sysrq' : ''}, and ${group} starts only on nodes that have one (\`fence\`, or a disk that is shared)`;
     case 'fuse-unfit':
       return `cannot use its configured watchdog, so it starts nothing: ${reason.detail}`;
     case 'not-with':
@@ -145,13 +154,13 @@ export function reasonText(reason: Reason, about: About = {}): string {
       if (reason.givesWay === undefined) return `runs ${reason.group}, from which it is kept apart`;
       return `${reason.givesWay === 'runs' ? 'runs' : 'is about to run'} ${reason.group}, to which it gives way`;
     case 'manual-failover':
-      return `takes it only by ${command} (failover: manual)`;
+      return rich`takes it only by ${command} (failover: manual)`;
     case 'not-voter':
       if (reason.earlierOwners !== undefined)
-        return `has to wait: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
+        return rich`has to wait: ${unconfirmedText(reason.voters, reason.earlierOwners)}`;
       return reason.voters.length === 0
-        ? 'was not a voter at the owner’s last report, nor was any machine that is here now: `holdfast confirm-dead` of the owner, if the machine that ran the group is off, frees it'
-        : `was not a voter at the owner’s last report (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
+        ? rich`was not a voter at the owner’s last report, nor was any machine that is here now: \`holdfast confirm-dead\` of the owner, if the machine that ran the group is off, frees it`
+        : rich`was not a voter at the owner’s last report (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
     case 'promised':
       return `has promised ${reason.owner}, which still runs the group, not to take over epoch ${reason.epoch}; it takes over when the owner stops asking`;
     case 'lives-on-promises':
@@ -161,9 +170,9 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'copy-unfit':
       return `has no complete replica: ${reason.resource} is ${reason.disk} here${reason.detail === undefined ? '' : `; ${reason.detail}`}`;
     case 'copy-behind':
-      return `may lack writes: ${reason.owner}, which wrote last, had it as ${reason.connection}, ${reason.disk} for ${reason.resource}; when it has caught up it may take the group, or by ${command}`;
+      return rich`may lack writes: ${reason.owner}, which wrote last, had it as ${reason.connection}, ${reason.disk} for ${reason.resource}; when it has caught up it may take the group, or by ${command}`;
     case 'split-brain':
-      return `its replica of ${reason.resource} and that of ${reason.other} have diverged (split brain): ${reason.detail}; choose whose writes are lost, on that node: ${command}`;
+      return rich`its replica of ${reason.resource} and that of ${reason.other} have diverged (split brain): ${reason.detail}; choose whose writes are lost, on that node: ${command}`;
     case 'copy':
       return `${reason.resource} is ${reason.disk} here, ${reason.replicas} of its peers connected and UpToDate`;
     case 'prefer':
@@ -176,13 +185,13 @@ export function reasonText(reason: Reason, about: About = {}): string {
       if (reason.unmetBy !== undefined) return `takes it from ${reason.unmetBy}, which does not meet its needs`;
       return `an operator moves it here (${reason.operation})`;
     case 'preference':
-      return `number ${reason.position} of the \`on\` list`;
+      return rich`number ${reason.position} of the \`on\` list`;
     case 'group-stopped':
-      return `the group is stopped by an operator; ${command} starts it`;
+      return rich`the group is stopped by an operator; ${command} starts it`;
     case 'group-paused':
-      return `the group is paused until ${reason.until} (${reason.detail}); ${command} ends it`;
+      return rich`the group is paused until ${reason.until} (${reason.detail}); ${command} ends it`;
     case 'group-halted':
-      return `${reason.resource} failed on ${reason.node} (${reason.since})${brief ? '' : `: ${reason.detail}`}; its failure policy waits for an operator: ${command} starts it again`;
+      return rich`${reason.resource} failed on ${reason.node} (${reason.since})${brief ? '' : `: ${reason.detail}`}; its failure policy waits for an operator: ${command} starts it again`;
     case 'waits-for':
       return `waits for ${reason.group}, which ${stateText(reason.state)}${reason.detail === undefined ? '' : ` (${reason.detail})`}`;
     case 'group-removed':
@@ -198,9 +207,9 @@ export function reasonText(reason: Reason, about: About = {}): string {
     case 'better-candidate':
       return reason.runs === undefined
         ? `${reason.node} ranks higher`
-        : `${reason.runs.join(', ')} of it runs on ${reason.node} already, which ${reason.detail ?? 'cannot take it'}; fix that, and it is adopted in place, or stop it there; \`holdfast move ${group} --to NODE\` starts it elsewhere all the same, and then it is stopped on ${reason.node}`;
+        : rich`${reason.runs.join(', ')} of it runs on ${reason.node} already, which ${reason.detail ?? 'cannot take it'}; fix that, and it is adopted in place, or stop it there; \`holdfast move ${group} --to NODE\` starts it elsewhere all the same, and then it is stopped on ${reason.node}`;
     case 'restored':
-      return `${restoredText(reason)}, or ${command}`;
+      return rich`${restoredText(reason)}, or ${command}`;
     case 'instance-new':
       if (reason.looking === true)
         return `${reason.waitingFor.join(', ')} may run it already and has not probed it yet; waiting for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;

@@ -3,13 +3,14 @@ import type { Why } from '../schemas/api/api.ts';
 import type { Candidate, Reason, RefusalReason } from '../schemas/api/decisions.ts';
 import { refusalCode } from './legacy/reasons.ts';
 import { fixCommand, unconfirmedText } from './reasons.ts';
+import { plainText, type RichText, rich } from './spans.ts';
 
 /** @returns a line for each unmet condition; none if the node runs the group or is its successor. */
-export function whatWouldChange(why: Why, node: string): string[] {
+export function whatWouldChange(why: Why, node: string): RichText[] {
   const mine = why.candidates.find((candidate) => candidate.node === node);
   if (mine === undefined || why.owner === node) return [];
-  const against = new Set(mine.reasons.flatMap((reason) => remedy(reason, why.group, node) ?? []));
-  if (against.size > 0) return [...against];
+  const against = mine.reasons.map((reason) => remedy(reason, why.group, node)).filter((text) => text !== undefined);
+  if (against.length > 0) return [...new Map(against.map((text) => [plainText(text), text])).values()];
   const best = why.candidates.find((candidate) => candidate.chosen && candidate.node !== node);
   return best === undefined || !mine.eligible ? [] : [outranked(mine, best, why)];
 }
@@ -17,7 +18,7 @@ export function whatWouldChange(why: Why, node: string): string[] {
 const isFor = ({ reasons }: Candidate, near: string) =>
   reasons.some((one) => one.rule === 'prefer' && one.near === near);
 
-function outranked(mine: Candidate, best: Candidate, why: Why): string {
+function outranked(mine: Candidate, best: Candidate, why: Why): RichText {
   const scores =
     mine.score === undefined || best.score === undefined
       ? `${best.node} ranks higher`
@@ -25,20 +26,20 @@ function outranked(mine: Candidate, best: Candidate, why: Why): string {
   const near = best.reasons.flatMap((reason) =>
     reason.rule === 'prefer' && reason.near !== undefined && !isFor(mine, reason.near) ? [reason.entry] : [],
   );
-  if (why.owner !== null) return `${scores}; \`holdfast move ${why.group} --to ${mine.node}\` moves it here`;
-  if (near.length > 0) return `${scores}: it is ${near.join(' and ')} (\`near\`)`;
-  return `${scores}; an earlier place in \`on\` or \`prefer\` changes that`;
+  if (why.owner !== null) return rich`${scores}; \`holdfast move ${why.group} --to ${mine.node}\` moves it here`;
+  if (near.length > 0) return rich`${scores}: it is ${near.join(' and ')} (\`near\`)`;
+  return rich`${scores}; an earlier place in \`on\` or \`prefer\` changes that`;
 }
 
 /** @returns undefined for reasons that are not against the node. */
-function remedy(reason: Reason, group: string, node: string): string | undefined {
-  const command = `\`${fixCommand(reason, { group, node })}\``;
+function remedy(reason: Reason, group: string, node: string): RichText | undefined {
+  const command = rich`\`${fixCommand(reason, { group, node })}\``;
   switch (reason.rule) {
     case 'not-listed':
-      return `${node} has to be in the group’s \`on\` list`;
+      return rich`${node} has to be in the group’s \`on\` list`;
     case 'not-joined':
     case 'removed':
-      return `it has to join: ${command}`;
+      return rich`it has to join: ${command}`;
     case 'standby':
     case 'maintenance':
     case 'manual-failover':
@@ -59,21 +60,21 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
     case 'refuses':
       return refusalRemedy(reason, command);
     case 'failed-here':
-      return `when ${reason.resource} is repaired: ${command}${reason.until === undefined ? '' : `, or by itself ${reason.until}`}`;
+      return rich`when ${reason.resource} is repaired: ${command}${reason.until === undefined ? '' : `, or by itself ${reason.until}`}`;
     case 'no-watchdog':
-      return `it has to have a watchdog: on ${node}, \`--reset=watchdog\` in reset.env of its state directory, with \`holdfast doctor\` to list the available ones; or, for a disk that is shared, \`acceptRisk\` in the document`;
+      return rich`it has to have a watchdog: on ${node}, \`--reset=watchdog\` in reset.env of its state directory, with \`holdfast doctor\` to list the available ones; or, for a disk that is shared, \`acceptRisk\` in the document`;
     case 'fuse-unfit':
-      return `its watchdog has to fit the lease, or be disabled there (\`--reset=none\`): \`holdfast doctor\` on ${node}`;
+      return rich`its watchdog has to fit the lease, or be disabled there (\`--reset=none\`): \`holdfast doctor\` on ${node}`;
     case 'not-with':
       return reason.owner === null
         ? `${reason.group} has to run here`
-        : `${reason.group} has to come here, this group follows: ${command}`;
+        : rich`${reason.group} has to come here, this group follows: ${command}`;
     case 'not-apart':
       if (reason.givesWay === 'comes') return `${reason.group} has to go to another node: it chooses first`;
-      return `${reason.group} has to leave: ${command}`;
+      return rich`${reason.group} has to leave: ${command}`;
     case 'not-voter':
       if (reason.earlierOwners !== undefined) return unconfirmedText(reason.voters, reason.earlierOwners);
-      return 'its owner has to report again, or an operator has to confirm that it is off: `holdfast confirm-dead OWNER`';
+      return rich`its owner has to report again, or an operator has to confirm that it is off: \`holdfast confirm-dead OWNER\``;
     case 'promised':
       return `${reason.owner} has to stop asking for its promise: when it is down, or the coordinator orders it to release the group`;
     case 'lives-on-promises':
@@ -81,13 +82,13 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
     case 'owner-let-lapse':
       return 'it has to renew its lease again, or another node takes over';
     case 'copy-unknown':
-      return `its agent has to report the state of ${reason.resource}; \`holdfast doctor\` on the node says what DRBD lacks there`;
+      return rich`its agent has to report the state of ${reason.resource}; \`holdfast doctor\` on the node says what DRBD lacks there`;
     case 'copy-unfit':
-      return `${reason.resource} has to be UpToDate there: \`drbdadm status\` on the node`;
+      return rich`${reason.resource} has to be UpToDate there: \`drbdadm status\` on the node`;
     case 'copy-behind':
-      return `${reason.resource} has to be connected to ${reason.owner} and UpToDate there; or, giving up what may be missing, ${command}`;
+      return rich`${reason.resource} has to be connected to ${reason.owner} and UpToDate there; or, giving up what may be missing, ${command}`;
     case 'split-brain':
-      return `somebody has to choose whose writes are lost, on that node: ${command}`;
+      return rich`somebody has to choose whose writes are lost, on that node: ${command}`;
     case 'copy':
     case 'owner':
     case 'target':
@@ -109,14 +110,14 @@ function remedy(reason: Reason, group: string, node: string): string | undefined
   }
 }
 
-function refusalRemedy(reason: RefusalReason, command: string): string {
+function refusalRemedy(reason: RefusalReason, command: RichText): RichText {
   switch (refusalCode(reason)) {
     case 'orphan':
-      return `${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
+      return rich`${reason.resource} has to be gone from ${reason.holder}: stop it there; or switch that node off, and \`holdfast confirm-dead ${reason.holder}\``;
     case 'abstains-rejoined':
-      return `the machine that ran the group has to be off or rebooted; then ${command}`;
+      return rich`the machine that ran the group has to be off or rebooted; then ${command}`;
     case 'abstains':
-      return `${reason.abstains} has to report again; or, if it is off, ${command}`;
+      return rich`${reason.abstains} has to report again; or, if it is off, ${command}`;
     case 'not-promotable':
       return 'its instance has to run, and to catch up with the promoted one';
     case 'needs-unknown':
@@ -124,7 +125,7 @@ function refusalRemedy(reason: RefusalReason, command: string): string {
     case 'need-unmet':
     case 'not-leader':
     case 'companion-down':
-      return `\`${reason.resource}\` has to pass there: ${reason.detail}`;
+      return rich`\`${reason.resource}\` has to pass there: ${reason.detail}`;
     case 'node-unavailable':
       return 'that has to be repaired there; the node detects it within seconds';
     case 'resource-unavailable':
@@ -132,6 +133,6 @@ function refusalRemedy(reason: RefusalReason, command: string): string {
     case 'reset-unsupported':
     case 'agent-too-old':
     case 'no-lease-needed':
-      return `its administrator has to allow or repair ${reason.resource} there, \`holdfast doctor\` says how; it is checked again every ten seconds`;
+      return rich`its administrator has to allow or repair ${reason.resource} there, \`holdfast doctor\` says how; it is checked again every ten seconds`;
   }
 }

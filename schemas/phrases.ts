@@ -32,3 +32,8 @@ export const because = (reason: string | undefined) => (reason === undefined ? '
 export function withTimestamps(text: string, format: (at: string) => string): string {
   return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, format);
 }
+
+/** @returns the value as one word of a POSIX shell; quoted where it has to be, such as `'srv-my\x2ddata.mount'`. */
+export function shellWord(value: string): string {
+  return /^[A-Za-z0-9_.,:/=@%+-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
+}

@@ -35,7 +35,7 @@ function printScheduled(setting: Setting, operation: Operation, sent: object): v
   const when = `${momentText(at, io)}, in ${formatElapsed(at - Date.parse(operation.startedAt))}`;
   printOperation(setting, sent, `${title(operation)}: scheduled for ${when} (${operation.id})`);
   const warning = scheduleWarningOf(operation);
-  if (warning !== undefined) io.note(`warning: ${warning}`);
+  if (warning !== undefined) io.note(`warning: ${oneLine(warning)}`);
   io.note(`to cancel it: holdfast op cancel ${operation.id}`);
 }
 
@@ -50,7 +50,7 @@ async function follow(setting: Setting, first: ApiResponse<Operation>, waitMs: n
   let { value: operation, sent } = first;
   let shown = '';
   while (operation.state === 'running') {
-    const line = `${title(operation)}: still running: ${operation.progress}`;
+    const line = `${title(operation)}: still running: ${oneLine(operation.progress)}`;
     if (line !== shown) io.note(line);
     shown = line;
     const left = until - io.now();
@@ -64,10 +64,11 @@ async function follow(setting: Setting, first: ApiResponse<Operation>, waitMs: n
     return;
   }
   const succeeded = operation.state === 'succeeded';
-  if (setting.json || succeeded) printOperation(setting, sent, `${title(operation)}: done: ${operation.progress}`);
+  if (setting.json || succeeded)
+    printOperation(setting, sent, `${title(operation)}: done: ${oneLine(operation.progress)}`);
   if (succeeded) return;
   const how = operation.state === 'failed' ? 'failed' : 'was cancelled';
-  throw new CliError(EXIT.refused, `${title(operation)} ${how}: ${operation.progress}`, {
+  throw new CliError(EXIT.refused, `${title(operation)} ${how}: ${oneLine(operation.progress)}`, {
     next: operation.group === null ? 'holdfast status' : `holdfast why ${operation.group}`,
   });
 }
@@ -76,7 +77,7 @@ async function follow(setting: Setting, first: ApiResponse<Operation>, waitMs: n
 function printDrill(setting: Setting, operation: Operation, drill: Drilled, sent: object): void {
   const { io } = setting;
   const isCancelled = operation.state === 'cancelled';
-  printOperation(setting, sent, isCancelled ? `drill: ${operation.progress}` : drillText(drill, io));
+  printOperation(setting, sent, isCancelled ? `drill: ${oneLine(operation.progress)}` : drillText(drill, io));
   if (wouldStop(drill).length > 0) io.exit.code = EXIT.wouldBeDown;
   else if (operation.state !== 'succeeded') io.exit.code = EXIT.refused;
 }
@@ -102,7 +103,7 @@ async function poll({ call }: Setting, operation: Operation, leftMs: number): Pr
 }
 
 function stillRunning(operation: Operation, waitMs: number): CliError {
-  const what = `${title(operation)} is still running after ${waitMs / 1_000} s: ${operation.progress}`;
+  const what = `${title(operation)} is still running after ${waitMs / 1_000} s: ${oneLine(operation.progress)}`;
   return new CliError(EXIT.timedOut, what, {
     lines: operation.group === null ? [] : [`-> holdfast why ${operation.group}`],
     next: `the operation continues: holdfast op wait ${operation.id}`,
@@ -134,7 +135,7 @@ function operationText(operation: Operation, io: Setting['io']): string {
   const { drill, roundTrip } = operation;
   const report = drill ? drillText(drill, io) : roundTrip?.home == null ? '' : roundTripText(operation, roundTrip, io);
   const findings = report === '' || operation.state === 'running' ? '' : `\n${report}`;
-  return `${title(operation)} (${operation.id}): ${stateText(operation)}: ${operation.progress}\nstarted ${operation.startedAt}${ended}${findings}`;
+  return `${title(operation)} (${operation.id}): ${stateText(operation)}: ${oneLine(operation.progress)}\nstarted ${operation.startedAt}${ended}${findings}`;
 }
 
 async function waitFor(setting: Setting, id: string, { wait }: { readonly wait: string }): Promise<void> {
@@ -145,7 +146,7 @@ async function waitFor(setting: Setting, id: string, { wait }: { readonly wait: 
 
 async function cancelOperation(setting: Setting, id: string): Promise<void> {
   const { value, sent } = await setting.call('cancelOperation', { params: { operation: id } });
-  printOperation(setting, sent, `${title(value)}: cancelled: ${value.progress}`);
+  printOperation(setting, sent, `${title(value)}: cancelled: ${oneLine(value.progress)}`);
 }
 
 export const registerOperation: Register = (program, action) => {

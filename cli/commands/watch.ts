@@ -104,7 +104,7 @@ function nodeSummary(node: Status['nodes'][string]): string {
   const maintenanceText =
     maintenance === undefined ? '' : `, in maintenance until ${maintenance.until} (${oneLine(maintenance.reason)})`;
   const state = node.silent === true ? 'silent' : node.state;
-  return `${state}${node.note === undefined ? '' : ` (${node.note})`}${maintenanceText}`;
+  return `${state}${node.note === undefined ? '' : ` (${oneLine(node.note)})`}${maintenanceText}`;
 }
 
 /** The status without the times that always change. */

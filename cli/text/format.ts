@@ -2,11 +2,12 @@
 import { stripVTControlCharacters } from 'node:util';
 import { formatElapsed } from '../../schemas/duration.ts';
 
+const withoutBreaks = (text: string) => text.replaceAll(/\s*[\r\n\u2028\u2029]\s*/g, ' ');
 const width = (text: string) => stripVTControlCharacters(text).length;
 
-/** Aligned columns, two spaces apart, the header first; no line ends in a space. */
+/** Aligned columns, two spaces apart, the header first. A row is one line, and does not end in a space. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lines = [header, ...rows];
+  const lines = [header, ...rows].map((line) => line.map(withoutBreaks));
   const widths = header.map((_, column) => Math.max(...lines.map((line) => width(line[column] ?? ''))));
   return lines
     .map((line) =>
@@ -23,11 +24,11 @@ export const took = (ms: number): string => (ms < 100 ? `${ms}ms` : formatElapse
 
 /** Control characters except line breaks and tabs, and marks of writing direction, which can change how a line reads. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern has to match control characters
-const CONTROLS = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
+const CONTROLS = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
 
 /** Text from another machine on one line, without control characters. */
 export function oneLine(text: string): string {
-  return printable(text.replaceAll(/\s*[\r\n]+\s*/g, ' ')).replaceAll('\t', '?');
+  return printable(withoutBreaks(text)).replaceAll('\t', '?');
 }
 
 /** Text of several lines from another machine, without control characters. */

@@ -5,6 +5,7 @@ import { onText } from '../../messages/place.ts';
 import { briefReason, showsDetail } from '../../messages/reason-parts.ts';
 import { reasonLines, reasonText } from '../../messages/reasons.ts';
 import { whatWouldChange } from '../../messages/remedies.ts';
+import { plainText } from '../../messages/spans.ts';
 import { serviceOf } from '../../messages/takeover.ts';
 import type { Why } from '../../schemas/api/api.ts';
 import type { Candidate, Decision, Reason } from '../../schemas/api/decisions.ts';
@@ -22,7 +23,7 @@ export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'
   const parts = [headline({ ...why, reason: briefReason(why, why.group, candidates) }, io), nodes];
   if (everywhere !== undefined) return parts.join('\n\n');
   if (only !== undefined) {
-    const changes = whatWouldChange(why, only);
+    const changes = whatWouldChange(why, only).map(plainText).map(oneLine);
     if (changes.length > 0) parts.push(`For ${only} to be chosen:\n${changes.map((text) => `  ${text}`).join('\n')}`);
   }
   if (only === undefined && why.lastGrant !== null) parts.push(lastGrantText(why.lastGrant, candidates));

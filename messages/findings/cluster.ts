@@ -1,5 +1,6 @@
 /** Findings about the coordinator and the cluster as a whole. */
 import { formatElapsed } from '../../schemas/duration.ts';
+import { shellWord } from '../../schemas/phrases.ts';
 import { awaitsOnlyDocument, restoredText, restoredTitle, restoredWaitsFor } from '../restored.ts';
 import { exceedsWording } from '../usage.ts';
 import { placesOf, placeWording } from '../warnings.ts';
@@ -77,7 +78,7 @@ export const CLUSTER_FINDINGS = {
     text: ({ host, behindMs }) => ({
       title: `the standby coordinator at ${host} has copied nothing for ${formatElapsed(behindMs)}, and would take over with data as old as that`,
       fix: {
-        advice: `read its log: journalctl -u holdfast-coordinator, on ${host}; if the standby is permanently gone: holdfast coordinator forget-standby ${host}`,
+        advice: `read its log: journalctl -u holdfast-coordinator, on ${host}; if the standby is permanently gone: holdfast coordinator forget-standby ${shellWord(host)}`,
       },
     }),
     summary: 'a standby coordinator is silent',

@@ -1,6 +1,7 @@
 /** The agent's interface to processes, /proc, the kernel and systemd. */
 
 export { parseJson } from '../../schemas/json.ts';
+export { shellWord } from '../../schemas/phrases.ts';
 export { LEASE_METRIC } from './address-monitor.ts';
 export {
   Addresses,
@@ -64,7 +65,7 @@ export { type RunResult, run } from './process.ts';
 export { type LivingProcess, livingProcesses, processIdentity } from './processes.ts';
 export type { AddressRouting, RoutingEntry } from './routing.ts';
 export { journalReads, notifyServiceManager } from './service-manager.ts';
-export { SCRIPT_ENVIRONMENT, shellWord } from './shell.ts';
+export { SCRIPT_ENVIRONMENT } from './shell.ts';
 export { controlGroupOf, type Supervision, Systemd } from './systemd.ts';
 export { aborted, anySignal, type Clock, pause, systemClock, type Timer } from './timers.ts';
 export { agentFor, handshakeWith, PIN_MISMATCH, withSystemAuthorities } from './tls-trust.ts';

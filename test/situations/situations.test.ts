@@ -4,8 +4,12 @@
  * A new situation is a row in failovers.ts or services.ts: what happens to a cluster in which alice runs `db` and bob
  * could, and how that is described.
  */
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
+import { changes } from '../../cli/commands/watch.ts';
+import { incidentTable, incidentText } from '../../cli/text/incident.ts';
+import { checkText, groupText, statusText } from '../../cli/text/status.ts';
+import { whyText } from '../../cli/text/why.ts';
 import type { Service } from '../../messages/takeover.ts';
 import { RELEASES, releaseUnavailable } from '../lab/product/released.ts';
 import { released, sent } from '../released.ts';
@@ -46,6 +50,7 @@ for (const [name, wanted] of Object.entries(SITUATIONS))
     if (wanted.page !== undefined) matchAll('page', found.page, wanted.page);
     if (wanted.next !== undefined) equal(found.next, wanted.next);
     agree(cluster, found);
+    keepsLines(cluster);
   });
 
 const releases = RELEASES.map((release) => ({ release, skip: releaseUnavailable(release) ?? false }));
@@ -73,6 +78,27 @@ for (const [name, situation] of Object.entries(SITUATIONS)) {
         match(incidentText.incidentText(story), new RegExp(`^${id} `));
       }
     });
+}
+
+const FREE_TEXT = ['reason', 'detail', 'note', 'error', 'heldUp', 'text', 'summary', 'agentVersion'];
+
+/** A line break in a reason or in a resource's output must not start a line in the terminal. */
+function keepsLines(cluster: Cluster): void {
+  const stories = cluster.incidents.map(({ id }) => cluster.answerOn(id));
+  const broken = JSON.parse(JSON.stringify({ ...cluster.answers, stories }), (key, value) =>
+    FREE_TEXT.includes(key) && typeof value === 'string' ? `${value}\nSECOND` : value,
+  );
+  const { status, why } = broken;
+  const texts = [
+    statusText(status, plain),
+    checkText(status).line,
+    groupText(cluster.asked, status.groups[cluster.asked], status.at, plain),
+    ...changes(undefined, status),
+    ...[undefined, 'alice', 'bob'].map((node) => whyText(why, node, plain)),
+    incidentTable(broken.incidents.incidents),
+    ...broken.stories.map(incidentText),
+  ];
+  for (const text of texts) doesNotMatch(text, /^SECOND/m);
 }
 
 const NOT_SERVED: readonly Service[] = ['unheard', 'down', 'changing'];

@@ -1,7 +1,7 @@
 /** The files of the dashboard, and its first page without JavaScript, as a browser asks for them. */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
+import { ADMIN_TOKEN, documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
 
 const coordinator = await startCoordinator();
 after(() => coordinator.close());
@@ -79,4 +79,42 @@ test('/status without a token, or with an invalid one, shows the form again with
   doesNotMatch(await (await post({ cluster: '"><script>', token: '' })).text(), /<script>/);
   // the cookie is good for this page alone
   equal((await get('/v1/clusters/shop/status', { cookie: `holdfast-shop=${token}` })).status, 401);
+});
+
+const ODD = [
+  'my shop',
+  'bücher',
+  'a;b=c',
+  'a\r\nb',
+  '\u0000',
+  '%',
+  '%ff',
+  '"',
+  '..',
+  '💥',
+  'constructor',
+  'x'.repeat(999),
+];
+
+test('/status answers any field, cookie or path with a page', async () => {
+  for (const odd of ODD) {
+    const escaped = encodeURIComponent(odd);
+    const raw = /^[ -~]+$/.test(odd) ? odd : escaped;
+    for (const response of [
+      await post({ cluster: odd, token }),
+      await post({ cluster: 'shop', token: odd }),
+      await fetch(`${coordinator.origin}/status`, { method: 'POST', body: odd }),
+      await get('/status', { cookie: `holdfast-${raw}=1; =; ${raw}` }),
+      await get('/status/shop', { cookie: `holdfast-shop=${raw}` }),
+      await get(`/status/${escaped}`, { cookie: `holdfast-${raw}=${ADMIN_TOKEN}` }),
+    ]) {
+      const text = await response.text();
+      ok(response.status === 303 || /^<!doctype/i.test(text), `${escaped}: ${text}`);
+    }
+  }
+});
+
+test('/status does not repeat a token that was entered as the cluster', async () => {
+  const response = await post({ cluster: token, token: 'shop' });
+  deepEqual([response.status, (await response.text()).includes(token)], [422, false]);
 });

@@ -5,10 +5,13 @@
 import { getCookie } from 'hono/cookie';
 import { html } from 'hono/html';
 import { serialize } from 'hono/utils/cookie';
+import { type RichText, spansOf } from '../../messages/spans.ts';
+import { nameSchema } from '../../schemas/names.ts';
 import { cellOf } from '../dashboard/text/cells.ts';
 import { addressesOf, clock, day, span } from '../dashboard/text/format.ts';
 import { headlineOf } from '../dashboard/text/headline.ts';
 import { beganAt, storyText } from '../dashboard/text/incidents.ts';
+import { readLogIn } from '../dashboard/text/log-in.ts';
 import { needsOf } from '../dashboard/text/needs.ts';
 import type { View } from '../dashboard/view.ts';
 import { holderOf } from './authorise.ts';
@@ -27,16 +30,17 @@ const cookieOf = (cluster: string) => `holdfast-${cluster}`;
 
 export const statusPage = {
   'GET /status': async (c) => {
-    const [known, ...more] = Object.keys(getCookie(c)).filter((name) => name.startsWith(cookieOf('')));
+    const [known, ...more] = Object.keys(getCookie(c))
+      .filter((name) => name.startsWith(cookieOf('')))
+      .flatMap((name) => nameSchema.safeParse(name.slice(cookieOf('').length)).data ?? []);
     if (known === undefined || more.length > 0 || c.req.query('other') !== undefined) return await answer(c, form());
-    return c.redirect(`status/${encodeURIComponent(known.slice(cookieOf('').length))}`, 303);
+    return c.redirect(`status/${known}`, 303);
   },
 
   'POST /status': async (c) => {
     const text = new TextDecoder().decode(await readBytes(c.req.raw, MAX_FORM_BYTES));
-    const fields = new URLSearchParams(text);
-    const [cluster, token] = ['cluster', 'token'].map((name) => (fields.get(name) ?? '').trim());
-    if (!cluster || !token) return await answer(c, form(cluster, 'Cluster and token are both needed.'), 422);
+    const { cluster, token, problem } = readLogIn(new URLSearchParams(text));
+    if (problem !== undefined) return await answer(c, form(cluster, problem), 422);
     const isSecure = new URL(c.req.url).protocol === 'https:' || c.req.header('x-forwarded-proto') === 'https';
     // Without a path, the cookie is scoped to the form's directory, so other sites behind a proxy do not get it.
     const options = { httpOnly: true, sameSite: 'Lax', secure: isSecure } as const;
@@ -53,14 +57,17 @@ export const statusPage = {
       count(c, caller.id);
       return await answer(c, shown(await viewOf(c, caller)));
     } catch (error) {
-      if (!(error instanceof ProblemException) || error.refused.code !== 'unauthorized') throw error;
+      if (!(error instanceof ProblemException) || !['unauthorized', 'cluster-unknown'].includes(error.refused.code))
+        throw error;
+      if (error.refused.code === 'cluster-unknown')
+        return await answer(c, form(cluster, `There is no cluster ${cluster}.`, '../'), 404);
       const detail = `This token is not valid for cluster ${cluster}: unknown, expired or revoked.`;
       return await answer(c, form(cluster, detail, '../'), 401);
     }
   },
 } satisfies Handlers;
 
-async function answer(c: RequestContext, page: Html, status: 200 | 401 | 422 = 200): Promise<Response> {
+async function answer(c: RequestContext, page: Html, status: 200 | 401 | 404 | 422 = 200): Promise<Response> {
   return await c.html(page, status, { 'content-security-policy': PAGE_POLICY });
 }
 
@@ -128,8 +135,8 @@ ${
     ? ''
     : html`<section aria-labelledby="needs"><h2 class="sr" id="needs">Needs attention</h2><ul class="needs">${needs.map(
         (need) =>
-          html`<li class="${need.tone}"><div><h3>${MARKS[need.tone]} ${plain(need.title)}</h3>${need.lines.map(
-            (line) => html`<p>${plain(line)}</p>`,
+          html`<li class="${need.tone}"><div><h3>${MARKS[need.tone]} ${need.title}</h3>${need.lines.map(
+            (line) => html`<p>${richHtml(line)}</p>`,
           )}${need.note.command === undefined ? '' : html`<p><code>${need.note.command}</code></p>`}</div></li>`,
       )}</ul></section>`
 }
@@ -163,5 +170,8 @@ ${
 /** Prevents a line break inside an IPv4 address, which would make 192.0.2.10 read as 192.0.2.1. */
 const unbroken = (address: string) => (/^[\d.]+$/.test(address) ? html`<span class="num">${address}</span>` : address);
 
-/** Strips the markup for bold and code. */
-const plain = (text: string) => text.replaceAll(/\*\*|`/g, '');
+const richHtml = (text: RichText) =>
+  spansOf(text).map((part) => {
+    if (typeof part === 'string') return part;
+    return part.style === 'code' ? html`<code>${part.text}</code>` : html`<b>${part.text}</b>`;
+  });

@@ -1,13 +1,13 @@
 /** Parts that the dialogs for groups and nodes share: the expiry of a pause, and the predicted outcome. */
 
 import type { Simulation } from '../../../schemas/api/api.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
 import { useResponse } from '../coordinator/call.ts';
 import { Icon } from '../parts/elements.tsx';
 import type { Form } from '../parts/form-dialog.tsx';
 import { localTimes } from '../text/format.ts';
 import { impactOf, impactText, isDownThen } from '../text/impact.ts';
 import type { View } from '../view.ts';
-import { quoted } from './question.tsx';
 
 const LENGTHS = [
   ['30m', '30 minutes', 1_800_000],
@@ -38,7 +38,7 @@ export const ExpiryFields = () => (
 );
 
 export const expiryFlags = ({ reason = '', for: length = DEFAULT_LENGTH }: Form): string =>
-  `--reason ${reason === '' ? '…' : quoted(reason)} --for ${length}`;
+  `--reason ${reason === '' ? '…' : shellWord(reason)} --for ${length}`;
 
 export const expiryBody = ({ reason, for: length = DEFAULT_LENGTH }: Form) => ({
   reason,

@@ -1,7 +1,8 @@
 /** The dialogs of actions on a group. */
 import { successor } from '../../../messages/takeover.ts';
+import { Rich } from '../parts/elements.tsx';
 import type { Form } from '../parts/form-dialog.tsx';
-import { blockerTexts } from '../text/blockers.ts';
+import { blockerText } from '../text/blockers.ts';
 import { names } from '../text/format.ts';
 import type { Group, View } from '../view.ts';
 import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
@@ -112,7 +113,11 @@ function moveDialog(view: View, name: string, group: Group, wanted: string | und
               <span>
                 <b>{candidate.node}</b>{' '}
                 <span class="soft">
-                  {candidate.eligible ? rankText(candidate.node, next) : blockerTexts(candidate, name, at).join('; ')}
+                  {candidate.eligible ? (
+                    rankText(candidate.node, next)
+                  ) : (
+                    <Rich text={blockerText(candidate, name, at)} />
+                  )}
                 </span>
               </span>
             </label>

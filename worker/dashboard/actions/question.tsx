@@ -58,7 +58,3 @@ export interface DialogContent {
   /** Undefined while the action is not possible. */
   readonly request?: { readonly path: string; readonly body?: unknown } | undefined;
 }
-
-/** Quotes a word for a shell, if necessary. */
-export const quoted = (text: string): string =>
-  /^[\w.,:/-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;

@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { Delivery, Webhook } from '../../../schemas/api/webhook.ts';
-import { count } from '../../../schemas/phrases.ts';
-import { quoted } from '../actions/question.tsx';
+import { count, shellWord } from '../../../schemas/phrases.ts';
 import { call, errorText, useResponse } from '../coordinator/call.ts';
 import { Button, Card, Command, Icon, Time } from '../parts/elements.tsx';
 import { type Form, FormDialog } from '../parts/form-dialog.tsx';
@@ -229,7 +228,7 @@ function AddReceiver({ cluster, onClose, onAdded }: { cluster: string; onClose: 
 
 function commandFor(url: string, format: string, isPrivate: boolean): string {
   return [
-    `holdfast webhook create ${url === '' ? 'URL' : quoted(url)} --format ${format} --events ${PROPOSED.join(',')}`,
+    `holdfast webhook create ${url === '' ? 'URL' : shellWord(url)} --format ${format} --events ${PROPOSED.join(',')}`,
     // Other users could read a key on the command line.
     ...(format === 'pagerduty' ? ['--key-file FILE'] : []),
     ...(isPrivate ? ['--allow-private'] : []),

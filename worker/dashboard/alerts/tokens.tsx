@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { AccessToken } from '../../../schemas/api/access.ts';
 import { type Role, roles } from '../../../schemas/api/roles.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
 import { call, useResponse } from '../coordinator/call.ts';
 import { logOut } from '../coordinator/session.ts';
 import { Button, Card, Command, Icon } from '../parts/elements.tsx';
@@ -100,7 +101,7 @@ function MakeToken({ cluster, onClose, onMade }: { cluster: string; onClose: () 
           </label>
         ))}
       </fieldset>
-      <Command text={`holdfast token create ${name === '' ? 'NAME' : name} --role ${role}`} />
+      <Command text={`holdfast token create ${name === '' ? 'NAME' : shellWord(name)} --role ${role}`} />
     </FormDialog>
   );
 }

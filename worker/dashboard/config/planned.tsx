@@ -3,7 +3,7 @@ import { planNotes } from '../../../messages/findings/index.ts';
 import { adviceOf } from '../../../messages/note.ts';
 import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
-import { Button, Card, Entry, Icon, Rich } from '../parts/elements.tsx';
+import { Button, Card, Entry, Icon } from '../parts/elements.tsx';
 import { localTimes, names, sentence } from '../text/format.ts';
 
 interface Props {
@@ -39,12 +39,8 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
         )}
         {planNotes(plan).map((note) => (
           <Entry key={note.text} shape="warn">
-            <Rich text={localTimes(note.text, now)} />
-            {adviceOf(note) === '' ? null : (
-              <small class="line">
-                <Rich text={adviceOf(note)} />
-              </small>
-            )}
+            {localTimes(note.text, now)}
+            {adviceOf(note) === '' ? null : <small class="line">{adviceOf(note)}</small>}
           </Entry>
         ))}
       </ul>
@@ -123,7 +119,7 @@ export function Errors({ problem, onShow, onAccept }: ErrorsProps) {
                 <Icon shape="bad" /> {line === undefined ? path || 'Not applied' : `Line ${line}`}
               </h3>
               <p>
-                <Rich text={sentence(text)} />
+                {sentence(text)}
                 {suggestion === undefined ? null : (
                   <>
                     . Did you mean <code>{suggestion}</code>?

@@ -9,14 +9,14 @@ import { Ask } from '../actions/question.tsx';
 import { useResponse } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
-import { blockerTexts } from '../text/blockers.ts';
-import { localTimes, seconds, sentence } from '../text/format.ts';
+import { blockerText } from '../text/blockers.ts';
+import { localTimes, richLocalTimes, seconds, sentence } from '../text/format.ts';
 import { groupHeadline } from '../text/headline.ts';
 import { beganAt } from '../text/incidents.ts';
 import type { Group as Shown, View } from '../view.ts';
 
 export function Group({ view, name }: { view: View; name: string }) {
-  const group = view.status.groups[name];
+  const group = Object.hasOwn(view.status.groups, name) ? view.status.groups[name] : undefined;
   if (group === undefined)
     return (
       <Verdict tone="off" title={`There is no group ${name}`}>
@@ -95,11 +95,10 @@ function Candidates({ view, name, group }: Props) {
           const rank = node === next ? 'is next' : 'could, after the others';
           return (
             <Entry key={node} shape={isOwner ? 'ok' : eligible ? 'off' : 'warn'}>
-              <b>{node}</b>{' '}
-              <Rich text={isOwner ? 'runs it' : eligible ? rank : blockerTexts(candidate, name, at).join('; ')} />
-              {remedies.map((text) => (
-                <small key={text} class="line">
-                  What would help: <Rich text={localTimes(text, at)} />
+              <b>{node}</b> <Rich text={isOwner ? 'runs it' : eligible ? rank : blockerText(candidate, name, at)} />
+              {remedies.map((text, index) => (
+                <small key={index} class="line">
+                  What would help: <Rich text={richLocalTimes(text, at)} />
                 </small>
               ))}
             </Entry>
@@ -141,7 +140,7 @@ function WithoutCoordinator({ group: { owner, outage } }: Pick<Props, 'group'>) 
       <p>{outage.survives ? `It keeps running on ${owner}.` : `It would stop${because(outage.reason)}.`}</p>
       {outageWindowsText(outage.windows, owner).map((line) => (
         <p class="soft" key={line}>
-          <Rich text={sentence(line)} />
+          {sentence(line)}
         </p>
       ))}
     </Card>

@@ -7,7 +7,7 @@ import { count } from '../../../schemas/phrases.ts';
 import { may } from '../actions/question.tsx';
 import { useResponse } from '../coordinator/call.ts';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
-import { blockerTexts } from '../text/blockers.ts';
+import { blockerText } from '../text/blockers.ts';
 import { day, preciseSpan, seconds, span } from '../text/format.ts';
 import { beganAt, stepsOf, storyText } from '../text/incidents.ts';
 import type { View } from '../view.ts';
@@ -89,9 +89,7 @@ function Steps({ story }: { story: IncidentStory }) {
         {stepsOf(story.timeline).map(({ at, text }) => (
           <li key={`${at} ${text}`}>
             <span class="num">{since(at, begun)}</span>
-            <span>
-              <Rich text={text} />
-            </span>
+            <span>{text}</span>
           </li>
         ))}
       </ol>
@@ -146,7 +144,7 @@ function Choice({ story, now }: { story: IncidentStory; now: string }) {
               const rank = node === chosen ? 'was first in line' : 'would have been next';
               return (
                 <Entry key={node} shape={eligible ? (node === chosen ? 'ok' : 'off') : 'warn'}>
-                  <b>{node}</b> <Rich text={eligible ? rank : blockerTexts(candidate, group, now).join('; ')} />
+                  <b>{node}</b> <Rich text={eligible ? rank : blockerText(candidate, group, now)} />
                 </Entry>
               );
             })}

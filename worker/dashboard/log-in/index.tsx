@@ -2,12 +2,12 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import type { Me } from '../../../schemas/api/access.ts';
-import { redactSecrets } from '../../../schemas/secrets.ts';
 import { hrefOf } from '../address.ts';
 import { CallError, call, errorText } from '../coordinator/call.ts';
 import { logIn, rejectedIn } from '../coordinator/session.ts';
 import { Mark } from '../frame.tsx';
 import { Command } from '../parts/elements.tsx';
+import { readLogIn } from '../text/log-in.ts';
 
 const LOGGED_OUT = 'You were logged out: the token was revoked or has expired, or the cluster was deleted.';
 
@@ -21,12 +21,8 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
   useEffect(() => scrollTo(0, 0), []);
   const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
     event.preventDefault();
-    const form = new FormData(event.currentTarget);
-    const name = String(form.get('cluster')).trim();
-    const token = String(form.get('token')).trim();
-    // the name becomes part of a URL, which proxies log
-    if (redactSecrets(name) !== name)
-      return setState({ problem: 'The Cluster field contains a token. Enter the name of the cluster.' });
+    const { cluster: name, token, problem } = readLogIn(new FormData(event.currentTarget));
+    if (problem !== undefined) return setState({ problem });
     setState({ isSent: true });
     try {
       await call<Me>(name, '/me', { token });

@@ -43,10 +43,10 @@ function Item({ view, need }: { view: View; need: Need }) {
     <li class={tone}>
       <div>
         <h3>
-          <Icon shape={tone} /> <Rich text={title} />
+          <Icon shape={tone} /> {title}
         </h3>
-        {lines.map((line) => (
-          <p key={line}>
+        {lines.map((line, index) => (
+          <p key={index}>
             <Rich text={line} />
           </p>
         ))}
@@ -100,12 +100,7 @@ function Remedy({ view, need: { note } }: { view: View; need: Need }) {
       </>
     );
   if (action !== undefined) return more;
-  if (advice !== undefined)
-    return (
-      <p class="soft advice">
-        <Rich text={advice} />
-      </p>
-    );
+  if (advice !== undefined) return <p class="soft advice">{advice}</p>;
   if (command === '') return null;
   return (
     <div class="advice">

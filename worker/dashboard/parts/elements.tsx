@@ -1,6 +1,7 @@
 /** The small elements that all pages use. */
 import type { ComponentChildren, ComponentProps } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { type RichText, spansOf } from '../../../messages/spans.ts';
 import { hrefOf, type PageName, place } from '../address.ts';
 import { clock, day } from '../text/format.ts';
 import type { Tone } from '../view.ts';
@@ -109,11 +110,10 @@ export function Time({ at, now, withDay = false }: { at: string; now?: string; w
   return <time dateTime={at}>{withDay ? day(at) : clock(at, now)}</time>;
 }
 
-/** Renders `code` and **bold** markup. Everything else stays plain text. */
-export function Rich({ text }: { text: string }) {
-  return text.split(/(`[^`]+`|\*\*[^*]+\*\*)/).map((part, index) => {
-    if (index % 2 === 0) return part;
-    return part.startsWith('`') ? <code key={part}>{part.slice(1, -1)}</code> : <b key={part}>{part.slice(2, -2)}</b>;
+export function Rich({ text }: { text: RichText }) {
+  return spansOf(text).map((span, index) => {
+    if (typeof span === 'string') return span;
+    return span.style === 'code' ? <code key={index}>{span.text}</code> : <b key={index}>{span.text}</b>;
   });
 }
 

@@ -1,13 +1,14 @@
 /** Why a node cannot run a group, in full and for a map cell. Commands are omitted where the page has a button. */
 
-import { isViolation, reasonText } from '../../../messages/reasons.ts';
+import { isViolation, richReason } from '../../../messages/reasons.ts';
 import { hasCode, UNMET } from '../../../messages/refusals.ts';
+import { joinRich, type RichText } from '../../../messages/spans.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import { clock, localTimes } from './format.ts';
+import { clock, localTimes, richLocalTimes } from './format.ts';
 
 /** @returns predicates of the node: `is lost, last seen 22:53:29`. */
-export function blockerTexts({ node, reasons }: Candidate, group: string, now: string): string[] {
-  return reasons.filter(isViolation).map((reason) => {
+export function blockerText({ node, reasons }: Candidate, group: string, now: string): RichText {
+  const texts = reasons.filter(isViolation).map((reason) => {
     switch (reason.rule) {
       case 'failed-here': {
         const again = reason.until === undefined ? '' : `. It tries again at ${clock(reason.until, now)}`;
@@ -18,9 +19,10 @@ export function blockerTexts({ node, reasons }: Candidate, group: string, now: s
         return `${owner}is in maintenance until ${clock(reason.until, now)} (${reason.detail})`;
       }
       default:
-        return localTimes(reasonText(reason, { group, node }), now);
+        return richLocalTimes(richReason(reason, { group, node }), now);
     }
   });
+  return joinRich(texts, '; ');
 }
 
 const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {

@@ -1,5 +1,6 @@
 /** Formats names, addresses, durations and times. Times are in the reader's time zone. */
 
+import { type RichText, spansOf } from '../../../messages/spans.ts';
 import { namesText, withTimestamps } from '../../../schemas/phrases.ts';
 import type { Group, View } from '../view.ts';
 
@@ -68,7 +69,11 @@ export function day(at: string): string {
   return `${date(time)}, ${time.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })}`;
 }
 
-/** Converts the UTC timestamps in a text to the reader's time zone. */
+/** Converts the timestamps in a text to the reader's time zone, if they have exactly the form that Holdfast writes. */
 export function localTimes(text: string, now?: string): string {
-  return withTimestamps(text, (at) => clock(at, now));
+  return withTimestamps(text, (at) => (new Date(at).toJSON() === at ? clock(at, now) : at));
 }
+
+/** Like {@link localTimes}; code stays as it is. */
+export const richLocalTimes = (text: RichText, now: string): RichText =>
+  spansOf(text).map((part) => (typeof part === 'string' ? localTimes(part, now) : part));

@@ -5,12 +5,13 @@
 import { together } from '../../../messages/findings/index.ts';
 import type { Style } from '../../../messages/note.ts';
 import { isViolation } from '../../../messages/reasons.ts';
+import { bold, type RichText, rich } from '../../../messages/spans.ts';
 import { isFailoverSuspended, runsOnPromises, serviceOf, successor } from '../../../messages/takeover.ts';
 import { type Verdict, verdictOf } from '../../../messages/verdict.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
-import { blockerTexts } from './blockers.ts';
+import { blockerText } from './blockers.ts';
 import { are, clock, localTimes, names, sentence, span } from './format.ts';
 import { storyText } from './incidents.ts';
 
@@ -18,7 +19,7 @@ type Note = Verdict['notes'][number];
 
 interface Text {
   readonly title: string;
-  readonly lines: readonly string[];
+  readonly lines: readonly RichText[];
   /** The id of the incident that has the details. */
   readonly incident?: string;
 }
@@ -83,7 +84,7 @@ function textOf(status: Status, { code, subject, render }: Note, subjects: reado
   if (code === 'down' && group !== undefined) {
     if (!hasNoEligibleNode(group))
       return { title: `${are(subjects)} not served`, lines: group.reason === undefined ? [] : [local(group.reason)] };
-    const lines = group.candidates.map((one) => `**${one.node}** ${blockerTexts(one, subject, status.at).join('; ')}`);
+    const lines = group.candidates.map((one) => rich`${bold(one.node)} ${blockerText(one, subject, status.at)}`);
     return { title: `No node can run ${names(subjects)}`, lines };
   }
   if (code === 'paused' && group?.paused !== undefined) {

@@ -19,7 +19,7 @@ const CHOICES = [
 
 export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) {
   const { cluster, nodes, groups, at } = view.status;
-  const listed = (name: string) => (query.get(name) ?? '').split(',').filter((node) => nodes[node] !== undefined);
+  const listed = (name: string) => (query.get(name) ?? '').split(',').filter((node) => Object.hasOwn(nodes, node));
   const [down, drained, isAway] = [listed('down'), listed('drained'), query.has('coordinator')];
   const isNothing = down.length === 0 && drained.length === 0 && !isAway;
   const assumed = { down, standby: drained, coordinatorDown: isAway };

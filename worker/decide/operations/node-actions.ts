@@ -1,6 +1,7 @@
 /** Actions on nodes: join, standby, ready, remove, confirm-dead. */
 
 import { unconfirmedText } from '../../../messages/reasons.ts';
+import { plainText } from '../../../messages/spans.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
@@ -239,7 +240,10 @@ function freedGroups(state: ClusterState, owned: readonly string[], now: number)
     const voters = group === undefined ? null : eligibleVoters(group.lease);
     if (blocker !== undefined) blocked.push(requiredFirst(name, blocker) ?? name);
     else if (voters === null) freed.push(name);
-    else blocked.push(`${name} is not free yet: ${unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null))}`);
+    else
+      blocked.push(
+        `${name} is not free yet: ${plainText(unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null)))}`,
+      );
   }
   return { freed, blocked };
 }
