@@ -41,7 +41,11 @@ export function runAttached(command: string, args: readonly string[]): unknown[]
 function run(command: string, args: readonly string[], stdio: 'pipe' | 'inherit') {
   using output = temporaryFile('');
   // any other log level suppresses the JSON, or mixes text into it
-  const env = { ...process.env, WRANGLER_OUTPUT_FILE_PATH: output.path, ...(stdio === 'pipe' && { WRANGLER_LOG: 'log' }) };
+  const env = {
+    ...process.env,
+    WRANGLER_OUTPUT_FILE_PATH: output.path,
+    ...(stdio === 'pipe' && { WRANGLER_LOG: 'log' }),
+  };
   const result = spawnSync('wrangler', [...command.split(' '), ...args], { env, stdio, encoding: 'utf8' });
   const records = readFileSync(output.path, 'utf8').split('\n').map(parseJson);
   if (result.status === 0) return { stdout: result.stdout, records };
