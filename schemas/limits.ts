@@ -73,6 +73,8 @@ export const MAX_PUBLIC_BODY_BYTES = 4_096;
 export const MIN_UPLOAD_RATE = { bytes: 8_192, perMs: 20_000 } as const;
 /** The file of a document, bytes: larger than the body, because it may be in UTF-16 or have CRLF line ends. */
 export const MAX_DOCUMENT_FILE_BYTES = 2 * MAX_BODY_BYTES;
+/** A document and its expanded groups, bytes. They share a database row, which Cloudflare limits to 2 MB. */
+export const MAX_REVISION_BYTES = 1_900_000;
 /** Documents that wait at a coordinator to be parsed. */
 export const MAX_DOCUMENTS_AT_ONCE = 8;
 /** Default limit for the requests of one token; those of agents are not counted. */

@@ -4,6 +4,7 @@
  */
 import type * as z from 'zod';
 import type { ProblemError } from '../api/api.ts';
+import { MAX_REVISION_BYTES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { needSchema } from '../resources/conditions.ts';
 import { check } from './checks.ts';
@@ -34,7 +35,24 @@ export function* parseIncrementally(text: string): Incremental<DocumentResult> {
   const result = yield* parseAsWritten(text);
   const plain = result.ok ? text : withPlainStructure(text);
   const normalized = plain === text ? result : yield* parseAsWritten(plain);
-  return normalized.ok ? normalized : { ok: false, errors: withUnfilled(normalized.errors, plain) };
+  return normalized.ok
+    ? yield* checkSize(text, normalized.config)
+    : { ok: false, errors: withUnfilled(normalized.errors, plain) };
+}
+
+/** Counts group by group, because aliases of long values can expand to tens of megabytes. */
+function* checkSize(text: string, config: Config): Incremental<DocumentResult> {
+  const encoder = new TextEncoder();
+  let bytes = encoder.encode(text).length;
+  for (const group of Object.entries(config.groups)) {
+    bytes += encoder.encode(JSON.stringify(group)).length;
+    if (bytes > MAX_REVISION_BYTES) {
+      const detail = `with aliases and defaults expanded, the document exceeds ${MAX_REVISION_BYTES / 1e6} MB; shorten repeated values, or split the cluster`;
+      return failed([{ path: 'groups', detail }]);
+    }
+    yield;
+  }
+  return { ok: true, config };
 }
 
 /** A template placeholder of Ansible, Helm or a shell. */
