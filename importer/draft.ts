@@ -7,7 +7,7 @@ import type { Span } from './source.ts';
 export const VERDICTS = ['not needed', 'over', 'differently', 'not possible'] as const;
 export type Verdict = (typeof VERDICTS)[number];
 /** A verdict with its explanation, as in `Finding`. */
-export type Judgement = readonly [verdict: Verdict, what: string];
+export type Judgement = readonly [verdict: Verdict, what: string, affects?: Finding['affects']];
 
 /**
  * The verdict on a statement or on a part of one. A finding applies to its first line, and to each further line that no
@@ -23,7 +23,20 @@ export interface Finding {
   readonly what: string;
   /** The group that the statement went into. If that group is left out, the finding becomes `not possible`. */
   readonly group?: string | undefined;
+  /** The difference can change where a resource runs after a cold start, or after one node fails or returns. */
+  readonly affects?: 'placement';
+  /** The statement is `not possible` only because its group is left out. Another finding has the reason. */
+  readonly secondary?: true;
 }
+
+export function findingOf(
+  statement: Pick<Finding, 'at' | 'old' | 'group'>,
+  [verdict, what, affects]: Judgement,
+): Finding {
+  return { ...statement, verdict, what, ...(affects && { affects }) };
+}
+
+export const placedDifferently = (what: string): Judgement => ['differently', what, 'placement'];
 
 /** `over`, or `differently` if any of the differences applies. */
 export function overUnless(what: string, differences: readonly (string | false)[]): Judgement {

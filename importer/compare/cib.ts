@@ -20,9 +20,14 @@ const PROPERTIES = ['stonith-enabled', 'fencing-enabled', 'no-quorum-policy'];
 /**
  * The configuration alone, with every node up and nothing running.
  * @param nodes are added to the configuration if they are missing.
+ * @param sensors the values of the sensors' node attributes.
  * @returns undefined if `root` is neither a CIB nor its configuration.
  */
-export function coldCib(root: Element, nodes: readonly string[]): Element | undefined {
+export function coldCib(
+  root: Element,
+  nodes: readonly string[],
+  sensors: () => ReadonlyMap<string, string>,
+): Element | undefined {
   const configuration = root.name === 'configuration' ? root : below(root, 'configuration')[0];
   if (configuration === undefined) return undefined;
   for (const set of below(configuration, 'cluster_property_set', 'meta_attributes', 'nodes'))
@@ -37,6 +42,11 @@ export function coldCib(root: Element, nodes: readonly string[]): Element | unde
     if (!declared.some((node) => node.attributes.uname === uname))
       declared.push(element('node', { id: `holdfast-${declared.length}`, uname }));
   for (const section of ['resources', 'constraints']) child(configuration, section);
+  const healthy = sensors();
+  for (const [index, node] of declared.entries()) {
+    const values = new Map([...ruleAttributes(root, node), ...healthy]);
+    node.children.push(pairs('instance_attributes', `holdfast-node-${index}`, [...values]));
+  }
   const schema = root.attributes['validate-with'] ?? 'none';
   const versions = { admin_epoch: '0', epoch: '1', num_updates: '0' };
   const cib = element('cib', { ...versions, 'validate-with': schema, 'have-quorum': '1' }, [configuration]);
@@ -57,7 +67,7 @@ export function setNode(cib: Element, uname: string, state: 'up' | 'down'): void
   const isUp = state === 'up';
   const member = isUp ? 'member' : 'down';
   const membership = { in_ccm: `${isUp}`, crmd: isUp ? 'online' : 'offline', join: member, expected: member };
-  const transient = pairs('instance_attributes', `status-${id}`, isUp ? healthyAttributes(configuration) : []);
+  const transient = pairs('instance_attributes', `status-${id}`, isUp ? promotionScores(configuration) : []);
   const status = child(cib, 'status');
   status.children = [
     ...status.children.filter((one) => one.attributes.uname !== uname),
@@ -68,18 +78,24 @@ export function setNode(cib: Element, uname: string, state: 'up' | 'down'): void
   ];
 }
 
-/** The transient attributes of a healthy node: promotion scores, links that are up, and reachable ping targets. */
-function healthyAttributes(configuration: Element): [string, string][] {
-  const values = new Map<string, string>();
-  for (const clone of below(configuration, 'master', 'clone').filter(isPromotable))
-    for (const { attributes } of below(clone, 'primitive')) values.set(`master-${attributes.id}`, '10000');
-  const permanent = new Set(below(child(configuration, 'nodes'), 'nvpair').map(({ attributes }) => attributes.name));
-  for (const { attributes } of below(child(configuration, 'constraints'), 'expression', 'rule')) {
-    const name = attributes.attribute ?? attributes['score-attribute'];
-    if (name === undefined || /^(?:#|master-)/.test(name) || permanent.has(name)) continue;
-    values.set(name, name.startsWith('ethmonitor') ? '1' : '1000');
-  }
-  return [...values];
+function promotionScores(configuration: Element): [string, string][] {
+  const primitives = below(configuration, 'master', 'clone')
+    .filter(isPromotable)
+    .flatMap((clone) => below(clone, 'primitive'));
+  return primitives.map(({ attributes }) => [`master-${attributes.id}`, '10000']);
+}
+
+/** The node's transient attributes that rules read, as the CIB's `status` has them. */
+function ruleAttributes(root: Element, node: Element): [string, string][] {
+  const read = new Set(
+    below(root, 'expression', 'rule').map(({ attributes }) => attributes.attribute ?? attributes['score-attribute']),
+  );
+  return below(root, 'node_state')
+    .filter(({ attributes }) => attributes.uname === node.attributes.uname)
+    .flatMap((state) => below(state, 'nvpair'))
+    .flatMap(({ attributes: { name = '', value = '' } }): [string, string][] =>
+      read.has(name) ? [[name, value]] : [],
+    );
 }
 
 function isPromotable({ name, children }: Element): boolean {

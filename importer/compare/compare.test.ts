@@ -65,3 +65,14 @@ test('a resource that came by live migration runs on its new node', () => {
   const root = parseXml(cib(primitive('vm')).replace('<status/>', `<status>${status}</status>`));
   deepEqual(root && placementsIn(root).get('vm'), { active: ['Bob'] });
 });
+
+test('a ping attribute has the value that its resource sets when every target answers', { skip }, async () => {
+  const params = Object.entries({ name: 'uplinks', multiplier: '700', host_list: '192.0.2.1 192.0.2.2' })
+    .map(([name, value]) => `<nvpair id="${name}" name="${name}" value="${value}"/>`)
+    .join('');
+  const text = cib(
+    `${primitive('web')}<clone id="c"><primitive id="p" class="ocf" provider="pacemaker" type="ping"><instance_attributes id="i">${params}</instance_attributes></primitive></clone>`,
+    '<rsc_location id="l" rsc="web"><rule id="r" score="-INFINITY"><expression id="e" attribute="uplinks" operation="ne" value="1400"/></rule></rsc_location>',
+  );
+  equal(row(await compared(text, [named('web', { service: 'web' }, {})]))?.[0], 'alice alice same');
+});

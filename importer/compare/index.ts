@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { placesOf } from '../../worker/decide/forecast/places.ts';
 import type { Output } from '../output/index.ts';
+import { sensorAttributes } from '../pacemaker/index.ts';
 import type { Source } from '../source.ts';
 import { coldCib, type Placements } from './cib.ts';
 import { SimulationError, simulate } from './simulate.ts';
@@ -75,7 +76,7 @@ export async function compare(
   const { text = '' } = (sources.length === 1 && sources[0]) || {};
   // Strip shell prompts around the XML.
   const root = parseXml(text.slice(text.indexOf('<'), text.lastIndexOf('>') + 1));
-  const cold = root && coldCib(root, oldNames);
+  const cold = root && coldCib(root, oldNames, () => sensorAttributes(sources));
   if (cold === undefined)
     return { ...ours, withoutPacemaker: 'crm_simulate needs one whole CIB as XML, which `cibadmin --query` prints' };
   const program = directories

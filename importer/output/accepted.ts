@@ -5,7 +5,7 @@ import type { Config } from '../../schemas/document/config.ts';
 import { parseDocument } from '../../schemas/document/document.ts';
 import { property } from '../../schemas/document/source.ts';
 import { MAX_BODY_BYTES, MAX_GROUPS, MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
-import { memoized } from '../collections.ts';
+import { distinctBy, memoized } from '../collections.ts';
 import type { DraftGroup, Finding } from '../draft.ts';
 import { ImportError, type Span } from '../source.ts';
 import { documentText, groupText, type Head } from './document.ts';
@@ -32,7 +32,9 @@ export function accepted(head: Head, drafted: readonly DraftGroup[], scripts: Sc
   const bare = parseDocument(documentText(head, []).text);
   if (!bare.ok)
     throw new ImportError(
-      `no document can be written: ${bare.errors.map(({ path, detail }) => `${path}: ${detail}`).join('; ')}`,
+      `no document can be written: ${distinctBy(bare.errors, ({ detail }) => detail)
+        .map(({ path, detail }) => `${path}: ${detail}`)
+        .join('; ')}`,
       'name the nodes with --nodes, and the cluster with --cluster',
     );
   const groups = new Groups(drafted);
@@ -133,7 +135,7 @@ class Groups {
     const gone = [first];
     for (const name of gone)
       for (const other of this.#dependents(name))
-        if (this.#mark(other, `it needs ${name}, which is left out`, 'add both to the document together'))
+        if (this.#mark(other, `it needs ${first}, which is left out`, 'add them to the document together'))
           gone.push(other);
   }
 

@@ -175,7 +175,7 @@ test('a line gets the worst verdict of the findings that start on it or most nar
   const report = reportText(output);
   match(report, /^Not possible in old.conf: 8, 10-11\.$/m);
   match(report, /^ {2}6 +differently +as line 1$/m);
-  match(report, /^ {2}10-11 +not possible +not understood: /m);
+  match(report, /^ {2}8 +not possible +not understood: [^(]*\(also at 10-11\)$/m);
 });
 
 test('comments of XML are not judged', () => {

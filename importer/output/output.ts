@@ -95,8 +95,13 @@ function withLeftOut(findings: readonly Finding[], groups: readonly DraftGroup[]
     const { group, verdict, what } = finding;
     if (group === undefined || verdict === 'not needed' || !gone.has(group)) return finding;
     if (verdict !== 'not possible')
-      return { ...finding, verdict: 'not possible', what: `left out with the group ${group}; otherwise: ${what}` };
-    unexplained.delete(group);
+      return {
+        ...finding,
+        verdict: 'not possible',
+        what: `left out with the group ${group}; otherwise: ${what}`,
+        secondary: true,
+      };
+    if (finding.secondary === undefined) unexplained.delete(group);
     return finding;
   });
   for (const { name, at, leftOut } of unexplained.values())

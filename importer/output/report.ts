@@ -1,7 +1,7 @@
 /** The text report: summary, the verdict on every line, and the steps. */
 import { count, namesText, someOf } from '../../schemas/phrases.ts';
 import type { Finding } from '../draft.ts';
-import { type JudgedFile, NOT_UNDERSTOOD, type Passage, worstOf } from './lines.ts';
+import { type JudgedFile, type Passage, worstOf } from './lines.ts';
 import { type Output, redacted } from './output.ts';
 import type { Instruction } from './steps.ts';
 import { oneLine, wrapped } from './yaml.ts';
@@ -29,30 +29,75 @@ export function reportText(output: Output): string {
   return `${parts.join('\n\n')}\n`;
 }
 
-export function summaryText({ whole, config, groups, lines, sources }: Output): string {
+export function summaryText({ whole, config, groups, lines, sources, findings }: Output): string {
   const leftOut = groups.filter((group) => group.leftOut !== undefined);
   const made = `${count(groups.length - leftOut.length, 'group')} on ${count(config.nodes.length, 'node')}`;
   const counts = Object.entries(lines).map(([verdict, number]) => `${number} ${verdict}`);
-  const others = leftOut.slice(MAX_IN_SUMMARY).map(({ name }) => name);
+  const namesOf = (some: typeof groups) =>
+    someOf(
+      some.map(({ name }) => name),
+      ', ',
+    );
+  const reasons = [...Map.groupBy(leftOut, (group) => group.leftOut ?? '')];
+  const others = reasons.slice(MAX_IN_SUMMARY).flatMap(([, some]) => some);
+  const moved = new Set(
+    findings.flatMap(({ affects, secondary, group, old }) => (affects && !secondary ? (group ?? old) : [])),
+  );
   const text = [
     `Carried over ${whole ? 'whole' : 'in part'}: ${made} (cluster: ${config.cluster}).`,
     `Lines: ${counts.join(', ')}.`,
     ...sources.flatMap(({ name, passages }) => {
-      const ranges = runsOf(passages, ({ verdict }) => verdict)
-        .filter(([{ verdict }]) => verdict === 'not possible')
-        .map((run) => rangeText(run.flatMap(({ lines }) => lines)));
-      const more = ranges.length > MAX_IN_SUMMARY ? ' and more' : '';
-      return ranges.length === 0
-        ? []
-        : [`Not possible in ${name}: ${ranges.slice(0, MAX_IN_SUMMARY).join(', ')}${more}.`];
+      const isCause = (one: Finding) => isImpossible(one) && !one.secondary;
+      const ranges = rangesText(
+        passages,
+        passages.flatMap((one, index) => (one.findings.some(isCause) ? index : [])),
+      );
+      return ranges === '' ? [] : [`Not possible in ${name}: ${ranges}.`];
     }),
-    ...leftOut.slice(0, MAX_IN_SUMMARY).map((group) => `Left out: ${group.name}: ${redacted(group.leftOut ?? '')}`),
-    ...(others.length > 0 ? [`Left out as well: ${someOf(others, ', ')}.`] : []),
+    ...reasons.slice(0, MAX_IN_SUMMARY).map(([reason, some]) => `Left out: ${namesOf(some)}: ${redacted(reason)}`),
+    ...(others.length > 0 ? [`Left out as well: ${namesOf(others)}.`] : []),
+    ...(moved.size > 0 ? [`Placement may differ (check it with --compare): ${someOf([...moved], ', ')}.`] : []),
   ];
   return text.map((line) => wrapped(oneLine(line), WIDTH - 2).join('\n  ')).join('\n');
 }
 
 const rangeText = (lines: readonly number[]) => (lines.length === 1 ? `${lines[0]}` : `${lines[0]}-${lines.at(-1)}`);
+
+const isImpossible = ({ verdict }: Finding) => verdict === 'not possible';
+
+/** Joins neighbours into ranges. @param indexes ascending positions in `passages`. */
+function rangesText(passages: readonly Passage[], indexes: readonly number[]): string {
+  const runs = [...Map.groupBy(indexes, (index, position) => index - position).values()];
+  const ranges = runs
+    .slice(0, MAX_IN_SUMMARY)
+    .map((run) => rangeText(run.flatMap((index) => passages[index]?.lines ?? [])));
+  return `${ranges.join(', ')}${runs.length > MAX_IN_SUMMARY ? ' and more' : ''}`;
+}
+
+/** Replaces the `not possible` findings that have one cause with a single finding, which lists their other lines. */
+function oncePerCause(passages: readonly Passage[]): Passage[] {
+  const causeOf = ({ secondary, group, what }: Finding) => (secondary ? `left out with the group ${group}` : what);
+  const causes = Map.groupBy(
+    passages.flatMap(({ findings }, index) => findings.filter(isImpossible).map((finding) => ({ finding, index }))),
+    ({ finding }) => causeOf(finding),
+  );
+  return passages.flatMap((passage, index) => {
+    const findings = passage.findings.flatMap((finding): Finding[] => {
+      // On a line that is not possible, only the differences are still worth a row.
+      if (!isImpossible(finding))
+        return passage.verdict === 'not possible' && finding.verdict !== 'differently' ? [] : [finding];
+      const cause = causeOf(finding);
+      const same = causes.get(cause);
+      if (same === undefined) return [];
+      causes.delete(cause);
+      const later = [...new Set(same.map((one) => one.index))].filter((other) => other !== index);
+      const old = someOf([...new Set(same.map((one) => one.finding.old))], ', ');
+      const what = later.length === 0 ? cause : `${cause} (also at ${rangesText(passages, later)})`;
+      return [{ verdict: finding.verdict, old, what }];
+    });
+    return findings.length === 0 ? [] : [{ ...passage, findings }];
+  });
+}
 
 /** Splits the passages into runs of neighbours with the same key. A passage without a key is a run of its own. */
 function runsOf(passages: readonly Passage[], keyOf: (passage: Passage) => string | undefined) {
@@ -74,14 +119,14 @@ function row(start: string, { verdict }: Pick<Finding, 'verdict'>, text: string)
   return head + wrapped(line, WIDTH - head.length).join(`\n${' '.repeat(head.length)}`);
 }
 
-/** The first row of a passage has the verdict of its lines. A finding is spelled out once, at its first line. */
+/** A finding is spelled out once, at its first line. */
 function fileText({ name, passages }: JudgedFile): string {
   const width = 2 * `${passages.at(-1)?.lines.at(-1) ?? 0}`.length + 3;
   const blank = ' '.repeat(width + 2);
   const rows = [oneLine(name)];
-  for (const { lines, verdict, findings } of joined(passages)) {
+  for (const { lines, verdict, findings } of oncePerCause(joined(passages))) {
     const first = lines[0] ?? 0;
-    const isEarlier = (one: Finding) => one !== NOT_UNDERSTOOD && (one.at?.line ?? first) < first;
+    const isEarlier = (one: Finding) => (one.at?.line ?? first) < first;
     const start = `  ${rangeText(lines).padEnd(width)}`;
     const earlier = findings.filter(isEarlier);
     const entries = findings.flatMap((one) => (isEarlier(one) ? [] : { verdict: one.verdict, text: sentence(one) }));

@@ -32,7 +32,7 @@ test('a promoter is a group on the hosts that have a disk, and its mount unit is
     { service: 'wiki' },
   ];
   deepEqual(groups, { wiki: { on: ['ben', 'anna'], failback: '1m', resources } });
-  match(verdictOn('cidr_netmask'), /^over: vip: 192.0.2.7\/24/);
+  match(verdictOn('cidr_netmask'), /^differently: vip: 192.0.2.7\/24/);
   equal(verdictOn('wiki.service'), 'over: service: wiki');
   ok(whole && isReactor(WIKI) && isReactorCompanion(MOUNT) && isReactorCompanion(RES) && !isReactorCompanion(WIKI));
   const found = { '/etc/systemd/system/srv-wiki.mount': MOUNT, '/etc/drbd.d/*.res': RES };

@@ -1,5 +1,6 @@
 /** `Filesystem` as a `mount`, or as the agent where a `mount` cannot do the same. */
 import { devicePath, mountLine, mountProblems, plainPath } from '../../schemas/resources/mount-fields.ts';
+import { byValue, isTrue, judgeBy } from '../settings.ts';
 import {
   type AgentCall,
   asAgent,
@@ -11,8 +12,21 @@ import {
 } from './translation.ts';
 
 const CLUSTER_FILE_SYSTEMS = new Set(['gfs', 'gfs2', 'ocfs2']);
-const CARRIED = new Set(['device', 'directory', 'fstype', 'options']);
-const STOP_PARAMETERS = new Set(['force_unmount', 'fast_stop', 'term_signals', 'kill_signals', 'signal_delay']);
+const KILLS = 'an unmount always kills the processes that use the mount';
+
+const judgeParameter = judgeBy('parameter of Filesystem', {
+  'device directory fstype options': 'translated',
+  run_fsck: byValue({
+    force: ['differently', 'it is checked only when it is not clean'],
+    no: ['over', 'fsck: never'],
+    auto: ['over', 'fsck: auto'],
+  }),
+  force_unmount: (value) => [isTrue(value) || value === 'safe' ? 'not needed' : 'differently', KILLS],
+  fast_stop: ['not needed', KILLS],
+  'term_signals kill_signals signal_delay': ['differently', `${KILLS}, with fixed signals`],
+  statusfile_prefix: ['not needed', 'only a monitor with OCF_CHECK_LEVEL=20 reads it, and its `check` keeps it'],
+  force_clones: ['not needed', 'it applies only to a cloned file system'],
+});
 
 /** Converts `-U 1234`, `-L data` and `UUID=1234` to paths below /dev/disk. */
 function deviceOf(written: string): string {
@@ -51,11 +65,5 @@ export function fromFilesystemAgent(call: AgentCall): Translation {
 
   const fsck = parameterOf(call, 'run_fsck');
   const mount = fsck === 'no' ? { ...fields, fsck: 'never' as const } : mountLine(fields);
-  return withParameters(carried(call, { mount }, ['over', `mount: ${mountLine(fields)}`]), call, ({ name }) => {
-    if (CARRIED.has(name)) return undefined;
-    if (name === 'run_fsck' && fsck === 'force') return ['differently', 'it is checked only when it is not clean'];
-    if (name === 'run_fsck') return ['over', `fsck: ${fsck === 'no' ? 'never' : 'auto'}`];
-    if (STOP_PARAMETERS.has(name)) return ['not needed', 'an unmount always kills the processes that use the mount'];
-    return ['not needed', 'it changes nothing about this mount'];
-  });
+  return withParameters(carried(call, { mount }, ['over', `mount: ${mountLine(fields)}`]), call, judgeParameter);
 }

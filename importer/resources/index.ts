@@ -3,6 +3,7 @@
 import { drbdSchema } from '../../schemas/resources/drbd.ts';
 import { readUnitName } from '../../schemas/resources/unit-name.ts';
 import { keywordMap } from '../collections.ts';
+import { byBoolean, IS_DEFAULT, judgeBy } from '../settings.ts';
 import { fromAddressAgent } from './address.ts';
 import { fromFilesystemAgent } from './filesystem.ts';
 import {
@@ -15,6 +16,7 @@ import {
   withParameters,
 } from './translation.ts';
 
+export { isFalse, isTrue } from '../settings.ts';
 export { deviceOf, protection } from './protection.ts';
 export * from './translation.ts';
 
@@ -53,15 +55,28 @@ export function fromAgent(call: AgentCall): Translation {
   return asAgent(call);
 }
 
+const judgeDrbdParameter = judgeBy('parameter of the DRBD agent', {
+  drbd_resource: 'translated',
+  drbdconf: (value) =>
+    value === '/etc/drbd.conf' ? IS_DEFAULT : ['differently', `Holdfast reads /etc/drbd.conf: include ${value} there`],
+  [`adjust_master_score stop_outdates_secondary remove_master_score_if_peer_primary fail_promote_early_if_peer_primary
+    unfence_if_all_uptodate unfence_extra_args wfc_timeout connect_only_after_promote`]: [
+    'differently',
+    'Holdfast decides by its own rules when a replica connects, is outdated or may be promoted',
+  ],
+  'clone_overrides_hostname clone-overrides-hostname': byBoolean(
+    ['not possible', 'Holdfast does not support floating DRBD: name the hosts in its configuration'],
+    IS_DEFAULT,
+  ),
+  'ignore_missing_notifications ignore_deprecation': ['not needed', 'it silences a warning of the agent'],
+  'require_drbd_module_version_ge require_drbd_module_version_lt': ['differently', 'the version is not enforced'],
+});
+
 function fromDrbdAgent(call: AgentCall): Translation {
   const name = drbdSchema.safeParse(parameterOf(call, 'drbd_resource'));
   if (!name.success) return impossible(call, 'it names no DRBD resource: write `drbd: NAME` for it');
   const what = `drbd: ${name.data}; in /etc/drbd.d set fencing, handlers and auto-promote as \`holdfast doctor\` asks, and remove crm-fence-peer`;
-  return withParameters(carried(call, { drbd: name.data }, ['differently', what]), call, ({ name, value }) => {
-    if (name === 'drbdconf' && value !== '/etc/drbd.conf')
-      return ['differently', `Holdfast reads /etc/drbd.conf: include ${value} there`];
-    return name === 'drbd_resource' ? undefined : ['not needed', 'Holdfast runs DRBD without the agent'];
-  });
+  return withParameters(carried(call, { drbd: name.data }, ['differently', what]), call, judgeDrbdParameter);
 }
 
 /** Init scripts whose units have another name in today's packages. */

@@ -5,9 +5,19 @@ import type { DraftResource, Finding, WrittenResource } from '../draft.ts';
 
 /** Agents, of whatever provider, that hold a disk or run a guest, and that `remainderOf` does not know. */
 const HOLDS_STORAGE =
-  /lvm|zfs|zpool|raid|iscsi|scst|scsi|sfex|_?persist$|multipath|nvme|aoe|rbd|asm$|crypt|filesystem|mount|volume|disk|kvm|qemu|xen|virtualdomain|lxc|lxd|nspawn|lustre|vdo|pd-move/i;
-/** Units that hand a disk to the kernel or to a hypervisor. */
-const UNIT_HOLDS_STORAGE = /^(?:target|rtslib-fb-targetctl|scst|nvmet|libvirt-guests|xendomains|zfs-.*)$/;
+  /lvm|zfs|zpool|raid|iscsi|scst|scsi|sfex|_?persist$|multipath|nvme|aoe|rbd|asm$|crypt|filesystem|mount|volume|disk|kvm|qemu|xen|virtualdomain|lxc|lxd|nspawn|lustre|vdo|pd-move|nfs|cifs|ceph|gluster|docker|podman|container|vbox|virtualbox/i;
+/** Units that hand a disk to the kernel, to a hypervisor or to a container runtime. */
+const UNIT_HOLDS_STORAGE =
+  /^(?:target|rtslib-fb-targetctl|iscsi-?target|(?:open-)?iscsid?|scst|nvmet|rbdmap|autofs|nfs|nfsserver|libvirtd?|xendomains|zfs|lvm2|docker|podman|containerd?|lxc|lxd|systemd-nspawn)(?:$|[-@])/;
+
+export interface Surroundings {
+  /** The resources of other groups that this group runs with or after. */
+  readonly dependencies?: readonly WrittenResource[];
+  /** The group is colocated with a group that has a DRBD resource. */
+  readonly withDrbd?: boolean;
+  /** The old cluster had stonith or sbd. */
+  readonly wasFenced?: boolean;
+}
 
 export interface Protection {
   /** The resources, with `disk: shared` added where several nodes reach the device. */
@@ -23,11 +33,13 @@ export function deviceOf({ mount, ocf }: WrittenResource): string | undefined {
   return mount?.device ?? (ocf?.agent === 'heartbeat:Filesystem' ? ocf.params?.device?.toString() : undefined);
 }
 
-/**
- * @param nodes how many nodes may run the group.
- * @param withDrbd true if the group is colocated with a group that has a DRBD resource.
- */
-export function protection(resources: readonly DraftResource[], nodes: number, withDrbd = false): Protection {
+/** @param nodes how many nodes may run the group. */
+export function protection(
+  resources: readonly DraftResource[],
+  nodes: number,
+  surroundings: Surroundings = {},
+): Protection {
+  const { dependencies = [], withDrbd = false, wasFenced = false } = surroundings;
   if (nodes < 2) return { resources, findings: [] };
   const hasDrbd = withDrbd || resources.some(({ written }) => written.drbd !== undefined);
   const hasVolumesOnDrbd = hasDrbd && resources.some(({ written }) => /:LVM/.test(written.ocf?.agent ?? ''));
@@ -46,7 +58,7 @@ export function protection(resources: readonly DraftResource[], nodes: number, w
     if (fields === undefined || 'detail' in fields || fields.device.startsWith('/dev/drbd')) return resource;
     if (hasVolumesOnDrbd && isLogicalVolume(fields.device)) {
       const what = `${fields.device} is assumed to be a volume on the group’s DRBD resource; if several nodes reach its disk, write \`disk: shared\``;
-      findings.push({ at, old, verdict: 'over', what });
+      findings.push({ at, old, verdict: 'differently', what });
       return resource;
     }
     why ??= `several nodes reach ${fields.device}`;
@@ -54,7 +66,30 @@ export function protection(resources: readonly DraftResource[], nodes: number, w
     findings.push({ at, old, verdict: 'differently', what });
     return { ...resource, written: { ...written, mount: { ...fields, disk: 'shared' as const } } };
   });
-  return { resources: protectedResources, findings, fenceReason: why };
+  if (why !== undefined) return { resources: protectedResources, findings, fenceReason: why };
+
+  const share = dependencies.find(mountsShare);
+  const writer = resources.find(({ written }) => mayWriteSharedData(written, hasDrbd && share === undefined));
+  if (writer === undefined || (!wasFenced && share === undefined)) return { resources, findings };
+  const fenceReason = share === undefined ? 'it takes the place of stonith' : `several nodes mount ${deviceOf(share)}`;
+  const what = `fence: watchdog, because ${fenceReason}: a hung node resets itself. Remove it only if the group writes no data that another node reaches`;
+  findings.push({ at: writer.at, old: writer.old[0] ?? 'resource', verdict: 'differently', what });
+  return { resources, findings, fenceReason };
+}
+
+/** True for a writable mount by the agent. A hung node can still flush its cache to NFS or CIFS after a takeover. */
+function mountsShare({ ocf }: WrittenResource): boolean {
+  const { fstype, options = '' } = ocf?.params ?? {};
+  return ocf?.agent === 'heartbeat:Filesystem' && fstype !== 'tmpfs' && !`${options}`.split(',').includes('ro');
+}
+
+/**
+ * A configuration does not show where a service writes: /etc/fstab may mount its data from a server.
+ * @param isOnDrbd DRBD's own fencing protects the data of units and of the standard agents.
+ */
+function mayWriteSharedData({ ocf, service, promote }: WrittenResource, isOnDrbd: boolean): boolean {
+  if (ocf === undefined) return promote !== undefined || (service !== undefined && !isOnDrbd);
+  return remainderOf(ocf.agent, {}) !== 'nothing' && !(isOnDrbd && ocf.agent.startsWith('heartbeat:'));
 }
 
 /** /dev/GROUP/VOLUME or /dev/mapper/GROUP-VOLUME. Other names below /dev/mapper are multipath devices. */
@@ -66,11 +101,12 @@ function isLogicalVolume(device: string): boolean {
 
 /** @returns why the resource stays active after the guard has killed its processes, if it does. */
 function leftBehind({ ocf, service }: WrittenResource): string | undefined {
-  if (typeof service === 'string' && UNIT_HOLDS_STORAGE.test(service)) return 'no process of its own holds the disk';
+  if (typeof service === 'string' && UNIT_HOLDS_STORAGE.test(service))
+    return 'its storage or guests outlive its processes';
   if (ocf === undefined) return undefined;
   const params = Object.fromEntries(Object.entries(ocf.params ?? {}).map(([name, value]) => [name, String(value)]));
   const remainder = remainderOf(ocf.agent, params);
-  if (remainder === 'nothing') return undefined;
+  if (remainder === 'nothing') return mountsShare({ ocf }) ? 'the file system stays mounted and writable' : undefined;
   if (remainder !== 'unknown') return remainder.why;
   if (HOLDS_STORAGE.test(ocf.agent.split(':')[1] ?? '')) return 'its name suggests a disk or a guest';
   const disk = Object.values(params).find((value) =>

@@ -1,5 +1,6 @@
 /** The input and result of translating one resource. */
-import { type Finding, type Judgement, overUnless, type WrittenResource } from '../draft.ts';
+import { type Finding, findingOf, type Judgement, overUnless, type WrittenResource } from '../draft.ts';
+import type { Judge } from '../settings.ts';
 import type { Span } from '../source.ts';
 
 export interface Parameter {
@@ -34,12 +35,8 @@ export function parameterOf({ params }: Pick<AgentCall, 'params'>, name: string)
   return value === '' ? undefined : value;
 }
 
-/** Booleans as OCF agents and Pacemaker read them. */
-export const isTrue = (value: string | undefined) => /^(?:true|yes|on|y|1)$/i.test(value ?? '');
-export const isFalse = (value: string | undefined) => /^(?:false|no|off|n|0)$/i.test(value ?? '');
-
 export function impossible({ old, at }: Statement, what: string): Translation {
-  return { is: 'impossible', why: old, findings: [{ at, old, verdict: 'not possible', what }] };
+  return { is: 'impossible', why: `${old}: ${what}`, findings: [{ at, old, verdict: 'not possible', what }] };
 }
 
 export function dropped(statement: Statement, what: string): Translation {
@@ -51,11 +48,15 @@ export function carried({ at, old }: Statement, written: WrittenResource, how: J
   return { is: 'carried', written, comment, findings: [{ at, old, verdict, what }] };
 }
 
-/** Adds a finding for each parameter that `judge` has a verdict on. */
-export function withParameters(made: Carried, call: AgentCall, judge: (one: Parameter) => Judgement | undefined) {
-  const findings = call.params.flatMap((one): Finding[] => {
-    const [verdict, what = ''] = judge(one) ?? [];
-    return verdict === undefined ? [] : [{ at: one.at, old: one.name, verdict, what }];
+/** Adds the verdicts on the parameters. They omit the values, which may be passwords. */
+export function withParameters<Made extends Translation>(
+  made: Made,
+  { params }: Pick<AgentCall, 'params'>,
+  judge: Judge,
+): Made {
+  const findings = params.flatMap((one) => {
+    const outcome = judge(one);
+    return outcome === 'translated' ? [] : findingOf({ at: one.at, old: one.name }, outcome);
   });
   return { ...made, findings: [...made.findings, ...findings] };
 }
@@ -68,5 +69,5 @@ export function asAgent(call: AgentCall, ...differences: string[]): Carried {
   const what = 'a document has no empty values, so the agent takes its default';
   const ocf = given.length === 0 ? { agent } : { agent, params };
   const made = carried(call, { ocf }, overUnless(`ocf: ${agent}`, differences));
-  return withParameters(made, call, ({ value }) => (value.trim() === '' ? ['differently', what] : undefined));
+  return withParameters(made, call, ({ value }) => (value.trim() === '' ? ['differently', what] : 'translated'));
 }

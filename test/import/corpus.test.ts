@@ -2,7 +2,7 @@
  * Imports real configurations. `HOLDFAST_IMPORT_TABLE=1` prints a line for each; `2` adds what is not possible and
  * which placements differ. `HOLDFAST_IMPORT_CORPUS` overrides the corpus directory.
  */
-import { deepEqual, equal, ok } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, ok } from 'node:assert/strict';
 import { basename } from 'node:path';
 import { describe, test } from 'node:test';
 import { table } from '../../cli/text/format.ts';
@@ -37,7 +37,7 @@ const KINDS = {
 /** Files that duplicate another file's cluster. They are not counted. */
 const REPEATED =
   /^as-cib\/|^crmsh\/nagios-master|^pcs\/(?:three-drbd-groups|oracle-lvm-three-nodes|drbd-mysql-lsb|tomcat-two-addresses|nfs-exports-and-guests)\./;
-const AT_LEAST_WHOLE = 97;
+const AT_LEAST_WHOLE = 95;
 
 interface Outcome {
   readonly result: Imported;
@@ -69,12 +69,15 @@ describe('the corpus', { skip }, () => {
         outcomes.set(file, outcome);
         equal(result.kind, kind);
         deepEqual(rejections(result), []);
+        doesNotMatch(JSON.stringify([result.document, [...result.policies], result.steps]), /accept-?risk/i);
         const passages = result.sources.flatMap((source) => source.passages);
         deepEqual(
           passages.flatMap(({ findings, lines }) => (findings.includes(NOT_UNDERSTOOD) ? lines : [])),
           [],
         );
-        const warned = result.findings.filter(({ verdict }) => verdict === 'differently' || verdict === 'not possible');
+        const warned = result.findings.filter(
+          ({ verdict, affects }) => affects === 'placement' || verdict === 'not possible',
+        );
         const unreported = outcome.differing?.filter(({ group }) => !warned.some((one) => one.group === group));
         deepEqual(unreported ?? [], []);
       });
@@ -100,7 +103,7 @@ function overview(outcomes: ReadonlyMap<string, Outcome>, withReasons: boolean):
   const [header, ...lines] = table(['FILE', 'VERDICT', 'GROUPS', 'PLACES'], rows).split('\n');
   const reasons = ({ result, differing = [] }: Outcome) => [
     ...result.findings
-      .filter(({ verdict, what }) => verdict === 'not possible' && !what.startsWith('left out with'))
+      .filter(({ verdict, secondary }) => verdict === 'not possible' && !secondary)
       .slice(0, 6)
       .map(({ at, old, what }) => `    ${at?.line ?? '-'}: ${old}: ${what}`.slice(0, 220)),
     ...differing.slice(0, 4).map(({ text }) => `    ${text}`),
@@ -139,13 +142,16 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   mariadb: { make: () => of('drbd-reactor/mariadb.toml', 'node1', 'node2', 'node3') },
   'nfs-and-two-web-servers': {
     make: () => of('crmsh/nfs-and-two-web-servers.crm'),
-    // The guard can stop neither a volume group nor an NFS server.
-    better: [[/ {2}nfs-disk:.*\n/, '$&    fence: watchdog\n']],
+    // The guard can stop neither a volume group nor an NFS server, and stonith protected the web server.
+    better: [[/ {2}(?:nfs-disk|websrv):.*\n/g, '$&    fence: watchdog\n']],
   },
   'oracle-lvm-three-nodes': { make: () => of('cib/standby.xml') },
   'three-drbd-groups': {
     make: () => of('cib/bug-lf-2358.xml'),
-    better: [['apart: rg_mysql2', 'apart: { group: rg_mysql2, givesWay: true }']],
+    better: [
+      ['apart: rg_mysql2', 'apart: { group: rg_mysql2, givesWay: true }'],
+      [/ {2}rg_nfs:.*\n/, '$&    fence: watchdog\n'],
+    ],
   },
 };
 

@@ -39,6 +39,8 @@ export class Plan {
   readonly needs = new Map<string, WrittenNeed>();
   /** Summed location scores. Nodes that no location names are absent. */
   readonly scores = new Map<ClusterNode, Score>();
+  /** `scores` without the finite scores of the promoted role, which rank the nodes but neither ban nor allow one. */
+  readonly runScores = new Map<ClusterNode, Score>();
   /** By resource, the nodes that its locations name: the only ones allowed with `symmetric-cluster=false`. */
   readonly named = new Map<string, Set<ClusterNode>>();
   /** The constraints that gave the scores. */
@@ -52,6 +54,10 @@ export class Plan {
     this.parts = parts;
     this.stopped = stopped;
     this.head = head ?? this;
+  }
+
+  allows(node: ClusterNode): boolean {
+    return (this.runScores.get(node) ?? 0) >= 0;
   }
 
   get everywhere(): boolean {

@@ -1,13 +1,21 @@
 /** A finished plan as a group of the draft. */
 
 import { oneOrList } from '../../collections.ts';
-import { type DraftGroup, type DraftResource, FAILBACK, type Finding, type WrittenRules } from '../../draft.ts';
+import {
+  type DraftGroup,
+  type DraftResource,
+  FAILBACK,
+  type Finding,
+  findingOf,
+  type WrittenRules,
+} from '../../draft.ts';
 import { deviceOf, isFalse, isTrue, protection } from '../../resources/index.ts';
 import { type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
-import { stickinessOf } from './grouping.ts';
+import { differencesOfPlan } from './differences.ts';
 import { resourcesOf } from './members.ts';
 import type { Part } from './parts.ts';
 import { failbackReason } from './placement.ts';
+import { wasFenced } from './settings.ts';
 import { valueIn } from './values.ts';
 
 export function drbdNames(cluster: Cluster, parts: readonly Part[]): string[] {
@@ -20,7 +28,15 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   const members = resourcesOf(cluster, plans, plan);
   const ownDrbd = new Set([plan, ...plan.with].flatMap(({ parts }) => drbdNames(cluster, parts)));
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
-  const guarded = protection(completed.resources, plan.everywhere ? 1 : plan.on.length, ownDrbd.size > 0);
+  // A group that no node may run gets no `on`, so every node may run it once it is started.
+  const nodes = plan.everywhere ? 1 : plan.on.length || cluster.nodes.length;
+  const guarded = protection(completed.resources, nodes, {
+    dependencies: [...dependenciesOf(plan)].flatMap(({ parts }) =>
+      parts.flatMap((part) => writtenOf(cluster, part) ?? []),
+    ),
+    withDrbd: ownDrbd.size > 0,
+    wasFenced: wasFenced(cluster),
+  });
   const failback = failbackReason(cluster, plan, all);
   const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;
   const hasDefaultOn =
@@ -38,7 +54,9 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
     members.findings,
     completed.findings,
     guarded.findings,
-    differencesOf(cluster, plan, all, failback),
+    differencesOfPlan(cluster, plan, all).map((one) =>
+      findingOf({ at: spanOf(plan), old: `place of ${plan.name}` }, one),
+    ),
   ];
   for (const finding of findings.flat()) cluster.findings.push({ ...finding, group: plan.name });
   const isPaused = plan.parts.some((part) => isUnmanaged(cluster, part));
@@ -54,6 +72,13 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
     leftOut: plan.leftOut ?? completed.leftOut,
     state: plan.stopped || plan.on.length === 0 ? 'stopped' : isPaused ? 'paused' : undefined,
   };
+}
+
+/** The plan, and those that it runs with or after, transitively. */
+function dependenciesOf(plan: Plan): Set<Plan> {
+  const reached = new Set([plan]);
+  for (const one of reached) for (const next of [...one.with, ...one.after.keys()]) reached.add(next);
+  return reached;
 }
 
 function spanOf({ parts }: Plan) {
@@ -84,36 +109,6 @@ function relationsOf(plan: Plan): Pick<WrittenRules, 'with' | 'after' | 'apart' 
     apart: oneOrList([...plan.apart].map(({ name }) => ({ group: name, givesWay: true }))),
     near: oneOrList(plan.leader === undefined ? near : []),
   };
-}
-
-/** How the group's placement differs from Pacemaker's. */
-function differencesOf(cluster: Cluster, plan: Plan, all: readonly Plan[], failback: string | undefined): Finding[] {
-  const at = spanOf(plan);
-  const notes: string[] = [];
-  if (plan.on.length === 0 || plan.parts.some((part) => cluster.parts.hasNoLocation(part)))
-    notes.push('its constraints allow no node, so it stays stopped: choose its `on` before you start it');
-  if (failback !== undefined)
-    notes.push(`failback: ${FAILBACK}, because of ${failback}; Pacemaker failed back at once`);
-  const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
-  if (plan.isFree && all.filter(({ isFree }) => isFree).length > 1 && hasTie)
-    notes.push(
-      stickinessOf(cluster, plan.parts) === 0
-        ? 'the group stays where it runs, and `on` breaks ties; without stickiness Pacemaker moves it to balance the nodes'
-        : '`on` breaks ties; Pacemaker chooses the node with the fewest resources',
-    );
-  if (plan.head !== plan)
-    notes.push(
-      `a separate group colocated with ${plan.head.name}, because ${plan.stopped ? 'it was stopped' : 'that group is full'}; its failure does not move ${plan.head.name}`,
-    );
-  const isConstrained = (one: Plan) =>
-    one.parts.length > 1 ||
-    one.scoredBy.size > 0 ||
-    [one.with, one.after, one.apart, one.near].some(({ size }) => size > 0);
-  if (plan.isFree && all.length > 1 && !all.some(isConstrained))
-    notes.push(
-      'it has no constraints, so it may run apart from the other resources; if they belong together, make them one group',
-    );
-  return notes.map((what) => ({ at, old: `place of ${plan.name}`, verdict: 'differently', what }));
 }
 
 /**

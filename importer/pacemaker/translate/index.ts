@@ -5,6 +5,7 @@ import { plainName } from '../../names.ts';
 import type { Given } from '../../source.ts';
 import type { Configuration, Resource } from '../model.ts';
 import type { Cluster, Plan } from './cluster.ts';
+import { differencesOfLinks } from './differences.ts';
 import { drbdNames, groupOf } from './group.ts';
 import { groupsOf } from './grouping.ts';
 import { linksOf, narrowClones, resourcesIn } from './links.ts';
@@ -57,6 +58,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
       ...configuration.findings,
       ...cluster.findings,
       ...findings,
+      ...differencesOfLinks(cluster, plans, links),
       ...parts.all.filter((part) => !plans.has(part)).flatMap((part) => ofStatement(cluster, part, undefined)),
       ...configuration.resources.flatMap(ofEmptyOrBundle),
       ...ofCluster(cluster),

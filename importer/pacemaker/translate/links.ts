@@ -1,5 +1,5 @@
 /** Colocations and orders as links between two parts. A Pacemaker group implies both between adjacent members. */
-import type { Finding } from '../../draft.ts';
+import { type Finding, findingOf, type Judgement } from '../../draft.ts';
 import { isFalse } from '../../resources/index.ts';
 import type { Action, Colocation, Configuration, Constraint, Order, Role, Score } from '../model.ts';
 import { type Cluster, isDropped } from './cluster.ts';
@@ -33,6 +33,11 @@ export type Link = ColocationLink | OrderLink;
 
 export const statementOf = ({ kind, id, at }: Constraint) => ({ at, old: `${kind} ${id}` });
 
+export const UNDECLARED: Judgement = [
+  'not possible',
+  'it names a resource that the import has not read: add or correct the declaration, or remove the constraint',
+];
+
 /** The resources that a constraint names, the dependent first. */
 export function resourcesIn(constraint: Constraint): string[] {
   if (constraint.kind === 'order') return [constraint.next, constraint.first];
@@ -45,20 +50,15 @@ export function linksOf(cluster: Cluster) {
   const links: Link[] = linksOfGroups(parts);
   const findings: Finding[] = [];
   const missing = new Map<Part, string>();
-  const isIncomplete = configuration.findings.some(({ verdict }) => verdict === 'not possible');
   for (const constraint of configuration.constraints) {
     if (constraint.kind !== 'colocation' && constraint.kind !== 'order') continue;
     const link = constraint.kind === 'colocation' ? colocationLink(constraint, parts) : orderLink(constraint, parts);
     if (link !== undefined) links.push(link);
-    else if (isIncomplete) {
+    else {
       const [dependent = '', on = ''] = resourcesIn(constraint);
       const binds = constraint.kind === 'order' ? constraint.strength === 'mandatory' : constraint.score === Infinity;
       if (binds) for (const part of parts.named(dependent)) missing.set(part, on);
-      const what = 'it names a resource that the import has not read: correct the line that declares it';
-      findings.push({ ...statementOf(constraint), verdict: 'not possible', what });
-    } else {
-      const what = 'it names an undeclared resource, so Pacemaker ignores it';
-      findings.push({ ...statementOf(constraint), verdict: 'not needed', what });
+      findings.push(findingOf(statementOf(constraint), UNDECLARED));
     }
   }
   return { links: [...links, ...bridges(links, (part) => isDropped(cluster, part))], findings, missing };
@@ -97,7 +97,8 @@ function linksOfGroups(parts: Parts): Link[] {
 
 function colocationLink(constraint: Colocation, parts: Parts): ColocationLink | undefined {
   const [dependent] = parts.named(constraint.resource, constraint.role);
-  const on = parts.named(constraint.with, constraint.withRole).at(-1);
+  // A mandatory colocation needs the whole group; any other applies as soon as its first member runs.
+  const on = parts.named(constraint.with, constraint.withRole).at(constraint.score === Infinity ? -1 : 0);
   return dependent && on && { kind: 'colocation', dependent, on, score: constraint.score, constraint };
 }
 

@@ -1,13 +1,14 @@
 /** Translates location constraints into node scores, and rules on `ping` or `ethmonitor` attributes into `needs`. */
 
-import type { Judgement } from '../../draft.ts';
+import { findingOf, type PlacementJudgement, placedDifferently } from '../../draft.ts';
 import { isTrue } from '../../resources/index.ts';
 import { addScores, type Location, parseScore, type Score, type Ticket } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
-import { statementOf } from './links.ts';
+import { statementOf, UNDECLARED } from './links.ts';
 import { attributeOf, type ClusterNode } from './nodes.ts';
 import type { Part } from './parts.ts';
 import { isSensor, needsOf, type Sensor, sensorOf } from './sensors.ts';
+import { AGENT_STATE } from './settings.ts';
 import { attributesOf, expressionsOf, hasDate, holds, valueIn } from './values.ts';
 
 interface Scope extends Cluster {
@@ -31,9 +32,11 @@ export function locate(cluster: Cluster, plans: Plans): void {
     const named = [...parts.named(resource, 'Promoted'), ...(isOfRole ? [] : parts.named(resource))];
     const located = named.flatMap((part) => plans.get(part) ?? []);
     const heads = new Map(located.toReversed().map((plan) => [plan.head, plan]));
-    const note = ([verdict, what]: Judgement, plan?: Plan) =>
-      findings.push({ ...statementOf(constraint), verdict, what, group: plan?.name });
-    if (named.length === 0) note(['not needed', 'it names an undeclared resource, so Pacemaker ignores it']);
+    const note = (judgement: PlacementJudgement, plan?: Plan) =>
+      findings.push(findingOf({ ...statementOf(constraint), group: plan?.name }, judgement));
+    if (named.length === 0) note(UNDECLARED);
+    else if (heads.size === 0 && named.some(({ primitive }) => isSensor(primitive)))
+      note(placedDifferently('every node probes the `needs` of its groups'));
     else if (heads.size === 0) note(['not needed', `${resource} is not a resource in Holdfast`]);
     for (const plan of heads.values())
       if (constraint.kind === 'ticket') note(ofTicket(constraint, plan), plan);
@@ -43,32 +46,38 @@ export function locate(cluster: Cluster, plans: Plans): void {
           plan,
         );
   }
-  for (const { id, at } of primitives) {
-    const [verdict, what]: Judgement = scope.used.has(id)
-      ? ['differently', 'the groups whose rules used it now probe its targets through `needs`']
+  for (const part of parts.all.filter(({ primitive }) => isSensor(primitive))) {
+    const { id, at } = part.primitive;
+    const affects = part.runs === 'everywhere' && !parts.isStopped(part) && !parts.optIn ? undefined : 'placement';
+    const judgement: PlacementJudgement = scope.used.has(id)
+      ? ['differently', 'the groups whose rules used it now probe its targets through `needs`, on every node', affects]
       : ['not needed', 'it only sets a node attribute; the rules that use it have their own verdict'];
-    findings.push({ at, old: `primitive ${id}`, verdict, what });
+    findings.push(findingOf({ at, old: `primitive ${id}` }, judgement));
   }
 }
 
-function ofTicket({ ticket }: Ticket, plan: Plan): Judgement {
+function ofTicket({ ticket }: Ticket, plan: Plan): PlacementJudgement {
   plan.leftOut ??= `only the site with the ticket ${ticket} may run it`;
   return ['not possible', 'Holdfast has no tickets: make the sites one cluster with `lease: wan`'];
 }
 
-/** Constraints that tools leave behind are not part of the intended configuration. */
-function ofToolConstraint({ id }: Location): Judgement | undefined {
-  if (id.startsWith('cli-prefer-')) return ['not needed', 'left by a move; Holdfast adopts the group where it runs'];
-  if (/^cli-(?:ban|standby)-/.test(id))
-    return ['not needed', 'left by a ban or a move; if the group has to stay off that node, take the node out of `on`'];
+/** Temporary constraints of tools. A ban or move without a lifetime is permanent, like any other location. */
+function ofToolConstraint({ id, rule }: Location): PlacementJudgement | undefined {
+  if (id.startsWith('cli-') && hasDate(rule))
+    return placedDifferently(
+      'a ban or move with a lifetime is dropped; if it has not expired, change `on` until it does',
+    );
   if (id.startsWith('drbd-fence-by-handler'))
-    return ['not needed', 'left by crm-fence-peer: a replica is outdated. Let it resync before you migrate'];
+    return ['not possible', 'crm-fence-peer has marked a replica as outdated: let it resync, then import again'];
   return undefined;
 }
 
-function unsupported({ remote }: Cluster, { rule, score, role }: Location, plan: Plan): Judgement | undefined {
+function unsupported({ remote }: Cluster, { rule, score, role }: Location, plan: Plan): PlacementJudgement | undefined {
   if (hasDate(rule))
     return ['not possible', 'time-based placement is not supported, so this rule is dropped: use `holdfast move --at`'];
+  if (role === 'Stopped') return ['not possible', 'a location cannot apply to a stopped resource: remove the role'];
+  if (expressionsOf(rule).some(({ kind }) => kind !== 'attribute'))
+    return ['not possible', 'a location rule can test only node attributes: remove the other expressions'];
   if (role === 'Unpromoted')
     return ['not possible', 'unpromoted instances run on every node of `on`: restrict that instead'];
   const wantsRemote = expressionsOf(rule).some(
@@ -98,15 +107,16 @@ function scoreOn(
     return sensor === undefined ? attributeOf(node, name) : `${sensor.multiplier * healthy(sensor)}`;
   };
   if (!holds(rule, { attribute })) return undefined;
-  return typeof score === 'object' ? parseScore(attribute(score.attribute)) : score;
+  return typeof score === 'object' ? parseScore(attribute(score.attribute) ?? '-INFINITY') : score;
 }
 
-function ofLocation(scope: Scope, location: Location, plan: Plan): Judgement {
+function ofLocation(scope: Scope, location: Location, plan: Plan): PlacementJudgement {
   const { score } = location;
   const { nodes, parts, sensors } = scope;
   const attributes = attributesOf(location);
   const unknown = attributes.find(
-    (name) => !sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined),
+    (name) =>
+      AGENT_STATE.test(name) || (!sensors.has(name) && nodes.every((node) => attributeOf(node, name) === undefined)),
   );
   if (unknown !== undefined)
     return followsReplicator(location, unknown, plan, scope) ?? ofUnknownAttribute(location, unknown);
@@ -117,48 +127,64 @@ function ofLocation(scope: Scope, location: Location, plan: Plan): Judgement {
   const outermost = (part?.wrapper ?? part?.group)?.id ?? location.resource;
   const scores = nodes.flatMap((node) => {
     const found = scoreOn(location, node, measured, ({ targets }) => targets.length);
-    if (found !== undefined) scored.scores.set(node, addScores(scored.scores.get(node) ?? 0, found));
-    if (found !== undefined && location.role !== 'Promoted')
-      plan.named.set(outermost, (plan.named.get(outermost) ?? new Set()).add(node));
-    return found ?? [];
+    if (found === undefined) return [];
+    const onlyRanks = location.role === 'Promoted' && found !== -Infinity;
+    for (const sums of onlyRanks ? [scored.scores] : [scored.scores, scored.runScores])
+      sums.set(node, addScores(sums.get(node) ?? 0, found));
+    if (location.role !== 'Promoted') plan.named.set(outermost, (plan.named.get(outermost) ?? new Set()).add(node));
+    return found;
   });
   if (measured.length > 0) return asNeeds(scope, location, plan, measured);
-  if (scores.length === 0) return ['not needed', 'it matches no node of the cluster'];
+  if (scores.length === 0)
+    return ['differently', 'it matches no node of the cluster, and is dropped: check its node names and attributes'];
   scored.scoredBy.add(location.id);
+  if (location.role === 'Promoted' && scores.some((found) => found < 0 && found !== -Infinity))
+    return [
+      'differently',
+      `the order of \`on\` of ${scored.name}; Pacemaker added the score to the agent’s promotion score`,
+    ];
   const first = scored.parts.find(({ runs }) => runs !== 'role');
   const bindsAll = parts.named(location.resource, 'Promoted').some((part) => part === first || part.runs !== 'once');
+  const origin = location.id.startsWith('cli-') ? '; a ban or move left it, so check that you still want it' : '';
   return bindsAll || scores.every((found) => found >= 0)
-    ? ['over', `\`on\` of ${scored.name}`]
+    ? ['over', `\`on\` of ${scored.name}${origin}`]
     : [
         'differently',
         `\`on\` of the whole group ${scored.name}; as a last resort Pacemaker ran the other members there`,
+        'placement',
       ];
 }
 
 /** SAP's central services prefer the node whose replication server has set `runs_ers_SID`. */
-function followsReplicator({ score }: Location, attribute: string, plan: Plan, { all }: Scope): Judgement | undefined {
+function followsReplicator({ score }: Location, attribute: string, plan: Plan, { all }: Scope): PlacementJudgement | undefined {
   const [, system] = /^runs_ers_(\w+)$/.exec(attribute) ?? [];
   const isReplicator = ({ primitive: { params } }: Part) =>
     isTrue(valueIn(params, 'IS_ERS')) && valueIn(params, 'InstanceName')?.startsWith(`${system}_`) === true;
   const replicator = all.find(({ parts }) => parts.some(isReplicator))?.head;
   if (replicator === undefined || replicator === plan.head || typeof score !== 'number' || score <= 0) return undefined;
   plan.head.near.set(replicator, 0);
-  return ['differently', `${plan.head.name} has near: ${replicator.name}, which applies at every placement`];
+  return [
+    'differently',
+    `${plan.head.name} has near: ${replicator.name}, which applies at every placement`,
+    'placement',
+  ];
 }
 
-function ofUnknownAttribute({ rule, score }: Location, attribute: string): Judgement {
+function ofUnknownAttribute({ rule, score }: Location, attribute: string): PlacementJudgement {
   const onlyTestsDefined = expressionsOf(rule).every(
     (one) => one.kind === 'attribute' && one.attribute === 'pingd' && one.operation === 'not_defined',
   );
   return onlyTestsDefined && typeof score === 'number'
-    ? ['not needed', 'it tests only whether pingd runs; to test reachability, write `needs: [{ ping: ADDRESS }]`']
+    ? placedDifferently(
+        'it tests only whether pingd runs, and is dropped; to test reachability, write `needs: [{ ping: ADDRESS }]`',
+      )
     : [
         'not possible',
         `the attribute ${attribute} is unknown, so this rule is dropped: write its condition as \`needs\``,
       ];
 }
 
-function asNeeds({ nodes, scripts, all, used }: Scope, location: Location, plan: Plan, measured: Sensor[]): Judgement {
+function asNeeds({ nodes, scripts, all, used }: Scope, location: Location, plan: Plan, measured: Sensor[]): PlacementJudgement {
   const found = measured.map((sensor) => {
     const scoresWith = (healthy: number) =>
       nodes.map(

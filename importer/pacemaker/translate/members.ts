@@ -2,18 +2,23 @@
 
 import { createHash } from 'node:crypto';
 import { keywordMap } from '../../collections.ts';
-import { type DraftResource, type Finding, type Judgement, overUnless, type WrittenResource } from '../../draft.ts';
+import {
+  type DraftResource,
+  type Finding,
+  findingOf,
+  type PlacementJudgement,
+  overUnless,
+  placedDifferently,
+  type WrittenResource,
+} from '../../draft.ts';
 import { Names } from '../../names.ts';
 import { isFalse, isTrue } from '../../resources/index.ts';
 import type { Clone, Group, Primitive, Resource } from '../model.ts';
 import type { Cluster, Plan, Plans } from './cluster.ts';
 import { Operations } from './operations.ts';
-import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part } from './parts.ts';
+import { cloneNumber, ownersOf, type Part } from './parts.ts';
 import { ofMeta, ofUtilization } from './settings.ts';
 import { judged, pairIn, valueIn } from './values.ts';
-
-/** Agents that support live migration. */
-const MIGRATES = /^(?:VirtualDomain|Xen|ManageVE)$/;
 
 /** The group whose instances a role promotes. DRBD has none. */
 export function instancesOf({ parts }: Cluster, plans: Plans, role: Part): Plan | undefined {
@@ -54,47 +59,52 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
   const { primitive, group, wrapper } = part;
   const translation = cluster.translations.get(part);
   const findings = [...(translation?.findings ?? [])];
-  const { at, id } = primitive;
-  const note = ({ at, kind, id }: Resource, [verdict, what]: Judgement) =>
-    findings.push({ at, old: `${kind} ${id}`, verdict, what });
-  if (translation?.is === 'impossible' && !findings.some((one) => one.at === at))
-    note(primitive, ['not possible', 'one of its parameters cannot be carried over']);
+  const { id } = primitive;
+  const note = ({ at, kind, id }: Resource, judgement: PlacementJudgement) =>
+    findings.push(findingOf({ at, old: `${kind} ${id}` }, judgement));
+  if (translation?.is === 'impossible') {
+    const what = `left out with ${id}`;
+    const unexplained = ownersOf(part).filter(
+      (owner) => owner.kind !== 'bundle' && !findings.some((one) => one.at === owner.at),
+    );
+    for (const { at, kind, id } of unexplained)
+      findings.push({ at, old: `${kind} ${id}`, verdict: 'not possible', what, secondary: true });
+    return findings;
+  }
   if (wrapper?.kind === 'clone' && part === cluster.parts.named(wrapper.id)[0])
-    note(wrapper, ofClone(cluster, wrapper, part, plan));
+    note(wrapper, ofClone(wrapper, part, plan));
   if (group !== undefined && primitive === group.members[0]) note(group, ofGroup(group, plan));
+  // The settings of a group or clone are judged with its first member. Those of a fence device go with the device.
+  const isFirst = primitive === (group?.members[0] ?? primitive);
+  for (const owner of ownersOf(part))
+    if (owner === primitive ? primitive.standard !== 'stonith' : isFirst) findings.push(...ofMeta(owner));
   if (translation?.is !== 'carried') return findings;
-  // The settings of a group or clone are judged with its first member.
-  const owners = ownersOf(part).filter(
-    (owner) => owner === primitive || primitive === (group?.members[0] ?? primitive),
-  );
-  for (const { meta, params } of owners)
-    findings.push(...ofMeta([...meta, ...params.filter(({ name }) => META_AMONG_PARAMS.test(name))]));
   const targetRole = pairIn(group?.meta ?? [], 'target-role');
   if (targetRole?.value.toLowerCase() === 'stopped' && !cluster.parts.isStopped(part))
     findings.push(judged(targetRole, 'differently', `${id} has a target-role of its own, which wins: it runs`));
   findings.push(...ofUtilization(primitive.utilization, cluster.configuration));
-  const migrate = cluster.parts.meta(part, 'allow-migrate');
-  if (migrate !== undefined && isTrue(migrate.value) && MIGRATES.test(primitive.type))
-    findings.push(judged(migrate, 'differently', 'a planned move stops the guest and starts it on the other node'));
   return findings;
 }
 
-function ofGroup({ meta }: Group, plan: Plan | undefined): Judgement {
+function ofGroup({ meta }: Group, plan: Plan | undefined): PlacementJudgement {
   if (plan === undefined) return ['not needed', 'its members are not resources in Holdfast'];
-  if (isFalse(valueIn(meta, 'collocated'))) return ['differently', 'a group for each member'];
+  if (isFalse(valueIn(meta, 'collocated'))) return placedDifferently('a group for each member');
   return isFalse(valueIn(meta, 'ordered'))
     ? ['differently', `the group ${plan.name}, whose resources start one after the other`]
     : ['over', `the group ${plan.name}`];
 }
 
-function ofClone(cluster: Cluster, clone: Clone, part: Part, plan: Plan | undefined): Judgement {
+function ofClone(clone: Clone, part: Part, plan: Plan | undefined): PlacementJudgement {
   if (plan === undefined) return ['not needed', 'its child is not a resource in Holdfast'];
-  if (cluster.translations.get(part)?.is === 'impossible') return ['not possible', `see ${part.primitive.id}`];
   const most = cloneNumber(clone, 'clone-max') ?? plan.on.length;
   const fewer =
     most < plan.on.length ? `. It had ${most} instances: name their nodes in \`on\`; the others refuse the group` : '';
   if (part.runs === 'role')
-    return ['differently', `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others${fewer}`];
+    return [
+      'differently',
+      `\`drbd\` in ${plan.name}: Primary where the group runs, Secondary on the others${fewer}`,
+      fewer === '' ? undefined : 'placement',
+    ];
   if (part.runs === 'once') return ['over', `it had one instance, and is part of ${plan.name}`];
   if (most < plan.on.length)
     return [

@@ -4,9 +4,11 @@ import { MAX_NODES } from '../../../schemas/limits.ts';
 import type { DraftNode, Finding } from '../../draft.ts';
 import { distinctHosts, isSameHost, Names } from '../../names.ts';
 import { isTrue } from '../../resources/index.ts';
+import { byBoolean, IS_DEFAULT, type Judge, judgeBy } from '../../settings.ts';
 import { type Given, ImportError } from '../../source.ts';
-import type { Configuration, Node, Pair, Pairs, Resource } from '../model.ts';
-import { attributesOf, expressionsOf, judged, valueIn } from './values.ts';
+import type { Configuration, Node, Pairs, Resource } from '../model.ts';
+import { AGENT_STATE, ofPairs, STATE_IS_DROPPED } from './settings.ts';
+import { attributesOf, expressionsOf, valueIn } from './values.ts';
 
 export interface ClusterNode extends DraftNode {
   readonly attributes: Pairs;
@@ -31,7 +33,7 @@ export function nodesOf(configuration: Configuration, given: Given, remote: Read
     const renamed = name === old ? '' : ', the name under which it has to join';
     for (const node of statements) {
       findings.push({ at: node.at, old: `node ${old}`, verdict: 'over', what: `the node ${name}${renamed}` });
-      for (const pair of node.attributes) findings.push(ofAttribute(pair, name, used));
+      for (const finding of ofPairs(node.attributes, attributeJudge(name, used))) findings.push(finding);
     }
     const state = (['standby', 'maintenance'] as const).find((mode) => isTrue(valueIn(attributes, mode)));
     return { name, old, attributes, ...(state === undefined ? {} : { state }) };
@@ -45,14 +47,19 @@ export function nodesOf(configuration: Configuration, given: Given, remote: Read
 
 const byName = (one: string, other: string) => one.localeCompare(other, 'en', { numeric: true });
 
-function ofAttribute(pair: Pair, node: string, used: ReadonlySet<string>): Finding {
-  if (pair.name === 'standby' || pair.name === 'maintenance')
-    return isTrue(pair.value)
-      ? judged(pair, 'differently', `state, not configuration: \`holdfast node ${pair.name} ${node}\``)
-      : judged(pair, 'not needed', 'that is the default');
-  return used.has(pair.name)
-    ? judged(pair, 'differently', 'the rules that use it are translated into node names')
-    : judged(pair, 'not needed', 'no rule uses it, and a promotable agent starts without attributes');
+/** @param used the attributes that location rules read. */
+function attributeJudge(node: string, used: ReadonlySet<string>): Judge {
+  const state = (mode: string) =>
+    byBoolean(['differently', `state, not configuration: \`holdfast node ${mode} ${node}\``], IS_DEFAULT);
+  const judge = judgeBy('node attribute, which no location rule reads but an agent might', {
+    standby: state('standby'),
+    maintenance: state('maintenance'),
+    description: ['not needed', 'it changes nothing'],
+  });
+  return (pair) => {
+    if (AGENT_STATE.test(pair.name)) return STATE_IS_DROPPED;
+    return used.has(pair.name) ? ['differently', 'the rules that use it are translated into node names'] : judge(pair);
+  };
 }
 
 /** Parameters of stonith devices and of replicating agents that list nodes. */

@@ -10,7 +10,7 @@ import {
   MIN_INTERVAL_MS,
   OPERATION_TIMES,
 } from '../../../schemas/limits.ts';
-import { keywordMap } from '../../collections.ts';
+import { keywordMap, wordSet } from '../../collections.ts';
 import {
   type DraftScript,
   type Finding,
@@ -21,9 +21,11 @@ import {
 } from '../../draft.ts';
 import { plainName } from '../../names.ts';
 import { isFalse } from '../../resources/index.ts';
+import { byBoolean, byValue, IS_DEFAULT, type Judge, judgeBy, type Outcome } from '../../settings.ts';
 import { type Configuration, type Operation, type Pair, type Primitive, parseScore } from '../model.ts';
 import type { Cluster } from './cluster.ts';
 import type { Part, Parts } from './parts.ts';
+import { ON_FAIL_VALUES, OPERATION_ATTRIBUTES, ofPairs } from './settings.ts';
 import { defaultIn, durationOf, judged, pairIn, valueIn } from './values.ts';
 
 type Action = keyof NonNullable<WrittenResource['timeouts']>;
@@ -36,10 +38,28 @@ const ON_FAIL = keywordMap<Keys['onFail']>({
   'fence standby demote': 'move',
 });
 
+const ACTIONS = wordSet('start stop monitor promote demote notify migrate_to migrate_from');
+/** Agents list these in their metadata, and `pcs` copies them. */
+const UNUSED_ACTIONS = wordSet('reload reload-agent restart recover status meta-data validate-all methods');
+
+const isDuration = (value: string): Outcome | undefined => (durationOf(value) === undefined ? undefined : 'translated');
+
+const judgeAttribute = judgeBy('operation attribute', {
+  ...OPERATION_ATTRIBUTES,
+  'timeout interval': isDuration,
+  'id name': 'translated',
+  enabled: byBoolean('translated'),
+  role: byValue({ 'started promoted unpromoted stopped': 'translated' }),
+  'on-fail': byValue({ [ON_FAIL_VALUES]: 'translated' }),
+  OCF_CHECK_LEVEL: (value) => (/^\d+$/.test(value) ? 'translated' : undefined),
+  depth: byValue({ 0: IS_DEFAULT }),
+});
+
 export const MOVES_BY_DEFAULT = `Holdfast moves the group at the ${FAILURE_COUNT}rd failure within ${formatDuration(FAILURE_WINDOW_MS)}`;
 
 const within = (ms: number, least: number) => formatDuration(Math.min(Math.max(ms, least), MAX_OPERATION_MS));
 const intervalOf = ({ values }: Operation) => durationOf(valueIn(values, 'interval')) ?? 0;
+const isForStopped = ({ values }: Operation) => valueIn(values, 'role') === 'Stopped';
 const levelOf = ({ values }: Operation) =>
   Math.min(Number.parseInt(valueIn(values, 'OCF_CHECK_LEVEL') ?? '', 10) || 0, 999);
 
@@ -63,7 +83,7 @@ export class Operations {
     this.#written = written;
     this.#configuration = configuration;
     this.#enabled = part.primitive.operations.filter(({ values }) => !isFalse(valueIn(values, 'enabled')));
-    const monitors = this.#enabled.filter((one) => one.name === 'monitor' && intervalOf(one) > 0);
+    const monitors = this.#enabled.filter((one) => one.name === 'monitor' && intervalOf(one) > 0 && !isForStopped(one));
     [this.#monitor] = monitors.toSorted(
       (a, b) => Math.sign(levelOf(a)) - Math.sign(levelOf(b)) || intervalOf(a) - intervalOf(b),
     );
@@ -124,7 +144,7 @@ export class Operations {
   #failures(parts: Parts): Pick<Keys, 'onFail' | 'failures' | 'critical'> {
     const part = this.#part;
     const requested = ON_FAIL.get(
-      this.#value(this.#monitor === undefined ? 'start' : 'monitor', 'on-fail')?.value ?? '',
+      this.#value(this.#monitor === undefined ? 'start' : 'monitor', 'on-fail')?.value.toLowerCase() ?? '',
     );
     const onFail = requested === 'move' && part.runs === 'everywhere' ? undefined : requested;
     const threshold = parts.meta(part, 'migration-threshold');
@@ -143,7 +163,10 @@ export class Operations {
       return decided({}, 'differently', `${MOVES_BY_DEFAULT}; Pacemaker never did`);
     const expiry = durationOf(parts.meta(part, 'failure-timeout')?.value);
     const window = within(expiry || FAILURE_WINDOW_MS, 1_000);
-    const differences = [!expiry && 'Pacemaker counted them until a cleanup'];
+    const differences = [
+      !expiry && 'Pacemaker counted them until a cleanup',
+      (expiry ?? 0) > MAX_OPERATION_MS && 'failure-timeout was longer',
+    ];
     return decided({ failures: { count, window } }, ...overUnless(`failures: ${count} within ${window}`, differences));
   }
 
@@ -153,16 +176,22 @@ export class Operations {
     const [verdict, what] = this.#verdict(operation);
     this.findings.push({ at, old, verdict, what });
     if (!this.#enabled.includes(operation)) return;
-    for (const pair of values) {
-      const judgement = this.#ofValue(operation, pair);
-      if (judgement !== undefined) this.findings.push(judged(pair, ...judgement));
-    }
+    const judge: Judge = (pair) => {
+      const outcome = judgeAttribute(pair);
+      return outcome === 'translated' ? this.#ofValue(operation, pair.name, pair.value.toLowerCase()) : outcome;
+    };
+    for (const finding of ofPairs(values, judge)) this.findings.push(finding);
   }
 
   #verdict(operation: Operation): Judgement {
     const { name } = operation;
     const { drbd, vip, mount } = this.#written;
     if (!this.#enabled.includes(operation)) return ['not needed', 'it is disabled'];
+    if (UNUSED_ACTIONS.has(name) && intervalOf(operation) === 0)
+      return ['not needed', 'Holdfast does not schedule this action'];
+    if (!ACTIONS.has(name))
+      return ['not possible', 'Holdfast does not run this action: write a `check` or a systemd timer for it'];
+    if (isForStopped(operation)) return ['differently', 'Holdfast probes for orphans on its own schedule'];
     if (operation === this.#deep)
       return ['differently', `a \`check\`: the policy script ${this.script?.name} calls the agent at this level`];
     if (name === 'migrate_to' || name === 'migrate_from')
@@ -182,17 +211,15 @@ export class Operations {
     return times.length === 0 ? ['not needed', 'the default is enough'] : ['over', times.join(', ')];
   }
 
-  #ofValue(operation: Operation, { name, value, rule }: Pair): Judgement | undefined {
-    if (rule !== undefined) return ['not possible', 'rules on operations are not supported: choose one value'];
-    if ((name === 'timeout' || name === 'interval') && durationOf(value) === undefined)
-      return ['differently', 'it is not a duration, so the default applies'];
-    if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && operation.name === 'monitor' && this.#deep === undefined)
-      return ['not possible', 'this monitor runs at level 0: write the deeper test as a `check` of the resource'];
-    if (name === 'start-delay' && operation.name === 'start' && (durationOf(value) ?? 0) > 0)
-      return ['differently', 'it starts without a delay; put `ocf: heartbeat:Delay` before it if it needs one'];
-    if (name !== 'on-fail') return undefined;
+  /** The verdict on a valid attribute. */
+  #ofValue(operation: Operation, name: string, value: string): Outcome {
+    if ((name === 'timeout' || name === 'interval') && (durationOf(value) ?? 0) > MAX_OPERATION_MS)
+      return ['differently', `it is shortened to the maximum of ${formatDuration(MAX_OPERATION_MS)}`];
+    if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && (operation.name !== 'monitor' || this.#deep === undefined))
+      return ['not possible', 'this operation runs at level 0: write the deeper test as a `check` of the resource'];
+    if (name !== 'on-fail') return 'translated';
     if (operation.name === 'stop')
-      return ['not needed', 'a failed stop is forced, and no other node starts the group until it has stopped'];
+      return ['differently', 'a failed stop is forced, and no other node starts the group until it has stopped'];
     const { onFail = 'restart' } = this.keys;
     const isSame = value === 'block' ? onFail === 'hold' : value === onFail;
     return isSame

@@ -23,9 +23,20 @@ export interface Part {
   runs: 'once' | 'role' | 'everywhere';
 }
 
-/** Meta attributes that old clusters and crmsh users write among the parameters. */
-export const META_AMONG_PARAMS =
-  /^(?:target[-_]role|is[-_]managed|priority|resource[-_]stickiness|migration-threshold|failure-timeout|(?:clone|master|promoted)[-_](?:node[-_])?max|notify|globally[-_]unique|interleave|ordered)$/;
+const RESOURCE_OPTION = /^(?:target[-_]role|is[-_]managed|resource[-_]stickiness|migration-threshold|failure-timeout)$/;
+/** On a primitive these may be parameters of its agent. */
+const PARENT_OPTION =
+  /^(?:(?:clone|master|promoted)[-_](?:node[-_])?max|globally[-_]unique|priority|notify|interleave|ordered)$/;
+
+/** Old clusters and crmsh users write meta attributes among the parameters. */
+const isMetaOf = ({ kind }: Resource, name: string) =>
+  RESOURCE_OPTION.test(name) || (kind !== 'primitive' && PARENT_OPTION.test(name));
+
+export const metaAmongParams = (owner: Resource) => owner.params.filter(({ name }) => isMetaOf(owner, name));
+
+/** Own and inherited parameters, innermost first. */
+export const paramsOf = (part: Part) =>
+  ownersOf(part).flatMap((owner) => owner.params.filter(({ name }) => !isMetaOf(owner, name)));
 
 /** Cluster properties that were the defaults of meta attributes before `rsc_defaults`. */
 const OLD_DEFAULTS: Readonly<Record<string, string>> = {
@@ -78,7 +89,7 @@ export class Parts {
   /** The effective meta attribute: the primitive's, else its group's or clone's, else the default. */
   meta(part: Part, name: string): Pair | undefined {
     for (const owner of ownersOf(part)) {
-      const pair = pairIn(owner.meta, name) ?? (META_AMONG_PARAMS.test(name) ? pairIn(owner.params, name) : undefined);
+      const pair = pairIn(owner.meta, name) ?? (isMetaOf(owner, name) ? pairIn(owner.params, name) : undefined);
       if (pair !== undefined) return pair;
     }
     const { resourceDefaults, properties } = this.#configuration;

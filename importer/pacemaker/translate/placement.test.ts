@@ -18,7 +18,7 @@ for (const [statements, on, failback] of [
   ['location l g 350: bob\nrsc_defaults resource-stickiness=100', ['bob', 'alice', 'carol'], '1m'],
   ['location l g inf: bob\nproperty default-resource-stickiness=INFINITY', ['bob', 'alice', 'carol'], undefined],
   ['location l g 0: bob\nlocation m g 0: carol\nproperty symmetric-cluster=false', ['bob', 'carol'], undefined],
-  ['location cli-ban-g-on-alice g -inf: alice\nlocation cli-prefer-g g inf: bob', undefined, undefined],
+  ['location cli-ban-g-on-alice g -inf: alice\nlocation cli-prefer-g g inf: bob', ['bob', 'carol'], '1m'],
 ] as const)
   test(statements.replaceAll('\n', '; '), () => {
     const { written, whole } = imported(`${GROUP}\n${statements}`, THREE);

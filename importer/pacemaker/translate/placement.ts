@@ -17,7 +17,7 @@ const scoreOn = (plan: Plan, node: ClusterNode) => plan.scores.get(node) ?? 0;
 export function orderNodes(cluster: Cluster, plans: readonly Plan[]): void {
   const own = (plan: Plan) => {
     const lists = cluster.parts.optIn ? [...plan.named.values()] : [];
-    return cluster.nodes.filter((node) => scoreOn(plan, node) >= 0 && lists.every((list) => list.has(node)));
+    return cluster.nodes.filter((node) => plan.allows(node) && lists.every((list) => list.has(node)));
   };
   for (const plan of plans) {
     // The loop also visits the plans that it adds.
@@ -78,7 +78,7 @@ function choose(plan: Plan, placement: Placement, lost: ClusterNode | undefined)
 
 /** The score difference between the group's two best nodes. */
 export function leadOf(plan: Plan, nodes: readonly ClusterNode[]): number {
-  const scores = nodes.map((node) => scoreOn(plan, node)).filter((score) => score >= 0);
+  const scores = nodes.filter((node) => plan.allows(node)).map((node) => scoreOn(plan, node));
   const [best = 0, next = best] = scores.toSorted((a, b) => compare(b, a));
   return best === next ? 0 : best - next;
 }
@@ -88,7 +88,9 @@ export function failbackReason(cluster: Cluster, plan: Plan, plans: readonly Pla
   // With failback, a group that prefers another group which avoids it would chase that group forever.
   const chases = [...plan.near].some(([other, score]) => score >= 0 && (other.near.get(plan) ?? 0) < 0);
   if (plan.everywhere || plan.leader !== undefined || chases) return undefined;
-  const parts = plans.filter(({ head }) => head === plan).flatMap(({ parts }) => parts);
+  const parts = plans
+    .filter(({ head, stopped }) => head === plan && stopped === plan.stopped)
+    .flatMap(({ parts }) => parts);
   const stickiness = stickinessOf(cluster, parts);
   const preference = Math.max(leadOf(plan, plan.on), ...[...plan.near.values()].map(Math.abs));
   if (preference <= stickiness) return undefined;

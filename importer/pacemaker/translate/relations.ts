@@ -1,5 +1,5 @@
 /** Translates links into the order within a group, or into `with`, `after`, `apart` and `near` between groups. */
-import type { Judgement } from '../../draft.ts';
+import { findingOf, type PlacementJudgement, placedDifferently } from '../../draft.ts';
 import { type After, type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
 import { type ColocationLink, type Link, type OrderLink, statementOf } from './links.ts';
 import type { Part } from './parts.ts';
@@ -28,8 +28,10 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
   // Optional orders come last, so that a cycle drops them first. Mixed orders need the colocations to be known.
   const rank = (link: Link) =>
     link.kind === 'colocation' ? (isBetweenClones(link) ? 2 : 0) : link.optional || link.mixed ? 3 : 1;
-  const apply = (link: Link, plan?: Plan, other?: Plan): Judgement => {
-    if (plan === undefined || other === undefined) return ['not needed', 'it names a resource that is dropped'];
+  const apply = (link: Link, plan?: Plan, other?: Plan): PlacementJudgement => {
+    if (plan === undefined) return ['not needed', 'it constrains a resource that is dropped'];
+    if (other === undefined)
+      return placedDifferently(`${link.on.primitive.id} is dropped, so ${plan.name} no longer depends on it`);
     const ends = { plan, other };
     const { index } = link.dependent;
     if (link.kind === 'colocation')
@@ -39,8 +41,9 @@ export function relate(cluster: Cluster, plans: Plans, links: readonly Link[]): 
   };
   for (const link of links.toSorted((a, b) => rank(a) - rank(b))) {
     const plan = plans.get(link.dependent);
-    const [verdict, what] = apply(link, plan, plans.get(link.on));
-    if (link.constraint) cluster.findings.push({ ...statementOf(link.constraint), verdict, what, group: plan?.name });
+    const judgement = apply(link, plan, plans.get(link.on));
+    if (link.constraint)
+      cluster.findings.push(findingOf({ ...statementOf(link.constraint), group: plan?.name }, judgement));
   }
 }
 
@@ -74,7 +77,7 @@ function addOrder({ plan, other }: Ends, wanted: After): boolean {
   return true;
 }
 
-function ofOrderInside(cluster: Cluster, { dependent, on, only, mixed }: OrderLink, { plan, other }: Ends): Judgement {
+function ofOrderInside(cluster: Cluster, { dependent, on, only, mixed }: OrderLink, { plan, other }: Ends): PlacementJudgement {
   if (dependent === on) return ['not needed', 'Holdfast starts and promotes it in this order'];
   if (mixed) return ['not possible', `both are in the group ${plan.name}, which starts and stops as a whole`];
   const isKept =
@@ -89,7 +92,7 @@ function ofOrderInside(cluster: Cluster, { dependent, on, only, mixed }: OrderLi
     : ['not possible', `other constraints start ${second} before ${first}: choose the order in ${plan.name}`];
 }
 
-function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgement {
+function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): PlacementJudgement {
   const { plan, other } = ends;
   const { dependent, on, constraint, only } = link;
   if (link.mixed) return ofMixedOrder(ends);
@@ -103,6 +106,7 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgemen
     return [
       'differently',
       `${other.name} starts only where ${plan.name} runs, so ${plan.name} starts first and independently`,
+      'placement',
     ];
   if (!isAdded)
     return optional
@@ -123,7 +127,7 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Judgemen
 }
 
 /** "Start A, then stop B" and its reverse describe a handover between two anti-colocated resources. */
-function ofMixedOrder({ plan, other }: Ends): Judgement {
+function ofMixedOrder({ plan, other }: Ends): PlacementJudgement {
   const avoids = (one: Plan, two: Plan) => (one.head.near.get(two.head) ?? 0) < 0;
   if (plan.apart.has(other) || other.apart.has(plan))
     return ['over', '`apart` stops one group before the other starts on its node'];
@@ -132,7 +136,7 @@ function ofMixedOrder({ plan, other }: Ends): Judgement {
   return ['not possible', '`after` cannot order a start against a stop; use `apart` to separate the groups'];
 }
 
-function ofColocation(cluster: Cluster, plans: Plans, link: ColocationLink, ends: Ends, isOrdered: boolean): Judgement {
+function ofColocation(cluster: Cluster, plans: Plans, link: ColocationLink, ends: Ends, isOrdered: boolean): PlacementJudgement {
   const { score, constraint, on } = link;
   const { plan, other } = ends;
   if (score === 0) return ['not needed', 'a score of 0 changes nothing'];
@@ -153,7 +157,7 @@ function ofColocation(cluster: Cluster, plans: Plans, link: ColocationLink, ends
   if (other.everywhere) return besideClone(link, ends);
   if (score === -Infinity) {
     if (other.apart.has(plan))
-      return ['differently', `${other.name} already yields to ${plan.name}, and only one of the two can`];
+      return ['differently', `${other.name} already yields to ${plan.name}, and only one of the two can`, 'placement'];
     plan.apart.add(other);
     return ['over', `${plan.name} has apart: ${other.name}, with givesWay`];
   }
@@ -164,17 +168,19 @@ function ofColocation(cluster: Cluster, plans: Plans, link: ColocationLink, ends
     return ['over', `${plan.name} has with: ${other.name}`];
   }
   const needless = whyNotNear(cluster, plan.head, other.head, score);
-  if (needless !== undefined) return ['not needed', needless];
+  if (needless !== undefined)
+    return placedDifferently(`it is dropped, because ${needless}; Pacemaker added ${score} to the scores of both`);
   plan.head.near.set(other.head, score);
   const rule = `${plan.head.name} has near: ${score < 0 ? 'not ' : ''}${other.head.name}`;
   return [
     'differently',
     `${rule}; it overrides the order of \`on\`, whereas Pacemaker added ${score} to the location scores`,
+    'placement',
   ];
 }
 
 function whyNotNear({ nodes }: Cluster, plan: Plan, other: Plan, score: number): string | undefined {
-  const allowed = (one: Plan) => nodes.filter((node) => (one.scores.get(node) ?? 0) >= 0);
+  const allowed = (one: Plan) => nodes.filter((node) => one.allows(node));
   if (allowed(plan).length < 2 || !allowed(plan).some((node) => allowed(other).includes(node)))
     return 'the locations leave no choice';
   if (leadOf(plan, nodes) > Math.abs(score)) return `the locations of ${plan.name} outweigh it`;
@@ -184,26 +190,30 @@ function whyNotNear({ nodes }: Cluster, plan: Plan, other: Plan, score: number):
   return undefined;
 }
 
-function ofColocationInside({ score }: ColocationLink, plan: Plan, isOrdered: boolean): Judgement {
+function ofColocationInside({ score }: ColocationLink, plan: Plan, isOrdered: boolean): PlacementJudgement {
   if (score < 0)
     return score === -Infinity
       ? ['not possible', `other constraints keep the two together in ${plan.name}: divide that group`]
-      : ['not needed', `other constraints keep the two together in ${plan.name}`];
+      : placedDifferently(`it is dropped, because other constraints keep the two together in ${plan.name}`);
   if (score !== Infinity)
-    return ['differently', `one group, ${plan.name}: the colocation with score ${scoreText(score)} is now mandatory`];
+    return [
+      'differently',
+      `one group, ${plan.name}: the colocation with score ${scoreText(score)} is now mandatory`,
+      'placement',
+    ];
   return isOrdered
     ? ['over', `one group, ${plan.name}`]
     : ['differently', `one group, ${plan.name}, which also gives them an order`];
 }
 
-function besideUnpromoted(score: number, { plan, other }: Ends, primary: Plan): Judgement {
+function besideUnpromoted(score: number, { plan, other }: Ends, primary: Plan): PlacementJudgement {
   if (plan.head === primary.head)
     return score === Infinity
       ? ['not possible', `other constraints keep it with the promoted instance in ${primary.name}: divide that group`]
-      : ['not needed', `it runs with the promoted instance, in ${primary.name}`];
+      : placedDifferently(`it is dropped, because the resource runs with the promoted instance, in ${primary.name}`);
   if (score < 0) {
     plan.head.near.set(primary.head, Math.min(-score, Number.MAX_SAFE_INTEGER));
-    return ['differently', `${plan.head.name} has near: ${primary.head.name}, which is only a preference`];
+    return ['differently', `${plan.head.name} has near: ${primary.head.name}, which is only a preference`, 'placement'];
   }
   if (other.everywhere) plan.with.add(other);
   if (score === Infinity) plan.apart.add(primary);
@@ -211,14 +221,14 @@ function besideUnpromoted(score: number, { plan, other }: Ends, primary: Plan): 
   return [
     'differently',
     `${plan.name} runs with an instance, and ${score === Infinity ? 'apart from' : 'preferably not near'} ${primary.name}`,
+    'placement',
   ];
 }
 
 /** The dependent runs everywhere. */
-function ofClone(score: number, ends: Ends): Judgement {
+function ofClone(score: number, ends: Ends): PlacementJudgement {
   const { plan, other } = ends;
-  if (Number.isFinite(score))
-    return ['not needed', `${plan.name} runs on all its nodes, so a preference changes nothing`];
+  if (Number.isFinite(score)) return placedDifferently(`it is dropped, because ${plan.name} runs on all its nodes`);
   if (score < 0 || !other.everywhere)
     return ['not possible', `${plan.name} runs on each node of \`on\`, whatever else runs there: restrict its \`on\``];
   plan.with.add(other);
@@ -227,7 +237,7 @@ function ofClone(score: number, ends: Ends): Judgement {
 }
 
 /** The dependent runs once, the other everywhere. */
-function besideClone({ score, dependent, on }: ColocationLink, { plan, other }: Ends): Judgement {
+function besideClone({ score, dependent, on }: ColocationLink, { plan, other }: Ends): PlacementJudgement {
   if (score < 0)
     return ['not possible', `${other.name} runs on each of its nodes: keep ${plan.name} off them by its \`on\``];
   if (isInstanceOf(dependent, on)) return ['not needed', 'only an instance that runs is promoted'];
@@ -235,7 +245,7 @@ function besideClone({ score, dependent, on }: ColocationLink, { plan, other }: 
   const rule = `${plan.name} has with: ${other.name}`;
   return score === Infinity
     ? ['differently', `${rule}; if that group runs nowhere, ${plan.name} keeps running instead of stopping`]
-    : ['differently', `${rule}, so it starts only where that runs; in Pacemaker this was a preference`];
+    : ['differently', `${rule}, so it starts only where that runs; in Pacemaker this was a preference`, 'placement'];
 }
 
 const isInstanceOf = (role: Part, instance: Part) => role.runs === 'role' && role.primitive === instance.primitive;

@@ -2,7 +2,7 @@
 
 import { agentExclusivity } from '../../../schemas/resources/ocf-remainders.ts';
 import { keywordMap } from '../../collections.ts';
-import type { Finding } from '../../draft.ts';
+import { type Finding, findingOf, type Judgement } from '../../draft.ts';
 import {
   type AgentCall,
   type Carried,
@@ -12,24 +12,33 @@ import {
   fromUnit,
   impossible,
   isDrbdAgent,
-  isTrue,
+  isFalse,
   type Translation,
+  withParameters,
 } from '../../resources/index.ts';
-import type { Clone, Pair } from '../model.ts';
-import { cloneNumber, META_AMONG_PARAMS, ownersOf, type Part, promotesSeveral } from './parts.ts';
-import { isSensor } from './sensors.ts';
+import { type Judge, judgeBy } from '../../settings.ts';
+import type { Clone, Pair, Primitive } from '../model.ts';
+import { cloneNumber, type Part, paramsOf, promotesSeveral } from './parts.ts';
+import { isSensor, judgeSensorParameter } from './sensors.ts';
+import { ofPairs, SELF_FENCING } from './settings.ts';
 import { hasDate, valueIn } from './values.ts';
 
 /** Agent types that have no purpose without Pacemaker. */
 const OBSOLETE = keywordMap({
   'SysInfo NodeUtilization machine-info': 'it only writes node attributes for Pacemaker',
-  'azure-events azure-events-az':
-    'it only puts nodes of Pacemaker into standby; call `holdfast node standby` before planned maintenance',
   'HealthCPU HealthIOWait HealthSMART SystemHealth': 'it only writes a node attribute; see node-health-strategy',
 });
 
 /** Promotable agents that docs/recipes.md#replicated-databases describes. */
 const KNOWN_PROMOTABLE = new Set(['pgsql', 'pgsqlms', 'redis', 'galera']);
+
+const UNIT_KINDS = keywordMap({ 'systemd service': 'unit', 'lsb upstart': 'script' } as const);
+
+const judgeUnitParameter: Judge = () => [
+  'not possible',
+  'a unit takes no parameters: remove it, or set it in a drop-in of the unit',
+];
+const judgeRabbitParameter = judgeBy('parameter of rabbitmq-cluster', { set_policy: 'translated' });
 
 export interface Context {
   /** How many nodes the cluster has. */
@@ -42,22 +51,28 @@ export function translationOf(part: Part, context: Context): Translation {
   const { primitive, wrapper } = part;
   const { id, standard, provider = 'heartbeat', type, at } = primitive;
   const statement = { old: `${standard === 'stonith' ? 'stonith device' : 'primitive'} ${id}`, at };
-  if (standard === 'stonith')
-    return dropped(statement, 'leases expire, and the guard or a watchdog enforces the expiry');
+  if (standard === 'stonith') return { is: 'dropped', findings: [findingOf(statement, ofFenceDevice(primitive))] };
   if (wrapper?.kind === 'bundle')
     return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
-  if (isSensor(primitive)) return { is: 'dropped', findings: [] };
+  if (isSensor(primitive)) return { is: 'dropped', findings: ofPairs(paramsOf(part), judgeSensorParameter) };
+  if (type.startsWith('azure-events')) {
+    const what = 'scheduled events no longer drain a node: run `holdfast node standby` before planned maintenance';
+    return { is: 'dropped', findings: [findingOf(statement, ['differently', what])] };
+  }
   const needless = standard === 'ocf' ? OBSOLETE.get(type) : undefined;
   if (needless !== undefined) return dropped(statement, needless);
-  if (type === 'Dummy' && part.group?.members.some((one) => one.type !== 'Dummy') && !context.constrained.has(id))
+  const isDummy = standard === 'ocf' && type === 'Dummy' && (provider === 'heartbeat' || provider === 'pacemaker');
+  if (isDummy && part.group?.members.some((one) => one.type !== 'Dummy') && !context.constrained.has(id))
     return dropped(statement, 'it does nothing, and no constraint names it');
   const unsupported = wrapper === undefined ? undefined : cloneLimitation(part, wrapper, context);
   if (unsupported !== undefined) return impossible(statement, unsupported);
-  if (standard === 'systemd' || standard === 'service') return fromUnit(type, 'unit', statement);
-  if (standard === 'lsb' || standard === 'upstart') return fromUnit(type, 'script', statement);
-  if (type === 'rabbitmq-cluster') return asRabbitUnit(statement);
+  const unit = UNIT_KINDS.get(standard);
+  if (unit !== undefined)
+    return withParameters(fromUnit(type, unit, statement), { params: paramsOf(part) }, judgeUnitParameter);
+  if (type === 'rabbitmq-cluster')
+    return withParameters(asRabbitUnit(statement), { params: paramsOf(part) }, judgeRabbitParameter);
   if (type === 'drbddisk') {
-    const params = primitive.params.slice(0, 1).map((pair) => ({ ...pair, name: 'drbd_resource' }));
+    const params = paramsOf(part).map((pair, index) => (index === 0 ? { ...pair, name: 'drbd_resource' } : pair));
     return fromAgent({ ...statement, provider: 'linbit', type: 'drbd', params });
   }
   if (standard === 'unknown')
@@ -67,10 +82,20 @@ export function translationOf(part: Part, context: Context): Translation {
 
   const { params, findings } = parametersOf(part);
   // ocf:pacemaker:Dummy is uninstalled with Pacemaker, so use ocf:heartbeat:Dummy.
-  const call = { ...statement, provider: type === 'Dummy' ? 'heartbeat' : provider, type, params };
-  if (findings.length > 0) return { is: 'impossible', why: statement.old, findings };
+  const call = { ...statement, provider: isDummy ? 'heartbeat' : provider, type, params };
+  const [ruled] = findings;
+  if (ruled !== undefined) return { is: 'impossible', why: `${statement.old}: ${ruled.what}`, findings };
   const made = fromAgent(call);
   return made.is === 'carried' && wrapper?.kind === 'clone' ? asCloned(made, part, wrapper, call) : made;
+}
+
+/** Storage fencing admits a node only after Pacemaker has unfenced it. */
+function ofFenceDevice({ type, meta }: Primitive): Judgement {
+  if (valueIn(meta, 'provides') !== 'unfencing' && type !== 'fence_scsi' && type !== 'fence_mpath') return SELF_FENCING;
+  return [
+    'differently',
+    `${SELF_FENCING[1]}. Nothing unfences a node: release the device’s reservations after the migration, or a rebooted node cannot write`,
+  ];
 }
 
 /** The agent finds the other nodes in Pacemaker's CIB. RabbitMQ can do that by itself. */
@@ -88,8 +113,8 @@ function asRabbitUnit(statement: Pick<AgentCall, 'old' | 'at'>): Translation {
 function parametersOf(part: Part): { params: Pair[]; findings: Finding[] } {
   const params = new Map<string, Pair>();
   const findings: Finding[] = [];
-  for (const pair of ownersOf(part).flatMap((owner) => owner.params)) {
-    if (params.has(pair.name) || META_AMONG_PARAMS.test(pair.name)) continue;
+  for (const pair of paramsOf(part)) {
+    if (params.has(pair.name)) continue;
     if (pair.rule === undefined) params.set(pair.name, pair);
     else {
       const what = hasDate(pair.rule)
@@ -109,7 +134,7 @@ function cloneLimitation({ primitive }: Part, clone: Clone, { nodes }: Context):
       return 'Holdfast does not support stacked or floating DRBD: one DRBD 9 resource can span all nodes';
     return undefined;
   }
-  if (isTrue(valueIn(clone.meta, 'globally-unique')) && (cloneNumber(clone, 'clone-node-max') ?? 1) > 1)
+  if (!isFalse(valueIn(clone.meta, 'globally-unique')) && (cloneNumber(clone, 'clone-node-max') ?? 1) > 1)
     return 'a group runs at most once on a node: write a group for each instance';
   if (!clone.promotable) return undefined;
   if (primitive.standard !== 'ocf') return 'only an OCF agent can be promoted';

@@ -75,6 +75,13 @@ for (const [what, primitive] of [
   ['a target of Lustre', 'Filesystem params device=/dev/sdb directory=/mnt/ost fstype=lustre'],
   ['an unknown agent with a disk', 'ocf:acme:Store params target=/dev/mapper/mpatha'],
   ['a volume that no resource activates', 'Filesystem params device=/dev/san/data directory=/srv fstype=xfs'],
+  ['an NFS mount', 'Filesystem params device=nas:/data directory=/srv fstype=nfs'],
+  ['a CIFS mount', 'Filesystem params device=//nas/data directory=/srv fstype=cifs'],
+  ['a GlusterFS mount', 'Filesystem params device=nas:/data directory=/srv fstype=glusterfs'],
+  ['an iSCSI session', 'iscsi params portal=192.0.2.1:3260 target=iqn.x'],
+  ['a container', 'podman params image=shop'],
+  ['a container runtime', 'systemd:docker'],
+  ['an unknown agent under stonith', 'ocf:acme:Ledger'],
   ['a pool', 'ZFS params pool=tank'],
   ['a guest', 'VirtualDomain params config=/etc/libvirt/a.xml'],
   ['a storage agent of another provider', 'ocf:acme:iSCSITarget params iqn=x'],
@@ -88,12 +95,12 @@ for (const [what, primitive] of [
     }
   });
 
-test('DRBD, NFS and a single-node disk require no watchdog', () => {
+test('DRBD, read-only NFS and a single-node disk require no watchdog', () => {
   const fs = (device: string, type: string) =>
     `primitive r Filesystem params device=${device} directory=/srv fstype=${type}`;
   for (const text of [
     `${fs('/dev/drbd0', 'ext4')}\n${drbd('r0')}\ncolocation c inf: r ms_r0:Master`,
-    fs('nas:/data', 'nfs'),
+    fs('nas:/data', 'nfs options=ro'),
     `${fs('/dev/sdb', 'ext4')}\nlocation l r -inf: bob`,
   ])
     equal(imported(text).config.groups.r.fence, 'guard');
@@ -142,4 +149,21 @@ test('a logical unit keeps its serial number under its new id, and the report sa
   const { scsi_id, scsi_sn } = written.lun1.resources[0].ocf.params;
   deepEqual([scsi_id, scsi_sn], ['LUN1', serial]);
   match(verdictOn('id LUN1'), /stop it in Pacemaker before/);
+});
+
+test('a service keeps a protection under stonith or sbd, and on a cloned NFS mount', () => {
+  const share = 'primitive fs Filesystem params device=nas:/data directory=/srv fstype=nfs\nclone shares fs';
+  const device = 'primitive s stonith:fence_ipmilan';
+  for (const [text, fence] of [
+    ['', 'guard'],
+    [`${device}\nproperty stonith-enabled=false`, 'guard'],
+    [device, 'watchdog'],
+    [`${device}\nproperty symmetric-cluster=false\nlocation l db -inf: bob`, 'watchdog'],
+    ['property stonith-watchdog-timeout=10s', 'watchdog'],
+    [`${share}\ncolocation c inf: db shares`, 'watchdog'],
+    [`${share}\norder o Mandatory: shares db`, 'watchdog'],
+  ]) {
+    const { groups } = imported(`${units('db')}\nprimitive ip IPaddr2 params ip=192.0.2.10\n${text}`).config;
+    deepEqual([groups.db.fence, groups.ip.fence], [fence, 'guard'], text);
+  }
 });

@@ -3,6 +3,7 @@
 import ipaddr from 'ipaddr.js';
 import type { DraftScript, WrittenNeed } from '../../draft.ts';
 import { plainName } from '../../names.ts';
+import { judgeBy } from '../../settings.ts';
 import type { Primitive } from '../model.ts';
 import { valueIn } from './values.ts';
 
@@ -21,6 +22,21 @@ const MAX_TARGETS = 16;
 
 export const isSensor = ({ standard, type }: Primitive) =>
   standard === 'ocf' && ['ping', 'pingd', 'ethmonitor'].includes(type);
+
+export const judgeSensorParameter = judgeBy('parameter of ping or ethmonitor', {
+  'host_list interface name multiplier': 'translated',
+  'dampen attempts timeout interval repeat_count repeat_interval': [
+    'differently',
+    'a need has its own timing: set `every`, `timeout` and `fall`',
+  ],
+  'link_status_only pktcnt_timeout arping_count arping_timeout arping_cache_entries': [
+    'differently',
+    'an `interface` need probes only the link',
+  ],
+  failure_score: ['differently', 'only location rules become `needs`; no resource fails below this score'],
+  'options infiniband_device infiniband_port': ['not possible', 'a need has no such option: write a `script` need'],
+  'pidfile debug use_fping': ['not needed', 'it does not change the result of the probe'],
+});
 
 /** @returns undefined if the primitive has no usable targets. */
 export function sensorOf({ id, type, params }: Primitive): Sensor | undefined {

@@ -1,6 +1,6 @@
 /** Evaluates values and rules as Pacemaker does. */
 import { keywordMap } from '../../collections.ts';
-import type { Finding, Verdict } from '../../draft.ts';
+import { type Finding, findingOf, type PlacementJudgement } from '../../draft.ts';
 import type { Expression, Location, Pair, Pairs, Primitive, Rule, Score } from '../model.ts';
 
 /** The effective pair: the first one without a rule. */
@@ -10,8 +10,8 @@ export function pairIn(pairs: Pairs, name: string): Pair | undefined {
 
 export const valueIn = (pairs: Pairs, name: string) => pairIn(pairs, name)?.value;
 
-export function judged({ name, value, at }: Pair, verdict: Verdict, what: string): Finding {
-  return { at, old: `${name}=${value}`, verdict, what };
+export function judged({ name, value, at }: Pair, ...judgement: PlacementJudgement): Finding {
+  return findingOf({ at, old: `${name}=${value}` }, judgement);
 }
 
 export const scoreText = (score: Score) => (Number.isFinite(score) ? `${score}` : `${score < 0 ? '-' : ''}INFINITY`);
@@ -87,10 +87,24 @@ function compares({ operation, value = '', type }: Comparison, actual: string | 
   if (operation === 'defined' || operation === 'not_defined')
     return (actual !== undefined) === (operation === 'defined');
   if (actual === undefined) return operation === 'ne';
-  const byNumber = type === undefined ? operation !== 'eq' && operation !== 'ne' : type !== 'string';
-  const difference = byNumber ? Number.parseFloat(actual) - Number.parseFloat(value) : Number.NaN;
-  const order = Number.isNaN(difference) ? actual.toLowerCase().localeCompare(value.toLowerCase(), 'en') : difference;
+  const isEquality = operation === 'eq' || operation === 'ne';
+  const order = difference(actual, value, type ?? (isEquality ? 'string' : 'number'));
   return { lt: order < 0, gt: order > 0, lte: order <= 0, gte: order >= 0, eq: order === 0, ne: order !== 0 }[
     operation
   ];
+}
+
+/** Values that are not numbers are compared as strings. */
+function difference(one: string, other: string, type: string): number {
+  if (type === 'version') {
+    const [ones = [], others = []] = [one, other].map((text) =>
+      text.split('.').map((part) => Number.parseInt(part, 10)),
+    );
+    const length = Math.max(ones.length, others.length);
+    return Array.from({ length }, (_, index) => (ones[index] || 0) - (others[index] || 0)).find(Boolean) ?? 0;
+  }
+  const parse = (text: string) => (type === 'integer' ? Number.parseInt(text, 10) : Number.parseFloat(text));
+  const byNumber = type === 'string' ? Number.NaN : parse(one) - parse(other);
+  const [a, b] = [one.toLowerCase(), other.toLowerCase()];
+  return Number.isNaN(byNumber) ? Number(a > b) - Number(a < b) : byNumber;
 }

@@ -11,5 +11,6 @@ groups:
   redmine:
     after: database
     near: { not: database }
+    fence: watchdog # it takes the place of stonith
     resources:
       - { service: redmine, onFail: move }
