@@ -7,7 +7,8 @@ import type { Span } from './source.ts';
 export const VERDICTS = ['not needed', 'over', 'differently', 'not possible'] as const;
 export type Verdict = (typeof VERDICTS)[number];
 /** A verdict with its explanation, as in `Finding`. */
-export type Judgement = readonly [verdict: Verdict, what: string, affects?: Finding['affects']];
+export type Judgement = readonly [verdict: Verdict, what: string];
+export type PlacementJudgement = readonly [...Judgement, affects?: Finding['affects']];
 
 /**
  * The verdict on a statement or on a part of one. A finding applies to its first line, and to each further line that no
@@ -31,12 +32,12 @@ export interface Finding {
 
 export function findingOf(
   statement: Pick<Finding, 'at' | 'old' | 'group'>,
-  [verdict, what, affects]: Judgement,
+  [verdict, what, affects]: PlacementJudgement,
 ): Finding {
   return { ...statement, verdict, what, ...(affects && { affects }) };
 }
 
-export const placedDifferently = (what: string): Judgement => ['differently', what, 'placement'];
+export const placedDifferently = (what: string): PlacementJudgement => ['differently', what, 'placement'];
 
 /** `over`, or `differently` if any of the differences applies. */
 export function overUnless(what: string, differences: readonly (string | false)[]): Judgement {

@@ -1,6 +1,6 @@
 /** Tables of known settings. Names are listed one by one, so that no setting is accepted without a reason. */
 import { keywordMap } from './collections.ts';
-import type { PlacementJudgement } from './draft.ts';
+import type { Judgement, PlacementJudgement } from './draft.ts';
 
 /** `translated`: the verdict on the enclosing statement covers the setting. */
 export type Outcome = PlacementJudgement | 'translated';
@@ -39,4 +39,4 @@ export function byValue(outcomes: Readonly<Record<string, Outcome>>): Setting {
   return (value) => table.get(value.toLowerCase());
 }
 
-export const IS_DEFAULT: PlacementJudgement = ['not needed', 'that is the default'];
+export const IS_DEFAULT: Judgement = ['not needed', 'that is the default'];

@@ -28,7 +28,7 @@ export const SLOW: Tier = {
     'test/sim/{seeds,storm}.test.ts',
     'test/browser/*.test.ts',
     'test/sim/{day,forecast,model}.test.ts',
-    'test/import/corpus.test.ts',
+    'test/import/{corpus,placement}.test.ts',
     'test/{deploy,monitoring}.test.ts',
     'test/situations/{incidents,situations}.test.ts',
     'node-agent/resources/{mount/mount,vip/vip}.test.ts',

@@ -156,7 +156,12 @@ function ofLocation(scope: Scope, location: Location, plan: Plan): PlacementJudg
 }
 
 /** SAP's central services prefer the node whose replication server has set `runs_ers_SID`. */
-function followsReplicator({ score }: Location, attribute: string, plan: Plan, { all }: Scope): PlacementJudgement | undefined {
+function followsReplicator(
+  { score }: Location,
+  attribute: string,
+  plan: Plan,
+  { all }: Scope,
+): PlacementJudgement | undefined {
   const [, system] = /^runs_ers_(\w+)$/.exec(attribute) ?? [];
   const isReplicator = ({ primitive: { params } }: Part) =>
     isTrue(valueIn(params, 'IS_ERS')) && valueIn(params, 'InstanceName')?.startsWith(`${system}_`) === true;
@@ -184,7 +189,12 @@ function ofUnknownAttribute({ rule, score }: Location, attribute: string): Place
       ];
 }
 
-function asNeeds({ nodes, scripts, all, used }: Scope, location: Location, plan: Plan, measured: Sensor[]): PlacementJudgement {
+function asNeeds(
+  { nodes, scripts, all, used }: Scope,
+  location: Location,
+  plan: Plan,
+  measured: Sensor[],
+): PlacementJudgement {
   const found = measured.map((sensor) => {
     const scoresWith = (healthy: number) =>
       nodes.map(

@@ -77,7 +77,11 @@ function addOrder({ plan, other }: Ends, wanted: After): boolean {
   return true;
 }
 
-function ofOrderInside(cluster: Cluster, { dependent, on, only, mixed }: OrderLink, { plan, other }: Ends): PlacementJudgement {
+function ofOrderInside(
+  cluster: Cluster,
+  { dependent, on, only, mixed }: OrderLink,
+  { plan, other }: Ends,
+): PlacementJudgement {
   if (dependent === on) return ['not needed', 'Holdfast starts and promotes it in this order'];
   if (mixed) return ['not possible', `both are in the group ${plan.name}, which starts and stops as a whole`];
   const isKept =
@@ -136,7 +140,13 @@ function ofMixedOrder({ plan, other }: Ends): PlacementJudgement {
   return ['not possible', '`after` cannot order a start against a stop; use `apart` to separate the groups'];
 }
 
-function ofColocation(cluster: Cluster, plans: Plans, link: ColocationLink, ends: Ends, isOrdered: boolean): PlacementJudgement {
+function ofColocation(
+  cluster: Cluster,
+  plans: Plans,
+  link: ColocationLink,
+  ends: Ends,
+  isOrdered: boolean,
+): PlacementJudgement {
   const { score, constraint, on } = link;
   const { plan, other } = ends;
   if (score === 0) return ['not needed', 'a score of 0 changes nothing'];
