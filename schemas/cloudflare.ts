@@ -9,11 +9,16 @@ export type Measure = (typeof MEASURES)[number];
 export type Amounts = Readonly<Record<Measure, number>>;
 
 export const PLANS = ['free', 'paid'] as const;
+/** @param setting the variable CLOUDFLARE_PLAN. */
+export const planNamed = (setting: string) => PLANS.find((plan) => plan === setting.trim().toLowerCase());
 
 export const DAY_MS = 86_400_000;
 
 /** durable-objects/platform/pricing/. Past one of these, operations of that kind fail until 00:00 UTC. Setting an alarm writes a row. */
 export const FREE_A_DAY: Amounts = { rowsWritten: 100_000, requests: 100_000, durationGbS: 13_000, rowsRead: 5e6 };
+
+/** workers/platform/limits/: the CPU time of one request in the front Worker. A Durable Object has 30 s on either plan. */
+export const FREE_CPU_MS = 10;
 
 /** durable-objects/platform/pricing/ and workers/platform/pricing/. */
 export const PAID_A_MONTH = {

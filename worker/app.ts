@@ -1,5 +1,6 @@
 /** The HTTP application: requests in, calls of the objects, problem documents out. */
 import { Hono } from 'hono';
+import { TrieRouter } from 'hono/router/trie-router';
 import { secureHeaders } from 'hono/secure-headers';
 import { getPathNoStrict } from 'hono/utils/url';
 import { usedUpText } from '../messages/usage.ts';
@@ -17,6 +18,8 @@ import {
 } from './routes/index.ts';
 
 export const app = new Hono<Bindings>({
+  // built at startup; Hono's default router is built by the first request, within that request's CPU limit
+  router: new TrieRouter(),
   // ignore a trailing slash, and the double slash that results from a base URL with one
   getPath: (request) => getPathNoStrict(request).replace(/^\/{2,}/, '/'),
 });

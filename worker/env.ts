@@ -5,6 +5,8 @@ import type { Webhooks, WebhooksEnv } from './webhooks/index.ts';
 /** The Worker's bindings: from wrangler.toml on Cloudflare, from worker/config.capnp if self-hosted. */
 export interface Env extends ClusterEnv, RegistryEnv, WebhooksEnv {
   readonly WEBHOOKS: DurableObjectNamespace<Webhooks>;
+  /** Only on Cloudflare (offload.ts). */
+  readonly OFFLOAD?: DurableObjectNamespace;
   /** SHA-256 of the administrator's token, lower-case hex. */
   readonly ADMIN_TOKEN_SHA256?: string | null;
   /** Set by `npm run deploy`, which waits until `/healthz` reports it. */

@@ -49,3 +49,8 @@ export function rowsIn(pages: readonly CopyPage[], table: string, key: string): 
   }
   return [...found.values()];
 }
+
+/** A standby's poll interval for the list of clusters. */
+export const STANDBY_LIST_MS = 5_000;
+/** A standby's pause between two polls of a cluster, which batches its changes. */
+export const STANDBY_PAUSE_MS = 1_000;

@@ -30,6 +30,8 @@ interface Details {
   readonly verbatimKeys?: readonly string[];
   /** The router does not read the body: it is streamed to a Durable Object, which validates it. */
   readonly streamsBody?: true;
+  /** Can exceed FREE_CPU_MS (`npm run bench:routes`), so on that plan it runs in an object (worker/offload.ts). */
+  readonly offloaded?: true;
   /** Default: 200. */
   readonly status?: 201 | 202;
   /** Absent if the response is not JSON, or belongs to the agents' protocol. */

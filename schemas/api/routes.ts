@@ -68,6 +68,7 @@ export const ROUTES = {
     summary: 'Read a page of a backup; pass its `next` as `cursor` until a page is `whole`, for each `part`',
     query: { part, cursor: text },
     response: copyPageSchema,
+    offloaded: true,
   }),
   restoreBackup: route('PUT', '/v1/backups/:cluster', 'admin', {
     summary: 'Restore a backup; `confirm` repeats the name of a cluster that it replaces',
@@ -76,6 +77,7 @@ export const ROUTES = {
     body: backupSchema,
     response: restoredSchema,
     problems: ['cluster-exists', 'not-possible'],
+    offloaded: true,
   }),
   getVersions: route('GET', `${CLUSTER}/versions`, 'viewer', {
     summary: 'Show the versions of the coordinator, its standbys and the agents',
@@ -101,6 +103,7 @@ export const ROUTES = {
     responseHeaders: ['etag'],
     conditional: true,
     problems: ['invalid-configuration', 'revision-mismatch', 'if-match-required', 'not-possible'],
+    offloaded: true,
   }),
   confirmConfiguration: route('POST', `${CLUSTER}/config/confirm`, 'admin', {
     summary: 'Keep a configuration that was applied with confirmMs',
@@ -114,6 +117,7 @@ export const ROUTES = {
     body: 'document',
     response: api.planSchema,
     problems: ['invalid-configuration'],
+    offloaded: true,
   }),
   getStatus: route('GET', `${CLUSTER}/status`, 'viewer', {
     summary: 'Get the status of groups and nodes',
@@ -126,11 +130,13 @@ export const ROUTES = {
     response: api.eventPageSchema,
     clientResponse: api.eventPageSchema.extend({ events: z.array(eventSchema.extend({ kind: z.string() })) }),
     streams: eventSchema,
+    offloaded: true,
   }),
-  getMetrics: route('GET', `${CLUSTER}/metrics`, 'viewer', { summary: 'Get Prometheus metrics' }),
+  getMetrics: route('GET', `${CLUSTER}/metrics`, 'viewer', { summary: 'Get Prometheus metrics', offloaded: true }),
   listFailures: route('GET', `${CLUSTER}/simulate`, 'viewer', {
     summary: 'Predict the effect of each single failure',
     response: api.failuresSchema,
+    offloaded: true,
   }),
   simulate: route('POST', `${CLUSTER}/simulate`, 'viewer', {
     summary: 'Predict the effect of a scenario on each group; changes nothing',
@@ -138,6 +144,7 @@ export const ROUTES = {
     verbatimKeys: ['document'],
     response: api.simulationSchema,
     problems: ['invalid-configuration', 'node-unknown', 'not-possible'],
+    offloaded: true,
   }),
   why: route('GET', `${GROUP}/why`, 'viewer', {
     summary: 'Explain a group’s placement and its last grant',
@@ -176,7 +183,11 @@ export const ROUTES = {
     body: api.pauseSchema,
   }),
   resumeCluster: route('POST', `${CLUSTER}/resume`, 'operator', { ...done, summary: 'End every pause' }),
-  listNodes: route('GET', `${CLUSTER}/nodes`, 'viewer', { summary: 'List the nodes', response: api.nodesSchema }),
+  listNodes: route('GET', `${CLUSTER}/nodes`, 'viewer', {
+    summary: 'List the nodes',
+    response: api.nodesSchema,
+    offloaded: true,
+  }),
   removeNode: route('DELETE', NODE, 'admin', {
     ...done,
     summary: 'Remove a node; its key is refused at once',
@@ -240,12 +251,14 @@ export const ROUTES = {
   getNodeUrl: route('GET', `${CLUSTER}/node-url`, 'viewer', {
     summary: 'Get the URL last sent to the nodes, and which of them have switched',
     response: urlProgressSchema,
+    offloaded: true,
   }),
   setNodeUrl: route('POST', `${CLUSTER}/node-url`, 'admin', {
     summary: 'Send every node to another URL of this coordinator; each checks it before it moves',
     body: setUrlSchema,
     verbatimKeys: ['url'],
     response: urlProgressSchema,
+    offloaded: true,
   }),
   listKeys: route('GET', `${CLUSTER}/keys`, 'viewer', {
     summary: 'List the cluster’s public keys, newest first',
@@ -264,6 +277,7 @@ export const ROUTES = {
   getIncident: route('GET', `${CLUSTER}/incidents/:incident`, 'viewer', {
     summary: 'Get an incident with its timeline; `last` is the newest',
     response: incidentStorySchema,
+    offloaded: true,
   }),
   forgetStandby: route('DELETE', `${CLUSTER}/standbys/:standby`, 'admin', {
     summary: 'Stop monitoring a standby coordinator, by its host',
@@ -294,12 +308,14 @@ export const ROUTES = {
     summary: 'List audit entries after a sequence number, or the newest',
     query: { after: integer(0), limit: integer(1, access.MAX_AUDIT_PER_PAGE) },
     response: access.auditPageSchema,
+    offloaded: true,
   }),
   listAuditChain: route('GET', `${CLUSTER}/audit/chain`, 'admin', {
     summary: 'List the hash-chained audit lines after a sequence number, or from the oldest',
     query: { after: integer(0), limit: integer(1, access.MAX_AUDIT_PER_PAGE) },
     response: auditChainPageSchema,
     clientResponse: anyAuditChainPageSchema,
+    offloaded: true,
   }),
   listWebhooks: route('GET', `${CLUSTER}/webhooks`, 'admin', {
     summary: 'List the webhooks and their delivery state',
@@ -349,6 +365,7 @@ export const ROUTES = {
   readCopy: route('GET', '/v1/copies/:cluster', 'admin', {
     query: { part, after: text, wait, standby: text },
     response: copyPageSchema,
+    offloaded: true,
   }),
   writeCopy: route('PUT', '/v1/copies/:cluster', 'admin', {
     query: { part },
@@ -363,6 +380,7 @@ export const ROUTES = {
     maxBodyBytes: 1024 * 1024,
     response: api.adoptedSchema,
     auditedByHandler: true,
+    offloaded: true,
   }),
 
   // The agents' protocol (schemas/wire/). Two routes are public: `enrol` carries a join token, `nonce` reveals nothing.
@@ -387,9 +405,9 @@ export const ROUTES = {
   'GET /assets/:file': route('GET', '/assets/:file', 'public', {}),
   'GET /status': route('GET', '/status', 'public', {}),
   'POST /status': route('POST', '/status', 'public', {}),
-  'GET /status/:cluster': route('GET', '/status/:cluster', 'public', {}),
-  'GET /openapi.json': route('GET', '/openapi.json', 'public', {}),
-  'GET /reference': route('GET', '/reference', 'public', {}),
+  'GET /status/:cluster': route('GET', '/status/:cluster', 'public', { offloaded: true }),
+  'GET /openapi.json': route('GET', '/openapi.json', 'public', { offloaded: true }),
+  'GET /reference': route('GET', '/reference', 'public', { offloaded: true }),
 
   // Only with TEST_HOOKS=1 (worker/cluster/clock.ts).
   shiftClock: route('POST', '/v1/test/clock', 'admin', { body: z.strictObject({ offsetMs: z.int() }) }),

@@ -42,7 +42,7 @@ export async function workerOptions(setting: WorkerSetting): Promise<MiniflareOp
       CLUSTER: object('Cluster'),
       REGISTRY: object('Registry'),
       WEBHOOKS: object('Webhooks'),
-      ...(vars?.CLOUDFLARE_PLAN === undefined ? {} : { USAGE: object('UsageLedger') }),
+      ...(vars?.CLOUDFLARE_PLAN === undefined ? {} : { USAGE: object('UsageLedger'), OFFLOAD: object('Offload') }),
     },
     ...(outboundService && { outboundService }),
     serviceBindings: { PAGE: { disk: { path: page } } },

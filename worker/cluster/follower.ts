@@ -1,7 +1,7 @@
 /** Wakes the webhooks' object when there are new events, with retries. Its reply lists the disabled webhooks. */
 import type { IncidentStory } from '../../schemas/api/incident.ts';
 import type { DisabledWebhook } from '../../schemas/api/warnings.ts';
-import type { Delivery } from '../../schemas/api/webhook.ts';
+import type { Delivery, Webhook } from '../../schemas/api/webhook.ts';
 import { ESTIMATES } from '../../schemas/cloudflare.ts';
 import { delay, type Time } from './clock.ts';
 import type { RestoresWebhooks } from './copy/webhooks-to-restore.ts';
@@ -14,6 +14,7 @@ const BACKOFF_MAX_MS = 30_000;
 interface Follows extends Rpc.DurableObjectBranded, RestoresWebhooks {
   /** Undefined from an older release: during a deployment to Cloudflare, the two objects may differ. */
   wake(): Promise<DisabledWebhook[] | undefined>;
+  list(): Promise<Webhook[]>;
   told(first: number, last: number): Promise<(Delivery & { webhook: string })[]>;
 }
 
@@ -50,10 +51,16 @@ export class Follower {
     return this.#disabled;
   }
 
+  async webhooksOf(cluster: string): Promise<Webhook[]> {
+    this.#meter?.request();
+    return await this.#env.WEBHOOKS.getByName(cluster).list();
+  }
+
   /** Delivery attempts for the events of an incident. */
   async alertsOf(cluster: string, timeline: IncidentStory['timeline']): Promise<IncidentStory['alerts']> {
     const [first, last] = [timeline[0], timeline.at(-1)];
     if (first === undefined || last === undefined) return [];
+    this.#meter?.request();
     const deliveries = await this.#env.WEBHOOKS.getByName(cluster).told(first.seq, last.seq);
     const own = new Set(timeline.map(({ seq }) => seq));
     // the receiver's answer is shown to administrators alone

@@ -5,9 +5,12 @@
 
 import { DurableObject } from 'cloudflare:workers';
 import { newEvent } from '../../messages/events/index.ts';
+import { withFindings } from '../../messages/findings/index.ts';
 import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
+import type { Webhook } from '../../schemas/api/webhook.ts';
+import type { Amounts } from '../../schemas/cloudflare.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
 import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
@@ -123,7 +126,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     this.#actions = new Actions(this.#withEngine, this.#records, this.#agents, this.#polls);
     this.#simulations = new Simulations(engine, this.#machine, this.#time);
     this.#follower = new Follower(ctx, env, this.#time, this.#usage?.meter);
-    this.#standbys = new MeteredStandbys(counted.sql, this.#usage?.meter);
+    this.#standbys = new MeteredStandbys(counted.sql, this.#usage);
     this.#copies = new Copies(database, {
       time: this.#time,
       readable: engine,
@@ -272,6 +275,11 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return done(withPlace(extended, coordinatorPlace(state, this.#machine)));
   }
 
+  /** Text costs the front Worker little CPU time. Clients poll the status too often for the Offload object's extra calls. */
+  async statusJson(): Promise<Result<string>> {
+    return mapResult(await this.status(), (status) => JSON.stringify(withFindings(status)));
+  }
+
   async why(group: string): Promise<Result<Why>> {
     const opened = this.#engine();
     if (!opened.ok) return opened;
@@ -369,9 +377,21 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return this.#withEngine(() => done(this.#incidents.newest(now())));
   }
 
-  /** Each group's most recent outage that has ended. */
-  pastOutages(): Promise<Result<PastOutage[]>> {
-    return this.#withEngine(() => done(this.#incidents.newestOfGroups(now())));
+  /** All that the metrics need, in one billed call. `past` has each group's most recent outage that has ended. */
+  async metrics(): Promise<Result<{ status: Status; newestEvent: number; past: PastOutage[]; webhooks: Webhook[] }>> {
+    const status = await this.status();
+    if (!status.ok) return status;
+    return done({
+      status: status.value,
+      newestEvent: this.#records.newestEvent(),
+      past: this.#incidents.newestOfGroups(now()),
+      webhooks: await this.#follower.webhooksOf(status.value.cluster),
+    });
+  }
+
+  /** Meters what another object has used on behalf of this cluster. */
+  addUsage(amounts: Partial<Amounts>): void {
+    this.#usage?.meter.add(amounts);
   }
 
   /** One incident in detail; `last`: the newest. */

@@ -1,7 +1,6 @@
 /** Serves the read-only requests that a node signs for its local users (schemas/wire/read.ts), like a viewer's. */
 import type * as z from 'zod';
-import { withFindings } from '../../messages/findings/index.ts';
-import type { eventPageSchema, Status, Why } from '../../schemas/api/api.ts';
+import type { eventPageSchema, Why } from '../../schemas/api/api.ts';
 import type { Incident, IncidentStory, incidentListSchema } from '../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
 import { LONG_POLL_MS, MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
@@ -11,7 +10,7 @@ import { done, mapResult, type Result, refuse } from './result.ts';
 
 /** The cluster's object. */
 interface Readable {
-  status(): Promise<Result<Status>>;
+  statusJson(): Promise<Result<string>>;
   events(after: number | null, limit: number, waitMs: number): Promise<Result<ClusterEvent[]>>;
   why(group: string): Promise<Result<Why>>;
   incidents(): Promise<Result<Incident[]>>;
@@ -22,15 +21,12 @@ export async function answerRead(cluster: Readable, body: Uint8Array): Promise<R
   const asked = readSchema.safeParse(jsonIn(body));
   if (!asked.success)
     return refuse('malformed-body', `this is not a valid read request: ${asked.error.issues[0]?.message}`);
+  if (asked.data.path === 'status') return await cluster.statusJson();
   return mapResult(await answer(cluster, asked.data), (answered) => JSON.stringify(answered));
 }
 
 async function answer(cluster: Readable, { path, after, limit, wait = 0 }: Read): Promise<Result<unknown>> {
   const [what, name, more, ...rest] = path.split('/');
-  if (path === 'status') {
-    // the object signs this response, so the Worker cannot add the findings as it does for a token
-    return mapResult(await cluster.status(), withFindings);
-  }
   if (path === 'events') {
     const waitMs = Math.min(wait * 1_000, LONG_POLL_MS);
     const events = await cluster.events(after ?? null, limit ?? MAX_EVENTS_PER_PAGE, waitMs);

@@ -54,9 +54,11 @@ export class Registry extends DurableObject<unknown> {
     return this.ctx.storage.sql.exec('SELECT 1 FROM cluster WHERE name = ?', name).toArray().length > 0;
   }
 
-  async list(): Promise<{ name: string; createdAt: number }[]> {
-    if (versionOf(this.ctx.storage.sql) === 0) return [];
+  /** One call for both lists: a standby polls them all day, and each call is billed. */
+  async list(): Promise<{ listed: { name: string; createdAt: number }[]; deleted: Deletion[] }> {
+    if (versionOf(this.ctx.storage.sql) === 0) return { listed: [], deleted: [] };
     const query = 'SELECT name, created_at AS createdAt FROM cluster ORDER BY name';
-    return this.ctx.storage.sql.exec<{ name: string; createdAt: number }>(query).toArray();
+    const listed = select<{ name: string; createdAt: number }>(this.ctx.storage.sql, query);
+    return { listed, deleted: await this.deletions() };
   }
 }

@@ -42,8 +42,7 @@ async function deleteCluster(c: RequestContext, name: string, nodesAreOff: boole
 
 export const clusters = {
   async listClusters(c) {
-    const listed = await registryOf(c.env).list();
-    const deleted = await registryOf(c.env).deletions();
+    const { listed, deleted } = await registryOf(c.env).list();
     return {
       clusters: listed.map(({ name, createdAt }) => ({ name, createdAt: iso(createdAt) })),
       ...(deleted.length === 0 ? {} : { deleted }),

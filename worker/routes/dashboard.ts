@@ -46,7 +46,8 @@ async function pageFile(c: RequestContext, path: string): Promise<Response> {
   const tag = sha256Hex(new Uint8Array(body)).slice(0, 32);
   const headers = { etag: `"${tag}"`, 'cache-control': 'no-cache', 'content-security-policy': PAGE_POLICY };
   if (c.req.header('if-none-match')?.includes(tag) === true) return c.body(null, 304, headers);
-  // this header makes the runtime compress the body
-  const coding = c.req.header('accept-encoding')?.includes('gzip') === true ? { 'content-encoding': 'gzip' } : {};
+  // this header makes the runtime compress the body; Cloudflare's edge does that outside the Worker's CPU limit
+  const compresses = c.env.OFFLOAD === undefined && c.req.header('accept-encoding')?.includes('gzip') === true;
+  const coding = compresses ? { 'content-encoding': 'gzip' } : {};
   return c.body(body, 200, { ...headers, ...coding, vary: 'accept-encoding', 'content-type': type });
 }

@@ -14,6 +14,7 @@ import { dashboard } from './dashboard.ts';
 import { groups } from './groups.ts';
 import { health } from './health.ts';
 import { nodes } from './nodes.ts';
+import { offload } from './offload.ts';
 import { operations } from './operations.ts';
 import { problem } from './problem.ts';
 import { queryOf, rejectUnknownParameters } from './query.ts';
@@ -63,7 +64,11 @@ const beforeBody: Partial<Record<RouteId, (c: RequestContext) => void>> = {
 export function addRoutes(app: App): void {
   for (const id of Object.keys(ROUTES) as RouteId[]) {
     const route = ROUTES[id];
-    app.on(route.method, route.path, (c) => admit(c, route, () => handle(c, id)));
+    app.on(
+      route.method,
+      route.path,
+      async (c) => (await offload(c, route)) ?? (await admit(c, route, () => handle(c, id))),
+    );
   }
 }
 

@@ -1,18 +1,17 @@
 /** Read-only views of a cluster: status, events, incidents, metrics and versions. */
 
-import { withFindings } from '../../messages/findings/index.ts';
 import { DATA_VERSION } from '../../schemas/api/versions.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { eventPage, incidentList } from '../cluster/index.ts';
 import openapi from '../openapi.json';
-import { callCluster, clusterOf, type Handlers, nameIn, webhooksOf } from './context.ts';
+import { callCluster, clusterOf, type Handlers, nameIn } from './context.ts';
 import { eventStream, wantsStream } from './event-stream.ts';
 import { longPoll } from './long-poll.ts';
 import { metricsText } from './metrics-text.ts';
-import { unwrap } from './problem.ts';
 
 export const status = {
-  getStatus: async (c) => withFindings(await callCluster(c, (cluster) => cluster.status())),
+  getStatus: async (c) =>
+    c.body(await callCluster(c, (cluster) => cluster.statusJson()), 200, { 'content-type': 'application/json' }),
   why: (c) => callCluster(c, (cluster) => cluster.why(nameIn(c, 'group'))),
   listIncidents: async (c) => incidentList(await callCluster(c, (cluster) => cluster.incidents())),
   getIncident: (c, { params }) => callCluster(c, (cluster) => cluster.incident(params.incident)),
@@ -25,16 +24,8 @@ export const status = {
   },
 
   async getMetrics(c) {
-    const cluster = await clusterOf(c);
-    const [status, newest, past, webhooks] = await Promise.all([
-      cluster.status(),
-      cluster.events(null, 1, 0),
-      cluster.pastOutages(),
-      (await webhooksOf(c)).list(),
-    ]);
-    const newestEvent = unwrap(newest).at(-1)?.seq ?? 0;
-    const { caller } = c.var;
-    const text = metricsText({ status: unwrap(status), newestEvent, past: unwrap(past), webhooks, caller });
+    const facts = await callCluster(c, (cluster) => cluster.metrics());
+    const text = metricsText({ ...facts, caller: c.var.caller });
     return c.body(text, 200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' });
   },
 

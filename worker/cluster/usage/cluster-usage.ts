@@ -2,6 +2,7 @@
 
 import { newEvent } from '../../../messages/events/index.ts';
 import { exceedsText, isExceededToday } from '../../../messages/usage.ts';
+import { STANDBY_LIST_MS, STANDBY_PAUSE_MS } from '../../../schemas/api/copy.ts';
 import type { Usage } from '../../../schemas/api/usage.ts';
 import { realTime } from '../clock.ts';
 import { KnownStandbys } from '../copy/known-standbys.ts';
@@ -24,8 +25,6 @@ export interface UsageEnv {
 const LEDGER_NAME = 'account';
 /** The key of the last warning. It is in the object's key-value storage, which no standby copies. */
 const WARNED = 'usage-warned';
-/** A standby asks the registry for the list of clusters this often (cli/machine/standby.ts). */
-const STANDBY_LISTS_MS = 5_000;
 
 /** @returns undefined where the coordinator is not on Cloudflare. */
 export function reporterOf(ctx: DurableObjectState, env: UsageEnv, engine: () => Result<Engine>): Reporter | undefined {
@@ -79,19 +78,20 @@ export function metered(storage: DurableObjectStorage, meter: Meter | undefined)
   };
 }
 
-/** Adds a standby's calls of the registry, which has no meter. */
+/** Adds this cluster's share of a standby's calls of the registry, which has no meter. */
 export class MeteredStandbys extends KnownStandbys {
-  readonly #meter: Meter | undefined;
+  readonly #usage: Reporter | undefined;
 
-  constructor(sql: Sql, meter: Meter | undefined) {
+  constructor(sql: Sql, usage: Reporter | undefined) {
     super(sql, realTime.now);
-    this.#meter = meter;
+    this.#usage = usage;
   }
 
   override async waits(host: string, forMore: Promise<unknown>): Promise<void> {
     const began = realTime.elapsed();
     await super.waits(host, forMore);
-    this.#meter?.add({ requests: (realTime.elapsed() - began) / STANDBY_LISTS_MS });
+    const lists = (realTime.elapsed() - began + STANDBY_PAUSE_MS) / STANDBY_LIST_MS;
+    this.#usage?.meter.add({ requests: lists / this.#usage.clusters });
   }
 }
 

@@ -8,7 +8,7 @@ import {
   type Measure,
   midnightBefore,
   monthlyUsd,
-  PLANS,
+  planNamed,
 } from '../../../schemas/cloudflare.ts';
 import type { Account } from './ledger.ts';
 
@@ -17,7 +17,7 @@ import type { Account } from './ledger.ts';
  * @param setting the variable CLOUDFLARE_PLAN. Anything but `paid` counts as the free plan, so that a typing error silences no warning.
  */
 export function usageOf(account: Account, unreported: Amounts, setting: string, now: number): Usage {
-  const named = PLANS.find((plan) => plan === setting.trim().toLowerCase());
+  const named = planNamed(setting);
   const plan = named ?? 'free';
   const { perDay } = account;
   const resetsAt = midnightBefore(now) + DAY_MS;

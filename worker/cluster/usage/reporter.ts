@@ -63,6 +63,11 @@ export class Reporter {
     };
   }
 
+  /** The number of clusters with usage today, including this one. */
+  get clusters(): number {
+    return Math.max(1, this.#account?.clusters ?? 1);
+  }
+
   /** Call it after each event. */
   reportIfDue(): void {
     const now = this.time.now();

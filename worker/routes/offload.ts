@@ -1,0 +1,34 @@
+/** On Cloudflare's free plan, forwards CPU-heavy routes to the Offload object (worker/offload.ts), unread. */
+import type { Route } from '../../schemas/api/route.ts';
+import { ESTIMATES, OBJECT_GB, planNamed } from '../../schemas/cloudflare.ts';
+import { clusterOf, type RequestContext } from './context.ts';
+import { wantsStream } from './event-stream.ts';
+
+const OBJECT_NAME = 'offload';
+
+/** @returns undefined if the front Worker handles the request itself. */
+export async function offload(c: RequestContext, route: Route): Promise<Response | undefined> {
+  const { OFFLOAD, CLOUDFLARE_PLAN } = c.env;
+  if (OFFLOAD === undefined || planNamed(CLOUDFLARE_PLAN ?? '') === 'paid' || !isHeavy(c, route)) return undefined;
+  const startedAt = Date.now();
+  const forwarded = OFFLOAD.getByName(OBJECT_NAME).fetch(c.req.raw);
+  const metered = forwarded.then(({ status }) => (status === 401 ? undefined : meter(c, Date.now() - startedAt)));
+  // a request that names no existing cluster has no meter
+  c.executionCtx.waitUntil(metered.catch(() => undefined));
+  const response = await forwarded;
+  // the headers of a fetched response are immutable
+  return new Response(response.body, response);
+}
+
+function isHeavy(c: RequestContext, route: Route): boolean {
+  const lacksToken = route.access !== 'public' && c.req.header('authorization') === undefined;
+  // the object would be billed for the whole wait
+  const waits = Number(c.req.query('wait')) > 0 || (route.query?.wait !== undefined && wantsStream(c));
+  return route.offloaded === true && !lacksToken && !waits;
+}
+
+/** The object is evicted between requests, so a report of its own would cost a written row each time. */
+async function meter(c: RequestContext, tookMs: number): Promise<void> {
+  const durationGbS = ((tookMs + ESTIMATES.handlingMs) / 1_000) * OBJECT_GB;
+  await (await clusterOf(c)).addUsage({ requests: 1, durationGbS });
+}
