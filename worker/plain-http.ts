@@ -3,7 +3,7 @@
  * have switched yet. It rejects the rest, so that no client keeps sending a token in clear text unnoticed.
  */
 import type { Context } from 'hono';
-import { type Bindings, problem, problemResponse } from './routes/index.ts';
+import { type Bindings, problem, problemResponse, urlOf } from './routes/index.ts';
 
 const OPEN = /^\/(healthz|v1\/clusters\/[^/]+\/agent\/\w+)$/;
 
@@ -11,7 +11,7 @@ const OPEN = /^\/(healthz|v1\/clusters\/[^/]+\/agent\/\w+)$/;
 export function refusePlainHttp(c: Context<Bindings>): Response | undefined {
   const { env, req } = c;
   if (env.TLS_ONLY !== '1' || req.header('x-forwarded-proto') === 'https' || OPEN.test(req.path)) return undefined;
-  const url = new URL(req.url);
+  const url = urlOf(c);
   const secure = `https://${url.hostname}:${url.port || 80}`;
   // a browser
   if (req.method === 'GET' && req.header('authorization') === undefined && req.header('accept')?.includes('text/html'))

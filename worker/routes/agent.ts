@@ -4,7 +4,7 @@ import { MAX_AGENT_MESSAGE_BYTES } from '../../schemas/limits.ts';
 import { SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
 import { type AgentAnswer, type AgentRequest, agentRequest } from '../cluster/index.ts';
 import { readBytes } from './body.ts';
-import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
+import { callCluster, clusterOf, type Handlers, type RequestContext, urlOf } from './context.ts';
 import { ProblemException, problem, unwrap } from './problem.ts';
 
 const refusedSchema = problemSchema.pick({ code: true, detail: true });
@@ -18,10 +18,10 @@ export const agent = {
   agentRead: (c) => forwardSigned(c, 'read'),
 
   async agentSocket(c) {
-    if (c.req.header('upgrade')?.toLowerCase() !== 'websocket') {
-      throw problem('invalid-value', 'this route is for WebSocket upgrades: send upgrade: websocket');
+    if (c.req.method !== 'GET' || c.req.header('upgrade')?.toLowerCase() !== 'websocket') {
+      throw problem('invalid-value', 'this route is for WebSocket upgrades: send a GET with upgrade: websocket');
     }
-    const response = await (await clusterOf(c)).fetch(c.req.raw);
+    const response = await (await clusterOf(c)).fetch(urlOf(c), c.req.raw);
     if (response.status === 101) return response;
     const nonce = response.headers.get(SIGNATURE_HEADERS.nextNonce);
     const successor = response.headers.get(SIGNATURE_HEADERS.successor);
@@ -33,7 +33,7 @@ export const agent = {
 } satisfies Handlers;
 
 function requestOf(c: RequestContext): AgentRequest {
-  const { pathname } = new URL(c.req.url);
+  const { pathname } = urlOf(c);
   return agentRequest({ method: c.req.method, path: pathname, header: (name) => c.req.header(name) });
 }
 

@@ -8,7 +8,7 @@ import { type Route, takesIdempotencyKey } from '../../schemas/api/route.ts';
 import { sha256Hex } from '../../schemas/wire/session.ts';
 import { ADMINISTRATOR } from './authorise.ts';
 import { readBody } from './body.ts';
-import { clusterOf, clusterStub, type RequestContext } from './context.ts';
+import { clusterOf, clusterStub, type RequestContext, urlOf } from './context.ts';
 import { revisionsIn } from './entity-tags.ts';
 import { invalidValue, ProblemException, unwrap } from './problem.ts';
 import { shownText } from './problem-document.ts';
@@ -23,7 +23,7 @@ export function runToCompletion<T>(c: RequestContext, change: Promise<T>): Promi
 
 export function auditLineOf(c: RequestContext) {
   const { id: whoId, name: who, role } = c.get('caller') ?? ADMINISTRATOR;
-  const { pathname, search } = new URL(c.req.url);
+  const { pathname, search } = urlOf(c);
   return { who, whoId, role, what: `${c.req.method} ${pathname}${search}`, before: null, repeatable: null };
 }
 

@@ -7,7 +7,7 @@ import { nameSchema } from '../../schemas/names.ts';
 import type { Cluster, Result } from '../cluster/index.ts';
 import type { Env } from '../env.ts';
 import { isRegistered } from '../registry/index.ts';
-import { problem, unwrap } from './problem.ts';
+import { invalidValue, problem, unwrap } from './problem.ts';
 
 /** The token of a request. */
 export interface Caller extends Pick<AccessToken, 'id' | 'name' | 'role' | 'groups'> {
@@ -72,9 +72,16 @@ export function nameIn(c: RequestContext, parameter: 'cluster' | 'group' | 'node
   throw problem(`${parameter}-unknown`, `${text} cannot be the name of a ${parameter}`);
 }
 
+/** workerd builds the URL from the Host header without validating it. @throws {ProblemException} */
+export function urlOf(c: RequestContext): URL {
+  const url = URL.parse(c.req.url);
+  if (url !== null) return url;
+  throw invalidValue('Host', 'Host: must be HOST or HOST:PORT, with an IPv6 address in brackets and without a zone');
+}
+
 /** The origin that the client used. A proxy that terminates TLS reports the scheme in a header. */
 export function originOf(c: RequestContext): string {
-  const url = new URL(c.req.url);
+  const url = urlOf(c);
   if (c.req.header('x-forwarded-proto') === 'https') url.protocol = 'https:';
   return url.origin;
 }

@@ -25,7 +25,7 @@ import { tokens } from './tokens.ts';
 import { webhooks } from './webhooks.ts';
 
 export { dropBody } from './body.ts';
-export type { App, Bindings, RequestContext } from './context.ts';
+export { type App, type Bindings, type RequestContext, urlOf } from './context.ts';
 export { ProblemException, problem } from './problem.ts';
 export { problemResponse } from './problem-document.ts';
 export { redacted, rejectSecretsInHead } from './secrets.ts';

@@ -23,7 +23,8 @@ export function redacted(c: RequestContext, text: string): string {
 
 /** @throws {ProblemException} `invalid-value` */
 export function rejectSecretsInHead(c: RequestContext): void {
-  const { pathname, search } = new URL(c.req.url);
+  // not `urlOf`: a health check with an invalid Host header succeeds
+  const [, pathname = '', search = ''] = /^\w+:\/\/[^/]*([^?]*)(.*)$/s.exec(c.req.url) ?? [];
   reject(c, 'path', percentDecoded(pathname));
   // pages ignore their query, to which a link may add its referrer
   if (c.req.path.startsWith('/v1/')) reject(c, 'query', percentDecoded(search));

@@ -16,7 +16,7 @@ import { needsOf } from '../dashboard/text/needs.ts';
 import type { View } from '../dashboard/view.ts';
 import { holderOf } from './authorise.ts';
 import { readBytes } from './body.ts';
-import { clusterOf, type Handlers, type RequestContext } from './context.ts';
+import { clusterOf, type Handlers, type RequestContext, urlOf } from './context.ts';
 import { PAGE_POLICY } from './dashboard.ts';
 import { ProblemException, unwrap } from './problem.ts';
 import { count } from './rate.ts';
@@ -41,7 +41,7 @@ export const statusPage = {
     const text = new TextDecoder().decode(await readBytes(c.req.raw, MAX_FORM_BYTES));
     const { cluster, token, problem } = readLogIn(new URLSearchParams(text));
     if (problem !== undefined) return await answer(c, form(cluster, problem), 422);
-    const isSecure = new URL(c.req.url).protocol === 'https:' || c.req.header('x-forwarded-proto') === 'https';
+    const isSecure = urlOf(c).protocol === 'https:' || c.req.header('x-forwarded-proto') === 'https';
     // Without a path, the cookie is scoped to the form's directory, so other sites behind a proxy do not get it.
     const options = { httpOnly: true, sameSite: 'Lax', secure: isSecure } as const;
     c.header('set-cookie', serialize(cookieOf(cluster), token, options));
@@ -49,7 +49,7 @@ export const statusPage = {
   },
 
   'GET /status/:cluster': async (c) => {
-    const cluster = c.req.param('cluster') ?? '';
+    const cluster = nameSchema.safeParse(c.req.param('cluster')).data ?? '';
     const token = getCookie(c, cookieOf(cluster));
     if (token === undefined) return await answer(c, form(cluster, undefined, '../'), 401);
     try {
