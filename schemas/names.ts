@@ -1,6 +1,9 @@
 import * as z from 'zod';
 import { MAX_NAME_LENGTH } from './limits.ts';
 
+/** Every JavaScript object has this property, and records are looked up by name. */
+export const RESERVED_NAME = 'constructor';
+
 /** Names of clusters, nodes, groups and resources: close to host name labels, so that they can be used anywhere. */
 export const namePattern = /^[a-z0-9]([a-z0-9._-]*[a-z0-9])?$/;
 export const nameSchema = nameSchemaWith(
@@ -12,12 +15,9 @@ export const scriptNameSchema = nameSchemaWith(
 );
 
 function nameSchemaWith(rule: string) {
-  return (
-    z
-      .string()
-      .max(MAX_NAME_LENGTH, `at most ${MAX_NAME_LENGTH} characters`)
-      .regex(namePattern, rule)
-      // every JavaScript object has this property, and records are looked up by name
-      .refine((name) => name !== 'constructor', '`constructor` is reserved')
-  );
+  return z
+    .string()
+    .max(MAX_NAME_LENGTH, `at most ${MAX_NAME_LENGTH} characters`)
+    .regex(namePattern, rule)
+    .refine((name) => name !== RESERVED_NAME, '`constructor` is reserved');
 }

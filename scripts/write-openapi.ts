@@ -17,7 +17,7 @@ import { deliverySchema, webhookSchema } from '../schemas/api/webhook.ts';
 import { documentSchema } from '../schemas/document/config.ts';
 import { eventSchema } from '../schemas/events.ts';
 import { MAX_BODY_BYTES } from '../schemas/limits.ts';
-import { namePattern } from '../schemas/names.ts';
+import { namePattern, nameSchema, RESERVED_NAME } from '../schemas/names.ts';
 import { drbdReplicaSchema } from '../schemas/wire/replicas.ts';
 import { resourceReportSchema } from '../schemas/wire/report.ts';
 
@@ -25,13 +25,18 @@ const openapiPath = resolve(import.meta.dirname, '../worker/openapi.json');
 
 const NAMES: readonly string[] = ['cluster', 'group', 'node'];
 
-const bodySchema = (schema: z.ZodType) => {
+const requestSchema = (schema: z.ZodType) => {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, {
     io: 'input',
     unrepresentable: 'any',
-    override({ jsonSchema }) {
+    override({ zodSchema, jsonSchema }) {
       // generated clients take a field with a default for one that is always present
+      if (jsonSchema.default !== undefined)
+        jsonSchema.description =
+          `${jsonSchema.description ?? ''} Default: \`${JSON.stringify(jsonSchema.default)}\`.`.trim();
       delete jsonSchema.default;
+      if (jsonSchema.pattern === namePattern.source) jsonSchema.not ??= { enum: [RESERVED_NAME] };
+      if (zodSchema === documentSchema) jsonSchema.patternProperties = { '^x-': {} };
     },
   });
   return rest;
@@ -91,6 +96,7 @@ function problemsOf(route: Route): readonly ProblemCode[] {
     ...(body === undefined
       ? []
       : (['malformed-body', 'request-timeout', 'body-too-large', 'unsupported-media-type'] as const)),
+    ...(parts.includes('cluster') ? (['standby'] as const) : []),
     'internal',
   ];
 }
@@ -100,9 +106,9 @@ function partsOf(route: Route): string[] {
 }
 
 function schemaOfQuery(query: QueryParameter) {
-  if (query.type === 'choice') return { enum: query.values };
+  if (query.type === 'choice') return { type: 'string', enum: query.values };
   if (query.type === 'text') return { type: 'string' };
-  return query.type === 'flag' ? { enum: ['0', '1', 'true', 'false'] } : { type: 'integer', minimum: 0 };
+  return query.type === 'flag' ? { type: 'boolean' } : { type: 'integer', minimum: query.min, maximum: query.max };
 }
 
 function parameter(place: 'path' | 'query' | 'header', name: string, schema: object, description?: string) {
@@ -119,11 +125,19 @@ function parametersOf(route: Route) {
   const again = 'A request repeated with the same key gets the first response and does not repeat the action.';
   const newest = 'For a stream: the last event that the client received.';
   return [
-    ...partsOf(route).map((name) =>
-      parameter('path', name, NAMES.includes(name) ? { ...text, pattern: namePattern.source } : text),
-    ),
+    ...partsOf(route).map((name) => parameter('path', name, NAMES.includes(name) ? requestSchema(nameSchema) : text)),
     ...Object.entries(query).map(([name, one]) => parameter('query', name, schemaOfQuery(one))),
     ...(conditional ? [parameter('header', condition, text, meaning)] : []),
+    ...(conditional && route.method === 'PUT'
+      ? [
+          parameter(
+            'header',
+            'If-None-Match',
+            text,
+            'In place of `If-Match`: with `*`, only the first configuration is applied.',
+          ),
+        ]
+      : []),
     ...(takesIdempotencyKey(route)
       ? [parameter('header', 'Idempotency-Key', { ...text, pattern: idempotencyKeyPattern.source }, again)]
       : []),
@@ -133,7 +147,7 @@ function parametersOf(route: Route) {
   ];
 }
 
-function bodyOf({ body }: Route) {
+function bodyOf({ body, maxBodyBytes = MAX_BODY_BYTES }: Route) {
   if (body === undefined) return {};
   const required = body === 'document' || !body.safeParse({}).success;
   const text = { type: 'string', maxLength: MAX_BODY_BYTES };
@@ -144,17 +158,25 @@ function bodyOf({ body }: Route) {
           // as a value, or its text as one JSON string, which generated clients send
           'application/json': { schema: { anyOf: [text, { $ref: reference('Configuration') }] } },
         }
-      : { 'application/json': { schema: bodySchema(body) } };
-  return { requestBody: { required, content } };
+      : { 'application/json': { schema: requestSchema(body) } };
+  return {
+    requestBody: { description: `At most ${maxBodyBytes} bytes.`, 'x-max-bytes': maxBodyBytes, required, content },
+  };
 }
 
-function contentOf({ response, streams }: Route) {
-  if (response === undefined) return { 'text/plain': { schema: { type: 'string' } } };
-  const referTo = (schema: z.ZodType) => ({ schema: { $ref: reference(answers.registry.get(schema)?.id ?? '') } });
-  return {
-    'application/json': referTo(response),
-    ...(streams === undefined ? {} : { 'text/event-stream': referTo(streams) }),
-  };
+const nameOf = (schema: z.ZodType) => answers.registry.get(schema)?.id ?? '';
+
+/** A stream is described in words: generated clients would make a union of the response's media types. */
+function successOf({ response, streams }: Route) {
+  const stream =
+    streams === undefined
+      ? ''
+      : ` With \`Accept: text/event-stream\`: server-sent events, whose data is \`${nameOf(streams)}\`.`;
+  const content =
+    response === undefined
+      ? { 'text/plain': { schema: { type: 'string' } } }
+      : { 'application/json': { schema: { $ref: reference(nameOf(response)) } } };
+  return { description: `Success.${stream}`, content };
 }
 
 function answersOf(route: Route) {
@@ -163,11 +185,10 @@ function answersOf(route: Route) {
   const problems = [...byStatus].sort(([a], [b]) => a - b);
   return {
     [status]: {
-      description: 'Success.',
+      ...successOf(route),
       ...(headers.length === 0
         ? {}
         : { headers: Object.fromEntries(headers.map((name) => [name, { schema: { type: 'string' } }])) }),
-      content: contentOf(route),
     },
     ...(route.method === 'GET' && conditional ? { 304: { description: 'Not modified.' } } : {}),
     ...Object.fromEntries(
@@ -214,7 +235,7 @@ export function openapi() {
       securitySchemes: {
         token: { type: 'http', scheme: 'bearer', description: 'The administrator’s token, or one of the cluster.' },
       },
-      schemas: { ...answers.schemas, Configuration: bodySchema(documentSchema) },
+      schemas: { ...answers.schemas, Configuration: requestSchema(documentSchema) },
     },
   };
 }

@@ -27,6 +27,7 @@ export const SLOW: Tier = {
   files: [
     'test/sim/{seeds,storm}.test.ts',
     'test/browser/*.test.ts',
+    'test/openapi/*.test.ts',
     'test/sim/{day,forecast,model}.test.ts',
     'test/import/{corpus,placement}.test.ts',
     'test/{deploy,monitoring}.test.ts',

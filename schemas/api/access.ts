@@ -1,6 +1,6 @@
 /** API tokens, their roles, and the audit log. */
 import * as z from 'zod';
-import { nameSchema } from '../names.ts';
+import { nameSchema, RESERVED_NAME } from '../names.ts';
 import { roles } from './roles.ts';
 
 const at = z.iso.datetime();
@@ -22,7 +22,9 @@ export const ADMINISTRATOR_NAME = 'administrator';
 
 export const createAccessTokenSchema = z.strictObject({
   /** The token's owner. */
-  name: nameSchema.refine((name) => name !== ADMINISTRATOR_NAME, 'that is the name of the coordinator’s own token'),
+  name: nameSchema
+    .refine((name) => name !== ADMINISTRATOR_NAME, 'that is the name of the coordinator’s own token')
+    .meta({ not: { enum: [RESERVED_NAME, ADMINISTRATOR_NAME] } }),
   role: z.enum(roles),
   /** The groups that the token may change. Default: all, and the cluster itself. It may always read everything. */
   groups: z.array(nameSchema).min(1, 'name a group, or omit the list').max(MAX_TOKEN_GROUPS).optional(),

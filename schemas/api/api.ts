@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
-import { MAX_PAUSE_REASON, PAUSE_MAX_MS } from '../limits.ts';
+import { JOIN_TOKEN_MAX_TTL_MS, MAX_PAUSE_REASON, PAUSE_MAX_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { singleLine } from '../text.ts';
 import { NEWER_WRITES_RISK } from '../wire/replicas.ts';
@@ -59,7 +59,13 @@ export const adoptedSchema = z.object({
   lostWebhooks: z.boolean(),
 });
 
-export const createTokenSchema = z.strictObject({ ttlMs: z.int().positive().optional() });
+export const createTokenSchema = z.strictObject({
+  ttlMs: z
+    .int()
+    .positive()
+    .max(JOIN_TOKEN_MAX_TTL_MS, `a join token lives at most ${JOIN_TOKEN_MAX_TTL_MS / 3_600_000} hours`)
+    .optional(),
+});
 export const tokenCreatedSchema = z.object({
   token: z.string(),
   node: nameSchema,
@@ -129,6 +135,11 @@ export const planSchema = z.object({
 export type Plan = z.infer<typeof planSchema>;
 
 export const appliedSchema = planSchema.extend({ schema: z.literal('holdfast/applied/v1'), newRevision: z.int() });
+/** One object instead of a union, so that generated clients can read `newRevision`. */
+export const appliedOrPlanSchema = planSchema.extend({
+  schema: z.enum([appliedSchema.shape.schema.value, planSchema.shape.schema.value]),
+  newRevision: z.int().optional().describe('Absent in a dry run.'),
+});
 /** The revisions that are kept, newest first. */
 export const revisionListSchema = z.object({
   schema: z.literal('holdfast/revisions/v1'),
@@ -169,7 +180,8 @@ export const moveSchema = z
   .refine(
     ({ to, acceptRisk }) => acceptRisk === undefined || to !== undefined,
     'accepting a risk needs a target node: `to`',
-  );
+  )
+  .meta({ dependentRequired: { acceptRisk: ['to'] }, not: { required: ['acceptRisk', 'at'] } });
 /** `at` defaults to now. */
 export const drainSchema = z.strictObject({ at: dueSchema.optional() });
 /** `resource` limits the restart to that resource and its dependents. */
@@ -182,7 +194,8 @@ export const pauseSchema = z.strictObject({
     .overwrite(singleLine)
     .trim()
     .min(1, 'a reason is required: other operators will see it')
-    .max(MAX_PAUSE_REASON),
+    .max(MAX_PAUSE_REASON)
+    .meta({ pattern: '\\S' }),
 });
 export const removeNodeSchema = z.strictObject({ force: z.boolean().optional() });
 export const confirmDeadSchema = z.strictObject({ acceptRisk: z.literal('not-really-off') });

@@ -14,7 +14,8 @@ const wholeCopySchema = z
   .refine(
     (pages) => pages.findLastIndex(({ anew }) => anew) === 0 && pages.at(-1)?.whole === true,
     'must be the pages of one full snapshot: only the first has `anew`, the last has `whole`',
-  );
+  )
+  .meta({ minItems: 1, description: 'All pages that `readBackup` returned for this part, in order.' });
 
 export const backupSchema = z.object({
   schema: z.literal('holdfast/backup/v1'),

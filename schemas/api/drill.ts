@@ -6,7 +6,14 @@ import { dueSchema } from './schedule.ts';
 import { outageWindowsSchema } from './status.ts';
 
 /** `forMs` defaults to two minutes. */
-export const drillSchema = z.strictObject({ forMs: z.int().positive().max(DRILL_MAX_MS).optional() });
+export const drillSchema = z.strictObject({
+  forMs: z
+    .int()
+    .positive()
+    .max(DRILL_MAX_MS)
+    .describe('At least the cluster’s lease time plus its renewal interval.')
+    .optional(),
+});
 
 export const drilledSchema = z.object({
   /** How long each agent simulates the outage. */

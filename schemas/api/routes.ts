@@ -10,7 +10,7 @@ import { setUrlSchema, urlProgressSchema } from '../wire/url-order.ts';
 import * as access from './access.ts';
 import * as api from './api.ts';
 import { anyAuditChainPageSchema, auditChainPageSchema } from './audit-chain.ts';
-import { backupSchema, deletionResponseSchema, restoredSchema } from './backup.ts';
+import { backupSchema, deletionResponseSchema, MAX_BACKUP_BYTES, restoredSchema } from './backup.ts';
 import { COPIED_PARTS, copyPageSchema, takenPagesSchema } from './copy.ts';
 import { incidentListSchema, incidentStorySchema } from './incident.ts';
 import { type Route, route } from './route.ts';
@@ -54,7 +54,7 @@ export const ROUTES = {
     response: api.clusterCreatedSchema,
     clientResponse: z.unknown(),
     responseHeaders: ['location'],
-    problems: ['cluster-exists'],
+    problems: ['cluster-exists', 'standby'],
   }),
   deleteCluster: route('DELETE', CLUSTER, 'admin', {
     summary: 'Delete a cluster in which nothing runs; `confirm` repeats its name, `force` says that every node is off',
@@ -75,6 +75,7 @@ export const ROUTES = {
     query: { confirm: text, dryRun: flag },
     streamsBody: true,
     body: backupSchema,
+    maxBodyBytes: MAX_BACKUP_BYTES,
     response: restoredSchema,
     problems: ['cluster-exists', 'not-possible'],
     offloaded: true,
@@ -98,7 +99,7 @@ export const ROUTES = {
     summary: 'Apply a configuration, or only plan it (dryRun)',
     query: { dryRun: flag, acceptRisk, confirmMs: integer(CONFIRM_MIN_MS, CONFIRM_MAX_MS) },
     body: 'document',
-    response: api.appliedSchema.or(api.planSchema),
+    response: api.appliedOrPlanSchema,
     clientResponse: api.appliedSchema,
     responseHeaders: ['etag'],
     conditional: true,
@@ -143,7 +144,7 @@ export const ROUTES = {
     body: api.simulateSchema,
     verbatimKeys: ['document'],
     response: api.simulationSchema,
-    problems: ['invalid-configuration', 'node-unknown', 'not-possible'],
+    problems: ['invalid-configuration', 'node-unknown', 'group-unknown', 'not-possible'],
     offloaded: true,
   }),
   why: route('GET', `${GROUP}/why`, 'viewer', {
@@ -154,11 +155,13 @@ export const ROUTES = {
     ...operation,
     summary: 'Move a group to another node, in order, now or at a time',
     body: api.moveSchema,
+    problems: ['node-unknown', 'not-possible'],
   }),
   drillGroup: route('POST', `${GROUP}/drill`, 'operator', {
     ...operation,
     summary: 'Move a group to another node and back, and measure both moves; interrupts it twice',
     body: api.groupDrillSchema,
+    problems: ['node-unknown', 'not-possible'],
   }),
   stopGroup: route('POST', `${GROUP}/stop`, 'operator', { ...operation, summary: 'Stop a group until it is started' }),
   startGroup: route('POST', `${GROUP}/start`, 'operator', {

@@ -5,10 +5,12 @@ import { nameSchema } from '../names.ts';
 const at = z.iso.datetime();
 
 /** `at` of a request: RFC 3339 with `Z` or an offset. */
-export const dueSchema = z.iso.datetime({
-  offset: true,
-  error: 'a time is written as in RFC 3339, with its zone: 2027-01-03T04:00:00+01:00',
-});
+export const dueSchema = z.iso
+  .datetime({
+    offset: true,
+    error: 'a time is written as in RFC 3339, with its zone: 2027-01-03T04:00:00+01:00',
+  })
+  .describe('In the future, and at most a year ahead.');
 
 export const scheduledSchema = z.object({
   at,

@@ -30,7 +30,8 @@ export const simulateSchema = z
     ({ down, standby, coordinatorDown, move, stop, document }) =>
       [down, standby, move, stop].some(({ length }) => length > 0) || coordinatorDown || document !== undefined,
     'say what to assume: down, standby, coordinatorDown, move, stop or document',
-  );
+  )
+  .meta({ minProperties: 1, description: 'At least one assumption is required.' });
 
 /**
  * `restarts`: interrupted in place. `moves`: handed over by its owner. `fails-over`: taken over after lease expiry.

@@ -87,17 +87,24 @@ const patterns: readonly string[] = [
 ];
 
 /** An event kind, a prefix (`group.*`), `failover`, `attention`, or `*`, which excludes those two. */
-const patternSchema = z.string().superRefine((pattern, issues) => {
-  if (patterns.includes(pattern)) return;
-  const meant = nearest(pattern, patterns);
-  issues.addIssue({
-    code: 'custom',
-    message: `“${pattern}” is not an event kind${meant === undefined ? '' : `; did you mean ${meant}?`} (\`*\` is all, \`group.*\` all group events)`,
-  });
-});
+const patternSchema = z
+  .string()
+  .superRefine((pattern, issues) => {
+    if (patterns.includes(pattern)) return;
+    const meant = nearest(pattern, patterns);
+    issues.addIssue({
+      code: 'custom',
+      message: `“${pattern}” is not an event kind${meant === undefined ? '' : `; did you mean ${meant}?`} (\`*\` is all, \`group.*\` all group events)`,
+    });
+  })
+  .meta({ enum: [...patterns] });
 
 export const createWebhookSchema = z.strictObject({
-  url: z.string().min(1).max(MAX_WEBHOOK_URL),
+  url: z
+    .string()
+    .min(1)
+    .max(MAX_WEBHOOK_URL)
+    .meta({ pattern: '^https?://.', description: 'Plain HTTP and private addresses need `allowPrivate`.' }),
   format: z.enum(webhookFormats).default('standard'),
   events: z
     .array(patternSchema)
@@ -106,8 +113,14 @@ export const createWebhookSchema = z.strictObject({
     .default([...DEFAULT_WEBHOOK_EVENTS]),
   /** Allows private addresses and plain HTTP. Only a self-hosted coordinator can reach them. */
   allowPrivate: z.boolean().default(false),
-  /** PagerDuty's integration key (Events API v2); for ntfy and Alertmanager a token, or `user:password`. */
-  key: z.string().min(1).max(MAX_WEBHOOK_KEY).optional(),
+  key: z
+    .string()
+    .min(1)
+    .max(MAX_WEBHOOK_KEY)
+    .describe(
+      'Required for `pagerduty`: the integration key. Optional for `ntfy` and `alertmanager`: a token, or `user:password`.',
+    )
+    .optional(),
 });
 export type CreateWebhook = z.infer<typeof createWebhookSchema>;
 

@@ -12,7 +12,8 @@ const urlSchema = z
     const { username, password, search, pathname, protocol, hash } = new URL(text);
     const isPinValid = hash === '' || (protocol === 'https:' && /^#sha256=[0-9a-f]{64}$/.test(hash));
     return username + password + search === '' && pathname.endsWith('/') && isPinValid;
-  }, 'must end with a slash, or with /#sha256= and 64 hex digits if it is https, and have no user or query');
+  }, 'must end with a slash, or with /#sha256= and 64 hex digits if it is https, and have no user or query')
+  .meta({ pattern: '^https?://[^@/?#]+/([^?#]*/)?(#sha256=[0-9a-f]{64})?$' });
 
 export const setUrlSchema = z.strictObject({ url: urlSchema });
 

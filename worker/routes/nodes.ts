@@ -1,10 +1,10 @@
-import { JOIN_TOKEN_DEFAULT_TTL_MS, JOIN_TOKEN_MAX_TTL_MS, PAUSE_DEFAULT_MS } from '../../schemas/limits.ts';
+import { JOIN_TOKEN_DEFAULT_TTL_MS, PAUSE_DEFAULT_MS } from '../../schemas/limits.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { iso } from '../cluster/index.ts';
 import { callCluster, clusterOf, type Handlers, nameIn, originOf, type RequestContext, webhooksOf } from './context.ts';
 import { perform, startAt } from './operations.ts';
-import { invalidValue, problem, unwrap } from './problem.ts';
+import { problem, unwrap } from './problem.ts';
 
 const nodeOf = (c: RequestContext) => nameIn(c, 'node');
 
@@ -24,8 +24,6 @@ export const nodes = {
   },
 
   async createJoinToken(c, { params, body: { ttlMs = JOIN_TOKEN_DEFAULT_TTL_MS } }) {
-    if (ttlMs > JOIN_TOKEN_MAX_TTL_MS)
-      throw invalidValue('ttlMs', `a join token lives at most ${JOIN_TOKEN_MAX_TTL_MS / 3_600_000} hours`);
     const { data: node, error } = nameSchema.safeParse(params.node);
     if (error !== undefined) throw problem('invalid-value', `not the name of a node: ${error.issues[0]?.message}`);
     const { token, expiresAt } = await callCluster(c, ({ agents }) => agents.createToken(node, ttlMs));

@@ -1,5 +1,5 @@
-/** The coordinator matches openapi.json: a derived client works, and random requests get only documented responses. */
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+/** The coordinator matches openapi.json: random requests get only documented responses. */
+import { equal, ok } from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { after, test } from 'node:test';
@@ -8,8 +8,8 @@ import { problemSchema } from '../../schemas/api/api.ts';
 import { auditFault } from '../../schemas/api/audit-chain.ts';
 import type { Route } from '../../schemas/api/route.ts';
 import { ROUTES } from '../../schemas/api/routes.ts';
-import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
-import { clientOf, type Found, type OpenApi, operationsOf } from '../../test/coordinator/openapi-client.ts';
+import { documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
+import { type Found, type OpenApi, operationsOf } from '../../test/openapi/description.ts';
 
 // no rate limit: a long run sends many requests
 const coordinator = await startCoordinator({ REQUESTS_PER_MINUTE: '0' });
@@ -17,37 +17,6 @@ after(() => coordinator.close());
 const document = (await (await fetch(`${coordinator.origin}/openapi.json`)).json()) as OpenApi;
 
 const ADMIN = 'an-administrator-of-tests';
-
-test('a client with only openapi.json and a token creates and configures a cluster, joins a node and moves a group', async () => {
-  const call = clientOf(coordinator.origin, document);
-  const at = { cluster: 'stranger' };
-  equal((await call('createCluster', { body: { name: 'stranger' }, token: ADMIN })).status, 201);
-  const made = await call('createToken', { parameters: at, body: { name: 'me', role: 'admin' }, token: ADMIN });
-  equal(made.status, 201, JSON.stringify(made.body));
-  const token: string = made.body.secret;
-  const empty = await call('getConfiguration', { parameters: at, token });
-  const text = documentOf('stranger', ['alice', 'bob']);
-  equal((await call('planConfiguration', { parameters: at, body: text, token })).body.changed, true);
-  const stale = await call('applyConfiguration', { parameters: at, body: text, token });
-  equal(stale.body.code, 'if-match-required');
-  const tag = empty.headers.get('etag') ?? '';
-  const applied = await call('applyConfiguration', { parameters: { ...at, 'If-Match': tag }, body: text, token });
-  equal(applied.body.newRevision, 1, JSON.stringify(applied.body));
-  const join = await call('createJoinToken', { parameters: { ...at, node: 'alice' }, body: {}, token });
-  match(join.body.token, /^hfj1_/);
-  await coordinator.joinOwner('stranger', 'alice', PATIENT_MS);
-  const status = await call('getStatus', { parameters: at, token });
-  equal(status.body.groups.web.owner, 'alice');
-  const paused = await call('pauseGroup', { parameters: { ...at, group: 'web' }, body: { reason: 'a look' }, token });
-  deepEqual(paused.body, { done: true });
-  await call('resumeGroup', { parameters: { ...at, group: 'web' }, token });
-  const stopped = await call('stopGroup', { parameters: { ...at, group: 'web' }, token });
-  equal(stopped.status, 202);
-  const followed = await call('getOperation', { parameters: { ...at, operation: stopped.body.id }, token });
-  equal(followed.body.state, 'running');
-  const audit = await call('listAudit', { parameters: at, token });
-  ok(audit.body.entries.some(({ who, what }: { who: string; what: string }) => who === 'me' && /stop$/.test(what)));
-});
 
 /** Requests in all: 10,000 in the reported run, `HOLDFAST_FUZZ=10000 npm test -- worker/routes/openapi.test.ts`. */
 const REQUESTS = Number(process.env.HOLDFAST_FUZZ ?? 1_500);

@@ -41,14 +41,14 @@ ${
   parameters.length === 0
     ? ''
     : html`<table><caption>Parameters</caption>${parameters.map(
-        ({ name, in: where, required, description: means = '' }) =>
-          html`<tr><th scope="row"><code>${name}</code></th><td>${where}${required ? '' : ', optional'}</td><td>${means}</td></tr>`,
+        ({ name, in: where, required, schema, description: means = '' }) =>
+          html`<tr><th scope="row"><code>${name}</code></th><td>${where}${required ? '' : ', optional'}</td><td><code>${JSON.stringify(schema, null, 1)}</code> ${means}</td></tr>`,
       )}</table>`
 }
 ${
   requestBody === undefined
     ? ''
-    : html`<h3>Body${requestBody.required ? '' : ' (optional)'}</h3>${contentOf(requestBody.content)}`
+    : html`<h3>Body${requestBody.required ? '' : ' (optional)'}</h3><p>${requestBody.description}</p>${contentOf(requestBody.content)}`
 }
 <h3>Responses</h3>
 <table>${Object.entries(responses).map(
