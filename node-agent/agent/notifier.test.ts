@@ -116,7 +116,7 @@ for (const [what, text, problem] of [
   ['nothing after a key', 'url:\n', /:1: url: is empty/],
   ['a misspelt key', 'url: https://example.com/\nsecert: x\n', /unknown key secert; did you mean secret\?/],
   ['no space after the colon', 'url:https://example.com/\n', /a space is missing after `url:`/],
-  ['an alias', 'url: &a https://example.com/\nsecret: *a\n', /:2: aliases are not supported here/],
+  ['an alias without an anchor', 'url: https://example.com/\nsecret: *a\n', /:2: .*has no anchor/],
   ['no YAML', 'url: [\n', /notify\.yaml/],
 ] as const)
   test(`a file with ${what} is rejected with the reason`, async (t) => {

@@ -1,5 +1,5 @@
 /** Adds entries to a policy file, preserving its comments, order and list styles. */
-import { isMap, isScalar, isSeq, type Node, type Pair, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml';
+import { isAlias, isMap, isScalar, isSeq, type Node, type Pair, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml';
 import { parseAgentName } from '../resources/index.ts';
 import { isEmptyNode, PolicyError, type PolicyRules, parsePolicy, rulesIn } from './file.ts';
 import type { Allowed } from './option.ts';
@@ -16,7 +16,7 @@ type Values = readonly string[] | string;
  */
 export function withAllowed(text: string, allowed: Allowed, path: string, defaults: readonly string[] = []): string {
   const before = parsePolicy(text, path);
-  if (listsAll(before, [allowed])) return text;
+  if (listsAll([...entriesOf(before)], [allowed])) return text;
   const { contents } = parseDocument(text);
   const steps = stepsOf(allowed);
   const values = valuesOf(allowed, 'list' in allowed && before.lists[allowed.list] === undefined ? defaults : []);
@@ -25,7 +25,13 @@ export function withAllowed(text: string, allowed: Allowed, path: string, defaul
   // everything that was allowed must stay so, except the old command of a script that is replaced
   const isKept = (one: Allowed) => !('script' in one && 'script' in allowed && one.script === allowed.script);
   const expected = [...entriesOf(before)].filter(isKept).concat(allowed);
-  if (edited === undefined || after === undefined || !listsAll(after, expected))
+  // An entry that is added below an anchor would also be allowed at each of its aliases.
+  const added = [
+    ...('list' in allowed ? defaults.map((value) => ({ ...allowed, value })) : []),
+    ...('agent' in allowed ? [{ agent: allowed.agent }] : []),
+  ];
+  const entries = after === undefined ? [] : [...entriesOf(after)];
+  if (edited === undefined || !listsAll(entries, expected) || !listsAll([...expected, ...added], entries))
     throw new PolicyError(
       path,
       `cannot be edited automatically; put this below \`${steps[0]}:\`: ${flow(steps.slice(1), values)}`,
@@ -56,9 +62,9 @@ function* entriesOf({ lists, agents, scripts }: PolicyRules): Generator<Allowed>
   }
 }
 
-function listsAll(rules: PolicyRules, entries: readonly Allowed[]): boolean {
+function listsAll(all: readonly Allowed[], entries: readonly Allowed[]): boolean {
   const keyOf = (entry: Allowed) => JSON.stringify([stepsOf(entry), valuesOf(entry, [])]);
-  const listed = new Set([...entriesOf(rules)].map(keyOf));
+  const listed = new Set(all.map(keyOf));
   return entries.every((entry) => listed.has(keyOf(entry)));
 }
 
@@ -128,7 +134,7 @@ function addKey(text: string, map: YAMLMap, steps: readonly string[], values: Va
 /** The end of the last token. The library's own end of a block may be on the next line. */
 function endOf(part: unknown): number | undefined {
   if (isSeq(part) || isMap(part)) return part.flow === true ? part.range?.[1] : endOf(part.items.at(-1));
-  if (isScalar(part)) return part.range?.[1];
+  if (isScalar(part) || isAlias(part)) return part.range?.[1];
   const { key, value } = part as Pair;
   return isEmptyNode(value) ? endOf(key) : endOf(value);
 }

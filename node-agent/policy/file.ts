@@ -2,18 +2,26 @@ import { constants } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
-  isAlias,
+  Document,
   isMap,
   isNode,
   isScalar,
   isSeq,
   LineCounter,
   type Pair,
-  parseDocument,
+  parseAllDocuments,
   type YAMLMap,
   type YAMLParseError,
 } from 'yaml';
-import { withPlainStructure } from '../../schemas/document/lenient-yaml.ts';
+import {
+  booleanOf,
+  isBlank,
+  isExtension,
+  isUnset,
+  trimParameter,
+  withPlainStructure,
+} from '../../schemas/document/lenient-yaml.ts';
+import { expandAliases } from '../../schemas/document/yaml-aliases.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import { plainValue, readText, withPlainLines } from '../../schemas/text.ts';
@@ -62,9 +70,6 @@ export class PolicyError extends Error {
 
 const MAX_POLICY_BYTES = 256 * 1024;
 
-/** With an alias, an addition in one place would silently allow more in another. */
-export const NO_ALIAS = 'aliases are not supported here; write out the value';
-
 /**
  * Reads the file if only root (or the user that runs this) can have written it.
  * @returns undefined if there is none.
@@ -108,13 +113,24 @@ export function rulesIn(text: string, path: string): PolicyRules | undefined {
   }
 }
 
-/** @throws {PolicyError} for the first syntax error. */
+/** Reads YAML as leniently as a cluster document. @throws {PolicyError} for the first syntax error. */
 export function readYaml(text: string, path: string, problemOf = ({ message }: YAMLParseError) => message) {
   const lineCounter = new LineCounter();
-  const document = parseDocument(withPlainStructure(text), { lineCounter, uniqueKeys: true, prettyErrors: false });
+  const all = parseAllDocuments(withPlainStructure(text), { lineCounter, uniqueKeys: true, prettyErrors: false });
+  const [document = new Document(null), second]: Document[] = all.filter((one) => !isBlank(one));
   const [error] = document.errors;
   if (error !== undefined) throw new PolicyError(path, problemOf(error), lineCounter.linePos(error.pos[0]).line);
   const lineOf = (node: unknown) => (isNode(node) && node.range ? lineCounter.linePos(node.range[0]).line : undefined);
+  if (second !== undefined)
+    throw new PolicyError(
+      path,
+      'a second document begins here; merge it into the first one',
+      lineCounter.linePos(second.range?.[0] ?? 0).line,
+    );
+  const aliasError = expandAliases(document);
+  if (aliasError !== undefined) throw new PolicyError(path, aliasError.detail, lineOf(aliasError.node));
+  const { contents } = document;
+  if (isMap(contents)) contents.items = contents.items.filter(({ key }) => !isExtension(String(key)));
   return { document, lineOf };
 }
 
@@ -123,8 +139,10 @@ export function unknownKeyText(key: string, known: readonly string[], separator 
   return `unknown key ${key}; ${near === undefined ? `known are ${known.join(separator)}` : `did you mean ${near}?`}`;
 }
 
+const DUPLICATE_KEY = 'duplicate key; merge its entries into the first one';
+
 function yamlProblem({ code, message }: YAMLParseError): string {
-  return code === 'DUPLICATE_KEY' ? 'duplicate key; merge its entries into the first one' : message;
+  return code === 'DUPLICATE_KEY' ? DUPLICATE_KEY : message;
 }
 
 /**
@@ -140,17 +158,23 @@ export function parsePolicy(text: string, path: string): PolicyRules {
 
   /** The source text of a scalar, so that `1` or `true` among a parameter's values matches literally. */
   const textOf = (node: unknown): string => {
-    if (isAlias(node)) return fail(NO_ALIAS, node);
     if (!isScalar(node) || node.value === null) return fail('a single value was expected', node);
     return typeof node.value === 'string' ? node.value : (node.source ?? String(node.value));
   };
   const entryOf = (node: unknown): Entry => ({ value: textOf(node), line: lineOf(node) ?? 0 });
   const listOf = (node: unknown): Entry[] => (isSeq(node) ? node.items.map(entryOf) : [entryOf(node)]);
   const mapOf = (node: unknown, what: string): YAMLMap =>
-    isMap(node) ? node : fail(isAlias(node) ? NO_ALIAS : `${what} must be a map of names to values`, node);
-  const pairsOf = (node: unknown, what: string) => (isEmptyNode(node) ? [] : mapOf(node, what).items);
+    isMap(node) ? node : fail(`${what} must be a map of names to values`, node);
+  const keyOf = ({ key }: Pair) => plainValue(textOf(key));
+  const pairsOf = (node: unknown, what: string) => {
+    const pairs = isEmptyNode(node) ? [] : mapOf(node, what).items;
+    for (const [, repeated] of Map.groupBy(pairs, keyOf).values())
+      if (repeated !== undefined) fail(DUPLICATE_KEY, repeated.key);
+    return pairs;
+  };
+  const isSet = ({ value }: Pair) => !isUnset(value);
   const knownKey = (pair: Pair, known: readonly string[]): string => {
-    const key = plainValue(textOf(pair.key));
+    const key = keyOf(pair);
     if (known.includes(key)) return key;
     return fail(unknownKeyText(key, known), pair.key);
   };
@@ -158,17 +182,19 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   const lists: Partial<Record<ListName, readonly Entry[]>> = {};
   const agents = new Map<string, AgentEntry>();
   const readAgent = (pair: Pair) => {
-    const written = textOf(pair.key);
+    const written = keyOf(pair);
     const name = parseAgentName(written);
     if (name === undefined)
       return fail(`${JSON.stringify(written)} is not an agent name such as heartbeat:nginx`, pair.key);
     const key = `${name.provider}:${name.type}`;
     if (agents.has(key)) fail(`${key} is listed twice`, pair.key);
     const params = new Map<string, { line: number; values: readonly Entry[] }>();
-    for (const parameter of pairsOf(pair.value, key)) {
-      const parameterName = textOf(parameter.key);
+    for (const parameter of pairsOf(pair.value, key).filter(isSet)) {
+      const parameterName = keyOf(parameter);
       if (!isParameterName(parameterName))
         fail(`${JSON.stringify(parameterName)} cannot be the name of a parameter`, parameter.key);
+      if (isEmptyNode(parameter.value)) fail('a single value was expected', parameter.key);
+      for (const value of isSeq(parameter.value) ? parameter.value.items : [parameter.value]) trimParameter(value);
       const values = listOf(parameter.value);
       for (const entry of values) {
         const problem = patternProblem(entry.value);
@@ -186,14 +212,13 @@ export function parsePolicy(text: string, path: string): PolicyRules {
   for (const top of pairsOf(document.contents, 'the policy')) {
     const key = knownKey(top, ['allow', 'scripts', 'followCoordinator']);
     if (key === 'followCoordinator') {
-      const value = plainValue(textOf(top.value));
-      if (value !== 'true' && value !== 'false') fail('followCoordinator is true or false', top.value);
-      followsCoordinator = value === 'true';
+      const value = isScalar(top.value) ? booleanOf(plainValue(String(top.value.value))) : undefined;
+      followsCoordinator = value ?? fail('followCoordinator is true or false', top.key);
       continue;
     }
     if (key === 'scripts') {
-      for (const { key, value } of pairsOf(top.value, 'scripts')) {
-        const name = textOf(key);
+      for (const { key, value } of pairsOf(top.value, 'scripts').filter(isSet)) {
+        const name = plainValue(textOf(key));
         const entry = isEmptyNode(value) ? fail(`${name} has no command`, key) : entryOf(value);
         const problem = scriptProblem(name, entry.value);
         if (problem !== undefined) fail(problem, key);
@@ -209,6 +234,8 @@ export function parsePolicy(text: string, path: string): PolicyRules {
         for (const agent of pairsOf(pair.value, 'ocf')) readAgent(agent);
         continue;
       }
+      // `null` means absent, as in the document, unless that would allow the list's defaults.
+      if (!isSet(pair) && LIST_TYPES[list].defaults === undefined) continue;
       if (isEmptyNode(pair.value))
         return fail(`${list} is empty; write \`${list}: []\` to allow none, or leave it out`, pair.key);
       const entries = listOf(pair.value).map((entry) => ({ ...entry, value: plainValue(entry.value) }));

@@ -2,8 +2,9 @@
 import { join } from 'node:path';
 import { isScalar, visit } from 'yaml';
 import * as z from 'zod';
+import { isUnset } from '../../schemas/document/lenient-yaml.ts';
 import { mistypedPair, plainValue } from '../../schemas/text.ts';
-import { NO_ALIAS, PolicyError, readPolicyFile, readYaml, unknownKeyText } from './file.ts';
+import { PolicyError, readPolicyFile, readYaml, unknownKeyText } from './file.ts';
 
 const fileSchema = z.strictObject({
   /** Plain HTTP is allowed, because the local administrator chooses the URL. */
@@ -36,9 +37,7 @@ export async function readNotify(stateDir: string): Promise<Notify | undefined> 
 function parseNotify(text: string, path: string): Notify {
   const { document, lineOf } = readYaml(text, path);
   visit(document, {
-    Alias(_, alias) {
-      throw new PolicyError(path, NO_ALIAS, lineOf(alias));
-    },
+    Pair: (_, { value }) => (isUnset(value) ? visit.REMOVE : undefined),
     Scalar(_, scalar) {
       if (typeof scalar.value === 'string') scalar.value = plainValue(scalar.value);
     },

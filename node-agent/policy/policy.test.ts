@@ -284,8 +284,7 @@ const broken: readonly (readonly [string, number, RegExp])[] = [
   ['allow:\n  vip: []\n  vip: []', 3, /duplicate key/],
   ['allow:\n  vip: [\n', 3, /./],
   ['- allow', 1, /must be a map/],
-  ['allow:\n  service: &a [nginx]\n  mount: *a', 3, /aliases are not supported here/],
-  ['allow:\n  ocf:\n    heartbeat:nginx: &a {}\n    heartbeat:apache: *a', 4, /aliases are not supported here/],
+  ['allow:\n  service: *a', 2, /has no anchor/],
 ];
 
 for (const [text, line, reason] of broken)

@@ -83,12 +83,12 @@ function visit(node: unknown, role: Role): void {
 const NAMED: readonly Role[] = ['nodes', 'groups'];
 
 /** An explicit `null` means absent, as Terraform writes it. An empty value does not: it may be an oversight. */
-function isUnset(value: unknown): boolean {
+export function isUnset(value: unknown): boolean {
   return isScalar(value) && value.value === null && (value.source ?? '') !== '';
 }
 
 /** Strips only the trailing newline that block scalars, files and templates leave on an OCF parameter. */
-function trimParameter(value: unknown): void {
+export function trimParameter(value: unknown): void {
   if (isScalar(value) && typeof value.value === 'string') value.value = value.value.replace(/[\r\n]+$/, '');
 }
 
@@ -110,11 +110,21 @@ const BOOLEANS = new Map([
   ...['no', 'off', 'false', 'n'].map((word) => [word, false] as const),
 ]);
 
+/** Reads a boolean of YAML 1.1 or 1.2, in any case. */
+export const booleanOf = (word: string): boolean | undefined => BOOLEANS.get(word.toLowerCase());
+
+/** True for a top-level key that is ignored. As in Compose files, such keys usually hold anchors. */
+export const isExtension = (key: string): boolean => key.startsWith('x-');
+
+/** True for a document of comments only, as Helm emits for an empty template. */
+export const isBlank = ({ contents, errors }: Document.Parsed): boolean =>
+  errors.length === 0 && (contents === null || (isScalar(contents) && contents.value === null));
+
 /** Converts YAML 1.1 booleans, and numbers and booleans that a template has quoted. */
 function coerceScalar(scalar: Scalar, role: Role, key: string): void {
   const { value } = scalar;
   if (typeof value !== 'string') return;
-  if (role === 'resource' && key === 'critical') scalar.value = BOOLEANS.get(value.toLowerCase()) ?? value;
+  if (role === 'resource' && key === 'critical') scalar.value = booleanOf(value) ?? value;
   const isNumber =
     (role === 'resource' && (key === 'fall' || key === 'rise')) || (role === 'failures' && key === 'count');
   if (isNumber && /^\d{1,9}$/.test(value)) scalar.value = Number(value);

@@ -22,7 +22,7 @@ import type { ProblemError } from '../api/api.ts';
 import { MAX_BODY_BYTES } from '../limits.ts';
 import { mistypedPair } from '../text.ts';
 import type { Incremental } from './incremental.ts';
-import { normalizeTree } from './lenient-yaml.ts';
+import { isBlank, isExtension, normalizeTree } from './lenient-yaml.ts';
 import { expandAliases, MAX_DEPTH, MERGE } from './yaml-aliases.ts';
 
 export type Path = readonly PropertyKey[];
@@ -109,10 +109,9 @@ export function* readSource(text: string): Incremental<Reading> {
   return { ok: true, source: located(document, withoutExtensions(document.toJS()), at) };
 }
 
-/** Drops top-level `x-` keys. As in Compose files, they usually hold anchors. */
 function withoutExtensions(value: unknown): unknown {
   if (!isMapping(value)) return value;
-  return Object.fromEntries(Object.entries(value).filter(([key]) => !key.startsWith('x-')));
+  return Object.fromEntries(Object.entries(value).filter(([key]) => !isExtension(key)));
 }
 
 /** A cheap test before parsing. The parser would take a second to find out, during which no lease is renewed. */
@@ -309,10 +308,6 @@ function* yamlInParts(text: string, lines: LineCounter): Incremental<Document.Pa
     document.errors.push(new YAMLParseError([second.range[0], second.range[1]], 'MULTIPLE_DOCS', 'a second document'));
   return document;
 }
-
-/** True for a document of comments only, as Helm emits for an empty template. */
-const isBlank = ({ contents, errors }: Document.Parsed): boolean =>
-  errors.length === 0 && (contents === null || (isScalar(contents) && contents.value === null));
 
 /** Disables stack traces, which dominate the time to parse a text with an error every few characters. */
 function withoutStacks<T>(work: () => T): T {
