@@ -129,8 +129,7 @@ function nameOf({ resources }: Members): string {
 
 function whyFenced({ resources, scripts }: Members, { hasStonith, hasWatchdog }: Settings): string | undefined {
   if (hasWatchdog) return 'ha.cf has a watchdog';
-  const hasMore = resources.some(({ written }) => written.vip === undefined && written.service === undefined);
-  if (hasStonith && (hasMore || scripts.length > 0)) return 'it takes the place of stonith';
+  if (hasStonith && resources.some(({ written }) => written.vip === undefined)) return 'it takes the place of stonith';
   const holder = scripts.find((script) => HOLDS_STORAGE.test(script));
   return holder && `by its name ${holder} holds a disk or a guest, which the guard cannot take away`;
 }

@@ -106,3 +106,9 @@ test('corrupted input gives an ImportError or a verdict for every line', () => {
     importHeartbeat(sources, { ...given, find: (name) => (name === 'haresources' ? [{ name, text: FILES }] : []) });
   survivesCorruption(withResources, `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`, 25);
 });
+
+test('stonith protects a unit too, and the steps mask Heartbeat', () => {
+  const { groups, steps } = run(['anna 192.0.2.6 mysql\n', `${HA_CF}stonith_host * apc 192.0.2.9\n`]);
+  equal(groups.mysql.fence, 'watchdog');
+  match(steps.join('\n'), /systemctl stop heartbeat\nsystemctl mask heartbeat/);
+});

@@ -49,6 +49,11 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
   const draft = newDraft(directives, lines, given);
   for (const copy of copies) compare(read(copy), lines, draft);
   for (const at of blank) draft.note(at, '\\', 'not needed', 'it only continues a line');
+  if (directives.length === 0)
+    draft.differs(
+      'no ha.cf',
+      'the import cannot see whether stonith or a watchdog protected the groups: pass ha.cf too',
+    );
   const settings = readSettings(directives, draft);
   // An unrelated file beside the sources may have the same name, so check the content.
   const exists = memoized((path: string) =>
@@ -70,7 +75,7 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
   draft.differs('no monitoring', monitored);
   draft.step(
     'Stop Heartbeat right before `apply`, on the standby node first. This also stops its resources',
-    'systemctl disable --now heartbeat',
+    'systemctl stop heartbeat\nsystemctl mask heartbeat',
   );
   return draft.build(valuesIn(directives, 'cluster')[0]);
 }

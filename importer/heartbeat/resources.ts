@@ -55,7 +55,16 @@ export function fromWord({ text, at }: Word, context: Context): Resource {
     const params = Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value, at }]));
     return fromAgent({ provider, type, old, at, params });
   };
-  if (/^IP(addr2?|v6addr)$/i.test(name)) return agent('heartbeat', 'IPaddr2', addressOf(argument));
+  // Arguments may be passwords.
+  const excess = impossible(
+    { old: `${name}::…`, at },
+    'it has more arguments than the import understands: correct or remove them',
+  );
+  if (/^IP(addr2?|v6addr)$/i.test(name)) {
+    const address = addressOf(argument);
+    return address === undefined ? excess : agent('heartbeat', 'IPaddr2', address);
+  }
+  if (values.length > (name === 'drbddisk' ? 1 : (WRAPPERS.get(name)?.length ?? Infinity))) return excess;
   if (name === 'drbdupper')
     return impossible(
       { old: text, at },
@@ -67,8 +76,8 @@ export function fromWord({ text, at }: Word, context: Context): Resource {
   if (name === 'IProute' && values.length === 1)
     return agent('heartbeat', 'Route', { destination: 'default', gateway: values[0] });
   if (name === 'SendArp') {
-    const [ip, nic] = argument.split('/');
-    return agent('heartbeat', name, { ip, nic });
+    const [ip, nic, more] = argument.split('/');
+    return more === undefined ? agent('heartbeat', name, { ip, nic }) : excess;
   }
   const keys = WRAPPERS.get(name);
   if (keys === undefined || (name === 'ldirectord' && values.length === 0))
@@ -81,11 +90,12 @@ export function fromWord({ text, at }: Word, context: Context): Resource {
 }
 
 /** `ADDRESS[/MASK[/INTERFACE[:LABEL]][/BROADCAST]]`. Heartbeat skips empty parts. */
-function addressOf(argument: string): Record<string, string | undefined> {
+function addressOf(argument: string): Record<string, string | undefined> | undefined {
   const [ip, ...parts] = argument.split('/').filter((part) => part !== '');
   const isNumber = (part: string | undefined) => /^[\d.]+$/.test(part ?? '');
   const mask = isNumber(parts[0]) ? parts.shift() : undefined;
   const nic = isNumber(parts[0]) ? undefined : parts.shift();
+  if (parts.length > 1 || !parts.every(isNumber) || nic?.includes('::')) return undefined;
   return { ip, cidr_netmask: mask, nic, broadcast: parts[0] };
 }
 

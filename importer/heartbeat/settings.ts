@@ -14,6 +14,7 @@ import { DAEMON_SETTINGS, type Line } from './files.ts';
 export interface Settings {
   readonly failsBack: boolean;
   readonly needs: readonly WrittenNeed[];
+  /** Also true if an unread `include` may configure it. */
   readonly hasStonith: boolean;
   readonly hasWatchdog: boolean;
 }
@@ -50,6 +51,7 @@ export function readSettings(lines: readonly Line[], draft: DraftBuilder): Setti
   const programs = new Set<string>();
   const verdictOf = (line: Line): Judgement => {
     const word = wordOf(line);
+    if (ARGUMENTS.get(word)?.test(valuesOf(line).join(' ')) === false) return UNKNOWN;
     if (DAEMON_SETTINGS.has(word))
       return ['not needed', 'it configures Heartbeat’s daemons; nodes find each other through the coordinator'];
     if (/^(ping6?|ping_group|hbaping|deadping)$/.test(word) && !hasIpfail)
@@ -58,7 +60,7 @@ export function readSettings(lines: readonly Line[], draft: DraftBuilder): Setti
     if (/^(ping6?|ping_group)$/.test(word)) return pinged(line, needs, draft);
     if (word.endsWith('_failback'))
       return failsBack ? ['differently', FAILBACK_TEXT] : ['over', 'no failback: a group stays where it is'];
-    return VERDICTS.get(word) ?? ['not needed', 'it is not a ha.cf directive'];
+    return VERDICTS.get(word) ?? UNKNOWN;
   };
   for (const line of lines) {
     // the arguments of a stonith device and of a program may hold passwords
@@ -66,8 +68,26 @@ export function readSettings(lines: readonly Line[], draft: DraftBuilder): Setti
     draft.note(line.at, [line.first.text, ...(isPublic ? valuesOf(line) : [])].join(' '), ...verdictOf(line));
   }
   const has = (pattern: RegExp) => lines.some((line) => pattern.test(wordOf(line)));
-  return { failsBack, needs: [...needs.values()], hasStonith: has(/^stonith/), hasWatchdog: has(/^watchdog$/) };
+  return {
+    failsBack,
+    needs: [...needs.values()],
+    hasStonith: has(/^(?:stonith|include)/),
+    hasWatchdog: has(/^watchdog$/),
+  };
 }
+
+const UNKNOWN: Judgement = [
+  'not possible',
+  'the import does not understand this directive or its arguments: correct or remove it',
+];
+
+/** The arguments of the directives that affect the groups. */
+const ARGUMENTS = keywordMap({
+  'auto_failback nice_failback crm pacemaker': /^(?:on|off|yes|no|true|false|[yn01]|legacy)$/i,
+  'keepalive deadtime warntime deadping': /^[\d.]+ ?(?:[mu]?s(?:ec)?)?$/i,
+  'cluster watchdog': /^\S+$/,
+  'node ping ping6 ping_group': /^\w[\w.:-]*(?: \w[\w.:-]*)*$/,
+});
 
 const VERDICTS = keywordMap<Judgement>({
   node: ['over', 'in `nodes`'],
@@ -78,7 +98,7 @@ const VERDICTS = keywordMap<Judgement>({
   hbaping: ['not possible', 'write a script that probes the adapter, and add it to `needs` of each group'],
   'stonith stonith_host': [
     'differently',
-    'there is no power fencing: the guard removes addresses and kills processes, and groups with a disk, an agent or a script get fence: watchdog',
+    'there is no power fencing: the guard removes addresses and kills processes, and groups with more than addresses get fence: watchdog',
   ],
   watchdog: ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has closed it'],
   include: ['not possible', 'the file was not read: put its lines in place of this one and import again'],

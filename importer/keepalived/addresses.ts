@@ -108,11 +108,9 @@ function merged(ip: string, parts: ReadonlyMap<Part, Found>, context: Context): 
 function differencesOf(words: readonly string[]): (string | false)[] {
   const flags = ['home', '-nodad', 'mngtmpaddr', 'noprefixroute', 'autojoin', 'preferred_lft', 'use_vmac'];
   const dropped = flags.filter((flag) => words.includes(flag));
-  const second = words.find((word, index) => index === 0 && /^[\d.]+(\/\d+)?$/.test(word));
   return [
     (after(words, 'scope') ?? 'global') !== 'global' && 'its scope is global',
     dropped.length > 0 && `Holdfast sets the flags of an address itself, without ${dropped.join(', ')}`,
     words.includes('no_track') && 'the group keeps it for a day without a link, but does not start without one',
-    second !== undefined && `keepalived read one address per line and ignored ${second}; add it if you need it`,
   ];
 }

@@ -49,19 +49,19 @@ export class Expander {
   readonly lines: Word[] = [];
   /** Verdicts on the lines that the parser never sees. */
   readonly findings: Finding[] = [];
-  /** Verdicts on the lines whose `@id` selects another machine. */
-  readonly skipped: Finding[] = [];
+  /** The lines whose `@id` selects another machine. */
+  readonly skipped: { readonly at: Span; readonly id: string; readonly isNegated: boolean }[] = [];
   /** Every `@id` that occurs, in order. */
   readonly ids = new Set<string>();
   readonly included: Source[] = [];
   readonly #values = new Map<string, string>();
-  readonly #id: string;
+  readonly id: string;
   readonly #find: Given['find'];
   readonly #budget: Budget;
 
   /** @param id what `@id` is compared with: the host name, or `--config-id`. */
   constructor(source: Source, id: string, find: Given['find'], budget: Budget) {
-    this.#id = id;
+    this.id = id;
     this.#find = find;
     this.#budget = budget;
     this.#values.set('_INSTANCE', id).set('_HASH', '#').set('_BANG', '!');
@@ -104,9 +104,8 @@ export class Expander {
     if (text.startsWith('@')) {
       const [whole = '', not, id = ''] = /^@(\^?)(\S*)/.exec(text) ?? [];
       this.ids.add(id);
-      const what = 'the line applies only to the nodes that its condition selects';
-      if ((id === this.#id) === (not === '')) again(text.slice(whole.length));
-      else this.skipped.push({ at, old: whole, verdict: 'not needed', what });
+      if ((id === this.id) === (not === '')) again(text.slice(whole.length));
+      else this.skipped.push({ at, id, isNegated: not !== '' });
       return;
     }
     const [definition, name] = /^\$([A-Za-z_]\w*)=/.exec(text) ?? [];
@@ -164,9 +163,11 @@ export class Expander {
     const directory = this.#values.get('_PWD') ?? HOME;
     const old = `include${variant} ${pattern}`;
     let count = 0;
+    let isComplete = true;
     for (const one of this.#alternatives(pattern, at)) {
       const folder = one.slice(0, Math.max(0, one.lastIndexOf('/')));
       const there = one.startsWith('/') ? folder : [directory, folder].filter((part) => part !== '').join('/');
+      const before = count;
       for (const source of this.#find(one, from)) {
         // A pattern that is searched next to the sources may match the including file.
         if (source.name === from.name) continue;
@@ -175,14 +176,16 @@ export class Expander {
         this.#file(source, there, depth + 1);
         count++;
       }
+      isComplete &&= count > before;
     }
     this.#values.set('_PWD', directory);
-    const fetch = 'copy them beside this file and import again';
     const note = (verdict: Verdict, what: string) => this.findings.push({ at, old, verdict, what });
-    if (count > 0) note('over', `read: ${count} ${count === 1 ? 'file' : 'files'}`);
-    else if (/[*?[]/.test(pattern) && (variant === '' || variant === 'r' || variant === 'b'))
-      note('differently', `no file matches, which keepalived allows; if the node has such files, ${fetch}`);
-    else note('not possible', `the file was not found; get the included files from the node, ${fetch}`);
+    if (isComplete) note('over', `read: ${count} ${count === 1 ? 'file' : 'files'}`);
+    else
+      note(
+        'not possible',
+        'an included file was not found: copy it from the node beside this file, or remove the `include` if it matches nothing there',
+      );
   }
 
   /** `a/{b,c}` is `a/b` and `a/c`. */

@@ -51,7 +51,7 @@ function staticLines({ top, globals }: Machine, what: string, draft: DraftBuilde
         draft.note(list.at, word, 'differently', what);
         return entriesOf(list).flatMap((entry) => {
           const words = ipWords(kind === 'route' ? kind : 'rule', entry);
-          if (words === undefined) draft.note(entry.at, entry.text, 'not needed', MALFORMED);
+          if (words === undefined) draft.note(entry.at, entry.text, 'not possible', MALFORMED);
           if (words === undefined) return [];
           if (kind !== 'address') return [addLine(kind, entry, words)];
           const flags = words.map((one) => (one === '-nodad' ? 'nodad' : one));

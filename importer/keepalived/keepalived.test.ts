@@ -18,7 +18,7 @@ const exitOf = (command: string) => spawnSync('/bin/sh', ['-c', command]).status
 
 test('the files of the nodes become one group, in the order of their priorities', () => {
   const file = (priority: number) =>
-    script('proxy', 'script "killall -0 haproxy"; weight 2') +
+    script('proxy', 'script "killall -0 haproxy"; weight 20') +
     instance(`priority ${priority}; track_script { proxy }; authentication {; auth_pass hunter2; }`);
   const { nodes, groups, whole, verdictOn, findings } = run([of('Alice', file(90)), of('bob', file(100))]);
   deepEqual(nodes, ['alice', 'bob']);
@@ -26,8 +26,47 @@ test('the files of the nodes become one group, in the order of their priorities'
     web: { on: ['bob', 'alice'], failback: '1m', needs: [{ service: 'haproxy' }], resources: [vip('192.0.2.10/24')] },
   });
   ok(whole);
-  match(verdictOn('weight 2'), /^differently: alone it never moved the address: the priorities differ by 10/);
+  match(verdictOn('weight 2'), /^differently: a node that failed it had a lower priority/);
   doesNotMatch(JSON.stringify(findings), /hunter2/);
+});
+
+test('a weight becomes a need only if a failing node ranks behind every healthy one', () => {
+  const scripts = script('a', 'script /opt/a') + script('b', 'script /opt/b') + script('unit', 'script "pidof nginx"');
+  for (const [tracked, priorities, needs, isWhole, more = ''] of [
+    ['a weight -11', [100, 90], 1, true],
+    ['a weight 11; unit weight 11', [100, 90], 2, true],
+    ['a weight 9', [100, 90], 0, true],
+    ['a weight -99', [255, 90], 0, true],
+    ['a weight -11', [100, 90], 0, true, 'nopreempt'],
+    ['a weight 10', [100, 90], 0, false],
+    ['a weight -11', [100, 90, 80], 0, false],
+    ['a weight 50', [254, 250], 0, false],
+    ['a weight -6; unit weight -6', [100, 90], 0, false],
+    ['a weight 20; b weight 40', [100, 90], 0, false],
+    ['a weight -5; b weight -10', [100], 0, false],
+  ] as const) {
+    const { groups, whole } = run(
+      priorities.map((priority) =>
+        of(`n${priority}`, scripts + instance(`priority ${priority}; track_script {; ${tracked}; }; ${more}`)),
+      ),
+    );
+    deepEqual([groups.web.needs?.length ?? 0, whole], [needs, isWhole], `${tracked} with ${priorities}`);
+  }
+});
+
+test('no risk is accepted for hooks or generated routes', () => {
+  const { groups } = run([instance('notify /opt/report; virtual_routes { blackhole 198.51.100.0/24 }')]);
+  doesNotMatch(JSON.stringify(groups), /acceptRisk/);
+});
+
+test('a missing include is the only reason for the names that it may define', () => {
+  const { findings } = run([conf('include checks/*.conf') + instance('track_script {; a; b; }')]);
+  equal(new Set(findings.flatMap(({ verdict, what }) => (verdict === 'not possible' ? what : []))).size, 1);
+});
+
+test('a condition that selects no node is not possible', () => {
+  const { verdictOn } = run([instance('@a priority 9; @b priority 8; @c priority 7')], { nodes: ['a', 'b'] });
+  match(verdictOn('@c'), /^not possible/);
 });
 
 test('instances are matched by id and address, and what differs between the files is kept for each node', () => {
@@ -73,7 +112,7 @@ test('a sync group is one group, whose scripts get keepalived’s arguments', ()
   const members = instance('notify_master /opt/up; notify_backup /opt/down', 'A') + instance('', 'B', '2001:db8::10');
   const { groups, script: command } = run([sync + members]);
   deepEqual(groups.both.resources, [vip('192.0.2.10/24'), vip('2001:db8::10/128')]);
-  deepEqual(groups.both.onStop, { script: 'both-backup', acceptRisk: 'may-run-twice' });
+  deepEqual(groups.both.onStop, 'both-backup');
   equal(command('both-master'), '/opt/up; /opt/report -v GROUP BOTH MASTER 0 || true');
   equal(command('both-backup'), '/opt/down; /opt/report -v GROUP BOTH BACKUP 0');
 });
@@ -125,7 +164,7 @@ test('a check keeps its timing and user, and its command stays out of the report
   deepEqual(groups.web.needs, [{ script: 'db', every: '5s', timeout: '5s', fall: 20 }]);
   equal(command('db'), 'setpriv --reuid=watcher --regid=staff --init-groups -- /opt/ask -phunter2');
   match(verdictOn('fall 30'), /^differently/);
-  match(verdictOn('missing'), /^not needed/);
+  match(verdictOn('missing'), /^not possible/);
   doesNotMatch(JSON.stringify(findings), /hunter2/);
 });
 
@@ -211,8 +250,8 @@ test('an included file is read, and a missing one is reported', () => {
   });
   deepEqual(Object.keys(groups), ['web']);
   match(verdictOn('gone.conf'), /^not possible/);
-  match(verdictOn('more/*'), /^differently/);
-  match(verdictOn('frobnicate'), /^not needed: keepalived does not know/);
+  match(verdictOn('more/*'), /^not possible/);
+  match(verdictOn('frobnicate'), /^not possible/);
 });
 
 test('addresses beyond a group’s limit go into a colocated group', () => {

@@ -2,6 +2,7 @@
 
 import { keywordMap } from '../collections.ts';
 import type { Judgement } from '../draft.ts';
+import { NOT_UNDERSTOOD } from './grammar.ts';
 import type { Statement } from './syntax.ts';
 
 const PROTOCOL: Judgement = ['not needed', 'nodes do not speak VRRP: the coordinator decides who has the group'];
@@ -91,5 +92,5 @@ export function unknownKeyword({ word }: Statement): Judgement {
   if (word === '}') return ['not needed', 'a brace alone has no effect'];
   if (IMPORTANT.test(word))
     return ['not possible', `keepalived ignores ${word} here; fix the braces around it and import again`];
-  return ['not needed', 'keepalived does not know this keyword here, and ignores it'];
+  return ['not possible', NOT_UNDERSTOOD];
 }

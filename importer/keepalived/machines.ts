@@ -15,6 +15,8 @@ export interface Machine {
   readonly top: readonly Statement[];
   /** The contents of all `global_defs` blocks. */
   readonly globals: readonly Statement[];
+  /** The report on an included file that was not found. It also explains every undefined name. */
+  readonly missingInclude: string | undefined;
 }
 
 export interface Machines {
@@ -58,7 +60,12 @@ export function readMachines(sources: readonly Source[], given: Given): Machines
     readings.length === 1 ? nameAlone(readings[0]?.name, tops[0] ?? [], given) : nameEach(readings, tops, given);
   const draft = new DraftBuilder(all);
   const nameOf = (old: string | undefined) => draft.nodes.find((node) => node.old === old)?.name ?? '';
-  const machines = tops.map((top, index) => ({ node: nameOf(own[index]), top, globals: globalsOf(top) }));
+  const machines = tops.map((top, index) => ({
+    node: nameOf(own[index]),
+    top,
+    globals: globalsOf(top),
+    missingInclude: readings[index]?.expanded.findings.find(({ verdict }) => verdict === 'not possible')?.what,
+  }));
   const fileless = all.filter((old) => !own.includes(old)).map(nameOf);
   const whose = readings.map(({ source }, index) => `${source.name} belongs to ${nameOf(own[index])}`).join(', ');
   const again = 'import the file of each node: --node NAME=FILE --node NAME=FILE';
@@ -72,7 +79,25 @@ export function readMachines(sources: readonly Source[], given: Given): Machines
       `no file of ${fileless.join(', ')}`,
       `${whose}; the other nodes are assumed to have the same interfaces and scripts; to be sure, ${again}`,
     );
-  for (const { expanded } of readings) draft.add([...expanded.findings, ...expanded.skipped]);
+  const selected = new Set(readings.map(({ expanded }) => expanded.id));
+  for (const { name, expanded } of readings) {
+    draft.add(expanded.findings);
+    if (expanded.ids.has(expanded.id) && ![name, name?.split('.')[0]].includes(expanded.id))
+      draft.differs(
+        `@${expanded.id}`,
+        `its lines are assumed to apply to ${name}: check keepalived’s --config-id there`,
+      );
+    for (const { at, id, isNegated } of expanded.skipped)
+      if (isNegated || selected.has(id))
+        draft.note(at, `@${id}`, 'not needed', 'the line applies only to the nodes that its condition selects');
+      else
+        draft.note(
+          at,
+          `@${id}`,
+          'not possible',
+          'its condition selects none of the nodes: add that node, or remove the line',
+        );
+  }
   return { draft, machines, fileless };
 }
 

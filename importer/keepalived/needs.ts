@@ -8,11 +8,10 @@ import { ImportError } from '../source.ts';
 import type { Address } from './addresses.ts';
 import { byNode, type Context, isInterfaceName, nameOf, oneOrEach, type Part, statementsOf } from './bundles.ts';
 import { type Check, checkOf, DEFINED_BY, type Timing, verdictInDefinition } from './checks.ts';
-import { unknownKeyword } from './keywords.ts';
 import { MAX_TRACKED } from './limits.ts';
 import type { Machine } from './machines.ts';
-import { OWNER, preempts, priorityIn } from './placement.ts';
 import { after, entriesOf, lastOf, type Statement, settingOf } from './syntax.ts';
+import { type Outcome, type Weighted, weigh } from './weights.ts';
 
 export type ScriptCheck = Timing & { readonly script: string };
 
@@ -32,6 +31,7 @@ interface Tracked {
   readonly entry: Statement;
   readonly definition: Statement;
   readonly weight: number;
+  readonly isReverse: boolean;
   readonly check: Check;
 }
 
@@ -56,29 +56,39 @@ export function readNeeds(context: Context, own: Own, definitions: Definitions) 
     if (need !== undefined) needs.set(JSON.stringify(need), need);
     return need;
   };
-  for (const ofPart of matchTracked(context, definitions)) {
+  const matched = new Map([...matchTracked(context, definitions)].map((ofPart) => [ofPart, weightedOf(ofPart)]));
+  const links = weightedLinks(context);
+  const all = [...matched.values(), ...links.values()];
+  for (const [ofPart, weighted] of matched) {
     const subject = [...ofPart.values()].map((tracked) => subjectOf(tracked, own)).find(Boolean);
-    if (subject !== undefined) {
-      const [verdict, what] = checkOwn(subject, ofPart, own, checks, context);
+    const outcome =
+      subject === undefined
+        ? weigh(weighted, all, context)
+        : { isNeed: false, judgement: checkOwn(subject, ofPart, own, checks, context) };
+    if (outcome?.isNeed === false) {
       for (const { entry, definition } of ofPart.values()) {
         definitions.reported.add(definition);
-        for (const statement of [entry, definition]) context.note(statement, verdict, what);
+        for (const statement of [entry, definition])
+          context.note(statement, outcome.judgement[0], outcome.judgement[1]);
       }
       continue;
     }
     const need = add(() => needOf(ofPart, context));
-    for (const [part, tracked] of ofPart) {
+    for (const tracked of ofPart.values()) {
       const { entry, definition, weight } = tracked;
       if (need === undefined) context.note(entry, 'not possible', TOO_MANY);
       else {
         reportNeed(need, tracked, ofPart, addresses, context);
         reportDefinition(tracked, definitions, context);
-        const weighted = entry.values.includes('weight') ? entry : (lastOf(definition.block, 'weight') ?? entry);
-        if (weight !== 0 && !definition.word.endsWith('track_file')) reportWeight(weighted, weight, part, context);
+        const stated = entry.values.includes('weight') ? entry : (lastOf(definition.block, 'weight') ?? entry);
+        if (outcome !== undefined) context.note(stated, 'differently', outcome.judgement[1], `weight ${weight}`);
       }
     }
   }
-  linkNeeds(context, addresses, add);
+  linkNeeds(context, addresses, add, (name) => {
+    const link = links.get(name);
+    return link && weigh(link, all, context);
+  });
   if (needs.size > 0)
     context.draft.step(
       'A group starts only on a node that meets all its `needs`. Check that every node does, including the backups; a service that a notify script stops there must become a resource',
@@ -143,8 +153,8 @@ function matchTracked(context: Context, definitions: Definitions): Set<Map<Part,
         }
         const tracked = trackedOf(entry, definitions.find(part.machine, list, entry.word), part);
         if (tracked === undefined) {
-          const why = `its ${DEFINED_BY[list]?.[0]} is missing or has no target, so keepalived ignored it`;
-          context.note(entry, 'not needed', why);
+          const why = `its ${DEFINED_BY[list]?.[0]} is missing or has no target: add that, or remove this entry`;
+          context.note(entry, 'not possible', part.machine.missingInclude ?? why);
           continue;
         }
         const alike = known.get(tracked.check.command);
@@ -162,7 +172,7 @@ function trackedOf(entry: Statement, definition: Statement | undefined, { machin
   const weight = Number(after(entry.values, 'weight') ?? stated ?? usual) || 0;
   const isReverse = (entry.values.find((word) => word.endsWith('reverse')) ?? direction) === 'reverse';
   const check = checkOf(definition, weight, isReverse, machine);
-  return check && { entry, definition, weight, check };
+  return check && { entry, definition, weight, isReverse, check };
 }
 
 function needOf(ofPart: ReadonlyMap<Part, Tracked>, context: Context): WrittenNeed {
@@ -217,29 +227,32 @@ function reportDefinition({ definition, weight }: Tracked, definitions: Definiti
   for (const statement of definition.block ?? []) {
     const { word, at } = statement;
     // Quote only the keyword, because a command may hold a password.
-    if (word !== 'weight')
-      draft.note(at, word, ...(verdictInDefinition(definition.word, statement) ?? unknownKeyword(statement)));
-    else if (weight === 0) draft.note(at, word, 'over', 'a failing node is ineligible');
+    const judgement = verdictInDefinition(definition.word, statement);
+    if (word !== 'weight') {
+      if (judgement !== undefined) draft.note(at, word, ...judgement);
+    } else if (weight === 0) draft.note(at, word, 'over', 'a failing node is ineligible');
     else if (definition.word.endsWith('track_file')) draft.note(at, word, 'over', 'part of the need');
   }
 }
 
-function reportWeight(statement: Statement, weight: number, part: Part, { bundle, on, note }: Context): void {
-  const [best = 0, next = 0] = bundle.parts.map(priorityIn).sort((a, b) => b - a);
-  const size = Math.abs(weight);
-  const then = () => {
-    if (part.syncGroups.length > 0 && statementsOf(part, 'sync_group_tracking_weight', 'global_tracking').length === 0)
-      return 'keepalived applies no weights in a sync group';
-    if (best === OWNER) return `it never moved the address: no weight changes priority ${OWNER}`;
-    if (!bundle.parts.some(preempts)) return 'it never moved the address: with nopreempt a lower priority keeps it';
-    if (bundle.parts.length < Math.min(on.size, 2))
-      return `it moved the address only if the priorities differ by less than ${size}, and never otherwise`;
-    if (size > best - next) return `it moved the address, as the priorities differ by ${best - next}`;
-    const never = size === best - next ? 'alone it only made a tie' : 'alone it never moved the address';
-    return `${never}: the priorities differ by ${best - next}`;
+function weightedOf(ofPart: ReadonlyMap<Part, Tracked>): Weighted {
+  const all = [...ofPart.values()];
+  return {
+    // The command of a reversed check is negated, which turns a bonus into a penalty.
+    weights: new Map([...ofPart].map(([part, { weight, isReverse }]) => [part, isReverse ? -weight : weight])),
+    isHealth: all.every(({ check: { target } }) => target !== undefined && target.http === undefined),
+    isScaled: all.some(({ definition }) => definition.word.endsWith('track_file')),
   };
-  const now = 'now the group leaves a failing node for a healthy one, and does not start on a failing node';
-  note(statement, 'differently', `${then()}; ${now}; remove the need if you do not want that`, `weight ${weight}`);
+}
+
+function weightedLinks({ bundle }: Context): Map<string, Weighted> {
+  const entries = bundle.parts.flatMap((part) => entriesIn(part, 'track_interface').map((entry) => ({ part, entry })));
+  const links = new Map<string, Weighted>();
+  for (const [name, same] of Map.groupBy(entries, ({ entry }) => entry.word)) {
+    const weights = new Map(same.map(({ part, entry }) => [part, Number(after(entry.values, 'weight')) || 0]));
+    links.set(name, { weights, isHealth: true });
+  }
+  return links;
 }
 
 /** Tracked links, including the instance's own `interface`. A link that carries an address is monitored anyway. */
@@ -247,6 +260,7 @@ function linkNeeds(
   context: Context,
   addresses: readonly Address[],
   add: (make: () => WrittenNeed) => WrittenNeed | undefined,
+  outcomeOf: (name: string) => Outcome | undefined,
 ): void {
   const { bundle, note } = context;
   const columns = new Map<Part, [name: string, statements: Statement[]][]>();
@@ -254,6 +268,9 @@ function linkNeeds(
     const carrying = new Set(addresses.map((one) => (one.isUntracked ? '' : one.interfaces?.get(part.machine.node))));
     const own = new Map<string, Statement[]>();
     const track = (name: string, statement: Statement) => {
+      const outcome = statement.word === name && !carrying.has(name) ? outcomeOf(name) : undefined;
+      if (outcome !== undefined) note(statement, outcome.judgement[0], outcome.judgement[1]);
+      if (outcome?.isNeed === false) return;
       if (carrying.has(name))
         note(statement, 'not needed', 'an address of the group is on it, and fails with its link');
       else if (!isInterfaceName(name))
@@ -281,12 +298,10 @@ function linkNeeds(
       (part) => columns.get(part)?.[index]?.[0] ?? settingOf(part.instances[0]?.block, 'interface') ?? 'lo',
     );
     const need = [...names.values()].every(isInterfaceName) ? add(() => ({ interface: oneOrEach(names) })) : undefined;
-    for (const [part, column] of columns) {
+    for (const column of columns.values()) {
       const [name, statements = []] = column[index] ?? [];
       for (const statement of statements) {
         note(statement, need === undefined ? 'not possible' : 'over', need ? `needs: interface: ${name}` : TOO_MANY);
-        const weight = Number(after(statement.values, 'weight')) || 0;
-        if (need !== undefined && weight !== 0) reportWeight(statement, weight, part, context);
       }
     }
   }

@@ -95,7 +95,7 @@ export function readNotify(context: Context, hasAddress: boolean): Pick<WrittenR
   const onStart = isUsed(starts) || (!hasAddress && isUsed(stops)) ? script('master', starts) : undefined;
   const onStop = isUsed(stops) ? script('backup', stops) : undefined;
   for (const part of bundle.parts) reportScripts(part, { onStart, onStop, hasAddress }, context);
-  return { onStart, onStop: onStop && hasAddress ? { script: onStop, acceptRisk: 'may-run-twice' } : onStop };
+  return { onStart, onStop };
 }
 
 interface Hooks {
@@ -108,9 +108,8 @@ function reportScripts(part: Part, { onStart, onStop, hasAddress }: Hooks, { not
   const start = hasAddress
     ? `onStart: ${onStart}; the timeout is 20s, its background processes stop with the group, and its exit code is still ignored`
     : `onStart: ${onStart}; the timeout is 20s, and a failure is retried, then on another node; the guard cannot undo the script, so a provider’s address stays on an unresponsive node until the next owner claims it`;
-  const risk = hasAddress
-    ? '`acceptRisk: may-run-twice` accepts that; if it stops something that must never run twice, make that a resource of the group'
-    : 'so whatever it stops may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
+  const risk =
+    'so whatever it stops may run twice, and `plan` warns until the group has `fence: watchdog` or `acceptRisk: may-run-twice`';
   const stop = `onStop: ${onStop}; it runs when the group stops, not when a node starts as backup, nor on a node that loses its lease: ${risk}`;
   const undoes = `notify_${stopStateOf(part).toLowerCase()}`;
   const whats: Readonly<Record<string, string>> = {

@@ -3,9 +3,10 @@ import type { Judgement } from '../draft.ts';
 import type { DraftBuilder } from '../draft-builder.ts';
 import { isSyncDaemon } from './balancer.ts';
 import { type Bundle, membersOf, nameOf } from './bundles.ts';
-import { DEFINED_BY } from './checks.ts';
+import { DEFINED_BY, verdictInDefinition } from './checks.ts';
+import { checkGrammar } from './grammar.ts';
 import { isOfHost } from './host.ts';
-import { atTop, inGlobals, inInstance } from './keywords.ts';
+import { atTop, inGlobals, inInstance, unknownKeyword } from './keywords.ts';
 import { instancesOf, type Machine } from './machines.ts';
 import { NOTIFY_WORDS } from './notify.ts';
 import { entriesOf, type Statement } from './syntax.ts';
@@ -23,6 +24,7 @@ export function reportRemaining(
   reported: ReadonlySet<Statement>,
   draft: DraftBuilder,
 ) {
+  checkGrammar(machine.top, draft);
   const mail = mailOf(machine, draft);
   const names = new Set(instancesOf(machine.top).map(nameOf));
   const grouped = new Set(
@@ -41,26 +43,44 @@ export function reportRemaining(
   };
   for (const statement of machine.top) {
     const { word, block = [] } = statement;
+    for (const one of DEFINITIONS.includes(word) ? block : [])
+      if (one.word !== 'weight' && verdictInDefinition(word, one) === undefined) note(one, unknownKeyword(one));
     if (reported.has(statement) || isOfHost(statement)) continue;
     if (word === 'global_defs') {
       note(statement, ['not needed', 'see its settings']);
       for (const one of block.filter((one) => !reported.has(one) && !isOfHost(one)))
         note(one, isAboutMail(one) ? mail : isSyncDaemon(one) ? NO_SERVER : inGlobals(one));
     } else if (word === 'vrrp_sync_group' && grouped.has(statement)) {
-      const members = reportMembers(statement, names, draft);
+      const members = reportMembers(statement, names, draft, machine);
       for (const one of block) if (one.word !== 'group' && !members.has(one)) inside(one, false);
     } else if (grouped.has(statement)) for (const one of block) inside(one, true);
-    else note(statement, unusedAtTop(statement));
+    else {
+      note(statement, unusedAtTop(statement));
+      // An instance may be empty only because a keyword is misspelt.
+      for (const one of word === 'vrrp_instance' ? block : [])
+        if (![...TRACKS, ...LISTS].includes(one.word) && inInstance(one)[0] === 'not possible') inside(one, true);
+    }
   }
 }
 
 /** @returns the statements that name members. */
-function reportMembers(syncGroup: Statement, instances: ReadonlySet<string>, draft: DraftBuilder): Set<Statement> {
+function reportMembers(
+  syncGroup: Statement,
+  instances: ReadonlySet<string>,
+  draft: DraftBuilder,
+  { missingInclude }: Machine,
+): Set<Statement> {
   const direct = new Set(syncGroup.block);
   const members = new Set<Statement>();
   for (const { name, entry } of membersOf(syncGroup)) {
     if (!instances.has(name)) {
-      if (!direct.has(entry)) draft.note(entry.at, name, 'not needed', 'there is no such instance');
+      if (!direct.has(entry))
+        draft.note(
+          entry.at,
+          name,
+          'not possible',
+          missingInclude ?? 'there is no such instance: add it, or remove its name',
+        );
       continue;
     }
     members.add(entry);

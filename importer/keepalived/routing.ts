@@ -2,7 +2,7 @@
 import ipaddr from 'ipaddr.js';
 import { MAX_ROUTES_OR_RULES } from '../../schemas/limits.ts';
 import { readRoute, readRule, routeText, ruleText } from '../../schemas/resources/routing.ts';
-import { memoized } from '../collections.ts';
+import { memoized, wordSet } from '../collections.ts';
 import { oneshotUnit, unitLine, unitPath } from '../commands.ts';
 import type { DraftResource } from '../draft.ts';
 import { type Address, realInterface } from './addresses.ts';
@@ -24,9 +24,17 @@ export interface Routing {
 }
 
 const ROUTE_TYPES = /^(unicast|blackhole|unreachable|prohibit|throw|local|broadcast|multicast|nat|anycast)$/;
+/** The keywords of routes, rules and static addresses, with and without a value. */
+const VALUED = wordSet(
+  `to from src via or dev table lookup metric priority preference pref order scope protocol proto tos dsfield weight mtu lock advmss
+  rtt rttvar reordering window cwnd ssthresh realm realms rto_min hoplimit initcwnd initrwnd features quickack congctl expires
+  fastopen_no_cookie fwmark iif oif goto suppress_prefixlength suppress_ifgroup uidrange ipproto sport dport tunnel-id type
+  label brd broadcast peer preferred_lft`,
+);
+const FLAGS = wordSet('default all nexthop onlink not nop l3mdev home -nodad mngtmpaddr noprefixroute autojoin');
 const isAddress = (text: string) => ipaddr.isValid(text.split('/')[0] ?? '');
 
-/** @returns arguments for `ip route` or `ip rule`, or undefined for a malformed address, which keepalived skips. */
+/** @returns arguments for `ip route` or `ip rule`, or undefined for a malformed address or an unknown word. */
 export function ipWords(kind: Kind, entry: Statement): string[] | undefined {
   const all = [entry.word, ...entry.values];
   const own = /^(no_track|track_group|add|prepend|append|inet6?)$/;
@@ -34,6 +42,17 @@ export function ipWords(kind: Kind, entry: Statement): string[] | undefined {
     .filter((word, index) => !own.test(word) && all[index - 1] !== 'track_group')
     .map((word) => (word === 'gw' ? 'via' : word === 'default6' ? '::/0' : word));
   if (words.some((word) => /^\d+\.[\d./]*$/.test(word) && !isAddress(word))) return undefined;
+  if (
+    !words.every(
+      (word, index) =>
+        isAddress(word) ||
+        ROUTE_TYPES.test(word) ||
+        FLAGS.has(word) ||
+        VALUED.has(word) ||
+        VALUED.has(words[index - 1] ?? ''),
+    )
+  )
+    return undefined;
   if (all.includes('inet6') && !words.some((word) => word.includes(':')))
     words = kind === 'rule' ? ['from', '::/0', ...words] : words.map((word) => (word === 'default' ? '::/0' : word));
   if (kind === 'rule') return words;
@@ -48,7 +67,7 @@ export function ipWords(kind: Kind, entry: Statement): string[] | undefined {
   return [...rest, ...hop(first), ...hop(second)];
 }
 
-export const MALFORMED = 'an address in it is malformed, so keepalived skipped it as well';
+export const MALFORMED = 'it has a malformed address or an unknown word: correct or remove it';
 
 /** A command for a unit. As in keepalived, a failure to add a route is only logged. */
 export function ipLine(kind: Kind | 'address', verb: string, words: readonly string[]): string {
@@ -100,8 +119,8 @@ export function readRouting(context: Context, addresses: readonly Address[], use
   return {
     ofAddress,
     unit: {
-      written: { service: { unit, acceptRisk: 'may-run-twice' } },
-      comment: 'generated; a route that stays on a silent node takes no traffic from the others',
+      written: { service: unit },
+      comment: 'generated; its routes stay on a node that loses its lease',
       old: [],
       at: one.entry.at,
     },
@@ -117,7 +136,7 @@ function ipEntriesOf(part: Part, { note }: Context): Map<string, IpEntry> {
           all[index - 1] === 'dev' ? (realInterface(word, instance) ?? word) : word,
         );
         const key = `${kind} ${words?.join(' ')}`;
-        if (words === undefined) note(entry, 'not needed', MALFORMED);
+        if (words === undefined) note(entry, 'not possible', MALFORMED);
         else if (routing.has(key)) note(entry, 'not needed', 'it is already in the group');
         else routing.set(key, { kind, entry, words });
       }

@@ -17,7 +17,7 @@ export interface Host {
 
 export interface MountUnit {
   readonly settings: ReadonlyMap<string, string>;
-  /** Keys that make the unit depend on others. */
+  /** The keys of `[Unit]` that have an effect, such as dependencies and conditions. */
   readonly dependencies: readonly string[];
 }
 
@@ -97,7 +97,7 @@ function readMountUnit(source: Source): MountUnit {
     const key = text.slice(0, equals).trim();
     const value = text.slice(equals + 1).trim();
     if (section === '[Mount]') settings.set(key, value.replaceAll('%%', '%'));
-    else if (/^(Requires|Wants|BindsTo)$/.test(key)) dependencies.add(key);
+    else if (section !== '[Install]' && !/^(Description|Documentation)$/.test(key)) dependencies.add(key);
   }
   return { settings, dependencies: [...dependencies] };
 }

@@ -32,7 +32,7 @@ export function importReactor(sources: readonly Source[], given: Given): Draft {
     );
   const draft = newDraft(promoters, given);
   for (const promoter of promoters) addGroup(promoter, { draft, companions, from: promoter.toml.source });
-  for (const toml of files) reportRemaining(toml, duplicates, draft);
+  for (const toml of files) reportRemaining(toml, duplicates, draft, files.length > 1);
   for (const source of named) {
     const use = isMountUnit(source.text)
       ? 'Holdfast now mounts the file system; the unit must not be enabled'
@@ -136,7 +136,7 @@ const PLUGINS = new Set<unknown>(['prometheus', 'umh', 'agentx', 'debugger']);
 const DAEMON_SETTINGS = new Set<unknown>(['log', 'snippets', 'statistics-poll-interval', 'plugins']);
 
 /** Gives a verdict to every statement that is not part of a group. */
-function reportRemaining(toml: Toml, duplicates: readonly Promoter[], draft: DraftBuilder): void {
+function reportRemaining(toml: Toml, duplicates: readonly Promoter[], draft: DraftBuilder, hasSnippets: boolean): void {
   const copied = new Set(duplicates.filter((one) => one.toml === toml).map(({ path }) => JSON.stringify(path)));
   for (const { path, at } of toml.statements) {
     const [top] = path;
@@ -144,6 +144,8 @@ function reportRemaining(toml: Toml, duplicates: readonly Promoter[], draft: Dra
     const note = (verdict: 'not needed' | 'not possible', what: string) =>
       draft.note(at, keys.join('.'), verdict, what);
     if (PLUGINS.has(top)) note('not needed', 'this plugin manages no resources: drbd-reactor may keep running it');
+    else if (top === 'snippets' && !hasSnippets)
+      note('not possible', 'no file of this directory was found: pass those files too, or remove the line');
     else if (DAEMON_SETTINGS.has(top)) note('not needed', 'it sets up drbd-reactor itself');
     else if (top !== 'promoter' || !/^(|id|metadata|resources)$/.test(keys[1] ?? ''))
       note('not possible', 'the import does not know this setting; if it has an effect, add that by hand');

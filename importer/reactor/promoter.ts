@@ -2,6 +2,7 @@
 
 import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { drbdSchema } from '../../schemas/resources/drbd.ts';
+import { keywordMap } from '../collections.ts';
 import { type DraftResource, FAILBACK, type Judgement } from '../draft.ts';
 import { isSameHost, Names } from '../names.ts';
 import { protection } from '../resources/index.ts';
@@ -54,8 +55,8 @@ export function addGroup(promoter: Promoter, context: Context): void {
   const reset = ['on-drbd-demote-failure', 'on-stop-failure'].find((key) => RESETS.test(textOf(options[key])));
   const fence = reset ?? safe.fenceReason ?? members.unguarded;
   const failsBack = isPreferred && options['preferred-nodes-policy'] !== 'start-only';
-  for (const [key, value] of Object.entries(options))
-    draft.note(toml.spanOf([...path, key]), key, ...verdictOf(key, textOf(value), failsBack), name);
+  for (const key of Object.keys(options))
+    draft.note(toml.spanOf([...path, key]), key, ...verdictOf(promoter, key, failsBack), name);
   const leftOut = isName ? members.missing : 'the name of its DRBD resource';
   draft.group({
     name,
@@ -123,12 +124,29 @@ function placementOf(promoter: Promoter, group: string, { draft }: Context): { o
   return { on, isPreferred: preferred.some(isEligible) && on.length > 1 };
 }
 
-function verdictOf(key: string, value: string, failsBack: boolean): Judgement {
+/** The valid values of the options that are not lists or commands. Source: drbd-reactor.promoter(5). */
+const VALUES = keywordMap({
+  runner: /^(?:systemd|shell)$/,
+  'preferred-nodes-policy': /^(?:always|start-only)$/,
+  'on-drbd-demote-failure': /^(?:none|(?:reboot|poweroff|exit|halt|kexec)(?:-force|-immediate)?)$/,
+  'on-quorum-loss': /^(?:shutdown|freeze)$/,
+  'dependencies-as target-as': /^(?:Wants|Requires|Requisite|BindsTo)$/,
+  'stop-services-on-exit secondary-force adjust-resource-on-start': /^(?:true|false)$/,
+  'sleep-before-promote-factor fencing-promote-delay': /^[\d.]+$/,
+});
+
+function verdictOf(promoter: Promoter, key: string, failsBack: boolean): Judgement {
+  const written = promoter.options[key];
+  const value = typeof written === 'object' ? '' : String(written);
+  if (VALUES.get(key)?.test(value) === false)
+    return ['not possible', 'the import does not know this value: correct it'];
   switch (key) {
     case 'start':
       return ['over', 'the resources of the group, in this order, after the DRBD resource'];
     case 'stop':
-      return ['not needed', 'a group stops in the reverse order of its start'];
+      return ['', listOf(promoter, 'start').toReversed().join()].includes(listOf(promoter, key).join())
+        ? ['not needed', 'a group stops in the reverse order of its start']
+        : ['not possible', 'a group stops only its own resources, in reverse order: remove this list'];
     case 'runner':
       return value === 'shell'
         ? ['not possible', 'a document cannot contain commands: write a service unit for each, and import again']

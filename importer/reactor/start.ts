@@ -42,7 +42,13 @@ export function fromEntry(entry: string, at: Span, context: Context): Started {
 function fromOcf(text: string, at: Span): Started {
   const [agent = '', id = '', ...pairs] = splitWords(text);
   const [, provider, type] = /^ocf:([\w.-]+):([\w.-]+)$/.exec(agent) ?? [];
-  if (provider === undefined || type === undefined || id === '' || id.includes('=')) {
+  if (
+    provider === undefined ||
+    type === undefined ||
+    id === '' ||
+    id.includes('=') ||
+    pairs.some((pair) => !pair.includes('='))
+  ) {
     const what = 'expected ocf:PROVIDER:AGENT INSTANCE NAME=VALUE …; correct it and import again';
     return { old: agent, ...impossible({ old: agent, at }, what) };
   }

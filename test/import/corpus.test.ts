@@ -133,8 +133,8 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
       }));
       return importOf(files);
     },
-    // haproxy keeps running on every node.
-    better: [[/ {4}resources:\n.*haproxy.*\n/, '    needs: [{ service: haproxy }]\n    resources:\n']],
+    // haproxy keeps running on every node, and its weight of 2 never outweighed a gap of 10.
+    better: [[/ {4}resources:\n.*haproxy.*\n/, '    resources:\n']],
   },
   'linbit-mysql': {
     make: () => importOf([sourceOf('haresources/linbit-mysql'), { name: 'ha.cf', text: 'node alice\nnode bob\n' }]),
