@@ -9,7 +9,9 @@ import { isSensor, sensorOf } from './translate/sensors.ts';
 export { pacemakerKind } from './read/kind.ts';
 
 export function importPacemaker(sources: readonly Source[], given: Given): Draft {
-  return translate(readPacemaker(sources), given);
+  const reading = readPacemaker(sources, given.nodes !== undefined);
+  const draft = translate(reading, given);
+  return { ...draft, findings: draft.findings.map(reading.explained) };
 }
 
 /** The node attributes that `ping` and `ethmonitor` resources set while all their targets are healthy. */

@@ -1,8 +1,17 @@
 /** Command parsing, and the changes that both crmsh and `pcs` can make. */
 import type { Span, Word } from '../../source.ts';
 import type { Other, Pair } from '../model.ts';
+import type { Changes } from './changes.ts';
 import type { Statements } from './statements.ts';
 import { type Options, shown, Unreadable, type WrittenConstraint, type WrittenResource } from './written.ts';
+
+/** What the commands of all files of an import share. */
+export interface Session {
+  readonly statements: Statements;
+  readonly changes: Changes;
+  /** True if `--nodes` names the nodes. */
+  readonly hasGivenNodes: boolean;
+}
 
 export interface Command {
   readonly statements: Statements;
@@ -40,6 +49,22 @@ export function wordAt(words: readonly Word[], index: number, what: string): str
   if (word === undefined || word.text === '') throw new Unreadable(`it lacks ${what}`);
   if (isPair(word)) throw new Unreadable(`it has \`${shown(word.text)}\` in place of ${what}`);
   return word.text;
+}
+
+/** @throws Unreadable if there are more words. The message omits them: they may be part of a password. */
+export function atMost(count: number, words: readonly unknown[]): void {
+  if (words.length > count) throw new Unreadable('it has more words than the import understands');
+}
+
+/** Reports a removal that finds nothing to remove in a configuration. In an empty one it is only a cleanup. */
+export function checkDeclared({ statements, at }: Command, id: string): void {
+  const { resources, constraints, tags, nodes } = statements;
+  if (
+    resources.size > 0 &&
+    !id.startsWith('cli-') &&
+    ![resources, constraints, tags, nodes].some((known) => known.has(id))
+  )
+    statements.note(at, shown(id), 'differently', 'no earlier line declares it, so nothing is removed: check the name');
 }
 
 export interface Section {
@@ -103,7 +128,12 @@ export function setNodeAttribute({ statements, at }: Command, nodes: readonly st
 /** The location that `move` or `ban` leaves, under the id that Pacemaker gives it. */
 export function leaveLocation(command: Command, verb: 'move' | 'ban', resource: string, node?: string, role?: string) {
   if (node === undefined) {
-    notNeeded(command, 'it is a one-time move away from the current node');
+    command.statements.note(
+      command.at,
+      command.old,
+      'differently',
+      'it may leave a ban on the current node, which is unknown and not imported',
+    );
     return;
   }
   const options: Options = new Map(
@@ -124,7 +154,9 @@ export function removeConstraints(command: Command, matches: (constraint: Writte
 /** Undoes `move` and `ban`. */
 export function clearLocations(command: Command): void {
   const resource = wordAt(command.words, 0, 'a resource');
-  const node = command.words[1]?.text;
+  atMost(2, command.words);
+  command.statements.resource(resource);
+  const node = command.words[1] && wordAt(command.words, 1, 'a node');
   removeConstraints(
     command,
     ({ id, options }) =>

@@ -1,4 +1,5 @@
 /** Detects which of Pacemaker's tools wrote a file. */
+import { stripVTControlCharacters } from 'node:util';
 import { isCibTag } from './cib/index.ts';
 
 export type PacemakerKind = 'cib' | 'crmsh' | 'pcs-config' | 'pcs-commands';
@@ -7,10 +8,15 @@ export type PacemakerKind = 'cib' | 'crmsh' | 'pcs-config' | 'pcs-commands';
 const LINES_BEFORE_XML = 5;
 const MAX_PREFACE_LENGTH = 2_000;
 
+/** Prompts set it with an escape sequence. */
+const WINDOW_TITLE = /[^\P{Cc}\s]\]\d;\P{Cc}{0,300}[^\P{Cc}\s]\\?/gu;
+
 /** `crm configure show` colours its output on a terminal. */
 export function withoutColours(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the escape sequences of a terminal
-  return text.replace(/^\uFEFF|\r(?=\n)|\x1b(?:\[[0-9;?]{0,20}[A-Za-z]|\(B)|\x0f/g, '').replaceAll('\u00a0', ' ');
+  return stripVTControlCharacters(text.replace(WINDOW_TITLE, ''))
+    .replace(/^\uFEFF|\r(?=\n)/g, '')
+    .replaceAll('\x0f', '')
+    .replaceAll('\u00a0', ' ');
 }
 
 /** The index at which the XML of a CIB begins. */

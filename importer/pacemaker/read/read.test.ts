@@ -145,11 +145,6 @@ crm(live/alice)resource# stop a`;
   }
 });
 
-test('the commands of a shell function are read at its definition', () => {
-  const text = 'make() {\n  pcs resource show a || pcs resource create a lsb:a\n}\nmake\nsudo -u root mkdir /srv/a';
-  deepEqual([facts(text), refused(text)], [['lsb:a a'], []]);
-});
-
 test('`# pcs` is a command only if all commands have that prompt', () => {
   deepEqual(facts('# pcs resource create a lsb:a\n'), ['lsb:a a']);
   deepEqual(facts('# pcs resource create a lsb:a\npcs resource create b lsb:b\n'), ['lsb:b b']);

@@ -10,6 +10,7 @@ const TYPES = new Set(['string', 'integer', 'number', 'version']);
 export function comparisonOf(attribute: string, word: string, value?: string, type?: string): Expression {
   const operation = OPERATIONS.find((known) => known === word.toLowerCase());
   if (operation === undefined) throw new Unreadable(`\`${shown(word)}\` is not a comparison`);
+  if (type !== undefined && !TYPES.has(type)) throw new Unreadable(`\`${shown(type)}\` is not a type of comparison`);
   if (operation === 'defined' || operation === 'not_defined') return { kind: 'attribute', attribute, operation };
   if (value === undefined) throw new Unreadable(`the rule compares \`${shown(attribute)}\` with nothing`);
   return { kind: 'attribute', attribute, operation, value, ...(type !== undefined && { type }) };
@@ -74,7 +75,7 @@ export function parseRule(words: readonly string[], from: number): { readonly ru
     }
     if (lower === 'op' && !OPERATIONS.some((known) => known === peek())) {
       const name = take();
-      if (peek().startsWith('interval=')) index++;
+      if (peek().startsWith('interval=')) throw new Unreadable('the import cannot select operations by interval');
       return { kind: 'operation', name };
     }
     // crmsh writes the type as in `number:lt 5`, pcs as in `lt number 5`.

@@ -19,11 +19,25 @@ export const USE_THE_CIB = 'import the output of `cibadmin --query` instead';
 /** The options of a constraint that name a resource. */
 export const RESOURCE_OPTIONS = ['rsc', 'with-rsc', 'first', 'then'] as const;
 
+export const lineKey = ({ file, line }: Span) => `${file}:${line}`;
+
+export const isHostName = (name: string) => /^[\p{L}\w][\p{L}\w.:-]*$/u.test(name);
+
 export function tooMany(what: string, at: Span): ImportError {
   return new ImportError(`the configuration has more than ${what}`, 'import it in parts', at);
 }
 
+/** One reason why any number of lines are not possible. */
+export interface Cause {
+  readonly old: string;
+  readonly what: string;
+  /** The line that causes it, such as an `if`. */
+  readonly at?: Span;
+}
+
 export class Statements {
+  /** The base names of the files of this import. */
+  readonly files = new Set<string>();
   name: string | undefined;
   readonly nodes = new Map<string, WrittenNode>();
   readonly properties: PairSet[] = [];
@@ -36,6 +50,8 @@ export class Statements {
   readonly tags = new Map<string, string[]>();
   readonly others: Other[] = [];
   readonly findings: Finding[] = [];
+  /** The cause of each rejected line, by `lineKey`. */
+  readonly causes = new Map<string, Cause>();
 
   /** What an `id-ref` can name. */
   readonly named = {
@@ -70,6 +86,26 @@ export class Statements {
     this.note(at, old, 'not possible', `${advice}, or ${USE_THE_CIB}`);
   }
 
+  /** Makes the lines not possible. The cause also explains whatever else fails on them. */
+  reject(cause: Cause, affected: Span): void {
+    for (const at of new Set([cause.at ?? affected, affected])) {
+      this.spend(OBJECT_STEPS * (1 + at.lastLine - at.line), at);
+      if (this.causes.get(lineKey(at))?.old === cause.old && at.line === at.lastLine) continue;
+      this.note(at, cause.old, 'not possible', cause.what);
+      for (let { line } = at; line <= at.lastLine; line++) this.causes.set(lineKey({ ...at, line }), cause);
+    }
+  }
+
+  /** Reports a word that the import does not understand. The rest of the statement is still imported. */
+  unknown(at: Span, kind: string, word: string): void {
+    this.note(
+      at,
+      shown(word),
+      'not possible',
+      `the import does not understand this ${kind} here: correct or remove it`,
+    );
+  }
+
   /** Records a purely structural line, such as a heading. */
   frame(at: Span, old: string): void {
     this.note(at, old, 'not needed', 'it only structures the file');
@@ -100,13 +136,19 @@ export class Statements {
     return node;
   }
 
-  /** @returns undefined for the type `ping`, which is not a cluster node. */
+  /** @returns undefined for an invalid name, and for the type `ping`, which is not a cluster node. */
   declareNode(name: string, at: Span, type?: string): WrittenNode | undefined {
+    if (!isHostName(name)) {
+      // An unknown variable has its own finding.
+      if (!name.includes('$')) this.unsupported(at, shown(name), 'it is not a node name: correct it');
+      return undefined;
+    }
     const node = type === 'ping' ? undefined : this.node(name, at);
     if (node === undefined)
       this.note(at, `node ${name}`, 'not needed', 'it is an address to ping, and runs no resources');
     else if (node.declared) this.note(at, `node ${name}`, 'not needed', 'the node is declared already');
     else Object.assign(node, { declared: true, at });
+    if (!/^(?:member|normal|remote|ping)$/.test(type ?? 'member')) this.unknown(at, 'node type', type ?? '');
     if (node !== undefined && type === 'remote') node.type = type;
     return node;
   }

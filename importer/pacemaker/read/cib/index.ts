@@ -3,6 +3,7 @@
 import { wordSet } from '../../../collections.ts';
 import type { Span } from '../../../source.ts';
 import type { Expression, Pair, Rule } from '../../model.ts';
+import { checkOptions } from '../options.ts';
 import { comparisonOf, eitherRule, resourceExpression } from '../rules.ts';
 import { scoreOf } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
@@ -21,6 +22,7 @@ import {
   type WrittenResource,
   type WrittenRule,
 } from '../written.ts';
+import { checkElement } from './vocabulary.ts';
 import { type Element, parseXml } from './xml.ts';
 
 /** Before Pacemaker 1.0 names had underscores. */
@@ -46,7 +48,7 @@ function attributePairs({ attributes, at, opened }: Element, known: readonly str
 }
 
 function unknownElement(statements: Statements, { tag, at }: Element): void {
-  statements.unsupported(at, `<${shown(tag)}>`, 'this element is not expected here: translate it by hand');
+  statements.unknown(at, 'element', `<${tag}>`);
 }
 
 /** Gives a verdict to the opening and closing tags of a container. */
@@ -85,6 +87,7 @@ function readRule(statements: Statements, element: Element): WrittenRule {
   const join = options.get('boolean-op')?.toLowerCase() === 'or' ? 'or' : 'and';
   const rule: Rule = { kind: 'rule', join, expressions: element.children.map((one) => expressionOf(statements, one)) };
   const written = { options, rule, at: element.at };
+  checkOptions(statements, 'rule', options, { ...element.at, lastLine: element.opened });
   if (element.attributes.id !== undefined) statements.named.rules.set(element.attributes.id, written);
   return written;
 }
@@ -200,7 +203,7 @@ function readResource(statements: Statements, element: Element, kind: WrittenRes
 function renameSides(kind: ConstraintKind, options: Options): void {
   const rename = (old: string, name: string) => {
     const value = options.get(old);
-    if (value !== undefined) options.set(name, value);
+    if (value !== undefined) options.set(name, value).delete(old);
   };
   if (kind === 'colocation') {
     rename('from', 'rsc');
@@ -214,6 +217,7 @@ function renameSides(kind: ConstraintKind, options: Options): void {
   rename('to', to);
   options.set(`${from}-action`, options.get('action') ?? 'start');
   options.set(`${to}-action`, options.get('to-action') ?? options.get('action') ?? 'start');
+  for (const old of ['type', 'action', 'to-action']) options.delete(old);
 }
 
 function readConstraint(statements: Statements, element: Element, kind: ConstraintKind): void {
@@ -297,5 +301,8 @@ function readElement(statements: Statements, element: Element): void {
  * @throws ImportError if the text is malformed XML or exceeds a limit.
  */
 export function readCib(statements: Statements, text: string, start: Pick<Span, 'file' | 'line'>): void {
-  for (const root of parseXml(statements, text, start)) readElement(statements, root);
+  for (const root of parseXml(statements, text, start)) {
+    checkElement(statements, root);
+    readElement(statements, root);
+  }
 }

@@ -1,24 +1,29 @@
 /** The levels and commands of crmsh. The output of `crm configure show` consists of `configure` commands. */
 
 import { keywordMap, wordSet } from '../../../collections.ts';
-import type { Span, Word } from '../../../source.ts';
+import type { Span } from '../../../source.ts';
+import type { Change } from '../changes.ts';
 import { readCib } from '../cib/index.ts';
 import {
   applied,
+  atMost,
   type Command,
   changed,
+  checkDeclared,
   clearLocations,
   type Handler,
   leaveLocation,
   noEffect,
   notNeeded,
   other,
+  type Session,
   setMeta,
   setNodeAttribute,
   texts,
   wordAt,
 } from '../command.ts';
-import { type Statements, USE_THE_CIB } from '../statements.ts';
+import { type Expanded, rejectUnknown } from '../script/variables.ts';
+import { USE_THE_CIB } from '../statements.ts';
 import { type PairSet, shown, Unreadable } from '../written.ts';
 import { readColocation, readLocation, readOrder, readTicket } from './constraints.ts';
 import { readBundle, readMonitor, readNode, readParent, readPrimitive } from './resources.ts';
@@ -45,6 +50,8 @@ function readAlert({ statements, words, at }: Command): void {
 function remove(command: Command): void {
   const { statements, words, at } = command;
   for (const id of texts(words)) {
+    if (id === '--force') continue;
+    checkDeclared(command, id);
     if (!statements.removeConstraint(id, at)) statements.removeResource(id, at);
     statements.tags.delete(id);
     statements.removeNode(id, at);
@@ -58,6 +65,7 @@ function modifyGroup(command: Command): void {
   const group = statements.resource(wordAt(words, 0, 'a group'));
   const id = wordAt(words, 2, 'a resource');
   const [, verb, , side, beside] = texts(words);
+  atMost(verb === 'add' && /^(?:after|before)$/.test(side ?? '') ? 5 : 3, words);
   if (verb === 'add')
     statements.adopt(group, id, at, beside === undefined ? undefined : { id: beside, after: side === 'after' });
   else if (verb === 'remove') statements.release(id, at, group);
@@ -70,7 +78,9 @@ function attribute(setsOf: (command: Command, owner: string) => PairSet[]): Hand
   return (command) => {
     const { statements, words, at } = command;
     const verb = wordAt(words, 1, '`set`, `delete` or `show`');
-    if (verb !== 'set' && verb !== 'delete') return noEffect(command);
+    if (verb === 'show') return noEffect(command);
+    if (verb !== 'set' && verb !== 'delete') throw new Unreadable('it lacks `set`, `delete` or `show`');
+    atMost(verb === 'set' ? 4 : 3, words);
     const pair = { name: wordAt(words, 2, 'a name'), value: verb === 'set' ? (words[3]?.text ?? '') : '', at };
     statements.assign(setsOf(command, wordAt(words, 0, 'a name')), [pair]);
   };
@@ -87,7 +97,10 @@ function nodeState(name: string, value: string): Handler {
 
 function relocate(verb: 'move' | 'ban'): Handler {
   return (command) => {
-    const node = texts(command.words.slice(1)).find((word) => word !== 'force' && !/^P(?:T?\d)/.test(word));
+    const words = command.words.slice(1).filter(({ text }) => text !== 'force');
+    if (words.some(({ text }) => /^PT?\d/.test(text))) throw new Unreadable('its constraint may have expired');
+    atMost(1, words);
+    const node = words[0] && wordAt(words, 0, 'a node');
     leaveLocation(command, verb, wordAt(command.words, 0, 'a resource'), node);
   };
 }
@@ -127,6 +140,7 @@ const RESOURCE_COMMANDS = keywordMap<Handler>({
   manage: (command) => setMeta(command, 'is-managed', 'true'),
   unmanage: (command) => setMeta(command, 'is-managed', 'false'),
   maintenance: (command) => {
+    atMost(/^(?:on|off|true|false)$/.test(command.words[1]?.text ?? '') ? 2 : 1, command.words);
     const value = /^(?:off|false)$/.test(command.words[1]?.text ?? '') ? 'false' : 'true';
     setMeta({ ...command, words: command.words.slice(0, 1) }, 'maintenance', value);
   },
@@ -152,8 +166,9 @@ const NODE_COMMANDS = keywordMap<Handler>({
 
 const LEVELS = keywordMap({ configure: DECLARATIONS, resource: RESOURCE_COMMANDS, node: NODE_COMMANDS });
 
-/** No command in these levels changes the configuration; a shadow CIB counts as committed. */
-const QUIET_LEVELS = wordSet('cib ra status history options corosync cluster report cibstatus');
+/** Of the commands in these levels, only `CHANGING` ones change the configuration. */
+const QUIET_LEVELS = wordSet('ra status history options corosync cluster report cibstatus');
+const CHANGING = /^(?:add|remove|rename|run|-A|--admin-ip.*)$/;
 const QUIET = wordSet('commit verify show status list help refresh save ptest simulate graph upgrade schema');
 const LEAVING = new Set(['end', 'up', 'back', 'cd', 'quit', 'exit', 'bye']);
 
@@ -175,69 +190,151 @@ function levelNamed(word: string): string | undefined {
   return word.length < 3 ? undefined : [...LEVELS.keys()].find((level) => level.startsWith(word));
 }
 
+/** What the prompt `crm(CIB)LEVEL#` shows. */
+export interface Prompt {
+  readonly cib: string;
+  readonly level: string;
+}
+
+/** The standard input of `crm`: lines that go to `Crmsh.run`, or a file. */
+export type Input = 'lines' | { readonly file: string } | undefined;
+
+const shadowOf = (cib = 'live') => (cib === 'live' ? undefined : cib);
+
+/** One run of `crm`, or one listing. */
 export class Crmsh {
-  readonly #statements: Statements;
-  readonly #hasFile: (name: string) => boolean;
+  readonly #session: Session;
   /** Starts at `configure`, because a listing does not enter that level. Empty at the top level. */
   #level = 'configure';
+  /** The shadow CIB or the file that receives the changes. */
+  #target: string | undefined;
+  /** The latest declaration that no `commit` has followed. */
+  #pending: { readonly at: Span; readonly isPrompted: boolean } | undefined;
+  #quit: Span | undefined;
 
-  constructor(statements: Statements, hasFile: (name: string) => boolean) {
-    this.#statements = statements;
-    this.#hasFile = hasFile;
+  constructor(session: Session, target?: string) {
+    this.#session = session;
+    this.#target = target;
   }
 
-  /**
-   * The arguments of `crm` in a shell. Lines for its standard input go to `run`, and `finish` ends the call.
-   * @returns true if the arguments go into the configuration.
-   */
-  start(all: readonly Word[], at: Span, hasInput: boolean): boolean {
+  /** Runs the arguments of `crm`. @returns true if they change the configuration. */
+  start(all: readonly Expanded[], at: Span, input: Input): boolean {
+    const { statements, changes } = this.#session;
+    let file = typeof input === 'object' ? input.file : undefined;
     let index = 0;
     for (let flag = all[0]?.text; flag?.startsWith('-'); flag = all[++index]?.text) {
-      if (flag === '-f' || flag === '--file') this.#load(all[index + 1]?.text ?? '', at, hasInput);
-      if (/^(?:-[fcDH]|--file|--cib|--display)$/.test(flag)) index++;
+      const [name = '', attached] = flag.split('=');
+      const value = /^(?:-[fcDH]|--file|--cib|--display)$/.test(name) ? (attached ?? all[++index]?.text) : undefined;
+      if (name === '-f' || name === '--file') file = value === '-' ? file : value;
+      else if (name === '-c' || name === '--cib') this.#target = shadowOf(value);
+      else if (value === undefined && !/^(?:-[Fwd]+|--force|--wait|--debug)$/.test(flag))
+        statements.unknown(at, 'option', flag);
     }
     const words = all.slice(index);
+    if (file !== undefined) changes.push(file, at, 'merge');
+    if (input !== undefined && words[1]?.text === 'load' && /^(?:-|\/dev\/stdin)$/.test(words.at(-1)?.text ?? '')) {
+      this.#checkLoad(texts(words.slice(2, -1)), at);
+      return true;
+    }
     this.#level = '';
-    if (hasInput && texts(words).includes('load')) {
-      this.#statements.frame(at, 'crm configure load');
-      this.#level = 'configure';
-    } else this.run(words, at);
-    return !texts(words).some((word) => QUIET.has(word) || word === 'load' || word.startsWith('stonith:'));
+    // With a command among its arguments, crm does not read commands from its input.
+    if (words.length > 1 && input === 'lines') this.#quit = at;
+    return this.#dispatch(words, at);
   }
 
+  run(words: readonly Expanded[], at: Span, prompt?: Prompt): void {
+    if (prompt !== undefined) [this.#level, this.#target, this.#quit] = [prompt.level, shadowOf(prompt.cib), undefined];
+    if (this.#quit === undefined) this.#dispatch(words, at, prompt !== undefined);
+    else
+      this.#session.statements.reject(
+        { at: this.#quit, old: 'crm', what: 'it ends here and reads no further line: remove those lines' },
+        at,
+      );
+  }
+
+  submit(change: Change): void {
+    this.#session.changes.submit(change, this.#target);
+  }
+
+  /** Without a terminal, crmsh commits when it ends. On a terminal it asks. */
   finish(): void {
-    this.#level = 'configure';
+    if (this.#pending?.isPrompted)
+      this.#session.statements.unsupported(
+        this.#pending.at,
+        'commit',
+        'no `commit` follows the changes up to here, but they are imported: add it',
+      );
   }
 
-  /** @param prompt the level that the line's prompt shows. */
-  run(all: readonly Word[], at: Span, prompt?: string): void {
-    const statements = this.#statements;
-    let level = prompt ?? this.#level;
-    let words = all;
+  #dispatch(all: readonly Expanded[], at: Span, isPrompted = false): boolean {
+    const { statements } = this.#session;
     const first = all[0]?.text ?? '';
     // In `configure`, `node NAME` declares a node.
     const isDeclaration =
-      level === 'configure' && first === 'node' && all.length > 1 && !NODE_COMMANDS.has(all[1]?.text ?? '');
-    const entered = isDeclaration ? undefined : levelNamed(first);
-    if (entered !== undefined) [level, words] = [entered, all.slice(1)];
+      this.#level === 'configure' && first === 'node' && all.length > 1 && !NODE_COMMANDS.has(all[1]?.text ?? '');
+    const entered = first === 'cib' ? first : isDeclaration ? undefined : levelNamed(first);
+    const level = entered ?? this.#level;
+    const words = entered === undefined ? all : all.slice(1);
     const name = words[0]?.text;
     const old = shown(name ?? `crm ${first}`.trim());
     const command: Command = { statements, old, words: words.slice(1), at };
-    const handler = LEVELS.get(level)?.get(name ?? '') ?? (level === '' ? DECLARATIONS.get(name ?? '') : undefined);
+    const handler = LEVELS.get(level || 'configure')?.get(name ?? '');
     if (name === undefined || LEAVING.has(name)) {
       this.#level = name === undefined ? level : (levelNamed(words[1]?.text ?? '') ?? '');
+      if (/^(?:quit|exit|bye)$/.test(name ?? '') && !isPrompted) this.#quit = at;
       statements.frame(at, old);
-    } else if (handler !== undefined)
-      statements.attempt(at, `${old} ${shown(words[1]?.text ?? '')}`.trim(), () => handler(command));
-    else if (name === 'load') this.#load(words.at(-1)?.text ?? '', at, false);
-    else if (name === 'erase' && statements.resources.size === 0) noEffect(command);
-    else if (QUIET.has(name) || QUIET_LEVELS.has(name) || QUIET_LEVELS.has(level)) noEffect(command);
-    else statements.note(at, old, 'not possible', `the import does not support this command: ${USE_THE_CIB}`);
+    } else if (level === 'cib') statements.attempt(at, old, () => this.#shadow(command));
+    else if (handler === undefined || handler === noEffect) this.#other(command, level, handler === noEffect);
+    else {
+      if (level === 'configure') this.#pending = { at, isPrompted };
+      const apply = () => {
+        if (!words[2]?.text.startsWith('stonith:')) rejectUnknown(statements, words, at);
+        statements.attempt(at, `${old} ${shown(words[1]?.text ?? '')}`.trim(), () => handler(command));
+      };
+      const declares = /^(?:primitive|group|clone|ms)$/.test(name) ? words[1]?.text : undefined;
+      this.submit({ at, apply, declares, words: command.words });
+      return words[2]?.text !== 'show';
+    }
+    return name === 'commit' || name === 'load';
   }
 
-  #load(file: string, at: Span, hasInput: boolean): void {
-    const statements = this.#statements;
-    if (hasInput || this.#hasFile(file)) statements.note(at, 'load', 'not needed', 'the loaded lines are imported');
-    else statements.note(at, 'load', 'not possible', `it loads \`${shown(file)}\`: pass that file too`);
+  #other(command: Command, level: string, isQuery: boolean): void {
+    const { statements, old, at } = command;
+    const words = texts(command.words);
+    const isQuiet =
+      (QUIET_LEVELS.has(old) || QUIET_LEVELS.has(level)) && ![old, ...words].some((word) => CHANGING.test(word));
+    if (old === 'commit') this.#pending = undefined;
+    if (old === 'load') {
+      this.#checkLoad(words.slice(0, -1), at);
+      this.submit({ at, apply: () => this.#session.changes.push(words.at(-1) ?? '', at, 'merge') });
+    } else if (old === 'refresh' && level === 'configure' && this.#pending !== undefined)
+      statements.unsupported(at, old, 'it discards the uncommitted changes, but they are imported: remove them');
+    else if (isQuery || isQuiet || QUIET.has(old) || (old === 'erase' && statements.resources.size === 0))
+      noEffect(command);
+    else statements.reject({ old, what: `the import does not support this command: ${USE_THE_CIB}` }, at);
+  }
+
+  /** `load [xml] update|replace|push` */
+  #checkLoad(words: readonly string[], at: Span): void {
+    const { statements } = this.#session;
+    const known = statements.resources.size === 0 ? /^(?:xml|update|replace|push)$/ : /^(?:xml|update)$/;
+    statements.frame(at, 'load');
+    for (const word of words) if (!known.test(word)) statements.unknown(at, 'method of `load`', word);
+  }
+
+  /** The commands of the level `cib`. */
+  #shadow(command: Command): void {
+    const { changes } = this.#session;
+    const words = texts(command.words).filter((word) => word !== '--force' && word !== 'withstatus');
+    const [name = this.#target ?? ''] = words;
+    const { old, at } = command;
+    atMost(1, words);
+    if (!/^(?:new|reset|use|commit|delete|diff|list)$/.test(old))
+      throw new Unreadable('the import does not support this command');
+    if (old === 'new' || old === 'reset') changes.copy(name);
+    if (old === 'new' || old === 'use') this.#target = shadowOf(words[0]);
+    if (old === 'delete') changes.discard(name);
+    if (old === 'commit') changes.push(name, at, 'replace');
+    else command.statements.frame(at, `cib ${old}`);
   }
 }

@@ -1,7 +1,7 @@
 /** The statements of crmsh that declare resources and nodes. */
 
 import type { Word } from '../../../source.ts';
-import { type Command, changed, isPair, pairOf, reach, sections, texts, wordAt } from '../command.ts';
+import { atMost, type Command, changed, isPair, pairOf, reach, sections, texts, wordAt } from '../command.ts';
 import { agentOf } from '../spellings.ts';
 import { newResource, Unreadable, type WrittenOperation, type WrittenResource } from '../written.ts';
 import { readSet } from './values.ts';
@@ -28,6 +28,7 @@ function readParts(command: Command, resource: WrittenResource, all: readonly Wo
     }
     const set = readSet(statements, words, at);
     if (keyword === 'operations') {
+      atMost(0, set.pairs);
       resource.operationsRef = set.ref;
       if (set.id !== undefined) statements.named.operations.set(set.id, resource);
     } else if (keyword === 'op_params' || keyword === 'op_meta') {
@@ -63,6 +64,8 @@ export function readParent(command: Command, kind: 'group' | 'clone' | 'master')
   if (resource.members.length === 0) throw new Unreadable('it lacks a resource');
   if (kind !== 'group' && resource.members.length > 1) throw new Unreadable('a clone takes exactly one resource');
   readParts(command, resource, words.slice(end));
+  if (resource.operations.length + resource.utilization.length > 0)
+    command.statements.unknown(command.at, 'keyword', resource.operations.length > 0 ? 'op' : 'utilization');
   command.statements.declare(resource);
 }
 
@@ -77,6 +80,7 @@ export function readBundle(command: Command): void {
 /** `monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]` */
 export function readMonitor(command: Command): void {
   const { statements, words, at } = command;
+  atMost(2, words);
   const [id = '', role] = wordAt(words, 0, 'a resource').split(':');
   const [interval, timeout] = wordAt(words, 1, 'an interval').split(':');
   const pairs = Object.entries({ role, interval, timeout }).flatMap(([name, value]) =>
@@ -92,6 +96,7 @@ export function readNode({ statements, words: all, at }: Command): void {
   const rest = /^\$id=|:$/.test(all[0]?.text ?? '') ? all.slice(1) : all;
   const [name = '', type] = wordAt(rest, 0, 'a name').split(':');
   const parts = type === 'ping' ? [] : rest.slice(rest[1]?.text.startsWith('description=') ? 2 : 1);
+  atMost(0, sections(parts, ['attributes', 'utilization'])[0]?.words ?? []);
   const sets = sections(parts, ['attributes', 'utilization']).map(
     ({ keyword, words }) => [keyword, readSet(statements, words, at)] as const,
   );

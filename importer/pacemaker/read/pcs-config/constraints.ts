@@ -4,14 +4,14 @@ import { readColocation, readOrder, readSets, setId } from '../pcs/constraints.t
 import { isScore } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
 import { type ConstraintKind, type Options, type ResourceSet, Unreadable, type WrittenConstraint } from '../written.ts';
-import { annotated, type Entry, isRule, leaf, optionsOf, readRule } from './outline.ts';
+import { annotated, type Entry, isRule, leaf, oneWord, optionsOf, readRule } from './outline.ts';
 
 type Parts = Pick<WrittenConstraint, 'options' | 'sets' | 'rules'>;
 
 function readResourceSet(statements: Statements, entry: Entry, kind: ConstraintKind): ResourceSet {
-  const set: ResourceSet = { options: new Map(), members: [] };
-  for (const { label, text, line } of entry.children)
-    if (label === 'Resources') set.members = text.split(',').map((name) => name.trim().replaceAll("'", ''));
+  const set: ResourceSet = { options: new Map([['id', entry.text]]), members: [] };
+  for (const { label, text, line } of entry.children.map(leaf))
+    if (label === 'Resources') set.members = text.split(',').map((name) => oneWord(name.trim()).replaceAll("'", ''));
     else for (const option of optionsOf(text, line)) set.options.set(...option);
   const sorted =
     set.members.length > 1 && set.members.every((id, index) => index === 0 || (set.members[index - 1] ?? '') < id);
@@ -28,7 +28,7 @@ function partsOf(statements: Statements, entry: Entry, kind: ConstraintKind, opt
   for (const child of entry.children)
     if (child.label === 'Resource Set') parts.sets.push(readResourceSet(statements, child, kind));
     else if (child.label === 'Lifetime') options.set('lifetime', '');
-    else if (child.label === 'Rules' || isRule(child))
+    else if ((child.label === 'Rules' && child.text === '') || isRule(child))
       for (const rule of isRule(child) ? [child] : child.children) parts.rules.push(readRule(rule));
     else for (const option of optionsOf(leaf(child).text, child.line)) options.set(...option);
   return parts;
@@ -45,8 +45,7 @@ function readSetLine(statements: Statements, entry: Entry, kind: ConstraintKind)
     .split(' ')
     .flatMap((word) => (word === '' || word.startsWith('(id:') ? [] : { text: word, at: entry.line }));
   const { sets, options } = readSets(words);
-  const id = notes.get('id');
-  if (id !== undefined) options.set('id', id);
+  for (const note of notes) options.set(...note);
   add(statements, entry, kind, setId(kind, sets), { options, sets, rules: [] });
 }
 
@@ -110,12 +109,12 @@ export function readConstraint(statements: Statements, entry: Entry, kind: Const
   else {
     const { text, notes: options } = annotated(entry.text);
     const parts = partsOf(statements, entry, kind, options);
-    if (options.has('non-symmetrical')) options.set('symmetrical', 'false');
+    if (options.delete('non-symmetrical')) options.set('symmetrical', 'false');
     if (options.get('score') === '') options.set('score', '0');
     // Early versions wrote the score or the kind without its name.
     for (const [note, value] of [...options])
-      if (value === '' && isScore(note)) options.set('score', note);
-      else if (value === '' && /^(?:Mandatory|Optional|Serialize)$/.test(note)) options.set('kind', note);
+      if (value === '' && isScore(note)) options.set('score', note).delete(note);
+      else if (value === '' && /^(?:Mandatory|Optional|Serialize)$/.test(note)) options.set('kind', note).delete(note);
     const words = text.replaceAll("resource '", '').replaceAll("'", '').split(/\s+/);
     const read = { colocation: readColocation, order: readOrder, ticket: readTicket };
     add(statements, entry, kind, kind === 'location' ? readLocation(text, options) : read[kind](words, options), parts);

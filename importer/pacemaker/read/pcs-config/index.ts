@@ -1,6 +1,6 @@
 /** Reads the output of `pcs config`, `pcs resource config` and `pcs constraint`, from pcs 0.9 to 0.12. */
 
-import { texts } from '../command.ts';
+import { atMost, texts } from '../command.ts';
 import type { Statements } from '../statements.ts';
 import {
   CONSTRAINT_KINDS,
@@ -12,7 +12,17 @@ import {
   type WrittenResource,
 } from '../written.ts';
 import { readConstraint } from './constraints.ts';
-import { annotated, descendants, type Entry, leaf, outline, pairsIn, readSet } from './outline.ts';
+import {
+  annotated,
+  descendants,
+  type Entry,
+  leaf,
+  oneWord,
+  outline,
+  pairsIn,
+  readSet,
+  withoutNotes,
+} from './outline.ts';
 
 const KINDS = new Map<string, WrittenResource['kind']>([
   ['Resource', 'primitive'],
@@ -41,18 +51,25 @@ function readOperations(entry: Entry): WrittenOperation[] {
     const begins = label === '' && first !== '' && !first.includes('=') && !first.startsWith('(');
     if (begins) operations.push({ name: first.replace(/:$/, ''), values: [{ pairs: [], at: line }], at: { ...line } });
     const operation = operations.at(-1);
-    if (text === '' || (label !== '' && !first.includes('='))) continue;
+    if (label !== '' && !SETS.has(label)) throw new Unreadable(`line ${line.line} is not valid in an operation`);
+    if (text === '' || (label !== '' && !first.includes('=') && oneWord(text))) continue;
     if (operation === undefined) throw new Unreadable(`line ${line.line} names no operation`);
-    operation.at.lastLine = line.line;
-    if (begins && first.endsWith(':')) continue;
-    for (const pair of pairsIn(annotated(begins ? text.slice(first.length).trim() : text).text, line))
-      operation.values[0]?.pairs.push(pair);
+    operation.at.lastLine = line.lastLine;
+    const { text: values, notes } = annotated(begins ? text.slice(first.length).trim() : text);
+    const isHeading = begins && first.endsWith(':');
+    // Only the operation's id may follow.
+    atMost(1, [...notes, ...(isHeading ? values.split(/[ =]/) : [])]);
+    if (isHeading) continue;
+    for (const pair of pairsIn(values, line)) operation.values[0]?.pairs.push(pair);
   }
+  if (operations.some(({ values }) => values[0]?.pairs.length === 0))
+    throw new Unreadable('an operation has no NAME=VALUE');
   return operations;
 }
 
 function declare(statements: Statements, entry: Entry): void {
-  const { text: id, notes } = annotated(entry.text);
+  const { notes } = annotated(entry.text);
+  const id = oneWord(withoutNotes(entry.text, ['class', 'provider', 'type']));
   const resource = newResource(KINDS.get(entry.label) ?? 'primitive', id, entry.at);
   if (resource.kind === 'primitive') {
     const [standard, provider, type] = ['class', 'provider', 'type'].map((name) => notes.get(name));
@@ -162,6 +179,8 @@ export function readPcsConfig(statements: Statements, file: string, content: str
       statements.note(line, `Cluster Name: ${text}`, 'over', 'as `cluster`');
     } else if (label !== '') statements.frame(line, label);
     if (label.endsWith(' Nodes')) readNodes(statements, heading, label);
+    else if (!(label.startsWith('Cluster ') ? /^(?:\w[\w.-]*)?(?: score=\S+)?$/ : /^$/).test(text))
+      statements.unknown(line, 'text', text);
     const sets = lists.get(label);
     const plain: PairSet = { pairs: [], id: text.split(' ', 1)[0], at: line };
     sets?.push(plain);

@@ -2,13 +2,16 @@
 
 import type { Span } from '../../../source.ts';
 import type { Expression, Pair } from '../../model.ts';
+import { atMost } from '../command.ts';
 import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
+import { unknownOption } from '../options.ts';
 import { ruleWords, wholeRule } from '../pcs/command.ts';
 import { eitherRule } from '../rules.ts';
 import { promptLength } from '../script/steps.ts';
 import { scoreOf } from '../spellings.ts';
 import type { Statements } from '../statements.ts';
-import { type Options, type PairSet, Unreadable, type WrittenRule } from '../written.ts';
+import { type Options, type PairSet, shown, Unreadable, type WrittenRule } from '../written.ts';
+import { unwrapped } from './wrapped.ts';
 
 export interface Entry {
   /** `Resource` of `Resource: web (…)`; empty if the line has none. */
@@ -29,13 +32,14 @@ const HEADING =
 export function outline(statements: Statements, file: string, content: string): Entry[] {
   const headings: Entry[] = [];
   let open: { entry: Entry; indent: number }[] = [];
-  for (const [index, whole] of content.split('\n').entries()) {
+  for (const { text: whole, at: line } of unwrapped(statements, file, content)) {
     const trimmed = whole.trim();
     if (trimmed === '') continue;
-    const line = { file, line: index + 1, lastLine: index + 1 };
     statements.spend(2 * OBJECT_STEPS + (trimmed.length >> 1), line);
     if (trimmed.startsWith('#') || promptLength(whole) !== undefined || /^(?:sudo )?pcs /.test(trimmed)) {
-      if (!trimmed.startsWith('#'))
+      if (/\bpcs .* (?:create|delete|remove|update|add|set|disable|prefers|avoids) /.test(trimmed.slice(0, 500)))
+        statements.unsupported(line, 'pcs', 'a command inside a listing is not applied: pass it as a file of its own');
+      else if (!trimmed.startsWith('#'))
         statements.note(line, 'pcs', 'not needed', 'it is the command that prints the listing');
       if (trimmed.includes('pcs ')) open = [];
       continue;
@@ -55,7 +59,7 @@ export function outline(statements: Statements, file: string, content: string): 
     const indent = whole.length - whole.trimStart().length;
     while (open.length > MAX_DEPTH || (open.at(-1)?.indent ?? -1) >= indent) open.pop();
     open.at(-1)?.entry.children.push(entry);
-    for (const outer of open) outer.entry.at.lastLine = line.line;
+    for (const outer of open) outer.entry.at.lastLine = line.lastLine;
     open.push({ entry, indent });
   }
   return headings;
@@ -86,6 +90,20 @@ export function annotated(whole: string): { text: string; notes: Options } {
     text = text.slice(0, start).trimEnd();
   }
   return { text, notes };
+}
+
+/** The text without its annotations. @throws Unreadable if one of them is not `known`. */
+export function withoutNotes(whole: string, known = ['id']): string {
+  const { text, notes } = annotated(whole);
+  const unknown = [...notes.keys()].find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new Unreadable(`the import does not understand \`${shown(unknown)}\``);
+  return text;
+}
+
+/** @throws Unreadable if the text has several words. */
+export function oneWord(text: string): string {
+  atMost(1, text.split(' '));
+  return text;
 }
 
 /**
@@ -136,11 +154,13 @@ function expressionOf(entry: Entry): Expression[] {
   if (isRule(entry)) return [readRule(entry).rule];
   if (entry.label !== 'Expression') throw new Unreadable(`line ${entry.line.line} is not valid in a rule`);
   if (/^(?:Date Spec|Duration)$/.test(entry.children[0]?.label ?? '')) return [{ kind: 'date' }];
-  return [...wholeRule(ruleWords(annotated(leaf(entry).text).text)).expressions];
+  return [...wholeRule(ruleWords(withoutNotes(leaf(entry).text))).expressions];
 }
 
 export function readRule(entry: Entry): WrittenRule {
-  const options = optionsOf(annotated(entry.text).text, entry.line);
+  const options = optionsOf(withoutNotes(entry.text), entry.line);
+  const unknown = unknownOption('rule', options);
+  if (unknown !== undefined) throw new Unreadable(`the import does not understand \`${shown(unknown)}\``);
   const join = options.get('boolean-op') === 'or' ? 'or' : 'and';
   if (entry.children.length === 0)
     throw new Unreadable(`the rule in line ${entry.line.line} has no expression below it`);
@@ -153,6 +173,10 @@ export function readSet(entry: Entry): PairSet {
   const [first = '', ...rest] = entry.text.split(' ');
   if (first.includes('=')) set.pairs = pairsIn(entry.text, entry.line);
   else {
+    atMost(
+      0,
+      rest.filter((word) => !word.startsWith('score=')),
+    );
     set.id = first;
     set.score = scoreOf(rest.find((word) => word.startsWith('score='))?.slice(6) ?? '0');
   }

@@ -1,7 +1,10 @@
 /** The commands of `pcs` for the whole cluster: nodes, properties, defaults, tags and alerts. */
 
+import type { Word } from '../../../source.ts';
 import {
   applied,
+  atMost,
+  checkDeclared,
   type Handler,
   isPair,
   noEffect,
@@ -19,22 +22,35 @@ import { type PcsCommand, readRule } from './command.ts';
 
 export type Lists = 'properties' | 'resourceDefaults' | 'operationDefaults';
 
+function checkOptions({ statements, at }: PcsCommand, words: readonly Word[], known: RegExp): void {
+  for (const word of words) if (isPair(word) && !known.test(word.text)) statements.unknown(at, 'option', word.text);
+}
+
 /** `setup NAME NODE [addr=…] … [transport …]`, and of pcs 0.9 `setup --name NAME NODE[,ADDRESS] …` */
-export function setup({ statements, words, flags, at }: PcsCommand): void {
+export function setup(command: PcsCommand): void {
+  const { statements, words, flags, at } = command;
   const [first] = sections(words, ['transport', 'totem', 'quorum']);
   const names = texts(first?.words.filter((word) => !isPair(word)) ?? []);
   const name = flags.get('name') ?? names.shift();
   if (name === undefined || names.length === 0) throw new Unreadable('it needs a name and nodes');
-  statements.name = name;
+  checkOptions(command, first?.words ?? [], /^addr=/);
+  if (!name.includes('$')) statements.name = name;
   for (const node of names) statements.declareNode(node.split(',')[0] ?? node, at);
 }
 
-export function addNode({ statements, words, at }: PcsCommand, type: 'member' | 'remote'): void {
+export function addNode(command: PcsCommand, type: 'member' | 'remote'): void {
+  const { statements, words, at } = command;
+  if (type === 'member')
+    atMost(
+      1,
+      words.filter(({ text }) => !/^(?:addr|watchdog|device)=/.test(text)),
+    );
   const node = statements.declareNode(wordAt(words, 0, 'a node').split(',')[0] ?? '', at);
   if (node !== undefined) node.type = type;
 }
 
 export function removeNodes(command: PcsCommand): void {
+  for (const name of texts(command.words)) checkDeclared(command, name);
   for (const name of texts(command.words)) command.statements.removeNode(name, command.at);
   applied(command);
 }
@@ -78,6 +94,7 @@ export function createSet(list: Lists): Handler<PcsCommand> {
       if (keyword === 'meta') set.pairs = words.map(pairOf);
       else if (keyword === 'rule') set.rule = readRule(words, at);
       else {
+        checkOptions(command, words, /^(?:id|score)=/);
         const options = optionsIn(words);
         set.id = options.get('id');
         set.score = scoreOf(options.get('score') ?? '0');
@@ -94,6 +111,7 @@ export function changeSet(list: Lists, verb: 'update' | 'delete'): Handler<PcsCo
       statements.spend(statements[list].length, at);
       const set = statements[list].find((one) => one.id === id);
       if (set === undefined) throw new Unreadable(`no earlier line declares the set \`${shown(id)}\``);
+      if (verb === 'update' && words[1]?.text !== 'meta') throw new Unreadable('it lacks `meta`');
       const pairs =
         verb === 'update' ? words.slice(2).map(pairOf) : set.pairs.map(({ name }) => ({ name, value: '', at }));
       // Pass the set without its rule, because `assign` skips sets that have one.
@@ -125,7 +143,8 @@ export function updateTag(command: PcsCommand): void {
   for (const { keyword, words } of sections(command.words.slice(1), ['add', 'remove']))
     for (const member of texts(words))
       if (keyword === 'add') members.add(member);
-      else members.delete(member);
+      else if (keyword === 'remove') members.delete(member);
+      else throw new Unreadable('it lacks `add` or `remove`');
   statements.tag(id, [...members], at);
 }
 

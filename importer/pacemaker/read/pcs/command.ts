@@ -1,4 +1,5 @@
 /** Flags and rules, shared by all `pcs` commands. */
+import { keywordMap } from '../../../collections.ts';
 import type { Span, Word } from '../../../source.ts';
 import type { Rule } from '../../model.ts';
 import { type Command, isPair, optionsIn } from '../command.ts';
@@ -17,7 +18,35 @@ const WITH_VALUE =
 /** In pcs 0.9 these flags start the clone options of `resource create`, so their position matters. */
 const POSITIONAL = ['--clone', '--master'];
 
-export function splitFlags<Given extends Word>(all: readonly Given[]): { words: Given[]; flags: Options } {
+/** For each flag, the commands with which the import understands it. */
+const FLAGS = keywordMap({
+  'f force yes wait debug request-timeout skip-offline': /./,
+  'group disabled no-default-ops clone': / create$/,
+  'agent-validation': / (?:create|update)$/,
+  'before after': / (?:create|group add|tag update)$/,
+  'master promoted': / (?:create|move|move-with-constraint|ban)$/,
+  'strict autodelete': / move$/,
+  'simulate safe brief no-strict': /disable$/,
+  'no-stop': / (?:delete|remove)$/,
+  expired: / clear$/,
+  all: /(?:standby|maintenance|destroy|setup)$/,
+  node: / property /,
+  autocorrect: / (?:constraint|acl)/,
+  config: / cluster (?:cib|push)/,
+  [`name start enable local u p token token_coefficient transport rrpmode addr0 addr1 mcast0 mcast1 mcastport0 mcastport1 ttl0 ttl1
+    broadcast0 broadcast1 ipv6 join consensus miss_count_const fail_recv_const encryption wait_for_all auto_tie_breaker
+    last_man_standing last_man_standing_window no-keys-sync no-cluster-uuid corosync_conf overwrite watchdog device
+    no-watchdog-validation`]: / (?:cluster setup|cluster node|sbd|quorum|qdevice)/,
+});
+
+export function checkFlags({ statements, old, flags, at }: PcsCommand): void {
+  for (const name of flags.keys())
+    if (FLAGS.get(name)?.test(old) !== true) statements.unknown(at, 'option', `${name.length > 1 ? '--' : '-'}${name}`);
+}
+
+/** @returns in `values`, the words that hold the flags whose values go into the configuration. */
+export function splitFlags<Given extends Word>(all: readonly Given[]) {
+  const values: Given[] = [];
   const words: Given[] = [];
   const flags: Options = new Map();
   let ended = false;
@@ -25,13 +54,15 @@ export function splitFlags<Given extends Word>(all: readonly Given[]): { words: 
     const { text } = word;
     if (ended || !text.startsWith('-') || isScore(text)) words.push(word);
     else if (text === '--') ended = true;
+    else if (/^-f./.test(text)) flags.set('f', text.slice(2));
     else {
       const [name = '', ...value] = text.replace(/^--?/, '').split('=');
       flags.set(name, WITH_VALUE.test(text) ? (all[++index]?.text ?? '') : value.join('='));
+      if (/^(?:name|group|node|before|after)$/.test(name)) values.push(all[index] ?? word);
       if (POSITIONAL.includes(text) && words[1]?.text === 'create') words.push(word);
     }
   }
-  return { words, flags };
+  return { words, flags, values };
 }
 
 /** Tokenises a rule given as one string. Brackets need no spaces, and quotes group a value. */

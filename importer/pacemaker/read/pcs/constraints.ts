@@ -1,7 +1,7 @@
 /** `pcs constraint …` */
 
 import type { Word } from '../../../source.ts';
-import { applied, isPair, optionsIn, removeConstraints, sections, texts, wordAt } from '../command.ts';
+import { applied, atMost, isPair, optionsIn, removeConstraints, sections, texts, wordAt } from '../command.ts';
 import { actionOf, isScore, roleOf, scoreOf } from '../spellings.ts';
 import {
   type ConstraintKind,
@@ -133,7 +133,8 @@ function place(command: PcsCommand, id: string, options: Options): void {
 
 /** `location add ID RESOURCE NODE SCORE [name=value …]` */
 export function addLocation(command: PcsCommand): void {
-  const [[id, subject, node, score], options] = plain(command);
+  const [[id, subject, node, score, ...more], options] = plain(command);
+  atMost(0, more);
   if (id === undefined || subject === undefined || node === undefined)
     throw new Unreadable('it needs a name, a resource and a node');
   if (score !== undefined) options.set('score', score);
@@ -155,7 +156,8 @@ export function locate(command: PcsCommand): void {
     throw new Unreadable(`\`${shown(verb)}\` is not \`prefers\`, \`avoids\` or \`rule\``);
   if (words.length < 3) throw new Unreadable('it lacks a node');
   const scores = texts(words.slice(2)).map((word) => {
-    const [node = '', written = 'INFINITY'] = word.split('=');
+    const [node = '', written = 'INFINITY', ...more] = word.split('=');
+    atMost(0, more);
     return { node, score: String(scoreOf(written) * (verb === 'avoids' ? -1 : 1)).toUpperCase() };
   });
   for (const { node, score } of scores)
@@ -192,7 +194,8 @@ export function removeById(command: PcsCommand): void {
 }
 
 export function removeColocation(command: PcsCommand): void {
-  const [one, other] = texts(command.words);
+  atMost(2, command.words);
+  const [one, other] = texts(command.words).map((id) => command.statements.resource(id).id);
   removeConstraints(command, ({ kind, options }) => {
     const sides = [options.get('rsc'), options.get('with-rsc')];
     return kind === 'colocation' && other !== undefined && sides.includes(one) && sides.includes(other);
@@ -201,7 +204,7 @@ export function removeColocation(command: PcsCommand): void {
 
 /** Removes each order that names one of the resources, and takes them out of ordered sets. */
 export function removeOrder(command: PcsCommand): void {
-  const ids = new Set<string | undefined>(texts(command.words));
+  const ids = new Set<string | undefined>(texts(command.words).map((id) => command.statements.resource(id).id));
   removeConstraints(command, (constraint) => {
     if (constraint.kind !== 'order') return false;
     if (constraint.sets.length === 0)
@@ -213,6 +216,7 @@ export function removeOrder(command: PcsCommand): void {
 }
 
 export function removeTicket(command: PcsCommand): void {
+  atMost(2, command.words);
   const [ticket, resource] = texts(command.words);
   removeConstraints(command, ({ options }) => options.get('ticket') === ticket && options.get('rsc') === resource);
 }

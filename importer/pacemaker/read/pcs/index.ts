@@ -1,12 +1,26 @@
-/** The commands of `pcs`, from 0.9 to 0.12. A command with `-f FILE` counts as if the file were pushed. */
+/** The commands of `pcs`, from 0.9 to 0.12. */
 
 import { keywordMap, wordSet } from '../../../collections.ts';
-import type { Span, Word } from '../../../source.ts';
-import { changed, type Handler, noEffect, notNeeded, other, texts, wordAt } from '../command.ts';
-import { type Statements, USE_THE_CIB } from '../statements.ts';
+import type { Span } from '../../../source.ts';
+import type { Changes } from '../changes.ts';
+import {
+  atMost,
+  changed,
+  type Handler,
+  isPair,
+  noEffect,
+  notNeeded,
+  optionsIn,
+  other,
+  type Session,
+  texts,
+  wordAt,
+} from '../command.ts';
+import { type Expanded, rejectUnknown } from '../script/variables.ts';
+import { USE_THE_CIB } from '../statements.ts';
 import { type ConstraintKind, shown } from '../written.ts';
 import * as cluster from './cluster.ts';
-import { type PcsCommand, splitFlags } from './command.ts';
+import { checkFlags, type PcsCommand, splitFlags } from './command.ts';
 import * as constraints from './constraints.ts';
 import * as resources from './resources.ts';
 
@@ -92,7 +106,7 @@ const PCS: Tree = {
     destroy(command) {
       const { statements, at, old } = command;
       if (statements.resources.size === 0) ofTheStack(command);
-      else statements.note(at, old, 'differently', 'the import keeps the earlier declarations');
+      else statements.unsupported(at, old, 'the import keeps what it destroyed: remove this line or the earlier ones');
     },
     node: {
       add: (command) => cluster.addNode(command, 'member'),
@@ -126,28 +140,78 @@ const FAMILIES =
 function isReadOnly(names: readonly string[], count: number): boolean {
   const index = names.findIndex((name) => !FAMILIES.has(name));
   if (index < 0) return count <= LONGEST_NAME;
+  // A resource may be called `config` or `status`.
+  if (/^(?:prefers|avoids|rule)$/.test(names[index + 1] ?? '') || (names[0] === 'constraint' && names[2] === 'set'))
+    return false;
   return (
     READ_ONLY.has(names[index] ?? '') && !names.includes('restore') && !(names[1] === 'order' && names.includes('then'))
   );
 }
 
-/** @returns the words whose values went into the configuration. */
-export function runPcs<Given extends Word>(statements: Statements, all: readonly Given[], at: Span): Given[] {
-  const { words, flags } = splitFlags(all);
+/** `cluster cib [FILE]` and `cluster cib-push FILE`. @param output the file that standard output goes to. */
+function transfer(
+  { statements, old, words, flags, at }: PcsCommand,
+  changes: Changes,
+  output: string | undefined,
+): void {
+  const files = texts(words.filter((word) => !isPair(word)));
+  const options = optionsIn(words.filter(isPair));
+  for (const name of options.keys())
+    if (name !== 'scope' && name !== 'diff-against') statements.unknown(at, 'option', name);
+  if (old.endsWith('push') && files.length > 1 && files[0] === 'cib') files.shift();
+  atMost(1, files);
+  const [file = output] = files;
+  const scope = options.get('scope');
+  const section = scope === 'configuration' ? undefined : scope;
+  if (file !== undefined && flags.has('f') && flags.get('f') !== file) statements.unknown(at, 'option', '-f');
+  if (old.endsWith('push')) changes.push(file ?? '', at, options.has('diff-against') ? 'merge' : 'replace', section);
+  else if (file !== undefined) changes.copy(file);
+}
+
+const SECTIONS = keywordMap({ 'resource stonith': 'resources', constraint: 'constraints', property: 'crm_config' });
+
+/** @returns true if the command is run for its effect, and false if it is a query. */
+export function runPcs(session: Session, all: readonly Expanded[], at: Span, output?: string): boolean {
+  const { statements, changes } = session;
+  const { words, flags, values } = splitFlags(all);
   const names = texts(words.slice(0, LONGEST_NAME));
   if (flags.has('help') || flags.has('h') || isReadOnly(names, words.length)) {
     noEffect({ statements, old: `pcs ${shown(names[0] ?? '')}`.trim(), words, at });
-    return [];
+    return false;
   }
   const prefixes = names.map((_, index) => names.slice(0, index + 1).join(' '));
   const last = prefixes.findLastIndex((name) => COMMANDS.has(name));
   const run = COMMANDS.get(prefixes[last] ?? '');
   if (run === undefined) {
     const old = `pcs ${names.slice(0, 2).map(shown).join(' ')}`;
-    statements.note(at, old, 'not possible', `the import does not support this command: ${USE_THE_CIB}`);
-    return [];
+    if (!rejectUnknown(statements, words.slice(0, 2), at))
+      statements.reject({ old, what: `the import does not support this command: ${USE_THE_CIB}` }, at);
+    return false;
   }
   const command: PcsCommand = { statements, old: `pcs ${prefixes[last]}`, words: words.slice(last + 1), flags, at };
-  statements.attempt(at, command.old, () => run(command));
-  return run === noEffect || run === ofTheStack || run === ofTheFile || names[0] === 'stonith' ? [] : words;
+  if (run === noEffect || run === ofTheStack) {
+    run(command);
+    return run === ofTheStack && !/verify|status/.test(command.old);
+  }
+  checkFlags(command);
+  if (run === ofTheFile) {
+    run(command);
+    statements.attempt(at, command.old, () => transfer(command, changes, output));
+    return command.words.length > 0;
+  }
+  const used = [...words, ...values];
+  const apply = () => {
+    if (session.hasGivenNodes && /^pcs cluster (?:setup|node add)$/.test(command.old)) {
+      if (used.some(({ unknown }) => unknown !== undefined))
+        statements.note(at, command.old, 'differently', '--nodes and --cluster replace its unknown variables');
+    } else if (names[0] !== 'stonith') rejectUnknown(statements, used, at);
+    statements.attempt(at, command.old, () => run(command));
+  };
+  const ifUncertain = () => {
+    if (command.old === 'pcs resource create') resources.addPlaceholder(command);
+  };
+  const section = names.includes('defaults') ? undefined : SECTIONS.get(names[0] ?? '');
+  const declares = / (?:create|group add)$/.test(command.old) ? command.words[0]?.text : undefined;
+  changes.submit({ at, apply, ifUncertain, section, declares, words: command.words }, flags.get('f'));
+  return true;
 }

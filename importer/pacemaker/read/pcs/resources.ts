@@ -4,7 +4,9 @@ import type { Word } from '../../../source.ts';
 import type { Pair } from '../../model.ts';
 import {
   applied,
+  atMost,
   changed,
+  checkDeclared,
   clearLocations,
   type Handler,
   isPair,
@@ -67,7 +69,7 @@ function setOf(pairs: readonly Pair[], { at }: PcsCommand): PairSet[] {
 /** Whether the id is new. pcs refuses the command otherwise. */
 function isFree(command: PcsCommand, id: string): boolean {
   const earlier = command.statements.resources.get(id);
-  if (earlier === undefined) return true;
+  if (earlier === undefined || (earlier.kind === 'primitive' && !earlier.agent && !earlier.template)) return true;
   const what = `line ${earlier.at.line} already declares \`${shown(id)}\`, so pcs rejects this command and the first declaration applies`;
   notNeeded(command, what);
   return false;
@@ -100,18 +102,21 @@ function wrap(command: PcsCommand, kind: 'clone' | 'master', id: string, child: 
 const CLONING = ['clone', 'promotable', 'master', '--clone', '--master'];
 const CREATE_KEYWORDS = ['op', 'meta', 'bundle', 'group', 'before', 'after', ...CLONING];
 
-/** An unreadable member stays in its group as a placeholder, so that the group cannot start without it. */
+/** An unreadable or conditional member stays in its group as a placeholder, so that the group cannot start without it. */
+export function addPlaceholder(command: PcsCommand): void {
+  const { statements, words, flags, at, old } = command;
+  const id = words[0]?.text;
+  const group = flags.get('group') ?? words[texts(words).indexOf('group') + 1 || -1]?.text;
+  if (id === undefined || group === undefined || statements.resources.has(id)) return;
+  statements.declare(newResource('primitive', id, at));
+  statements.attempt(at, old, () => addToGroup(command, group, [id]));
+}
+
 function createOrPlaceholder(command: PcsCommand): void {
   try {
     create(command);
   } catch (error) {
-    const { statements, words, flags, at } = command;
-    const id = words[0]?.text;
-    const group = flags.get('group') ?? words[texts(words).indexOf('group') + 1 || -1]?.text;
-    if (error instanceof Unreadable && id !== undefined && group !== undefined && !statements.resources.has(id)) {
-      statements.declare(newResource('primitive', id, at));
-      addToGroup(command, group, [id]);
-    }
+    if (error instanceof Unreadable) addPlaceholder(command);
     throw error;
   }
 }
@@ -128,6 +133,7 @@ export function create(command: PcsCommand, standard?: 'stonith'): void {
   let parent: { keyword: string; id: string } | undefined;
   for (const { keyword, words: part } of sections(words.slice(2), CREATE_KEYWORDS)) {
     const named = part[0] !== undefined && !isPair(part[0]);
+    if (['bundle', 'group', 'before', 'after'].includes(keyword)) atMost(1, part);
     if (keyword === 'op') for (const operation of operationsIn(part)) resource.operations.push(operation);
     else if (keyword === 'bundle' || keyword === 'group') parent = { keyword, id: wordAt(part, 0, `a ${keyword}`) };
     else if (keyword === 'before' || keyword === 'after') flags.set(keyword, wordAt(part, 0, 'a resource'));
@@ -210,6 +216,7 @@ export function deleteOperation(command: PcsCommand): void {
   const id = wordAt(words, 0, 'a resource');
   const name = words[1]?.text;
   const pairs = words.slice(2).map(pairOf);
+  const before = statements.findings.length;
   if (name === undefined) statements.spend(8 * statements.resources.size, at);
   for (const resource of name === undefined ? statements.resources.values() : [statements.resource(id)])
     removeOperations(command, resource, (one) =>
@@ -217,6 +224,8 @@ export function deleteOperation(command: PcsCommand): void {
         ? (one.id ?? `${resource.id}-${one.name}-interval-${valueIn(one, 'interval') ?? '0s'}`) === id
         : one.name === name && pairs.every((pair) => valueIn(one, pair.name) === pair.value),
     );
+  if (statements.findings.length === before)
+    statements.note(at, command.old, 'differently', 'no earlier line declares this operation, so nothing is removed');
   applied(command);
 }
 
@@ -231,6 +240,7 @@ export function addOperation(command: PcsCommand): void {
 function remove(command: PcsCommand): void {
   const { statements, at } = command;
   const removed = new Set(texts(command.words));
+  for (const id of removed) checkDeclared(command, id);
   for (const id of removed) for (const member of statements.resources.get(id)?.members ?? []) removed.add(member);
   for (const id of removed) statements.removeResource(id, at);
   applied(command);
@@ -238,6 +248,7 @@ function remove(command: PcsCommand): void {
 
 function unclone(command: PcsCommand): void {
   const { statements, words, at } = command;
+  atMost(1, words);
   const named = statements.resource(wordAt(words, 0, 'a resource'));
   const parent = statements.parentOf(named.id);
   const clone = [named, parent, parent && statements.parentOf(parent.id)].find(
@@ -253,6 +264,7 @@ export function ungroup(command: PcsCommand): void {
   const group = statements.resource(wordAt(words, 0, 'a group'));
   for (const id of words.length > 1 ? texts(words.slice(1)) : group.members)
     if (statements.parentOf(id) === group) statements.release(id, at);
+    else throw new Unreadable(`\`${shown(id)}\` is not in the group`);
   applied(command);
 }
 
@@ -277,7 +289,9 @@ function assign(command: PcsCommand, part: 'meta' | 'utilization'): void {
 
 function relocate(command: PcsCommand, verb: 'move' | 'ban'): void {
   const { words, flags } = command;
-  const node = texts(words.slice(1).filter((word) => !isPair(word)))[0];
+  if (words.some(({ text }) => text.startsWith('lifetime='))) throw new Unreadable('its constraint may have expired');
+  atMost(2, words);
+  const node = words[1] && wordAt(words, 1, 'a node');
   const role = flags.has('master') || flags.has('promoted') ? 'Promoted' : undefined;
   leaveLocation(command, verb, wordAt(words, 0, 'a resource'), node, role);
 }
@@ -312,7 +326,8 @@ export const RESOURCE_COMMANDS: Record<string, Handler<PcsCommand>> = {
   manage: (command) => unset(command, 'is-managed'),
   'move move-with-constraint': (command) => relocate(command, 'move'),
   ban: (command) => relocate(command, 'ban'),
-  'clear unmove': (command) => (command.words.length === 0 ? noEffect(command) : clearLocations(command)),
+  'clear unmove': (command) =>
+    command.words.length === 0 || command.flags.has('expired') ? noEffect(command) : clearLocations(command),
   'cleanup refresh restart failcount relocate relations standards providers agents fence confirm history': noEffect,
   'debug-start debug-stop debug-promote debug-demote debug-monitor': noEffect,
 };

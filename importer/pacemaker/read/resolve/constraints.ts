@@ -2,6 +2,7 @@
 import { isFalse, isTrue } from '../../../resources/index.ts';
 import type { Action, Colocation, Constraint, Location, Order, Role, Rule, Ticket } from '../../model.ts';
 import { MAX_CONSTRAINTS, OBJECT_STEPS } from '../limits.ts';
+import { checkConstraint } from '../options.ts';
 import { actionOf, roleOf, scoreOf } from '../spellings.ts';
 import { type Statements, tooMany } from '../statements.ts';
 import { encloses, type Options, type ResourceSet, shown, Unreadable, type WrittenConstraint } from '../written.ts';
@@ -224,6 +225,7 @@ export function resolveConstraints(statements: Statements, top: readonly string[
   for (const written of statements.constraints.values()) {
     const { kind, at, options } = written;
     const old = `${kind} ${written.id}`;
+    checkConstraint(statements, written);
     const counted = (constraint: Constraint) => {
       if (++made > MAX_CONSTRAINTS) throw tooMany(`${MAX_CONSTRAINTS} constraints after its sets are expanded`, at);
       return constraint;

@@ -1,224 +1,307 @@
 /**
- * Interprets a script of `pcs` and `crm` commands, or a crmsh listing. Supports shell variables and `for` loops over
- * words. Conditions are not evaluated and functions are not called: each command is read once, where it is written.
+ * Follows the control flow of a script, a transcript or a crmsh listing. A command counts as run only if the text
+ * proves it: at the top level, in a `for` loop over known words, or in a function that such a command calls. Conditions
+ * are never evaluated.
  */
 
-import { wordSet } from '../../../collections.ts';
-import type { Judgement } from '../../../draft.ts';
-import { ImportError, type Span, type Word } from '../../../source.ts';
-import { readCib } from '../cib/index.ts';
-import { texts } from '../command.ts';
+import { keywordMap, wordSet } from '../../../collections.ts';
+import type { Span, Word } from '../../../source.ts';
+import { baseName } from '../changes.ts';
+import { type Session, texts } from '../command.ts';
 import { Crmsh } from '../crmsh/commands.ts';
-import { cibStart } from '../kind.ts';
 import { MAX_DEPTH, OBJECT_STEPS } from '../limits.ts';
-import { runPcs } from '../pcs/index.ts';
-import { type Statements, USE_THE_CIB } from '../statements.ts';
+import { type Cause, USE_THE_CIB } from '../statements.ts';
 import { shown } from '../written.ts';
-import { type Lines, spanOf } from './lexer.ts';
-import { crmshSteps, type Step, stepsOf } from './steps.ts';
-import { type Expanded, Variables } from './variables.ts';
+import { type Block, type Item, nest } from './blocks.ts';
+import { CLUSTER_TOOL, foreignHost, runCommand, runCrmsh } from './commands.ts';
+import { isAssignment, unwrap } from './programs.ts';
+import { type ShellStep, shellSteps, stepsOf } from './steps.ts';
+import { type Expanded, rejectUnknown, unknownValue, type Value, Variables } from './variables.ts';
 
-type ShellStep = Extract<Step, { kind: 'shell' }>;
+const DECLARING = wordSet('export local readonly declare typeset');
+/** Builtins that give the variables among their arguments an unknown value. */
+const READING = wordSet('read let getopts mapfile readarray');
+const CIB_VARIABLE = /^CIB_(?:file|shadow)=/;
 
-const ASSIGNMENT = /^[A-Za-z_]\w*=/;
-const LEADING = new Set(['if', 'then', 'else', 'elif', 'do', 'while', 'until', '!', '{']);
-const DECLARING = new Set(['export', 'local', 'readonly', 'declare']);
-/** Each of these runs the command among its arguments. */
-const WRAPPERS = wordSet('sudo env time timeout nohup command exec ssh docker podman lxc');
-
-const baseName = (path: string) => path.slice(path.lastIndexOf('/') + 1);
-const program = ({ text }: Word) => baseName(text);
-
-/** The number of words that `sudo` and its options take. */
-function sudoLength(words: readonly Word[]): number {
-  if (words[0]?.text !== 'sudo') return 0;
-  let length = 1;
-  while (words[length]?.text.startsWith('-')) length += words[length]?.text === '-u' ? 2 : 1;
-  return length;
+function uncertain(
+  at: Span,
+  old: string,
+  why = 'the import cannot know whether the commands that depend on it ran',
+): Cause {
+  return {
+    at,
+    old,
+    what: `${why}, so the changes are not imported: write out the commands that ran, or ${USE_THE_CIB}`,
+  };
 }
 
-/** Strips the shell keywords before a command. */
-function bare(words: readonly Word[]): readonly Word[] {
-  const index = words.findIndex(({ text }) => !LEADING.has(text));
-  return index < 0 ? [] : words.slice(index);
-}
-
-/** How a step changes the depth of loops. */
-function nesting(step: Step): number {
-  if (step.kind !== 'shell') return 0;
-  if (step.words[0]?.text === 'done') return -1;
-  const index = step.words.findIndex(({ text }) => text === 'while' || text === 'until' || !LEADING.has(text));
-  return ['for', 'while', 'until'].includes(step.words[index]?.text ?? '') ? 1 : 0;
+/** A part of the script that `exit`, `return`, `break` or `continue` can leave. */
+interface Scope {
+  readonly kind: 'shell' | 'function' | 'loop';
+  /** Why the rest of it may not have run. */
+  left?: Cause;
+  /** The outer values of its local variables. */
+  readonly shadowed: Map<string, Value | undefined>;
 }
 
 class Script {
-  readonly #statements: Statements;
+  readonly #session: Session;
   readonly #variables: Variables;
-  readonly #crmsh: Crmsh;
-  /** The names of the files that are part of this import. */
-  readonly #files: Set<string>;
-  readonly #functions = new Set<string | undefined>();
+  readonly #listing: Crmsh;
+  readonly #functions = new Map<string, { readonly block: Block; readonly condition: Cause | undefined }>();
+  readonly #uncalled = new Set<Block>();
+  readonly #running = new Set<Block>();
+  readonly #scopes: Scope[] = [];
 
-  constructor(statements: Statements, files: readonly string[]) {
-    this.#statements = statements;
-    this.#variables = new Variables(statements);
-    this.#files = new Set(files.map(baseName));
-    this.#crmsh = new Crmsh(statements, (name) => this.#files.has(baseName(name)));
+  constructor(session: Session) {
+    this.#session = session;
+    this.#variables = new Variables(session.statements);
+    this.#listing = new Crmsh(session);
   }
 
-  run(steps: Iterator<Step>, depth = 0): void {
-    for (let next = steps.next(); next.done !== true; next = steps.next()) {
-      const step = next.value;
-      if (step.kind === 'xml') readCib(this.#statements, step.text, step.at);
-      else if (step.kind === 'crmsh') this.#crmsh.run(step.words, step.at, step.level);
-      else if (bare(step.words)[0]?.text === 'for') this.#loop(step, steps, depth);
-      else this.#command(step);
+  read(items: readonly Item[]): void {
+    this.#within('shell', () => this.#run(items, undefined));
+    for (const block of this.#uncalled) {
+      const cause = uncertain(block.at, `function ${shown(block.head[0]?.text ?? '')}`, 'no line calls this function');
+      this.#call(block, undefined, cause);
+    }
+    this.#listing.finish();
+    this.#session.changes.uncertainty = this.#session.changes.target = undefined;
+  }
+
+  #within(kind: Scope['kind'], run: () => void): void {
+    const scope: Scope = { kind, shadowed: new Map() };
+    this.#scopes.push(scope);
+    run();
+    this.#scopes.pop();
+    for (const [name, value] of scope.shadowed) this.#variables.set(name, value);
+  }
+
+  #subshell(at: Span, run: () => void): void {
+    this.#variables.isolated(at, () => this.#within('shell', run));
+  }
+
+  /** @param outer why the items may not have run. */
+  #run(items: readonly Item[], outer: Cause | undefined): void {
+    const operatorAt = (index: number) => {
+      const item = items[index];
+      return item?.kind === 'operator' ? item.text : undefined;
+    };
+    let chain: Cause | undefined;
+    let wasAction = false;
+    for (const [index, item] of items.entries()) {
+      this.#session.statements.spend(OBJECT_STEPS * (1 + costOf(item)), item.at);
+      if (item.kind === 'operator') {
+        if (item.text === '||' || (item.text === '&&' && !wasAction)) chain ??= uncertain(item.at, item.text);
+        continue;
+      }
+      const [before = ';', after] = [operatorAt(index - 1), operatorAt(index + 1)];
+      if (before === ';' || before === '&') chain = undefined;
+      const condition = this.#scopes.find(({ left }) => left !== undefined)?.left ?? outer ?? chain;
+      this.#session.changes.uncertainty = condition;
+      const run = () => {
+        if (item.kind === 'block') this.#block(item, condition);
+        else if (item.kind !== 'shell') runCrmsh(this.#session, this.#listing, item);
+        wasAction =
+          item.kind === 'shell' &&
+          this.#command(withPipedInput(item, items[index - 2], before, after), condition, before, wasAction);
+      };
+      if (before === '|' || after === '|' || after === '&') this.#subshell(item.at, run);
+      else run();
     }
   }
 
-  #loop(head: ShellStep, steps: Iterator<Step>, depth: number): void {
-    const { at } = head;
-    if (depth >= MAX_DEPTH) throw new ImportError(`the loops are nested more than ${MAX_DEPTH} deep`, USE_THE_CIB, at);
-    const body: Step[] = [];
-    for (let open = 1; open > 0; ) {
-      const next = steps.next();
-      if (next.done === true) break;
-      open += nesting(next.value);
-      body.push(next.value);
-    }
-    const [, name, keyword, ...list] = this.#variables.expand(bare(head.words));
-    const known = keyword?.text === 'in' && list.length > 0 && list.every(({ unknown }) => unknown === undefined);
-    this.#statements.note(at, 'for', 'not needed', 'the import reads the commands in the loop');
-    // If the values are unknown, read the body once. Each command that uses the variable gets a finding.
-    for (const value of known ? this.#values(list) : [undefined]) {
-      for (const step of body)
-        this.#statements.spend(OBJECT_STEPS * (5 + (step.kind === 'xml' ? step.text.length : step.words.length)), at);
-      this.#statements.spend(OBJECT_STEPS, at);
+  #block(block: Block, condition: Cause | undefined): void {
+    const { keyword, head, body, at } = block;
+    const conditional = condition ?? uncertain(at, keyword);
+    if (keyword === 'function') {
+      this.#functions.set(head[0]?.text ?? '', { block, condition });
+      this.#uncalled.add(block);
+    } else if (keyword === '{') this.#run(body, condition);
+    else if (keyword.endsWith('('))
+      this.#subshell(at, () => this.#run(body, keyword === '(' ? condition : conditional));
+    else if (keyword === 'if' || keyword === 'case') this.#run(body, conditional);
+    else this.#within('loop', () => this.#loop(block, condition, conditional));
+  }
+
+  #loop({ keyword, head, body, at }: Block, condition: Cause | undefined, conditional: Cause): void {
+    const [name, divider, ...list] = this.#variables.expand(head);
+    const isList = keyword === 'for' && divider?.text === 'in' && list.length > 0;
+    const isKnown =
+      isList && condition === undefined && list.every(({ text, unknown }) => !unknown && !/[*?[]/.test(text));
+    if (name?.text === 'let') this.#forget(head, at);
+    for (const value of isKnown ? texts(list) : [conditional]) {
       this.#variables.set(name?.text ?? '', value);
-      this.run(body.values(), depth + 1);
+      this.#run(body, isKnown ? undefined : conditional);
     }
   }
 
-  *#values(list: readonly Word[]): Generator<string> {
-    for (const { text } of list) {
-      const range = /^([\w.-]*)\{(\d{1,4})\.\.(\d{1,4})\}$/.exec(text);
-      if (range === null) yield text;
-      else for (let count = Number(range[2]); count <= Number(range[3]); count++) yield `${range[1]}${count}`;
+  #call(block: Block, words: readonly Expanded[] | undefined, condition: Cause | undefined): void {
+    this.#uncalled.delete(block);
+    if (this.#running.has(block) || this.#running.size >= MAX_DEPTH) {
+      this.#session.statements.reject(
+        uncertain(block.at, 'function', 'the import does not follow recursive calls'),
+        block.at,
+      );
+      return;
     }
+    const outer = this.#variables.positional;
+    this.#variables.positional = words;
+    this.#running.add(block);
+    this.#within('function', () => this.#run(block.body, condition));
+    this.#running.delete(block);
+    this.#variables.positional = outer;
   }
 
-  #assign(words: readonly Word[], at: Span): void {
-    for (const word of words) {
-      const [{ text, unknown } = { text: '' }] = this.#variables.expand([word], false);
-      const equals = text.indexOf('=');
-      if (equals > 0) this.#variables.set(text.slice(0, equals), unknown ? undefined : text.slice(equals + 1));
-    }
-    this.#statements.note(at, shown(words[0]?.text ?? ''), 'not needed', 'it sets a variable of the script');
+  /** Reads commands that are given as text, to report those that change the cluster. */
+  #embedded(text: string, at: Span, cause: Cause): void {
+    const { statements, changes } = this.#session;
+    const first = /^\s*(\S*)/.exec(text)?.[1] ?? '';
+    if (!CLUSTER_TOOL.test(text) && !this.#functions.has(first) && !first.startsWith('$')) return;
+    const { uncertainty } = changes;
+    const steps = shellSteps({ statements, file: at.file, lines: [text.replaceAll('\n', ';')], first: at.line }, 0, 0);
+    if (this.#scopes.length > MAX_DEPTH) statements.reject(cause, at);
+    else this.#subshell(at, () => this.#run(nest(steps, statements), cause));
+    changes.uncertainty = uncertainty;
   }
 
-  #command(step: ShellStep): void {
-    const statements = this.#statements;
+  /** @returns true if the command is run for its effect, and false if it may be a test. */
+  #command(step: ShellStep, condition: Cause | undefined, operator: string, followsAction: boolean): boolean {
+    const { statements, changes } = this.#session;
     const { at } = step;
-    statements.spend(5 * OBJECT_STEPS, at);
-    const written = bare(step.words);
-    const opener = step.words[0]?.text ?? '';
-    if (opener === 'else' || opener === 'elif' || opener === 'case')
-      statements.note(at, opener, 'differently', 'the import reads the commands of every branch: check the result');
-    const start = written.findIndex(({ text }) => !ASSIGNMENT.test(text));
-    if (opener === 'function') this.#functions.add(step.words[1]?.text);
-    if (written.length === 0 || opener === 'case' || opener === 'function') statements.frame(at, opener);
-    else if (start < 0) this.#assign(written, at);
-    else if (DECLARING.has(written[0]?.text ?? '')) this.#assign(written.slice(1), at);
-    else this.#program(step, this.#variables.expand(written.slice(start)));
+    for (const text of step.substitutions)
+      this.#embedded(text, at, condition ?? uncertain(at, '$(…)', 'the import does not run the commands inside it'));
+    const isNegated = step.words[0]?.text === '!';
+    const written = step.words.slice(Number(isNegated));
+    if (written.every(isAssignment) || DECLARING.has(written[0]?.text ?? '')) {
+      this.#assign(written, at, condition);
+      // The shell reads `NAME=<placeholder>` as a redirection.
+      if (step.input !== undefined) this.#forget(written, at);
+      return step.substitutions.length === 0;
+    }
+    const { words: all, environment, wrappers, host } = unwrap(this.#variables.expand(written));
+    const [first, ...words] = all;
+    const name = baseName(first?.text ?? ':');
+    const called = wrappers.length === 0 ? this.#functions.get(first?.text ?? '') : undefined;
+    if (called !== undefined) {
+      statements.note(at, shown(name), 'not needed', 'the function’s commands have their own verdicts');
+      this.#within('function', () => {
+        if (environment.length > 0)
+          this.#assign([{ text: 'local', at }, ...written.slice(0, environment.length)], at, condition);
+        this.#call(called.block, words, condition ?? called.condition);
+      });
+      return false;
+    }
+    if (name.includes('$') && rejectUnknown(statements, all.slice(0, 1), at)) return false;
+    if (name === 'trap') {
+      this.#embedded(words[0]?.text ?? '', at, condition ?? uncertain(at, name));
+      statements.frame(at, name);
+      return true;
+    }
+    this.#builtin(name, words, at, condition);
+    if (!step.isPrompted)
+      this.#jump(
+        wrappers.includes('exec') ? 'exec' : name === 'exec' ? '' : name,
+        words,
+        at,
+        condition,
+        operator === '||' && followsAction,
+      );
+    const inherited = this.#variables.get('CIB_file') || this.#variables.get('CIB_shadow') || undefined;
+    changes.target =
+      texts(environment)
+        .find((text) => CIB_VARIABLE.test(text))
+        ?.replace(CIB_VARIABLE, '') ?? (typeof inherited === 'object' ? '$CIB_file' : inherited);
+    changes.uncertainty ??= foreignHost(this.#session, host, words);
+    const call = { session: this.#session, variables: this.#variables, step, name, words, isPiped: operator === '|' };
+    return runCommand(call) && !isNegated;
   }
 
-  #program(step: ShellStep, all: readonly Expanded[]): void {
-    const statements = this.#statements;
-    const { at } = step;
-    const wrapped = all[0] !== undefined && WRAPPERS.has(program(all[0]));
-    const index = wrapped ? all.findIndex((word) => program(word) === 'pcs' || program(word) === 'crm') : 0;
-    const [first, ...words] = all.slice(index >= 0 ? index : sudoLength(all));
-    const name = first === undefined ? ':' : program(first);
-    const here = step.here && this.#hereDocument(step.here, name === 'crm');
-    if (name === 'pcs') this.#checkKnown(runPcs(statements, words, at), at);
-    else if (name === 'crm') {
-      const changing = this.#crmsh.start(words, at, here !== undefined);
-      this.#checkKnown(changing ? words : [], at);
-      if (here !== undefined) this.run(crmshSteps(here));
-      this.#crmsh.finish();
-    } else if (this.#functions.has(name)) {
-      statements.note(at, shown(name), 'not needed', 'the function’s commands are imported where they are defined');
-    } else if (!this.#readWritten(step, name, words, here)) statements.note(at, shown(name), ...verdictOn(name));
+  /** Applies the builtins that change variables. */
+  #builtin(name: string, words: readonly Expanded[], at: Span, condition: Cause | undefined): void {
+    const variables = this.#variables;
+    if (READING.has(name)) this.#forget(name === 'let' ? words : words.filter(({ text }) => /^\w+$/.test(text)), at);
+    else if (name === 'printf' && words[0]?.text === '-v') this.#forget(words.slice(1, 2), at);
+    else if (name === 'unset') for (const { text } of words) variables.set(text, condition);
+    else if (name === 'shift')
+      variables.positional = condition === undefined && words.length === 0 ? variables.positional?.slice(1) : undefined;
+    else if (name === 'set' && !/^[-+]\w/.test(words[0]?.text ?? '')) variables.positional = undefined;
   }
 
-  /** A here-document with statements of crmsh or with a part of a CIB, for a file or for `cibadmin`. */
-  #readWritten({ at, output }: ShellStep, name: string, words: readonly Word[], here: Lines | undefined): boolean {
-    if (here === undefined) return false;
-    const text = here.lines.join('\n');
-    const adds = name === 'cibadmin' && texts(words).some((word) => /^(?:-C|--create)$/.test(word));
-    if (adds && cibStart(text) !== undefined) readCib(this.#statements, text, spanOf(here, 0));
-    else if (
-      (name === 'cat' || name === 'tee') &&
-      here.lines.some((line) => /^\s*(?:primitive|colocation|rsc_defaults) /.test(line))
-    ) {
-      const [file] = this.#variables.expand([{ text: output ?? words.at(-1)?.text ?? '', at }], false);
-      if (file !== undefined) this.#files.add(program(file));
-      this.run(crmshSteps(here));
-    } else return false;
-    this.#statements.note(at, name, 'not needed', 'the import reads the lines that follow');
-    return true;
+  #forget(words: readonly Word[], at: Span): void {
+    for (const name of words.flatMap(({ text }) => text.match(/[A-Za-z_]\w*/g) ?? []))
+      this.#variables.set(name, unknownValue(name, `line ${at.line} reads or computes its value`));
   }
 
-  #hereDocument(here: NonNullable<ShellStep['here']>, forCluster: boolean): Lines {
-    const lines = here.lines.map((line, index) => {
-      const at = spanOf(here, index);
-      this.#statements.spend(OBJECT_STEPS + line.length, at);
-      if (!here.expands) return line;
-      const expanded = this.#variables.expandLine(line, at);
-      // `$id=` and `$role=` are words of crmsh that many scripts forget to escape.
-      if (forCluster && !/^\$(?:id|role)$/.test(expanded.unknown ?? '')) this.#checkKnown([expanded], at);
-      return expanded.text.replaceAll('\n', ' ');
-    });
-    return { ...here, lines };
+  /** @param handlesError true if the command runs only after a change has failed. */
+  #jump(name: string, [status]: readonly Word[], at: Span, condition: Cause | undefined, handlesError: boolean): void {
+    const kind = JUMPS.get(name);
+    if (kind === undefined || handlesError) return;
+    const scope = this.#scopes.findLast((one) => one.kind === kind || one.kind === 'shell');
+    if (scope === undefined || scope.left !== undefined) return;
+    // The script has built the cluster, so it did not fail, and did not end before its first change.
+    const isGuard = /^[1-9]/.test(status?.text ?? '') || this.#session.changes.isEmpty;
+    if (name === 'exit' && condition !== undefined && isGuard)
+      this.#session.statements.note(at, name, 'differently', 'the import assumes that the script did not exit here');
+    else {
+      const isMultilevel = kind === 'loop' && status !== undefined;
+      for (const one of isMultilevel ? this.#scopes.filter((outer) => outer.kind === kind) : [scope])
+        one.left ??= uncertain(at, name, 'the commands after it may not have run');
+    }
   }
 
-  #checkKnown(words: readonly Expanded[], at: Span): void {
-    const unknown = words.find((word) => word.unknown !== undefined)?.unknown;
-    if (unknown !== undefined)
-      this.#statements.unsupported(at, unknown, 'the script does not set its value: fill it in');
+  #assign(words: readonly Word[], at: Span, condition: Cause | undefined): void {
+    const { statements } = this.#session;
+    const variables = this.#variables;
+    const declaration = words[0]?.text ?? '';
+    const scope = /^(?:local|declare|typeset)$/.test(declaration)
+      ? this.#scopes.findLast(({ kind }) => kind === 'function')
+      : undefined;
+    const hasAttributes = words.some(({ text }) => /^-(?![rx]+$)/.test(text));
+    for (const word of words.slice(Number(DECLARING.has(declaration)))) {
+      const [{ text, unknown } = { text: '' }] = variables.expand([word], false);
+      const [, name = '', operator = '', value = ''] = /^(\w*)([^=]*=)?(.*)$/s.exec(text) ?? [];
+      if (scope?.shadowed.has(name) === false) scope.shadowed.set(name, variables.get(name));
+      if (name === '' || (operator === '' && scope === undefined)) continue;
+      if (name === 'IFS')
+        statements.unsupported(at, name, 'the import splits values only at white space: write them out');
+      const earlier = operator === '+=' ? (variables.get(name) ?? '') : '';
+      if (condition !== undefined) variables.set(name, unknownValue(name, `line ${at.line} sets it under a condition`));
+      else if (unknown !== undefined || hasAttributes || operator.length > 2 || typeof earlier !== 'string')
+        variables.set(name, unknownValue(name, `the value that line ${at.line} gives it is unknown`));
+      else variables.set(name, earlier + value);
+    }
+    statements.note(at, shown(declaration), 'not needed', 'it sets a variable of the script');
   }
 }
 
-/** @param files the names of all files of the import, which the script may load. */
-export function readScript(statements: Statements, file: string, text: string, files: readonly string[]): void {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: the lexer marks variables with these
-  const lines = text.replace(/[\x01-\x03]/g, '\uFFFD').split('\n');
-  new Script(statements, files).run(stepsOf({ statements, file, lines, first: 1 }));
+const JUMPS = keywordMap<Scope['kind']>({ 'exit exec': 'shell', return: 'function', 'break continue': 'loop' });
+
+/** The work of running an item once, in allocations. */
+function costOf(item: Item): number {
+  if (item.kind === 'xml') return item.text.length >> 4;
+  if (item.kind === 'shell') return 4 + item.words.length + (item.here?.lines.length ?? 0);
+  return item.kind === 'crmsh' ? item.words.length : 0;
 }
 
-const SHELL_COMMANDS = wordSet(
-  `echo printf sleep set unset cd pushd popd exit return true false : test [ [[ read wait trap shift break continue clear date
-  grep egrep awk cut head tail wc sort tr less more ls pwd which logger fi done esac }`,
-);
-const READ_ONLY = wordSet(
-  'crm_mon crm_verify crm_simulate corosync-cfgtool corosync-cmapctl corosync-quorumtool journalctl ps ping df lsblk watch',
-);
-const SETUP_COMMANDS = wordSet(
-  `yum dnf apt apt-get zypper rpm dpkg pip subscription-manager systemctl service chkconfig update-rc.d firewall-cmd ufw iptables
-  setenforce semanage setsebool restorecon chcon passwd chpasswd useradd usermod groupadd mkdir mktemp rm rmdir cp mv ln touch chmod chown
-  chgrp cat tee sed vi vim nano scp rsync wget curl tar mount umount mkfs fdisk parted dd pvcreate vgcreate lvcreate vgchange lvchange
-  pvs vgs lvs drbdadm modprobe sysctl ip hostname hostnamectl ssh-keygen ssh-copy-id corosync-keygen exportfs dracut reboot`,
-);
-const CHANGING = /^(?:cibadmin|crm_\w+|attrd_updater|stonith_admin)$/;
+/** Hands the here-document of `cat <<END | …` to the next command. */
+function withPipedInput(
+  step: ShellStep,
+  previous: Item | undefined,
+  before: string,
+  after: string | undefined,
+): ShellStep {
+  const isCat = ({ words }: ShellStep) => texts(words).join(' ') === 'cat';
+  const { here: _here, ...plain } = step;
+  if (after === '|' && isCat(step)) return plain;
+  return before === '|' && previous?.kind === 'shell' && previous.here && isCat(previous)
+    ? { ...step, here: previous.here }
+    : step;
+}
 
-/** The verdict on a command that is neither `pcs` nor `crm`. */
-function verdictOn(program: string): Judgement {
-  if (SHELL_COMMANDS.has(program)) return ['not needed', 'it affects only the script'];
-  if (READ_ONLY.has(program)) return ['not needed', 'it only displays information'];
-  if (SETUP_COMMANDS.has(program.startsWith('mkfs.') ? 'mkfs' : program))
-    return ['not needed', 'it prepares the machine and does not configure the cluster'];
-  const what = CHANGING.test(program)
-    ? `it may change the configuration, and the import does not interpret it: ${USE_THE_CIB}`
-    : `the import does not recognise this line: if it changes the configuration, ${USE_THE_CIB}`;
-  return ['not possible', what];
+export function readScript(session: Session, file: string, text: string): void {
+  const { statements } = session;
+  // The lexer marks variables with control characters.
+  const lines = text.replace(/[^\P{Cc}\s]/gu, '\uFFFD').split('\n');
+  new Script(session).read(nest(stepsOf({ statements, file, lines, first: 1 }), statements));
 }

@@ -29,6 +29,12 @@ export interface Simple {
   here?: { readonly end: string; readonly expands: boolean };
   /** `> FILE` */
   output?: string;
+  /** `< FILE`. Empty for a here-string. */
+  input?: string;
+  /** The commands inside `$(…)` and backquotes. */
+  readonly substitutions: string[];
+  /** The operator that ends the command. */
+  operator?: string;
 }
 
 export interface Lexed {
@@ -42,7 +48,10 @@ const PLAIN = { shell: /[^\s\\'"“”$`;&|<>()]+/y, crmsh: /[^\s\\'"“”]+/y 
 const IN_QUOTES = { shell: /[^\\"”$`]+/y, crmsh: /[^\\"”]+/y };
 const VARIABLE =
   /\$(?:([A-Za-z_]\w*|[\d@*#?$!])|\{([^{}]{1,200})\}|(\((?:[^()]|\([^()]{0,200}\)){0,200}\)))|(`[^`]{0,400}`)/y;
-const REDIRECTION = /<<<|<<-?|&?>>?&?|<&?/y;
+const REDIRECTION = /<<<|<<-?|&?>>?[&|]?|<&?/y;
+const OPERATOR = /&&|\|[|&]?|;;&?|;&|\( *\)|[;&()]/y;
+const ARITHMETIC = /\(\((.{0,200}?)\)\)/y;
+const BRACE_EXPANSION = /\{[^{},]{0,200}(?:,|\.\.)[^{}]{0,200}\}/;
 
 /** A shell would treat these as comments, but the author meant a node attribute. */
 const NODE_ATTRIBUTE = /#(?:uname|kind|id|site-name|cluster-name)\s/y;
@@ -62,7 +71,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
   let line = lines[row] ?? '';
   let column = from;
   let at = spanOf(source, row);
-  let command: Simple = { words: [] };
+  let command: Simple = { words: [], substitutions: [] };
   const commands = [command];
   let text: string | undefined;
   let start = at;
@@ -70,6 +79,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
   let quotedLines = 0;
   let wasQuoted = false;
   let redirection: string | undefined;
+  let inArray = false;
 
   const add = (part: string, length = part.length) => {
     if (text === undefined) start = at;
@@ -83,8 +93,36 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
       command.words.push({ text, at: start === at ? at : { ...start, lastLine: at.line } });
     else if (redirection === '<<' || redirection === '<<-') command.here = { end: text, expands: !wasQuoted };
     else if (redirection === '>' || redirection === '>>') command.output = text;
+    else if (redirection === '<' || redirection === '<<<') command.input = redirection === '<' ? text : '';
     text = redirection = undefined;
     wasQuoted = false;
+  };
+  const endCommand = (operator: string) => {
+    endWord();
+    redirection = undefined;
+    command.operator = operator;
+    command = { words: [], substitutions: [] };
+    commands.push(command);
+  };
+  const readOperator = () => {
+    const redirect = matchAt(REDIRECTION, line, column)?.[0];
+    const operator = matchAt(OPERATOR, line, column)?.[0];
+    const arithmetic = matchAt(ARITHMETIC, line, column);
+    // The number before `>` is a file descriptor.
+    if (redirect !== undefined && (text === '1' || text === '2')) text = undefined;
+    endWord();
+    column += (arithmetic?.[0] ?? redirect ?? operator ?? ' ').length;
+    const { words } = command;
+    const inTest = words.slice(0, 3).some((word) => word.text === '[[') && words.at(-1)?.text !== ']]';
+    if (inTest) return;
+    if (arithmetic !== null) words.push({ text: 'let', at }, { text: arithmetic[1] ?? '', at });
+    else if (redirect !== undefined) redirection = redirect;
+    else if (operator === '(') endCommand(redirection === undefined ? '(' : '$(');
+    else if (operator?.startsWith('(')) {
+      // `name()` is `function name`.
+      if (words.at(-2)?.text !== 'function') words.splice(-1, 0, { text: 'function', at });
+      endCommand(';');
+    } else if (operator !== undefined) endCommand(operator.replace(/^;.+/, ';;').replace('|&', '|'));
   };
   const nextLine = () => {
     line = lines[++row] ?? '';
@@ -97,7 +135,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
     statements.spend(3, at);
     const character = line[column];
     if (character === undefined) {
-      if (quote === undefined) break;
+      if (quote === undefined && !inArray) break;
       const next = lines[row + 1];
       if (next === undefined || ++quotedLines > MAX_QUOTED_LINES || /^\s*(?:sudo )?(?:pcs|crm|primitive) /.test(next))
         return { commands: undefined, last: index };
@@ -125,32 +163,35 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
       statements.spend(OBJECT_STEPS, at);
       const variable = matchAt(VARIABLE, line, column);
       const mark = quote === undefined ? UNQUOTED : QUOTED;
-      if (variable === null) add(character);
-      else add(mark + (variable[1] ?? variable[2] ?? '(…)') + mark, variable[0].length);
+      const inner = variable?.[3] ?? variable?.[4] ?? /\$(\(.*\))/.exec(variable?.[2] ?? '')?.[1];
+      if (inner !== undefined) command.substitutions.push(inner.slice(1, -1));
+      if (variable !== null) add(mark + (variable[1] ?? variable[2] ?? '(…)') + mark, variable[0].length);
+      else if (quote === undefined && line.startsWith('$(', column)) {
+        add(`${mark}(…)${mark}`, 2);
+        endCommand('$(');
+      } else if (matchAt(quote === undefined ? /`|\$[[{'"]/y : /`|\$[[{(]/y, line, column)) add(`${mark}(…)${mark}`, 1);
+      else add(character);
     } else if (quote === '"') add(matchAt(IN_QUOTES[dialect], line, column)?.[0] ?? character);
-    else if (character === '#' && dialect === 'shell' && text === undefined && !matchAt(NODE_ATTRIBUTE, line, column))
+    else if (inArray || (dialect === 'shell' && character === '(' && /^\w+\+?=$/.test(text ?? ''))) {
+      // The value of an array is unknown.
+      inArray = character !== ')';
+      add(inArray ? '' : `${QUOTED}(…)${QUOTED}`, 1);
+    } else if (character === '#' && dialect === 'shell' && text === undefined && !matchAt(NODE_ATTRIBUTE, line, column))
       break;
     else {
       const plain = character === ' ' ? null : matchAt(PLAIN[dialect], line, column);
-      if (plain !== null) {
-        add(plain[0]);
-        continue;
-      }
-      const redirect = '<>&'.includes(character) ? matchAt(REDIRECTION, line, column) : null;
-      // The number before `>` is a file descriptor.
-      if (redirect !== null && (text === '1' || text === '2')) text = undefined;
-      endWord();
-      column += redirect?.[0].length ?? 1;
-      // `name()` is `function name`.
-      if (command.words.length === 1 && line.startsWith('()', column - 1))
-        command.words.unshift({ text: 'function', at });
-      if (redirect !== null) redirection = redirect[0];
-      else if (';&|()'.includes(character) && command.words.length > 0) {
-        command = { words: [] };
-        commands.push(command);
+      if (plain === null && character === ' ') {
+        endWord();
+        column++;
+      } else if (plain === null) readOperator();
+      else if (dialect === 'crmsh' || !BRACE_EXPANSION.test(plain[0])) add(plain[0]);
+      else {
+        const isWholeWord = text === undefined && /^[\s;]?$/.test(line.charAt(column + plain[0].length));
+        const name = /^\w+=/.exec(plain[0])?.[0] ?? '';
+        add(name + UNQUOTED + (isWholeWord && name === '' ? plain[0] : '{…}') + UNQUOTED, plain[0].length);
       }
     }
   }
   endWord();
-  return { commands: commands.filter(({ words }) => words.length > 0), last: row };
+  return { commands, last: row };
 }

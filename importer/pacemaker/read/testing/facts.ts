@@ -53,7 +53,9 @@ export function facts(text: string): string[] {
 
 /** The lines that are not possible. */
 export function refused(text: string): number[] {
-  return read(text).findings.flatMap(({ verdict, at }) => (verdict === 'not possible' ? (at?.line ?? 0) : []));
+  return read(text)
+    .findings.flatMap(({ verdict, at }) => (verdict === 'not possible' ? (at?.line ?? 0) : []))
+    .sort((a, b) => a - b);
 }
 
 /** The lines, other than blanks and comments, that no span of the model covers. */

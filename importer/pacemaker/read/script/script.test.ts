@@ -1,0 +1,153 @@
+import { deepEqual, equal, ok } from 'node:assert/strict';
+import { test } from 'node:test';
+import { importPacemaker } from '../../index.ts';
+import { facts, read, refused, uncovered } from '../testing/facts.ts';
+
+const START = 'pcs cluster setup shop alice bob\npcs resource create a lsb:a\n';
+/** `%` stands for the command that deletes the resource. */
+const script = (text: string) => `${START}${text.replaceAll('%', 'pcs resource delete a')}\n`;
+const reasons = (text: string) =>
+  new Set(read(text).findings.flatMap(({ verdict, what }) => (verdict === 'not possible' ? what : [])));
+
+test('a change that may not have reached the cluster is not applied, and has one reason', () => {
+  for (const text of [
+    'if [ "$1" = x ]; then\n%\n%\nfi',
+    'if true; then :; elif true; then :; else %; fi',
+    'if [[ -f a && ( -f b ) ]]\nthen %\nfi',
+    'case $1 in\n-h|--help) echo;;\n(stop) %;;\nesac',
+    'while read x; do %; done < list',
+    'until true; do %; done',
+    'select x in a; do %; done',
+    'for x in $LIST; do %; done',
+    'for x in /etc/*; do %; done',
+    'for x; do %; done',
+    'for ((i=0; i<$1; i++)); do %; done',
+    'for x in 1; do [ -f x ] && continue; %; done',
+    'for x in 1; do for y in 1; do break 2; done; %; done',
+    'f() { %; }',
+    'function f\n{\n%\n}',
+    'f () ( % )',
+    'f() { %; }\ntest -f x && f',
+    'f() { [ -f x ] || return 1; %; }\nf',
+    'f() { %; }\ntrap f ERR',
+    "trap '%' ERR",
+    'true || %',
+    '[ -f x ] &&\n  %',
+    '[ -f x ] && echo && { %; }',
+    '((x)) && %',
+    'pcs resource config a && %',
+    'pcs status | grep -q a && %',
+    '! cd x && %',
+    'systemctl is-active x && %',
+    'exit\n%',
+    'exit 1\n%',
+    '[ -f x ] || exit 0\n%',
+    'f() { exit; }\nf\n%',
+    'exec sleep 1\n%',
+    'eval "%"',
+    'source more.sh',
+    '. more.sh',
+    'echo a | xargs pcs resource delete',
+    'echo % | sh',
+    "bash -c '%'",
+    'ssh other %',
+    'ssh alice "%"',
+    'ssh alice <<END\n%\nEND',
+    'sudo -l %',
+    '$DRY %',
+    'x=$(%)',
+    'echo "`%`"',
+    'x=$(\n%\n)',
+    'cat <(%)',
+    'cat <<END\n$(%)\nEND',
+    'cat <<END\n%',
+    'R=b\nif [ -f x ]; then R=a; fi\npcs resource delete $R',
+    'R=a\nread R\npcs resource delete $R',
+    'R=a\nunset R\npcs resource delete $R',
+    `R=$(cat x)\npcs resource delete \${R:-a}`,
+    '(R=a)\npcs resource delete $R',
+    'R=(\na b)\npcs resource delete $R',
+    '% -f x',
+    'CIB_file=x %',
+    'export CIB_shadow=x\n%',
+    '% -f x\n[ -f y ] && pcs cluster cib-push x',
+    '% -f x\npcs cluster cib x\npcs cluster cib-push x',
+    '% -f x\npcs cluster cib-push x scope=constraints',
+    'pcs cluster cib-push other.xml',
+    'crm -c x configure delete a',
+    'crm <<END\ncib new x\nconfigure delete a\nconfigure commit\nEND',
+    'crm configure <<END\nquit\ndelete a\nEND',
+    'echo delete a | crm configure',
+    'crm configure <<< "delete a"',
+    'crm configure < other',
+    'cat > x <<END\nprimitive b lsb:b\nEND',
+    'if [ -f x ]; then crm configure <<END\ndelete a\nEND\nfi',
+    '$ if [ -f x ]; then\n> %\n> fi',
+  ].map(script))
+    deepEqual([facts(text), reasons(text).size, uncovered(text)], [['lsb:a a'], 1, []], text);
+});
+
+test('a change that provably ran is applied', () => {
+  for (const text of [
+    'cd /root && % || exit',
+    '{ %; } > log',
+    '( % )',
+    '% | tee log',
+    'sudo -u root timeout 5 %',
+    'ssh -q root@alice %',
+    '[ -f x ] || exit 1\n%',
+    '(exit)\n%',
+    'if [ -f x ]; then echo; fi; %',
+    'case x in x) ;; esac\n%',
+    'while ! pcs status; do sleep 1; done\n%',
+    'for x in {a,b}; do pcs resource delete $x; done',
+    'f() { local R=$1; pcs resource delete $R; }\nf a',
+    'run() { "$@"; }\nrun %',
+    'R=a\nf() { local R=b; return; }\nf\npcs resource delete $R',
+    'configure () {\n%\n}\nconfigure',
+    'x=$(pcs status)\n%',
+    'T=$(mktemp)\npcs cluster cib > $T\n% -f $T\npcs cluster cib-push $T --config',
+    '% -f x\ncibadmin --replace --xml-file x',
+    'crm <<END\ncib new x\nconfigure delete a\ncib commit x\nEND',
+    'cat <<END | crm configure\ndelete a\nEND',
+    '$ exit\n$ %',
+  ].map(script))
+    deepEqual([facts(text), refused(text), uncovered(text)], [[], [], []], text);
+});
+
+test('a command that is only an argument or text is not run', () => {
+  for (const text of ['sudo echo %', 'command -v pcs', ": <<'END'\n%\nEND", 'pcs() { :; }\n%'].map(script))
+    deepEqual([facts(text), refused(text)], [['lsb:a a'], []], text);
+});
+
+test('a push over later changes, and parameters after a lost backslash, are not possible', () => {
+  deepEqual(refused(script('pcs cluster cib x\n%\npcs cluster cib-push x')), [5]);
+  deepEqual(refused(script('  cidr_netmask=24')), [3]);
+});
+
+const draftOf = (text: string, nodes?: string[]) =>
+  importPacemaker([{ name: 'file', text }], { nodes, find: () => [] });
+
+test('a group does not start without a member that may exist', () => {
+  const { groups } = draftOf(
+    '[ -b x ] && pcs resource create disk lsb:disk --group g\npcs resource create a lsb:a --group g',
+  );
+  ok(groups[0]?.leftOut);
+});
+
+test('--nodes replaces unknown variables, which never become nodes', () => {
+  const text = 'pcs cluster setup $NAME $A $B\npcs resource create a lsb:a';
+  const { nodes, cluster } = draftOf(text, ['alice', 'bob']);
+  deepEqual([nodes.map(({ name }) => name), cluster], [['alice', 'bob'], undefined]);
+  equal(reasons(text).size, 1);
+});
+
+test('follow-up errors have the reason of their cause', () => {
+  for (const text of [
+    'for i in 1 2 3; do pcs resource create ip$i IPaddr2 ip=$NET.$i; done',
+    'test -f x && pcs resource create b lsb:b\npcs resource disable b\npcs constraint order b then a',
+  ]) {
+    const impossible = draftOf(script(text)).findings.filter(({ verdict }) => verdict === 'not possible');
+    equal(new Set(impossible.map(({ what }) => what)).size, 1, text);
+  }
+});
