@@ -186,6 +186,8 @@ export interface Configuration {
   readonly resources: readonly Resource[];
   readonly constraints: readonly Constraint[];
   readonly others: readonly Other[];
+  /** True if a line that could not be applied mentions stonith or sbd. */
+  readonly mayBeFenced?: boolean;
   /** The reader's verdicts on everything else: headings, `status`, templates, undone commands, unreadable lines. */
   readonly findings: readonly Finding[];
 }

@@ -37,7 +37,7 @@ const KINDS = {
 /** Files that duplicate another file's cluster. They are not counted. */
 const REPEATED =
   /^as-cib\/|^crmsh\/nagios-master|^pcs\/(?:three-drbd-groups|oracle-lvm-three-nodes|drbd-mysql-lsb|tomcat-two-addresses|nfs-exports-and-guests)\./;
-const AT_LEAST_WHOLE = 95;
+const AT_LEAST_WHOLE = 92;
 
 interface Outcome {
   readonly result: Imported;

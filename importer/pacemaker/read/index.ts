@@ -63,7 +63,22 @@ export function readPacemaker(sources: readonly Source[], hasGivenNodes = false)
     const cause = finding.verdict === 'not possible' && finding.at && statements.causes.get(lineKey(finding.at));
     return cause ? { ...finding, what: cause.what } : finding;
   };
-  return { ...resolve(statements), explained };
+  return {
+    ...resolve(statements),
+    explained,
+    mayBeFenced: sources.some((source) => hasUnreadFencing(statements, source)),
+  };
+}
+
+const FENCING = /\bstonith[ :"]|\bsbd\b|(?:stonith|fencing)-enabled="?true/;
+
+function hasUnreadFencing({ findings }: Statements, { name, text }: Source): boolean {
+  // For each line, how many lines up to it mention fencing.
+  let count = 0;
+  const counts = [0, ...text.split('\n').map((line) => (FENCING.test(line) ? ++count : count))];
+  return findings.some(
+    ({ verdict, at }) => verdict === 'not possible' && at?.file === name && counts[at.lastLine] !== counts[at.line - 1],
+  );
 }
 
 /** Builds the model from the collected statements. */

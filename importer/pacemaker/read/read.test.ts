@@ -173,6 +173,7 @@ test('a short text that causes too much work is rejected', () => {
   const many = Array.from({ length: 400 }, (_, index) => `r${index}`).join(' ');
   throws(() => constraints(`colocation c -inf: ${many}`), /more than 50000 constraints/);
   throws(() => read(`pcs property set a=b\nA=a\n${'A=$A$A\n'.repeat(60)}`), /too large/);
+  throws(() => read(`pcs property set a=b\nfor i in {1..9999}; do A=${'a'.repeat(100_000)}; done`), /too large/);
   match(read('primitive a Dummy\nlocation l /(a+)+b/ 1: n').findings[0]?.what ?? '', /repeats a group/);
 });
 

@@ -39,6 +39,8 @@ export class Statements {
   /** The base names of the files of this import. */
   readonly files = new Set<string>();
   name: string | undefined;
+  /** True once `pcs cluster setup` has named every node. */
+  hasAllNodes = false;
   readonly nodes = new Map<string, WrittenNode>();
   readonly properties: PairSet[] = [];
   readonly resourceDefaults: PairSet[] = [];

@@ -240,14 +240,14 @@ export function ofMeta(resource: Resource): Finding[] {
 }
 
 /** True if the configuration shows stonith or sbd, and does not disable it. */
-export function wasFenced({ configuration: { properties, others }, parts }: Cluster): boolean {
+export function wasFenced({ configuration: { properties, others, mayBeFenced }, parts }: Cluster): boolean {
   const enabled = valueIn(properties, 'fencing-enabled') ?? valueIn(properties, 'stonith-enabled');
   const hasSbd =
     others.some(({ kind }) => kind === 'sbd') ||
     isTrue(valueIn(properties, 'have-watchdog')) ||
     properties.some(({ name, value }) => name.endsWith('-watchdog-timeout') && parseScore(value) !== 0);
   const hasDevice = parts.all.some(({ primitive }) => primitive.standard === 'stonith');
-  return isTrue(enabled) || hasSbd || (hasDevice && !isFalse(enabled));
+  return mayBeFenced || isTrue(enabled) || hasSbd || (hasDevice && !isFalse(enabled));
 }
 
 /** Utilization matters only with a placement strategy. */

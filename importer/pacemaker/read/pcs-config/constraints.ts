@@ -116,6 +116,8 @@ export function readConstraint(statements: Statements, entry: Entry, kind: Const
       if (value === '' && isScore(note)) options.set('score', note).delete(note);
       else if (value === '' && /^(?:Mandatory|Optional|Serialize)$/.test(note)) options.set('kind', note).delete(note);
     const words = text.replaceAll("resource '", '').replaceAll("'", '').split(/\s+/);
+    if ((kind === 'order' && !words.includes('then')) || (kind === 'colocation' && !words.includes('with')))
+      throw new Unreadable('it is not a constraint');
     const read = { colocation: readColocation, order: readOrder, ticket: readTicket };
     add(statements, entry, kind, kind === 'location' ? readLocation(text, options) : read[kind](words, options), parts);
   }

@@ -59,6 +59,10 @@ function readOperations(entry: Entry): WrittenOperation[] {
     const isHeading = begins && first.endsWith(':');
     // Only the operation's id may follow.
     atMost(1, [...notes, ...(isHeading ? values.split(/[ =]/) : [])]);
+    atMost(
+      0,
+      [...notes].filter(([name, value]) => value !== '' && name !== 'id'),
+    );
     if (isHeading) continue;
     for (const pair of pairsIn(values, line)) operation.values[0]?.pairs.push(pair);
   }

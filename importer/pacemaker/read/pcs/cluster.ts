@@ -35,6 +35,7 @@ export function setup(command: PcsCommand): void {
   if (name === undefined || names.length === 0) throw new Unreadable('it needs a name and nodes');
   checkOptions(command, first?.words ?? [], /^addr=/);
   if (!name.includes('$')) statements.name = name;
+  statements.hasAllNodes = !names.some((node) => node.includes('$'));
   for (const node of names) statements.declareNode(node.split(',')[0] ?? node, at);
 }
 

@@ -160,6 +160,9 @@ export function locate(command: PcsCommand): void {
     atMost(0, more);
     return { node, score: String(scoreOf(written) * (verb === 'avoids' ? -1 : 1)).toUpperCase() };
   });
+  const isKnown = (node: string) => statements.nodes.has(node) || statements.resources.has(node);
+  for (const { node } of scores)
+    if (statements.hasAllNodes && !isKnown(node)) statements.unknown(at, 'node name', node);
   for (const { node, score } of scores)
     place(command, `location-${name}-${node}-${score}`, new Map([option, ['node', node], ['score', score]]));
 }

@@ -1,5 +1,5 @@
 /** Builds the resource tree and expands templates. */
-import { isTrue } from '../../../resources/index.ts';
+import { isFalse, isTrue } from '../../../resources/index.ts';
 import type { Span } from '../../../source.ts';
 import type { Group, Operation, Primitive, Resource } from '../../model.ts';
 import { OBJECT_STEPS } from '../limits.ts';
@@ -114,6 +114,8 @@ export function resolveResources(statements: Statements): Resource[] {
         statements.note(written.at, old, 'not needed', 'it has no resource');
       } else {
         const flag = [...common.meta, ...common.params].find(({ name }) => name === 'promotable');
+        if (flag !== undefined && !isTrue(flag.value) && !isFalse(flag.value))
+          statements.unknown(flag.at, 'option’s value', flag.name);
         if (flag !== undefined && !encloses(written.at, flag.at))
           statements.note(flag.at, 'promotable', 'over', asPart);
         resources.push({

@@ -279,9 +279,13 @@ const JUMPS = keywordMap<Scope['kind']>({ 'exit exec': 'shell', return: 'functio
 
 /** The work of running an item once, in allocations. */
 function costOf(item: Item): number {
-  if (item.kind === 'xml') return item.text.length >> 4;
-  if (item.kind === 'shell') return 4 + item.words.length + (item.here?.lines.length ?? 0);
-  return item.kind === 'crmsh' ? item.words.length : 0;
+  if (item.kind === 'xml' || item.kind === 'operator') return item.text.length >> 4;
+  const words = texts(item.kind === 'block' ? item.head : item.words);
+  const more =
+    item.kind === 'shell'
+      ? [item.input ?? '', item.output ?? '', ...item.substitutions, ...(item.here?.lines ?? [])]
+      : [];
+  return [...words, ...more].reduce((sum, text) => sum + 1 + (text.length >> 5), 0);
 }
 
 /** Hands the here-document of `cat <<END | …` to the next command. */

@@ -100,6 +100,7 @@ export function lex(source: Lines, index: number, from: number, dialect: 'shell'
   const endCommand = (operator: string) => {
     endWord();
     redirection = undefined;
+    statements.spend(10 * OBJECT_STEPS, at);
     command.operator = operator;
     command = { words: [], substitutions: [] };
     commands.push(command);

@@ -151,3 +151,8 @@ test('follow-up errors have the reason of their cause', () => {
     equal(new Set(impossible.map(({ what }) => what)).size, 1, text);
   }
 });
+
+test('a stonith device that may exist still gives a watchdog', () => {
+  const fenceWith = (text: string) => draftOf(script(text)).groups[0]?.rules.fence;
+  deepEqual(['test -f x && %', 'test -f x && pcs stonith create f fence_apc'].map(fenceWith), [undefined, 'watchdog']);
+});
