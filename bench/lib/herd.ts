@@ -51,6 +51,7 @@ export class HerdAgent {
         this.#on({ type: 'reply', reply });
       },
       onRefused: (problem) => this.#on({ type: 'refused', problem }),
+      backoff: { onRejected: () => undefined, reset: () => undefined, remainingMs: 0 },
       onWake: () => this.#on({ type: 'report-now' }),
       onTransportChange: () => this.#on({ type: 'transport-changed' }),
       onLost: (id) => this.#on({ type: 'lost-report', id }),

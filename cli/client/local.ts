@@ -29,6 +29,8 @@ const localStatusSchema = z.looseObject({
   /** The coordinator no longer accepts this node as a member. */
   removed: z.boolean().optional(),
   coordinator: z.looseObject({ lastAnswerMs: z.number().optional(), trouble: z.string().optional() }).optional(),
+  /** The time until a rejected agent probes the coordinator again. */
+  backoffMs: z.number().optional(),
   quarantineMs: z.number().optional(),
   /** Why the running guard is of another version than the agent; null: it is the same. */
   oldGuard: z.string().nullable().optional(),
@@ -112,6 +114,8 @@ function fallbackReason(failure: unknown): string | undefined {
   if (failure instanceof NodeReadsUnsupported || rejected === 'nothing')
     return 'The coordinator requires a token, and none was given';
   if (rejected === 'node') return 'The coordinator no longer accepts this node';
+  if (failure instanceof Refused && failure.by === 'node' && failure.problem.code === 'cluster-unknown')
+    return 'The coordinator does not have this node’s cluster';
   if (!(failure instanceof CliError)) return undefined;
   if (failure.exit === EXIT.unreachable || failure instanceof CloudflareFailure)
     return 'The coordinator did not answer';
@@ -164,6 +168,7 @@ export function localText(local: LocalStatus, only?: string): string {
   const head = [
     `${cluster}  seen from ${node} alone${local.revision === undefined ? '' : `  (revision ${local.revision})`}`,
     ...contact(local),
+    ...(local.backoffMs ? [`the agent is backing off, and probes again in ${formatElapsed(local.backoffMs)}`] : []),
     ...outageLines(local, only),
     ...(local.quarantineMs ? [`it restarted and may activate in ${formatElapsed(local.quarantineMs)}`] : []),
   ].join('\n');

@@ -14,6 +14,8 @@ import { connectionLost, fetchEvents } from './events.ts';
 
 /** A node that falls silent causes no event, so the status is also requested at this interval. */
 const POLL_SECONDS = 2;
+/** A poll costs two requests. At the usual interval, one command would use most of Cloudflare's free daily limit. */
+const FREE_PLAN_POLL_SECONDS = 15;
 const HEADER_LINES = 2;
 
 async function watch(setting: Setting, client: Client): Promise<void> {
@@ -82,7 +84,8 @@ async function follow(io: Io, client: Client, view: View): Promise<void> {
     const poll = async () => {
       const { value, sent } = await client.call('getStatus', { signal });
       view.show(value, sent);
-      return (await fetchEvents(client, { after: next, wait: POLL_SECONDS }, signal)).next;
+      const wait = value.usage?.plan === 'free' ? FREE_PLAN_POLL_SECONDS : POLL_SECONDS;
+      return (await fetchEvents(client, { after: next, wait }, signal)).next;
     };
     next = await withBackoff(poll, signal, view.lost);
   }

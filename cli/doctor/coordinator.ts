@@ -31,13 +31,17 @@ export interface CoordinatorFacts {
 }
 
 /** Reports nothing for a member, or if the coordinator is unreachable, which has its own finding. */
-export function membershipFindings({ url, cluster, node }: NodeFile, { is }: Membership): Finding[] {
+export function membershipFindings({ url, cluster, node }: NodeFile, membership: Membership): Finding[] {
+  const { is } = membership;
   const rejoin = `holdfast node token create --node ${node}; then here, with that token on standard input: holdfast join ${joinUrl(url, cluster)} --name ${node} --token-file -`;
   const leave = 'systemctl disable --now holdfast';
   switch (is) {
     case 'member':
-    case 'unknown':
       return [];
+    case 'unknown':
+      return membership.lacksCluster
+        ? error(url, membership.why, `restore the cluster (docs/coordinator.md#restore), or: ${leave}`)
+        : [];
     case 'removed':
       return error(
         node,

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { after, before, test } from 'node:test';
 import { ADMIN_TOKEN, type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
 import { Receiver } from '../../test/coordinator/receiver.ts';
@@ -210,4 +211,27 @@ test('a node triggers the takeover: the snapshot becomes the cluster, and replic
     await until(isOwn, { deadlineMs: DEADLINE_MS, what: 'an end of the copies' });
   });
   assert.notEqual((await standby.admin('GET', '/v1/clusters/shop/status')).body.restored, undefined);
+});
+
+test('a standby stops polling a deleted cluster, and resumes when the name is listed again', async (t) => {
+  const requests: string[] = [];
+  const record = ({ request }) => primary.origin.endsWith(request.getHeader('host')) && requests.push(request.path);
+  subscribe('http.client.request.created', record);
+  t.after(() => unsubscribe('http.client.request.created', record));
+  const within = (what: string, isMet: () => boolean) => until(isMet, { deadlineMs: DEADLINE_MS, what });
+  const twoLists = () => {
+    requests.length = 0;
+    return within('two lists', () => requests.filter((path) => path === '/v1/clusters').length >= 2);
+  };
+  const isPolled = () => requests.some((path) => path.includes('/copies/gone'));
+  await primary.createCluster('gone');
+  await following(async () => {
+    await copied('gone');
+    assert.equal((await primary.admin('DELETE', '/v1/clusters/gone?confirm=gone')).status, 200);
+    await twoLists();
+    await twoLists();
+    assert.ok(!isPolled());
+    await primary.createCluster('gone');
+    await within('a poll', isPolled);
+  });
 });

@@ -8,7 +8,7 @@ import { COPIED_PARTS, type CopiedPart, type CopyPage } from '../../schemas/api/
 import { RELEASE_HEADER, releaseHeader } from '../../schemas/api/versions.ts';
 import { Client, Refused } from '../client/client.ts';
 import type { Connection } from '../client/context.ts';
-import { untilAborted } from '../client/retry.ts';
+import { failureText, RetryDelay, untilAborted } from '../client/retry.ts';
 
 export interface StandbyOptions {
   /** The primary coordinator, and the local one, each with its administrator's token. */
@@ -63,6 +63,10 @@ class Standby {
   readonly #to: Client;
   /** The last logged error by cluster, or under '' for the list. A repeated error is not logged again. */
   readonly #lastError = new Map<string, string>();
+  /** The loops that are failing, by the same keys. */
+  readonly #failures = new Map<string, { readonly error: unknown; readonly delay: RetryDelay }>();
+  /** The primary's clusters; undefined while it does not list them. */
+  #listed: readonly string[] | undefined;
   readonly #followed = new Set<string>();
   /** Clusters that changed at their last poll, and whose webhooks may still be delivering. */
   readonly #delivering = new Set<string>();
@@ -78,6 +82,8 @@ class Standby {
   async run(following: Promise<void>[]): Promise<void> {
     for (;;) {
       const names = await this.#attempt('', () => this.#clusters(this.#from));
+      this.#listed = names;
+      if (names !== undefined) this.#failures.delete('');
       if (names?.length === 0) this.#warnEmpty();
       // this coordinator may have replaced a lost primary before its own restart
       if (names === undefined && (await this.#hasTakenOver().catch(() => false))) {
@@ -93,7 +99,7 @@ class Standby {
         following.push(followed.finally(first.resolve));
         await first.promise;
       }
-      await pause(names === undefined ? this.#retryDelayMs() : LIST_MS, undefined, { signal: this.#options.signal });
+      await pause(names === undefined ? this.#retryDelayMs('') : LIST_MS, undefined, { signal: this.#options.signal });
     }
   }
 
@@ -129,16 +135,22 @@ class Standby {
         );
         return;
       }
+      // the list shows when a deleted cluster or a failed primary is back, in one request for all clusters
+      if (this.#failures.has(cluster) && this.#listed?.includes(cluster) !== true) {
+        await pause(this.#jitteredMs(), undefined, { signal: this.#options.signal });
+        continue;
+      }
       const read = isOwn === undefined ? undefined : await this.#attempt(cluster, () => this.#read(cluster, after));
       const isWritten = read !== undefined && (await this.#attempt(cluster, () => this.#write(cluster, read))) === true;
       const wasRefused = this.#lastError.has(cluster);
       if (isWritten && (after.cluster === null || wasRefused)) log(`has a copy of ${cluster}`);
       if (isWritten) this.#lastError.delete(cluster);
+      if (read !== undefined) this.#failures.delete(cluster);
       // after a refused write, start a full copy
       if (read !== undefined)
         for (const part of COPIED_PARTS) after[part] = isWritten ? (read[part].at(-1)?.next ?? after[part]) : null;
       begun();
-      const failedMs = read === undefined ? this.#retryDelayMs() : REFUSED_MS;
+      const failedMs = read === undefined ? this.#retryDelayMs(cluster) : REFUSED_MS;
       await pause(isWritten ? PAUSE_MS : failedMs, undefined, { signal: this.#options.signal });
     }
   }
@@ -214,7 +226,8 @@ class Standby {
       return result;
     } catch (error) {
       signal.throwIfAborted();
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = failureText(error);
+      this.#failures.set(about, { error, delay: this.#failures.get(about)?.delay ?? new RetryDelay() });
       const isRefused = error instanceof Refused;
       const key = isRefused ? about : '';
       if (this.#lastError.get(key) !== reason) log(isRefused ? refusedText(about, error) : `${reason}; ${ADVICE}`);
@@ -227,7 +240,12 @@ class Standby {
     return Math.min(LONGEST_WAIT_S, Math.max(WAIT_S, Math.ceil(this.#followed.size / CLUSTERS_A_SECOND)));
   }
 
-  #retryDelayMs(): number {
+  #retryDelayMs(about: string): number {
+    const failure = this.#failures.get(about);
+    return failure?.delay.after(failure.error, this.#jitteredMs()) ?? this.#jitteredMs();
+  }
+
+  #jitteredMs(): number {
     return RETRY_MS + Math.random() * Math.max(RETRY_MS, this.#followed.size * JITTER_PER_CLUSTER_MS);
   }
 }

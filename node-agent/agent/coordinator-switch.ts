@@ -68,8 +68,8 @@ export class CoordinatorSwitch {
   #timer: Timer | undefined;
   #closed = false;
   #isMoving = false;
-  /** By destination, when it was rejected. */
-  readonly #rejectedAtMs = new Map<string, number>();
+  /** By peer, its last destination that was rejected. */
+  readonly #rejected = new Map<string, { readonly name: string; readonly atMs: number }>();
 
   constructor(options: CoordinatorSwitchOptions) {
     this.#options = options;
@@ -126,11 +126,10 @@ export class CoordinatorSwitch {
     const move = this.#isMoving ? undefined : this.#moveFromHint(knows, `as ${from} says`);
     if (move === undefined) return;
     const name = `${knows.url} ${knows.clusterKey}`;
-    if (clock.bootMs() - (this.#rejectedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < RECHECK_MS) return;
+    if ([...this.#rejected.values()].some((one) => one.name === name && clock.bootMs() - one.atMs < RECHECK_MS)) return;
     void this.#follow(move).then((problem) => {
       if (problem === undefined || problem === BUSY) return;
-      this.#rejectedAtMs.clear();
-      this.#rejectedAtMs.set(name, clock.bootMs());
+      this.#rejected.set(from, { name, atMs: clock.bootMs() });
       log.warn(`${from} names another coordinator, ${knows.url}; this node does not switch: ${problem}`);
     });
   }

@@ -16,6 +16,7 @@ export function localStatus(parts: Parts, keep: KeepState, cluster: string, nowM
     connected: keep.unanswered <= 1,
     removed: transport.removed,
     coordinator: { lastAnswerMs: nowMs - keep.lastAnswerMs, way: transport.way, trouble: transport.trouble },
+    backoffMs: parts.backoff.remainingMs,
     quarantineMs: Math.max(0, keep.quarantineEndMs - nowMs),
     fuse: parts.fencing.report(),
     oldGuard: parts.oldGuard ?? null,

@@ -150,11 +150,13 @@ export class AgentLoop {
 
   /** Switches to the coordinator that a local administrator names. @returns the problem, if any. */
   switchTo(place: CoordinatorLocation): Promise<string | undefined> {
+    this.#parts.backoff.reset();
     return this.#parts.following.switchTo(place, 'as an administrator says');
   }
 
   /** The same for another URL of its coordinator. */
   setUrl(url: string): Promise<string | undefined> {
+    this.#parts.backoff.reset();
     return this.#parts.following.setUrl(url, 'as an administrator says');
   }
 
@@ -370,7 +372,9 @@ export class AgentLoop {
   }
 
   #report(): void {
-    const { reporting, link } = this.#parts;
+    const { reporting, link, backoff } = this.#parts;
+    // a rejoin does not wait for the next probe
+    if (backoff.remainingMs > 0) void this.#exitIfRejoined();
     const nowMs = this.#clock.bootMs();
     const id = this.#machine.newId();
     const attempt = attemptOf(this.#keep, nowMs);
@@ -395,6 +399,7 @@ export class AgentLoop {
     const request = this.#keep.requests.get(reply.id);
     // an overtaken reply may describe members that have been replaced since
     const isNewest = request !== undefined && request.number >= this.#keep.lastAnswered;
+    if (isNewest) this.#parts.backoff.onReply(reply);
     if (reply.peers !== undefined && isNewest) void this.#parts.lan.learn(reply.peers);
     if (reply.spare !== undefined && isNewest) void this.#parts.snapshot.learn(reply.spare);
     const { coordinator } = this.#keep;

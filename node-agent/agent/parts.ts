@@ -5,6 +5,7 @@ import type { Reply } from '../../schemas/wire/reply.ts';
 import { FixWatcher, Groups, Needs, type ResourceEvent } from '../groups/index.ts';
 import {
   Announcer,
+  backsLease,
   capabilitiesWith,
   GuardedLeases,
   isOwnedElsewhere,
@@ -18,7 +19,7 @@ import {
   secondsLeft,
   waitingForOwner,
 } from '../leases/index.ts';
-import { Journal, MovableLink, nodeKeys, readServiceTokens, updateNodeFile } from '../link/index.ts';
+import { Backoff, Journal, MovableLink, nodeKeys, readServiceTokens, updateNodeFile } from '../link/index.ts';
 import { Lan } from '../peers/index.ts';
 import { Instances } from '../resources/index.ts';
 import { CoordinatorSwitch } from './coordinator-switch.ts';
@@ -138,7 +139,14 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
       reportNow();
     },
   });
+  const backoff = new Backoff({
+    log,
+    nowMs: clock.bootMs,
+    backsLease: () => backsLease(loop.keep(), clock.bootMs()),
+    runsInstance: () => groups.everywhere.all().some(({ group }) => group.report().state !== 'stopped'),
+  });
   const link = new MovableLink(machine.link, {
+    backoff,
     identity,
     incarnation,
     log,
@@ -212,6 +220,7 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
     instances,
     groups,
     drbd,
+    backoff,
     link,
     lan,
     following,

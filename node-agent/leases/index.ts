@@ -24,7 +24,7 @@ export {
 export { withCleanups } from './keeper/orders.ts';
 export { isOwnedElsewhere, orphanTolerance } from './keeper/orphans.ts';
 export { lastsUntil, pauseExtensionEnd, secondsLeft } from './keeper/paused.ts';
-export { type Question, runningPromise } from './keeper/promises.ts';
+export { backsLease, type Question, runningPromise } from './keeper/promises.ts';
 export type { OrphanTolerance } from './keeper/state.ts';
 export {
   guardArguments,

@@ -186,7 +186,7 @@ export async function nodeKeys(stateDir: string): Promise<KeyObject[]> {
 /** `replaced`: the coordinator has another key for this node. `stranger`: a different cluster responds. */
 export type Membership =
   | { readonly is: 'member' | 'removed' | 'replaced' | 'stranger' }
-  | { readonly is: 'unknown'; readonly why: string };
+  | { readonly is: 'unknown'; readonly why: string; readonly lacksCluster?: true };
 
 export type Enrolment = z.infer<typeof enrolSchema>;
 export type Enrolled = Omit<z.infer<typeof enrolledSchema>, 'cluster' | 'node'>;

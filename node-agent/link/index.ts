@@ -1,5 +1,6 @@
 /** The link to the coordinator: this node's identity, its signed requests, and its queue of unreported events. */
 
+export { Backoff } from './backoff.ts';
 export {
   type Identity,
   IdentityError,

@@ -18,6 +18,7 @@ export async function membership(stateDir: string): Promise<Membership> {
   for (const key of await nodeKeys(stateDir)) {
     try {
       const answer = await askForKey({ ...identity, key }, key, async () => true);
+      if (answer.code === 'cluster-unknown') return { is: 'unknown', why: problemText(answer), lacksCluster: true };
       if (!answer.authentic)
         return answer.status === 200 || (answer.status === 401 && cloudflareErrorIn(answer) === undefined)
           ? { is: 'stranger' }

@@ -86,6 +86,7 @@ test('late messages from the previous coordinator are ignored', () => {
       identity: { url: 'http://old/' },
       onReply: ({ id }: Reply) => received.push(id),
       onRefused: () => received.push('refused'),
+      backoff: { reset: () => received.push('backoff ended') },
       onTransportChange: () => received.push('other way'),
     } as unknown as TransportOptions, // the link hands the other options on unread
   );
@@ -96,6 +97,6 @@ test('late messages from the previous coordinator are ignored', () => {
   before?.options.onReply({ id: 'old' } as Reply);
   before?.options.onRefused({ code: 'node-removed', detail: '' });
   now?.options.onReply({ id: 'new' } as Reply);
-  deepEqual(received, ['other way', 'new']);
+  deepEqual(received, ['backoff ended', 'other way', 'new']);
   equal(now?.options.identity.url, 'http://new/');
 });

@@ -77,6 +77,7 @@ export class MovableLink {
     const before = this.#current;
     this.#current = this.#linkTo(identity);
     before.close();
+    this.#options.backoff.reset();
     if (this.#isStarted) this.#current.start();
     this.#options.onTransportChange();
   }

@@ -19,6 +19,7 @@ import {
   signText,
   successionText,
   successorIn,
+  tombstoneText,
 } from '../../schemas/wire/session.ts';
 import { agentFor, connectInTime, parseJson, readAnswer, withSystemAuthorities } from '../system/index.ts';
 import type { Identity } from './identity.ts';
@@ -35,6 +36,8 @@ export interface SignedResponse {
   readonly authentic: boolean;
   /** The error code of a refusal. */
   readonly code: string | undefined;
+  /** The response carries the tombstone of this node's cluster. */
+  readonly isDeleted: boolean;
   /** The claimed successor of the trusted cluster key; not verified yet. */
   readonly successor: Successor | undefined;
   readonly headers: IncomingHttpHeaders;
@@ -45,7 +48,7 @@ export class NoNonceError extends Error {
   readonly answer: SignedResponse;
   constructor(answer: SignedResponse) {
     super(
-      answer.status === 200
+      answer.status === 200 && !answer.isDeleted
         ? 'the server does not have the key of this cluster'
         : `no nonce: status ${answer.status}: ${problemText(answer)}`,
     );
@@ -217,7 +220,17 @@ export class SignedHttp {
     const received = code === undefined ? { sha256: sha256Hex(bytes) } : { refused: code };
     const text = signedResponseText({ path: asked.path, node: this.identity.node, request: asked.id, body: received });
     const authentic = isSignedBy(asked.clusterKey, String(headers[SIGNATURE_HEADERS.signature] ?? ''), text);
-    return { status, body, authentic, code, successor: successorIn(headers[SIGNATURE_HEADERS.successor]), headers };
+    const tombstone = String(headers[SIGNATURE_HEADERS.tombstone] ?? '');
+    const isDeleted = !authentic && isSignedBy(asked.clusterKey, tombstone, tombstoneText(this.identity.cluster));
+    return {
+      status,
+      body,
+      authentic,
+      isDeleted,
+      code,
+      successor: successorIn(headers[SIGNATURE_HEADERS.successor]),
+      headers,
+    };
   }
 }
 
@@ -229,7 +242,8 @@ export function fieldIn(body: string, name: 'code' | 'detail' | 'publicKey'): st
 }
 
 /** The text of a problem document or Cloudflare error, or the beginning of any other answer. */
-export function problemText(response: HttpResponse): string {
+export function problemText(response: HttpResponse & { readonly isDeleted?: boolean }): string {
+  if (response.isDeleted === true) return 'this node’s cluster was deleted; to retire the node: apt-get purge holdfast';
   const cloudflare = cloudflareErrorIn(response);
   if (cloudflare !== undefined) return cloudflareErrorText(cloudflare);
   const { body } = response;

@@ -78,6 +78,7 @@ async function bench(t: TestContext, keys: () => readonly KeyObject[] = () => []
     log: { info: () => undefined, warn: (message) => logged.push(message) },
     onReply: (reply) => replies.push(reply),
     onRefused: ({ code }) => refusals.push(code),
+    backoff: { onRejected: () => undefined, reset: () => undefined, remainingMs: 0 },
     onWake: () => undefined,
     onTransportChange: () => undefined,
     onLost: () => undefined,

@@ -23,6 +23,7 @@ import {
 } from '../../schemas/wire/session.ts';
 import { type Log, machineIdentity, parseJson, textOf, UpgradeRefused, unreachableBecause } from '../system/index.ts';
 import { AdaptiveTimeout } from './adaptive-timeout.ts';
+import { type Backoff, rejectionIn } from './backoff.ts';
 import { openSession, type Session } from './handshake.ts';
 import type { Identity } from './identity.ts';
 import type { ServiceTokens } from './service-tokens.ts';
@@ -46,6 +47,8 @@ export interface TransportOptions {
   readonly onReply: (reply: Reply) => void;
   /** The coordinator has rejected this node before reading its report. */
   readonly onRefused: (problem: NonNullable<Reply['problem']>) => void;
+  /** Receives the rejections of HTTP requests. No request is sent while its delay runs. */
+  readonly backoff: Pick<Backoff, 'onRejected' | 'remainingMs' | 'reset'>;
   readonly onWake: () => void;
   /** Reports use another transport from now on; those in flight may be lost. */
   readonly onTransportChange: () => void;
@@ -133,6 +136,7 @@ export class Transport {
    * @param timeoutMs the reply timeout. A WebSocket that is silent for this long is reopened, even while HTTP works.
    */
   send(report: Report, attempt: number, timeoutMs: number): void {
+    if (this.#isSuspended) return;
     const { member } = this.#http.identity;
     const isProven = member !== undefined && this.#proves(member);
     const text = JSON.stringify(isProven ? report : { ...report, unproven: true });
@@ -170,6 +174,10 @@ export class Transport {
     });
   }
 
+  get #isSuspended(): boolean {
+    return this.#options.backoff.remainingMs > 0;
+  }
+
   #reopen(session: Session, why: string): void {
     if (this.#session !== session) return;
     this.#session = undefined;
@@ -193,6 +201,7 @@ export class Transport {
 
   async #connect(): Promise<void> {
     if (this.#connecting || this.#closed || this.#session !== undefined) return;
+    if (this.#isSuspended) return this.#scheduleReconnect();
     this.#connecting = true;
     clearTimeout(this.#reconnect);
     try {
@@ -271,6 +280,7 @@ export class Transport {
   async #poll(): Promise<void> {
     if (
       this.#polling ||
+      this.#isSuspended ||
       this.#closed ||
       this.#session !== undefined ||
       this.#replyTimeout.isBackingOff(CONNECT_TIMEOUT_MS)
@@ -330,10 +340,12 @@ export class Transport {
   }
 
   /**
-   * Passes an HTTP refusal to the lease keeper. Only the coordinator's signed refusals about membership and version
-   * count, not the responses of a proxy.
+   * Passes an HTTP refusal to the backoff and the lease keeper. The keeper gets only the coordinator's signed refusals
+   * about membership and version, not the responses of a proxy.
    */
   #onRefusal(answer: SignedResponse): void {
+    const rejection = rejectionIn(answer);
+    if (rejection !== undefined && !this.#closed) this.#options.backoff.onRejected(rejection);
     const code = refusalIn(answer);
     if (answer.authentic) this.#removed = code === 'node-removed';
     if (code !== undefined) this.#options.onRefused({ code, detail: problemText(answer) });

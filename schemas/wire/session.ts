@@ -54,6 +54,8 @@ export const SIGNATURE_HEADERS = {
   successor: 'holdfast-successor',
   /** Proof of membership, for a coordinator with stale data: `PUBLIC_KEY.SINCE.SIGNATURE` of {@link memberText}. */
   member: 'holdfast-member',
+  /** To a node of a deleted cluster: the signature of {@link tombstoneText}. */
+  tombstone: 'holdfast-tombstone',
 } as const;
 
 /** The format of an HTTP request id. */
@@ -114,6 +116,17 @@ export function enrolledText(cluster: string, node: string, publicKey: string, h
 /** Signed by a node with its replacement key. */
 export function rekeyText(cluster: string, node: string, publicKey: string): string {
   return ['holdfast-rekey-v1', cluster, node, publicKey].join('\n');
+}
+
+export interface Tombstone {
+  /** Of the cluster's last key. */
+  readonly fingerprint: string;
+  readonly signature: string;
+}
+
+/** Signed with the cluster's key at its deletion. It can be replayed after a restore, so it revokes nothing. */
+export function tombstoneText(cluster: string): string {
+  return ['holdfast-tombstone-v1', cluster].join('\n');
 }
 
 /** Signed with the cluster's key to endorse its successor. */

@@ -91,6 +91,7 @@ export class Agent {
     const { host, process } = this;
     const send = (report: Report, attempt: number) =>
       process.soon(() => {
+        if (options.backoff.remainingMs > 0) return host.world.count('report suspended by the backoff');
         const sent = asSentBy(host.version, report);
         host.wires.report(host, sent, options.identity.url);
         if (attempt > 0) host.wires.report(host, sent, options.identity.url);
@@ -102,7 +103,10 @@ export class Agent {
     const link = this.#link;
     if (link?.identity.url !== url) return;
     this.process.act(() => {
-      if (message.type === 'not-a-member') link.onRefused({ code: 'node-removed', detail: 'the node is not a member' });
+      if (message.type === 'not-a-member') {
+        link.backoff.onRejected('signed');
+        link.onRefused({ code: 'node-removed', detail: 'the node is not a member' });
+      } else if (message.type === 'rejected') link.backoff.onRejected(message.rejection);
       else if (message.type === 'nudge') link.onWake();
       else if (message.type === 'renewals') link.onRenewals(message.renewals);
       else link.onReply(asParsed(message));

@@ -158,6 +158,9 @@ export class Cluster {
         return;
       const verdict = authenticate(from, coordinator);
       if (verdict === 'removed') refuse();
+      // bypasses the network's faults, which draw random numbers and would change every recorded seed
+      if (verdict === 'stranger' && receive === undefined)
+        agent?.receive({ type: 'rejected', rejection: 'signed' }, url);
       if (verdict !== 'member' && (verdict !== 'absent' || !this.staleFor.has(from.name))) return;
       this.#sockets.set(from.node, from);
       this.#openSession(from, coordinator);

@@ -6,6 +6,7 @@
  */
 
 import type { FenceVerdict } from '../../node-agent/groups/index.ts';
+import type { Rejection } from '../../node-agent/link/backoff.ts';
 import type { CoordinatorLocation, CoordinatorProbe } from '../../node-agent/link/index.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
@@ -65,7 +66,10 @@ export type Version = 'new' | 'older guard' | 'second release' | 'older';
 type Found = Omit<Extract<CoordinatorProbe, { generation: number }>, 'identity'>;
 
 /** A message from the coordinator, or its refusal of a non-member. */
-export type Received = DownMessage | { readonly type: 'not-a-member' };
+export type Received =
+  | DownMessage
+  | { readonly type: 'not-a-member' }
+  | { readonly type: 'rejected'; readonly rejection: Rejection };
 
 /** The address of a cluster's first coordinator. */
 export const FIRST_PLACE: CoordinatorLocation = { url: 'http://first.invalid/', clusterKey: 'first' };

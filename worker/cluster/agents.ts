@@ -9,7 +9,14 @@ import type { ClusterKeys as ListedKeys } from '../../schemas/api/api.ts';
 import { LONG_POLL_MS } from '../../schemas/limits.ts';
 import type { Renewals, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
-import { type Member, memberText, SIGNATURE_HEADERS, successorHeader } from '../../schemas/wire/session.ts';
+import {
+  type Member,
+  memberText,
+  SIGNATURE_HEADERS,
+  successorHeader,
+  type Tombstone,
+  tombstoneText,
+} from '../../schemas/wire/session.ts';
 import { dispatch } from '../../schemas/wire/tasks.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { emptyReply, iso, memberSince, membersOf } from '../decide/index.ts';
@@ -145,6 +152,14 @@ export class Agents extends RpcTarget {
   /** The keys by which nodes know this cluster, newest first. */
   async keys(): Promise<Result<ListedKeys['keys']>> {
     return mapResult(this.#open(), () => this.#keys.list());
+  }
+
+  /** The proof of deletion for this cluster's nodes. Publish it only once the cluster is deleted. */
+  async tombstone(): Promise<Tombstone | null> {
+    const engine = this.#engine();
+    if (!engine.ok) return null;
+    const signature = this.#keys.sign(tombstoneText(engine.value.state.durable.cluster));
+    return { fingerprint: this.#keys.fingerprint, signature };
   }
 
   /** Generates the next key. The current key signs it, so that nodes accept it. */

@@ -1,4 +1,5 @@
 /** The registry of cluster names. It is checked before a cluster's object is addressed. */
+import type { Tombstone } from '../../schemas/wire/session.ts';
 import type { Registry } from './object.ts';
 
 export { Registry } from './object.ts';
@@ -22,8 +23,8 @@ export async function register(env: RegistryEnv, name: string, createdAt = Date.
   registered.add(name);
 }
 
-export async function unregister(env: RegistryEnv, name: string, who: string) {
-  const deletion = await registryOf(env).remove(name, Date.now(), who);
+export async function unregister(env: RegistryEnv, name: string, who: string, tombstone: Tombstone | null) {
+  const deletion = await registryOf(env).remove(name, Date.now(), who, tombstone);
   registered.delete(name);
   return deletion;
 }

@@ -31,11 +31,12 @@ export function confirmedBy(given: string | undefined, name: string): boolean {
 
 /** Every step is idempotent and the name is unregistered last, so a retry completes an interrupted deletion. */
 async function deleteCluster(c: RequestContext, name: string, nodesAreOff: boolean): Promise<Deletion> {
+  const tombstone = await clusterStub(c, name).agents.tombstone();
   await acrossInstances(clusterStub(c, name).lifecycle.delete(name, nodesAreOff), async () => {
     const left = await clusterStub(c, name).lifecycle.deletable(nodesAreOff);
     return left.ok && left.value.has === 'nothing' ? { value: null } : null;
   });
-  const deletion = await unregister(c.env, name, auditLineOf(c).who);
+  const deletion = await unregister(c.env, name, auditLineOf(c).who, tombstone);
   forgetCopied(name);
   return deletion;
 }

@@ -37,6 +37,14 @@ export function runningPromise(state: KeepState, group: string, nowMs: number): 
   return promise !== undefined && nowMs < promise.untilMs ? promise : undefined;
 }
 
+/** True while this node renews a lease, or has a running promise to an owner. */
+export function backsLease(state: KeepState, nowMs: number): boolean {
+  return (
+    Object.values(state.leases).some(({ phase }) => phase === 'active' || phase === 'draining') ||
+    Object.keys(state.promises).some((group) => runningPromise(state, group, nowMs) !== undefined)
+  );
+}
+
 /** A released epoch is over for ever, and so is every promise to its owner or an earlier one (P2). */
 export function isVoid(promise: Promised, released: number | null): boolean {
   return released !== null && promise.epoch <= released; // mutant: void-by-release, void-by-release/epoch

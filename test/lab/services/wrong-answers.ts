@@ -2,9 +2,9 @@
  * Stands in front of the coordinator and gives wrong answers: node wrong-answers.ts LISTEN_PORT MODE_FILE
  *
  * The file has the name of one of `wrongAnswers`, or `pass PORT`: the coordinator at that port of this machine answers. When it changes, all connections are
- * cut.
+ * cut. MODE_FILE.requests gets the client's address for each request of an agent.
  */
-import { readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { connect, type Socket } from 'node:net';
 
@@ -113,6 +113,10 @@ function serve(port: number, file: string): void {
     coordinator.on('error', () => client.destroy()).on('close', () => client.destroy());
     client.on('close', () => coordinator.destroy());
   });
+  for (const event of ['request', 'upgrade'])
+    server.prependListener(event, ({ url = '', socket }: IncomingMessage) => {
+      if (url.includes('/agent/')) appendFileSync(`${file}.requests`, `${socket.remoteAddress}\n`);
+    });
   pollMode();
   setInterval(pollMode, 20);
   server.listen(port);

@@ -9,6 +9,7 @@ import { serviceOf } from '../../../messages/takeover.ts';
 import type { Me } from '../../../schemas/api/access.ts';
 import type { Failures, Operation, Status } from '../../../schemas/api/api.ts';
 import type { Incident } from '../../../schemas/api/incident.ts';
+import { retryDelayMs } from '../../../schemas/retry-delay.ts';
 import type { View } from '../view.ts';
 import { call, errorText, send } from './call.ts';
 
@@ -43,9 +44,10 @@ export function follow(cluster: string): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let answeredAt = performance.now();
   let known: { activity: readonly [readonly Operation[], readonly Incident[]]; me: Me } | undefined;
+  let wokenAt = answeredAt;
   let hasEvents = true;
   let isPolling = false;
-  let isAnswered = true;
+  let failingSince: number | undefined;
 
   const pollIn = (ms: number) => {
     clearTimeout(timer);
@@ -67,28 +69,34 @@ export function follow(cluster: string): () => void {
       if (end.aborted) return;
       known = { activity, me };
       answeredAt = performance.now();
-      isAnswered = true;
+      failingSince = undefined;
       silence.value = undefined;
       const [operations, incidents] = activity;
       view.value = { status, operations, incidents, me, failures: failuresFor(cluster, status) };
     } catch (error) {
       if (end.aborted) return;
       hasEvents = true;
-      isAnswered = false;
+      failingSince ??= begun;
       const lastedMs = performance.now() - answeredAt;
       if (lastedMs > STALE_MS || view.value === undefined) silence.value = { lastedMs, reason: errorText(error) };
     } finally {
       isPolling = false;
-      const intervalMs = Math.max(pollInterval(view.value), INTERVAL_FACTOR * (performance.now() - begun));
-      pollIn(isAnswered ? (hasEvents ? DEBOUNCE_MS : intervalMs) : BUSY_MS);
+      const intervalMs = Math.max(
+        pollInterval(view.value, performance.now() - wokenAt),
+        INTERVAL_FACTOR * (performance.now() - begun),
+      );
+      if (failingSince === undefined) pollIn(hasEvents ? DEBOUNCE_MS : intervalMs);
+      else pollIn(retryDelayMs(performance.now() - failingSince, BUSY_MS));
     }
   }
 
   const wake = () => {
+    wokenAt = performance.now();
     hasEvents = true;
     if (!isPolling) pollIn(DEBOUNCE_MS);
   };
   document.addEventListener('visibilitychange', wake, { signal: end });
+  window.addEventListener('online', wake, { signal: end });
   void listen(cluster, end, wake);
   void poll();
   return () => {
@@ -107,21 +115,25 @@ async function fetchActivity(cluster: string): Promise<readonly [readonly Operat
   return [operations, incidents];
 }
 
-function pollInterval(shown: View | undefined): number {
+/** @param quietMs the time since the last event. */
+function pollInterval(shown: View | undefined, quietMs: number): number {
   if (shown === undefined) return BUSY_MS;
   const { groups, nodes } = shown.status;
   const isBusy =
     Object.values(groups).some((group) => serviceOf(group) === 'changing') ||
     Object.values(nodes).some(({ silent }) => silent === true);
-  if (isBusy) return BUSY_MS;
-  return shown.status.usage?.plan === 'free' ? FREE_PLAN_MS : IDLE_MS;
+  const idleMs = shown.status.usage?.plan === 'free' ? FREE_PLAN_MS : IDLE_MS;
+  // A group can be stuck in a change for days.
+  return isBusy ? Math.min(idleMs, retryDelayMs(quietMs, BUSY_MS)) : idleMs;
 }
 
 /** Calls `wake` for every event, and reconnects when the stream ends. */
 async function listen(cluster: string, end: AbortSignal, wake: () => void): Promise<void> {
+  let failingSince: number | undefined;
   while (!end.aborted) {
     try {
       const response = await send(cluster, '/events', { headers: { accept: 'text/event-stream' }, signal: end });
+      failingSince = undefined;
       const text = response.body?.pipeThrough(new TextDecoderStream()).getReader();
       for (let part = await text?.read(); part?.done === false; part = await text?.read())
         // A stream also begins with an id, which covers the events since the previous stream. Comments have none.
@@ -131,7 +143,9 @@ async function listen(cluster: string, end: AbortSignal, wake: () => void): Prom
     } catch {
       // The next poll reports that the coordinator is unreachable.
     }
-    await new Promise((done) => setTimeout(done, RECONNECT_MS));
+    failingSince ??= performance.now();
+    const delayMs = retryDelayMs(performance.now() - failingSince, RECONNECT_MS);
+    await new Promise((done) => setTimeout(done, delayMs));
   }
 }
 

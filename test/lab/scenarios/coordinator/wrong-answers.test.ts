@@ -3,26 +3,11 @@
  * Covers: node-agent/link/transport node-agent/link/signed-http worker/decide/operations/recall worker/cluster/authentication
  */
 import { deepEqual, equal } from 'node:assert/strict';
-import { join } from 'node:path';
-import { assertNeverTwo, type Lab, repoRoot, until } from '../../index.ts';
+import { assertNeverTwo, until } from '../../index.ts';
 import { wrongAnswers } from '../../services/wrong-answers.ts';
 import { leaseMs, livesOnPromises, safe, served, Watch } from '../outage-steps.ts';
+import { modeFile, proxy } from '../proxy-steps.ts';
 import { clusterTest, lasting, runningOnAlice, stateDir, step } from '../steps.ts';
-
-const modeFile = '/srv/answers';
-
-/** The proxy, on the coordinator's machine. */
-async function proxy(lab: Lab) {
-  const { arbiter } = lab;
-  const script = join(repoRoot, 'test/lab/services/wrong-answers.ts');
-  await arbiter.writeFile(modeFile, 'pass 8443');
-  await arbiter.unit('proxy', [process.execPath, script, '9443', modeFile]).start();
-  await until(async () => (await arbiter.exec(['ss', '-Hltn', 'sport = :9443'])).stdout !== '', {
-    deadlineMs: 10_000,
-    what: 'the proxy to listen',
-  });
-  return { url: `http://${arbiter.address('uplink')}:9443`, listen: '127.0.0.1:8443', env: {} };
-}
 
 clusterTest(
   'errors, web pages, silence, and truncated, stale or late responses: no client notices, and afterwards everything is as before',
