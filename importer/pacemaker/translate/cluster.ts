@@ -43,6 +43,8 @@ export class Plan {
   readonly runScores = new Map<ClusterNode, Score>();
   /** By resource, the nodes that its locations name: the only ones allowed with `symmetric-cluster=false`. */
   readonly named = new Map<string, Set<ClusterNode>>();
+  /** By resource, the highest of its negative location scores. */
+  readonly bans = new Map<string, Score>();
   /** The constraints that gave the scores. */
   readonly scoredBy = new Set<string>();
   /** In order of preference. */

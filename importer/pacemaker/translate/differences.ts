@@ -117,6 +117,8 @@ function ofMerged({ parts }: Cluster, { dependent, on, constraint }: ColocationL
     (dependent.runs === 'role' && constraint?.role !== 'Promoted')
   )
     return 'it names no role, so any DRBD instance satisfied it; now it applies to the Primary';
+  if (plan.bans.has(outermostOf(dependent).id) || Number.isFinite(plan.bans.get(outermostOf(on).id)))
+    return `negative location scores now count for the whole group ${plan.name}; Pacemaker applied them to each resource`;
   if (!hasScores(plan)) return undefined;
   if (dependent.wrapper !== undefined || (on.wrapper !== undefined && on.runs !== 'role'))
     return `the locations and stickiness of the clone now count in full for ${plan.head.name}`;

@@ -59,7 +59,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
       ...cluster.findings,
       ...findings,
       ...differencesOfLinks(cluster, plans, links),
-      ...parts.all.filter((part) => !plans.has(part)).flatMap((part) => ofStatement(cluster, part, undefined)),
+      ...parts.all.filter((part) => !plans.has(part)).flatMap((part) => ofStatement(cluster, plans, part)),
       ...configuration.resources.flatMap(ofEmptyOrBundle),
       ...ofCluster(cluster),
       ...ofFailures(cluster, all),

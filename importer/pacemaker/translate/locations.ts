@@ -125,13 +125,16 @@ function ofLocation(scope: Scope, location: Location, plan: Plan): PlacementJudg
   const scored = plan.stopped && typeof score === 'number' && score < 0 ? plan : plan.head;
   const [part] = parts.named(location.resource);
   const outermost = (part?.wrapper ?? part?.group)?.id ?? location.resource;
+  const named = plan.named.get(outermost) ?? new Set();
+  plan.named.set(outermost, named);
   const scores = nodes.flatMap((node) => {
     const found = scoreOn(location, node, measured, ({ targets }) => targets.length);
     if (found === undefined) return [];
     const onlyRanks = location.role === 'Promoted' && found !== -Infinity;
     for (const sums of onlyRanks ? [scored.scores] : [scored.scores, scored.runScores])
       sums.set(node, addScores(sums.get(node) ?? 0, found));
-    if (location.role !== 'Promoted') plan.named.set(outermost, (plan.named.get(outermost) ?? new Set()).add(node));
+    if (location.role !== 'Promoted') named.add(node);
+    if (found < 0) plan.bans.set(outermost, Math.max(found, plan.bans.get(outermost) ?? found));
     return found;
   });
   if (measured.length > 0) return asNeeds(scope, location, plan, measured);

@@ -33,9 +33,9 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
     const { primitive, wrapper } = part;
     const translation = cluster.translations.get(part);
     const instances = instancesOf(cluster, plans, part);
-    if (translation?.is === 'impossible') plan.leftOut ??= `it lacks ${translation.why}`;
+    if (translation?.is === 'impossible') plan.leftOut ??= instances === undefined ? `it lacks ${translation.why}` : `it needs ${instances.name}, which is left out`;
     // the lines of a promotable clone are judged with its instances
-    if (instances === undefined) findings.push(...ofStatement(cluster, part, plan));
+    if (instances === undefined) findings.push(...ofStatement(cluster, plans, part));
     if (translation?.is !== 'carried') return [];
     const isPromotable = wrapper?.kind === 'clone' && wrapper.promotable;
     const own = part.runs === 'role' ? (wrapper ?? primitive) : primitive;
@@ -55,8 +55,10 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
 }
 
 /** The verdicts on a primitive and its group or clone, excluding operations. */
-export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined): Finding[] {
+export function ofStatement(cluster: Cluster, plans: Plans, part: Part): Finding[] {
   const { primitive, group, wrapper } = part;
+  // The first member may be dropped.
+  const planOf = ({ id }: Resource) => cluster.parts.named(id).flatMap((one) => plans.get(one) ?? [])[0];
   const translation = cluster.translations.get(part);
   const findings = [...(translation?.findings ?? [])];
   const { id } = primitive;
@@ -72,8 +74,8 @@ export function ofStatement(cluster: Cluster, part: Part, plan: Plan | undefined
     return findings;
   }
   if (wrapper?.kind === 'clone' && part === cluster.parts.named(wrapper.id)[0])
-    note(wrapper, ofClone(wrapper, part, plan));
-  if (group !== undefined && primitive === group.members[0]) note(group, ofGroup(group, plan));
+    note(wrapper, ofClone(wrapper, part, planOf(wrapper)));
+  if (group !== undefined && primitive === group.members[0]) note(group, ofGroup(group, planOf(group)));
   // The settings of a group or clone are judged with its first member. Those of a fence device go with the device.
   const isFirst = primitive === (group?.members[0] ?? primitive);
   for (const owner of ownersOf(part))

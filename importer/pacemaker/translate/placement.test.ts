@@ -131,3 +131,19 @@ test('a ban with an expiry is dropped in pcs notation too', () => {
   );
   deepEqual([written.a.on, whole], [undefined, true]);
 });
+
+test('in an opt-in cluster, a rule that matches no node allows none', () => {
+  equal(imported(`${GROUP}\nproperty symmetric-cluster=false\nlocation l g 1: carol`).groups[0].state, 'stopped');
+});
+
+test('a finite negative score of the promoted role ranks a node last, and does not ban it', () => {
+  const { written } = imported('primitive db redis\nms dbs db\nlocation l dbs role=Promoted -30: alice');
+  deepEqual(written['db-primary'].on, ['bob', 'alice']);
+});
+
+test('an anti-colocation with a partly stopped group applies to its running members', () => {
+  const { written } = imported(
+    `${units('a', 'x')}\nprimitive b systemd:b meta target-role=Stopped\ngroup g a b\ncolocation c -inf: x g`,
+  );
+  equal(written.x.apart.group, 'g');
+});

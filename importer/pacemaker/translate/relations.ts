@@ -82,7 +82,7 @@ function ofOrderInside(
   { dependent, on, only, mixed }: OrderLink,
   { plan, other }: Ends,
 ): PlacementJudgement {
-  if (dependent === on) return ['not needed', 'Holdfast starts and promotes it in this order'];
+  if (dependent === on) return on.runs === 'role' ? ['not needed', 'Holdfast starts and promotes it in this order'] : ['not possible', 'it orders a resource after itself: remove it'];
   if (mixed) return ['not possible', `both are in the group ${plan.name}, which starts and stops as a whole`];
   const isKept =
     plan === other ? plan.parts.indexOf(on) < plan.parts.indexOf(dependent) : !waitsFor(other, plan, 'start');
@@ -114,7 +114,7 @@ function ofOrder(link: OrderLink, ends: Ends, isOneOfSeveral: boolean): Placemen
     ];
   if (!isAdded)
     return optional
-      ? ['differently', `${other.name} waits for ${plan.name}, so the two start in that order`]
+      ? ['differently', `${other.name} waits for ${plan.name}, so the two start in that order`, 'placement']
       : ['not possible', `${other.name} and ${plan.name} would wait for each other: divide one of the two groups`];
   const rule = `${plan.name} has after: ${other.name}${optional ? ', optional' : ''}${only === undefined ? '' : `, only: ${only}`}`;
   if (isOneOfSeveral)
