@@ -218,6 +218,7 @@ class Generator {
       element('constraints', {}, constraints),
       element('rsc_defaults', {}, this.#pairs('meta_attributes', { 'resource-stickiness': stickiness })),
     ]);
+    if (this.#chance(0.1)) resources.push(this.#element('primitive', { class: 'stonith', type: 'fence_ipmilan' }));
     return element('cib', { 'validate-with': 'pacemaker-3.7' }, [configuration, element('status')]);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { FAILBACK, type Finding, findingOf, type PlacementJudgement, placedDifferently } from '../../draft.ts';
 import { isFalse, isTrue } from '../../settings.ts';
-import type { Cluster, Plan, Plans } from './cluster.ts';
+import { type Cluster, isDropped, type Plan, type Plans } from './cluster.ts';
 import { stickinessOf } from './grouping.ts';
 import { type ColocationLink, type Link, type OrderLink, statementOf } from './links.ts';
 import { isPromotableInstance, type Part } from './parts.ts';
@@ -28,7 +28,13 @@ export function differencesOfPlan(cluster: Cluster, plan: Plan, all: readonly Pl
   const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
   const loadsUnevenly = (other: Plan) =>
     other.isFree || (other.everywhere && !other.stopped && other.on.length < cluster.nodes.length);
-  if (plan.isFree && hasTie && all.some((other) => other !== plan && loadsUnevenly(other)))
+  // A fence device counts towards its node's load too.
+  const hasRival =
+    all.some((other) => other !== plan && loadsUnevenly(other)) ||
+    parts.all.some((part) => part.runs === 'once' && isDropped(cluster, part) && !plan.parts.includes(part));
+  if (plan.isFree && hasTie && hasRole(plan) && hasScores(plan))
+    differs('`on` breaks ties; Pacemaker promotes by the order of the instances');
+  else if (plan.isFree && hasTie && hasRival)
     differs(
       stickinessOf(cluster, plan.parts) === 0
         ? 'the group stays where it runs, and `on` breaks ties; without stickiness Pacemaker moves it to balance the nodes'
@@ -83,7 +89,12 @@ export function differencesOfLinks(cluster: Cluster, plans: Plans, links: readon
     if (Number.isFinite(link.score)) return undefined;
     if (!isChain(link.dependent))
       return 'several colocations bind this resource; Pacemaker resolved them one by one, and could choose another node or none';
-    if (plan.head === other.head) return ofMerged(cluster, link, plan);
+    const { dependent, on } = link;
+    if (dependent.group !== undefined && dependent.group.members[0] !== dependent.primitive)
+      return `it now binds the whole group ${plan.name}; Pacemaker placed the earlier members without it`;
+    if (hasScores(plan) && primariesOf.has(outermostOf(on)) && (dependent.group ?? on.group) !== undefined)
+      return `each location and stickiness counts once for ${plan.head.name}; along a chain of groups, Pacemaker skips or repeats some`;
+    if (plan.head === other.head) return ofMerged(cluster, link, plan.head);
     return link.score > 0 ? ofWith(plan, other) : ofApart(cluster, plan, other, all);
   };
   return links.flatMap((link) => {

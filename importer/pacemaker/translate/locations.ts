@@ -134,7 +134,7 @@ function ofLocation(scope: Scope, location: Location, plan: Plan): PlacementJudg
     for (const sums of onlyRanks ? [scored.scores] : [scored.scores, scored.runScores])
       sums.set(node, addScores(sums.get(node) ?? 0, found));
     if (location.role !== 'Promoted') named.add(node);
-    if (found < 0) plan.bans.set(outermost, Math.max(found, plan.bans.get(outermost) ?? found));
+    if (found < 0) plan.head.bans.set(outermost, Math.max(found, plan.head.bans.get(outermost) ?? found));
     return found;
   });
   if (measured.length > 0) return asNeeds(scope, location, plan, measured);

@@ -6,8 +6,8 @@ import {
   type DraftResource,
   type Finding,
   findingOf,
-  type PlacementJudgement,
   overUnless,
+  type PlacementJudgement,
   placedDifferently,
   type WrittenResource,
 } from '../../draft.ts';
@@ -33,7 +33,9 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
     const { primitive, wrapper } = part;
     const translation = cluster.translations.get(part);
     const instances = instancesOf(cluster, plans, part);
-    if (translation?.is === 'impossible') plan.leftOut ??= instances === undefined ? `it lacks ${translation.why}` : `it needs ${instances.name}, which is left out`;
+    if (translation?.is === 'impossible')
+      plan.leftOut ??=
+        instances === undefined ? `it lacks ${translation.why}` : `it needs ${instances.name}, which is left out`;
     // the lines of a promotable clone are judged with its instances
     if (instances === undefined) findings.push(...ofStatement(cluster, plans, part));
     if (translation?.is !== 'carried') return [];
@@ -101,6 +103,8 @@ function ofClone(clone: Clone, part: Part, plan: Plan | undefined): PlacementJud
   const most = cloneNumber(clone, 'clone-max') ?? plan.on.length;
   const fewer =
     most < plan.on.length ? `. It had ${most} instances: name their nodes in \`on\`; the others refuse the group` : '';
+  if (part.runs === 'role' && !clone.promotable)
+    return placedDifferently(`\`drbd\` in ${plan.name}: Primary where the group runs; Pacemaker did not promote it`);
   if (part.runs === 'role')
     return [
       'differently',
@@ -113,11 +117,13 @@ function ofClone(clone: Clone, part: Part, plan: Plan | undefined): PlacementJud
       'not possible',
       `${plan.name} runs on all ${plan.on.length} nodes of \`on\`, not on any ${most}: list ${most} nodes there`,
     ];
-  return overUnless(`the group ${plan.name}, with everywhere: true`, [
+  const isUnique = isTrue(valueIn(clone.meta, 'globally-unique'));
+  const judgement = overUnless(`the group ${plan.name}, with everywhere: true`, [
     isTrue(valueIn(clone.meta, 'ordered')) && 'its instances start at the same time',
-    isTrue(valueIn(clone.meta, 'globally-unique')) && 'its instances have no numbers',
+    isUnique && 'its instances have no numbers',
     !clone.promotable && isTrue(valueIn(clone.meta, 'notify')) && 'its agent gets no notifications',
   ]);
+  return [...judgement, isUnique ? 'placement' : undefined];
 }
 
 /** Agents that derive a name from the resource id, each with the parameter that overrides it, if any. */

@@ -55,7 +55,11 @@ export class Parts {
   constructor(configuration: Configuration) {
     this.#configuration = configuration;
     this.optIn = isFalse(valueIn(configuration.properties, 'symmetric-cluster'));
-    this.#located = new Set(configuration.constraints.flatMap((one) => (one.kind === 'location' && one.role === undefined ? one.resource : [])));
+    this.#located = new Set(
+      configuration.constraints.flatMap((one) =>
+        one.kind === 'location' && one.role === undefined ? one.resource : [],
+      ),
+    );
     for (const resource of configuration.resources) this.#add(resource, {});
   }
 

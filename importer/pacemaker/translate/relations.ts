@@ -82,7 +82,10 @@ function ofOrderInside(
   { dependent, on, only, mixed }: OrderLink,
   { plan, other }: Ends,
 ): PlacementJudgement {
-  if (dependent === on) return on.runs === 'role' ? ['not needed', 'Holdfast starts and promotes it in this order'] : ['not possible', 'it orders a resource after itself: remove it'];
+  if (dependent === on)
+    return on.runs === 'role'
+      ? ['not needed', 'Holdfast starts and promotes it in this order']
+      : ['not possible', 'it orders a resource after itself: remove it'];
   if (mixed) return ['not possible', `both are in the group ${plan.name}, which starts and stops as a whole`];
   const isKept =
     plan === other ? plan.parts.indexOf(on) < plan.parts.indexOf(dependent) : !waitsFor(other, plan, 'start');

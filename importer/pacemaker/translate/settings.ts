@@ -30,7 +30,7 @@ const TOKENS: Judgement = ['differently', 'tokens have roles: `holdfast token cr
 const WEBHOOK: Judgement = ['differently', 'a webhook reports every event: `holdfast webhook add`'];
 
 const ifScore = (outcome: Judgement) => (value: string) =>
-  /^[+-]?(?:\d+|inf|infinity)$/i.test(value) ? outcome : undefined;
+  /^[+-]?(?:\d+(?:\.\d+)?|inf|infinity)$/i.test(value) ? outcome : undefined;
 const ifDuration = (outcome: Judgement) => (value: string) => (durationOf(value) === undefined ? undefined : outcome);
 
 const STICKINESS: Setting = (value) =>

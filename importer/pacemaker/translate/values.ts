@@ -26,7 +26,9 @@ export function durationOf(text: string | undefined): number | undefined {
     /^(\d+(?:\.\d+)?) ?(msec|ms|usec|us|sec|s|min|m|hr|h|)(?:onds?|utes?|ours?|s)?$/.exec(text.trim().toLowerCase()) ??
     [];
   if (amount !== undefined) return Math.round(Number(amount) * (UNIT_MS.get(unit) ?? 1_000));
-  const iso = /^P(?=.)(?:(\d+)W)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$/.exec(text.trim());
+  const iso = /^P(?=.)(?:(\d+)W)?(?:(\d+)D)?(?:(?:T|(?=\d+[HS]$))(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$/.exec(
+    text.trim(),
+  );
   if (iso === null) return undefined;
   return [604_800, 86_400, 3_600, 60, 1].reduce(
     (ms, seconds, index) => ms + Number(iso[index + 1] ?? 0) * seconds * 1_000,
