@@ -38,7 +38,8 @@ export function actionsWith(io: Io) {
       const command = words.pop() as Command;
       const options = command.optsWithGlobals<ConnectionOptions & { readonly json?: boolean }>();
       const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
-      await checkDirectory('--state-dir', options.stateDir);
+      // `join` creates the directory, and has its own error and exit code
+      if (command.name() !== 'join') await checkDirectory('--state-dir', options.stateDir);
       await checkDirectory('--data', options.data);
       refuseMisplacedSecrets(command, io.env);
       const clientFor = (connection: Connection) => {
