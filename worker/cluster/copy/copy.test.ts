@@ -89,6 +89,22 @@ test('a poll without changes reads no row', () => {
   assert.equal(asked, 0);
 });
 
+test('a page holds at most one huge revision, in a full copy and among changes', () => {
+  const source = clusterDatabase();
+  const current = new Standby();
+  current.follow(source);
+  for (let n = 1; n <= 12; n++)
+    source.sql.exec(
+      "INSERT INTO revision (revision, at, document, config) VALUES (?, 0, '', ?)",
+      n,
+      'x'.repeat(n <= 8 ? 1 : 1e6),
+    );
+  for (const standby of [current, new Standby()]) {
+    for (const page of standby.follow(source)) assert.ok(JSON.stringify(page).length < 2e6);
+    assert.deepEqual(contentOf(standby.database), contentOf(source));
+  }
+});
+
 test('a change between two pages reaches the copy', () => {
   const source = clusterDatabase();
   const standby = new Standby();

@@ -13,9 +13,11 @@ import { Waiters } from '../waiters.ts';
 const PAGE_CHARACTERS = 512 * 1024;
 /** Standbys that may wait for changes at once. */
 const MAX_WAITING = 8;
-/** Rows per read, and the assumed row size before the first read. A revision has up to a million characters. */
+/** Rows per read, and the assumed row size before the first read. */
 const BATCH = 64;
 const LONG_ROW = 64 * 1024;
+/** Read one row at a time: each has up to 2 MB, and Cloudflare limits the result of a call to 32 MiB. */
+const HUGE_ROWS = 'revision';
 /** The limit of tracked rows. A standby that lags further starts a full copy. */
 const MAX_CHANGED = 10_000;
 
@@ -135,7 +137,7 @@ export class CopySource implements Database {
     while (size < PAGE_CHARACTERS && (cursor.table !== undefined || cursor.n < this.#newest)) {
       const { table } = cursor;
       if (table !== undefined && table !== longest.table) longest = { table, size: LONG_ROW };
-      const limit = Math.min(BATCH, Math.ceil((PAGE_CHARACTERS - size) / longest.size));
+      const limit = Math.min(table === HUGE_ROWS ? 1 : BATCH, Math.ceil((PAGE_CHARACTERS - size) / longest.size));
       const read = table === undefined ? this.#changesAfter(cursor.n, keys) : this.#rowsAfter(cursor, keys, limit);
       cursor = read.cursor;
       changes.push(...read.changes);
@@ -188,9 +190,10 @@ export class CopySource implements Database {
   /** The next rows that have changed, as they are now. */
   #changesAfter(after: number, keys: ReadonlyMap<string, string>): Batch {
     const batch: Changed[] = [];
+    const isFull = () => batch.length === BATCH || batch.at(-1)?.table === HUGE_ROWS;
     for (const changed of this.#rows.values()) {
       if (changed.n > after) batch.push(changed);
-      if (batch.length === BATCH) break;
+      if (isFull()) break;
     }
     const changes = [...Map.groupBy(batch, ({ table }) => table)].map(([table, ones]) => {
       const column = keys.get(table) ?? '';
@@ -201,7 +204,7 @@ export class CopySource implements Database {
       const gone = wanted.filter((key) => !found.has(key));
       return changeOf(table, rows, gone);
     });
-    return { cursor: { n: batch.length < BATCH ? this.#newest : (batch.at(-1)?.n ?? this.#newest) }, changes };
+    return { cursor: { n: isFull() ? (batch.at(-1)?.n ?? this.#newest) : this.#newest }, changes };
   }
 }
 
