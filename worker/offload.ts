@@ -1,6 +1,6 @@
 /**
  * Runs CPU-heavy routes for the front Worker, which has only FREE_CPU_MS per request on Cloudflare's free plan. This
- * object stores nothing and renews no lease. One instance serves the few clusters that fit that plan.
+ * object stores nothing and renews no lease.
  */
 import { DurableObject } from 'cloudflare:workers';
 import { app } from './app.ts';

@@ -4,7 +4,13 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { VERSION } from '../../node-agent/version.ts';
-import { COPIED_PARTS, type CopiedPart, type CopyPage } from '../../schemas/api/copy.ts';
+import {
+  COPIED_PARTS,
+  type CopiedPart,
+  type CopyPage,
+  STANDBY_LIST_MS,
+  STANDBY_PAUSE_MS,
+} from '../../schemas/api/copy.ts';
 import { RELEASE_HEADER, releaseHeader } from '../../schemas/api/versions.ts';
 import { Client, Refused } from '../client/client.ts';
 import type { Connection } from '../client/context.ts';
@@ -20,10 +26,6 @@ export interface StandbyOptions {
   readonly signal: AbortSignal;
 }
 
-/** The poll interval of the cluster list. */
-const LIST_MS = 5_000;
-/** The pause between two polls of a cluster, which batches its changes. */
-const PAUSE_MS = 1_000;
 /** The retry delay. Its jitter grows with the number of clusters, to spread their retries. */
 const RETRY_MS = 2_000;
 const JITTER_PER_CLUSTER_MS = 20;
@@ -99,7 +101,9 @@ class Standby {
         following.push(followed.finally(first.resolve));
         await first.promise;
       }
-      await pause(names === undefined ? this.#retryDelayMs('') : LIST_MS, undefined, { signal: this.#options.signal });
+      await pause(names === undefined ? this.#retryDelayMs('') : STANDBY_LIST_MS, undefined, {
+        signal: this.#options.signal,
+      });
     }
   }
 
@@ -151,7 +155,7 @@ class Standby {
         for (const part of COPIED_PARTS) after[part] = isWritten ? (read[part].at(-1)?.next ?? after[part]) : null;
       begun();
       const failedMs = read === undefined ? this.#retryDelayMs(cluster) : REFUSED_MS;
-      await pause(isWritten ? PAUSE_MS : failedMs, undefined, { signal: this.#options.signal });
+      await pause(isWritten ? STANDBY_PAUSE_MS : failedMs, undefined, { signal: this.#options.signal });
     }
   }
 

@@ -4,14 +4,13 @@ import { ESTIMATES, OBJECT_GB, planNamed } from '../../schemas/cloudflare.ts';
 import { clusterOf, type RequestContext } from './context.ts';
 import { wantsStream } from './event-stream.ts';
 
-const OBJECT_NAME = 'offload';
-
 /** @returns undefined if the front Worker handles the request itself. */
 export async function offload(c: RequestContext, route: Route): Promise<Response | undefined> {
   const { OFFLOAD, CLOUDFLARE_PLAN } = c.env;
   if (OFFLOAD === undefined || planNamed(CLOUDFLARE_PLAN ?? '') === 'paid' || !isHeavy(c, route)) return undefined;
   const startedAt = Date.now();
-  const forwarded = OFFLOAD.getByName(OBJECT_NAME).fetch(c.req.raw);
+  // one object per data centre: Cloudflare places a restored or adopted cluster near the object that first calls it
+  const forwarded = OFFLOAD.getByName(String(c.req.raw.cf?.colo)).fetch(c.req.raw);
   const metered = forwarded.then(({ status }) => (status === 401 ? undefined : meter(c, Date.now() - startedAt)));
   // a request that names no existing cluster has no meter
   c.executionCtx.waitUntil(metered.catch(() => undefined));
