@@ -93,29 +93,35 @@ export async function serveWithOutages(): Promise<Server & { away(ms: number): P
   return { origin: server.origin, token: server.token, away, close: () => server.close() };
 }
 
-/** The objects of bench/worker/, started as the coordinator's workerd is. */
-export async function serveBare(): Promise<Server> {
+/** A Worker of bench/worker/, started as the coordinator's workerd is. */
+export async function serveBare(
+  name = 'bare',
+  args: readonly string[] = [],
+  env = process.env,
+): Promise<Server & { child: ChildProcess }> {
   const dir = await workingDirectory();
   await mkdir(join(dir, 'objects'));
-  await copyFile(join(repoRoot, 'bench/worker/bare.capnp'), join(dir, 'bare.capnp'));
+  await copyFile(join(repoRoot, `bench/worker/${name}.capnp`), join(dir, 'config.capnp'));
   await build({
     ...WORKER_BUNDLE,
-    entryPoints: [join(repoRoot, 'bench/worker/bare.ts')],
-    outfile: join(dir, 'bare.js'),
+    entryPoints: [join(repoRoot, `bench/worker/${name}.ts`)],
+    outfile: join(dir, `${name}.js`),
     minify: true,
   });
   const workerd = [
     join(repoRoot, 'dist/coordinator/workerd'),
     'serve',
-    join(dir, 'bare.capnp'),
+    join(dir, 'config.capnp'),
     '--socket-addr=http=127.0.0.1:0',
     `--directory-path=objects=${join(dir, 'objects')}`,
     '--control-fd=3',
+    ...args,
   ];
   const child = spawn('setpriv', [...dieWithParent, ...workerd], {
     stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
+    env,
   });
   const control = child.stdio[3];
   const server = await serverOf(child, control as Readable, /"port":\s*(\d+)/, dir);
-  return { ...server, token: '' };
+  return { ...server, token: '', child };
 }
