@@ -122,7 +122,7 @@ function ofOrder(
   return undefined;
 }
 
-function ofMerged({ parts }: Cluster, { dependent, on, constraint }: ColocationLink, plan: Plan): string | undefined {
+function ofMerged(cluster: Cluster, { dependent, on, constraint }: ColocationLink, plan: Plan): string | undefined {
   if (
     (on.runs === 'role' && constraint?.withRole !== 'Promoted') ||
     (dependent.runs === 'role' && constraint?.role !== 'Promoted')
@@ -133,7 +133,10 @@ function ofMerged({ parts }: Cluster, { dependent, on, constraint }: ColocationL
   if (!hasScores(plan)) return undefined;
   if (dependent.wrapper !== undefined || (on.wrapper !== undefined && on.runs !== 'role'))
     return `the locations and stickiness of the clone now count in full for ${plan.head.name}`;
-  if (parts.optIn)
+  const hasOtherScores = plan.named.size > 1 || stickinessOf(cluster, plan.parts) > 0;
+  if (on.runs === 'role' && plan.named.has(outermostOf(on).id) && hasOtherScores)
+    return 'the clone’s locations now weigh as much as the scores of its dependents, which Pacemaker can count twice';
+  if (cluster.parts.optIn)
     return `${plan.head.name} uses only nodes that all its resources may use; Pacemaker ran some of them alone`;
   return undefined;
 }
