@@ -8,7 +8,7 @@ import { type Cluster, isDropped, type Plan, type Plans } from './cluster.ts';
 import { stickinessOf } from './grouping.ts';
 import { type ColocationLink, type Link, type OrderLink, statementOf } from './links.ts';
 import { isPromotableInstance, type Part } from './parts.ts';
-import { failbackReason } from './placement.ts';
+import { failbackReason, leadOf } from './placement.ts';
 
 const usableNodes = ({ on }: Plan) => on.filter(({ state }) => state !== 'standby');
 const outermostOf = ({ primitive, group, wrapper }: Part) => wrapper ?? group ?? primitive;
@@ -25,6 +25,10 @@ export function differencesOfPlan(cluster: Cluster, plan: Plan, all: readonly Pl
   const failback = failbackReason(cluster, plan, all);
   if (failback !== undefined)
     differs(`failback: ${FAILBACK}, because of ${failback}; Pacemaker failed back at once`, false);
+  const usable = usableNodes(plan);
+  const failsBackNow = leadOf(plan, usable) > stickinessOf(cluster, plan.parts);
+  if (plan.isFree && usable.length > 1 && usable.length < plan.on.length && failsBackNow !== (failback !== undefined))
+    differs('`failback` follows the scores of the two best nodes; with a node in standby, Pacemaker decides otherwise');
   const hasTie = new Set(plan.on.map((node) => plan.scores.get(node) ?? 0)).size < plan.on.length;
   const loadsUnevenly = (other: Plan) =>
     other.isFree || (other.everywhere && !other.stopped && other.on.length < cluster.nodes.length);

@@ -35,7 +35,7 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
       parts.flatMap((part) => writtenOf(cluster, part) ?? []),
     ),
     withDrbd: ownDrbd.size > 0,
-    wasFenced: wasFenced(cluster),
+    wasFenced: wasFenced(cluster.configuration, cluster.parts),
   });
   const failback = failbackReason(cluster, plan, all);
   const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;

@@ -61,7 +61,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
       ...differencesOfLinks(cluster, plans, links),
       ...parts.all.filter((part) => !plans.has(part)).flatMap((part) => ofStatement(cluster, plans, part)),
       ...configuration.resources.flatMap(ofEmptyOrBundle),
-      ...ofCluster(cluster),
+      ...ofCluster(configuration, parts),
       ...ofFailures(cluster, all),
     ]),
   };

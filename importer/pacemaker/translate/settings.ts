@@ -12,8 +12,7 @@ import {
   type Settings,
 } from '../../settings.ts';
 import { type Configuration, type Other, type Pair, type Pairs, parseScore, type Resource } from '../model.ts';
-import type { Cluster } from './cluster.ts';
-import { metaAmongParams } from './parts.ts';
+import { metaAmongParams, type Parts } from './parts.ts';
 import { choosesResources, durationOf, hasDate, judged, valueIn } from './values.ts';
 
 const LEASES: Judgement = ['not needed', 'leases expire; groups that may write shared data get `fence: watchdog`'];
@@ -260,7 +259,7 @@ export function ofUtilization(pairs: Pairs, { properties }: Configuration, count
   );
 }
 
-export function ofCluster({ configuration, parts }: Cluster): Finding[] {
+export function ofCluster(configuration: Configuration, parts: Parts): Finding[] {
   const usesCapacity = parts.all.some(({ primitive }) => primitive.utilization.length > 0);
   const { properties, resourceDefaults, operationDefaults, others, nodes } = configuration;
   return [
