@@ -239,7 +239,7 @@ export function ofMeta(resource: Resource): Finding[] {
 }
 
 /** True if the configuration shows stonith or sbd, and does not disable it. */
-export function wasFenced({ configuration: { properties, others, mayBeFenced }, parts }: Cluster): boolean {
+export function wasFenced({ properties, others, mayBeFenced }: Configuration, parts: Parts): boolean {
   const enabled = valueIn(properties, 'fencing-enabled') ?? valueIn(properties, 'stonith-enabled');
   const hasSbd =
     others.some(({ kind }) => kind === 'sbd') ||
