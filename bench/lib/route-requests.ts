@@ -14,6 +14,8 @@ export interface ClusterSize {
 
 type Step = readonly [string, () => Promise<{ readonly status: number }>];
 
+/** The polls of an idle stream that runs for its full 15 minutes. */
+const IDLE_STREAM_POLLS = 36;
 const REASON = { reason: 'kernel update' };
 const BODIES: Partial<Record<RouteId, unknown>> = {
   pauseGroup: REASON,
@@ -70,6 +72,7 @@ export async function* requestsOfEveryRoute(
 
   const document = documentOf(size);
   yield call('health');
+  yield call('listClusters');
   yield call('createCluster', { name: 'shop' });
   yield call('applyConfiguration', document);
   yield call('createJoinToken');
@@ -125,8 +128,11 @@ export async function* requestsOfEveryRoute(
 async function followToEnd({ origin, token }: Server, unmeasured: Server): Promise<Response> {
   const headers = { authorization: `Bearer ${token}`, accept: 'text/event-stream' };
   const response = await fetch(`${origin}/v1/clusters/shop/events`, { headers });
-  for await (const _ of response.body ?? [])
+  let polls = 0;
+  for await (const _ of response.body ?? []) {
+    if (++polls > IDLE_STREAM_POLLS) break;
     await request(unmeasured, 'POST', '/v1/clusters/shop/groups/g2/pause', REASON);
+  }
   return response;
 }
 

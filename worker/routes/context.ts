@@ -3,6 +3,7 @@ import type * as z from 'zod';
 import type { AccessToken } from '../../schemas/api/access.ts';
 import type { PathParameter, QueryOf, ResponseOf, Route } from '../../schemas/api/route.ts';
 import type { RouteId, Routes } from '../../schemas/api/routes.ts';
+import { planNamed } from '../../schemas/cloudflare.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import type { Cluster, Result } from '../cluster/index.ts';
 import type { Env } from '../env.ts';
@@ -85,3 +86,7 @@ export function originOf(c: RequestContext): string {
   if (c.req.header('x-forwarded-proto') === 'https') url.protocol = 'https:';
   return url.origin;
 }
+
+/** True on Cloudflare, unless the paid plan is configured. */
+export const isFreePlan = ({ env }: RequestContext) =>
+  env.OFFLOAD !== undefined && planNamed(env.CLOUDFLARE_PLAN ?? '') !== 'paid';

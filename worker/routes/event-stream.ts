@@ -5,16 +5,16 @@ import type { ClusterEvent } from '../../schemas/events.ts';
 import { LONG_POLL_MS, MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { type Cluster, refuse } from '../cluster/index.ts';
 import { revocableId } from './authorise.ts';
-import type { RequestContext } from './context.ts';
+import { isFreePlan, type RequestContext } from './context.ts';
 import { ProblemException, unwrap } from './problem.ts';
 
 /** A stream ends after this time and the client reconnects. */
 const MAX_STREAM_MS = 15 * 60_000;
 /**
- * On Cloudflare it also ends after this many polls or one page of events. A stream is a single invocation, for which the
- * free plan allows 10 ms of CPU time and 50 subrequests.
+ * On Cloudflare's free plan it also ends after this many polls or one page of events. A stream is a single request, so
+ * all its polls together must fit FREE_CPU_MS (`npm run bench:routes`).
  */
-const MAX_CLOUDFLARE_POLLS = 16;
+const MAX_FREE_PLAN_POLLS = 3;
 /** Pause after a wait that ended early and without events, because another request replaced it. */
 const PAUSE_MS = 1_000;
 
@@ -45,7 +45,7 @@ export async function eventStream(
   known ??= unwrap(await cluster.events(null, 1, 0)).at(-1)?.seq ?? 0;
   const endsAt = Date.now() + MAX_STREAM_MS;
   let [polls, sent] = [0, 0];
-  const isSpent = () => c.env.DATA === undefined && (polls >= MAX_CLOUDFLARE_POLLS || sent >= MAX_EVENTS_PER_PAGE);
+  const isSpent = () => isFreePlan(c) && (polls >= MAX_FREE_PLAN_POLLS || sent >= MAX_EVENTS_PER_PAGE);
   return streamSSE(c, async (stream) => {
     // An id without data is no event, but sets Last-Event-ID: a client that reconnects before any event misses none.
     await stream.write(`: events follow\nid: ${known}\n\n`);

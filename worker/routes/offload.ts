@@ -1,13 +1,13 @@
 /** On Cloudflare's free plan, forwards CPU-heavy routes to the Offload object (worker/offload.ts), unread. */
 import type { Route } from '../../schemas/api/route.ts';
-import { ESTIMATES, OBJECT_GB, planNamed } from '../../schemas/cloudflare.ts';
-import { clusterOf, type RequestContext } from './context.ts';
+import { ESTIMATES, OBJECT_GB } from '../../schemas/cloudflare.ts';
+import { clusterOf, isFreePlan, type RequestContext } from './context.ts';
 import { wantsStream } from './event-stream.ts';
 
 /** @returns undefined if the front Worker handles the request itself. */
 export async function offload(c: RequestContext, route: Route): Promise<Response | undefined> {
-  const { OFFLOAD, CLOUDFLARE_PLAN } = c.env;
-  if (OFFLOAD === undefined || planNamed(CLOUDFLARE_PLAN ?? '') === 'paid' || !isHeavy(c, route)) return undefined;
+  const { OFFLOAD } = c.env;
+  if (OFFLOAD === undefined || !isFreePlan(c) || !isHeavy(c, route)) return undefined;
   const startedAt = Date.now();
   // one object per data centre: Cloudflare places a restored or adopted cluster near the object that first calls it
   const forwarded = OFFLOAD.getByName(String(c.req.raw.cf?.colo)).fetch(c.req.raw);

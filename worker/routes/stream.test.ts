@@ -7,7 +7,10 @@ import { documentOf, PATIENT_MS, startCoordinator } from '../../test/coordinator
 import { Receiver } from '../../test/coordinator/receiver.ts';
 
 const shop = '/v1/clusters/shop';
-const [coordinator, receiver] = await Promise.all([startCoordinator({ PRIVATE_RECEIVERS: '1' }), Receiver.start()]);
+const [coordinator, receiver] = await Promise.all([
+  startCoordinator({ CLOUDFLARE_PLAN: 'free', PRIVATE_RECEIVERS: '1' }),
+  Receiver.start(),
+]);
 after(() => Promise.all([coordinator.close(), receiver.close()]));
 await coordinator.createCluster('shop', documentOf('shop', ['alice', 'bob']));
 
@@ -82,7 +85,7 @@ describe('the stream of events', () => {
     );
   });
 
-  test('on Cloudflare it ends before the subrequest limit, and starts with the id from which to resume', async () => {
+  test('on the free plan it ends after a few polls, and starts with the id from which to resume', async () => {
     const { next } = (await coordinator.admin('GET', `${shop}/events`)).body;
     const response = await fetch(`${coordinator.origin}${shop}/events`, {
       headers: { authorization: 'Bearer an-administrator-of-tests', accept: 'text/event-stream' },
@@ -90,7 +93,7 @@ describe('the stream of events', () => {
     let [text, polls] = ['', 0];
     for await (const chunk of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
       text += chunk;
-      ok(++polls < 40, 'the stream has not ended');
+      ok(++polls < 10, 'the stream has not ended');
       await pause(polls);
     }
     const ids = [...text.matchAll(/^id: (\d+)$/gm)].map(([, id]) => Number(id));

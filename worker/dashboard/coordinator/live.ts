@@ -130,14 +130,18 @@ function pollInterval(shown: View | undefined, quietMs: number): number {
 /** Calls `wake` for every event, and reconnects when the stream ends. */
 async function listen(cluster: string, end: AbortSignal, wake: () => void): Promise<void> {
   let failingSince: number | undefined;
+  let newestId: string | undefined;
   while (!end.aborted) {
     try {
       const response = await send(cluster, '/events', { headers: { accept: 'text/event-stream' }, signal: end });
       failingSince = undefined;
       const text = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-      for (let part = await text?.read(); part?.done === false; part = await text?.read())
+      for (let part = await text?.read(); part?.done === false; part = await text?.read()) {
         // A stream also begins with an id, which covers the events since the previous stream. Comments have none.
-        if (/^id:/m.test(part.value)) wake();
+        const id = part.value.match(/^id:.*/gm)?.at(-1) ?? newestId;
+        if (id !== newestId) wake();
+        newestId = id;
+      }
       // The token may have been revoked.
       wake();
     } catch {
