@@ -21,7 +21,7 @@ const POSITIONAL = ['--clone', '--master'];
 /** For each flag, the commands with which the import understands it. */
 const FLAGS = keywordMap({
   'f force yes wait debug request-timeout skip-offline': /./,
-  'group disabled no-default-ops clone': / create$/,
+  'group disabled no-default-ops clone future': / create$/,
   'agent-validation': / (?:create|update)$/,
   'before after': / (?:create|group add|tag update)$/,
   'master promoted': / (?:create|move|move-with-constraint|ban)$/,

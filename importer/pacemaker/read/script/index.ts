@@ -21,6 +21,8 @@ import { type Expanded, rejectUnknown, unknownValue, type Value, Variables } fro
 const DECLARING = wordSet('export local readonly declare typeset');
 /** Builtins that give the variables among their arguments an unknown value. */
 const READING = wordSet('read let getopts mapfile readarray');
+/** The inside of `$((i++))` or `$((i += 1))`. */
+const ARITHMETIC_ASSIGNMENT = /^\(.*(?:\+\+|--|=)/;
 const CIB_VARIABLE = /^CIB_(?:file|shadow)=/;
 
 function uncertain(
@@ -48,14 +50,18 @@ class Script {
   readonly #session: Session;
   readonly #variables: Variables;
   readonly #listing: Crmsh;
-  readonly #functions = new Map<string, { readonly block: Block; readonly condition: Cause | undefined }>();
+  #functions = new Map<string, { readonly block: Block; readonly condition: Cause | undefined }>();
   readonly #uncalled = new Set<Block>();
   readonly #running = new Set<Block>();
   readonly #scopes: Scope[] = [];
+  /** Variables whose attributes, such as `declare -i`, change the values that they are given. */
+  readonly #converting = new Set<string>();
+  /** True in commands that run only after a change has failed. */
+  #handlesError = false;
 
   constructor(session: Session) {
     this.#session = session;
-    this.#variables = new Variables(session.statements);
+    this.#variables = new Variables(session);
     this.#listing = new Crmsh(session);
   }
 
@@ -78,7 +84,11 @@ class Script {
   }
 
   #subshell(at: Span, run: () => void): void {
+    const outer = this.#functions;
+    this.#session.statements.spend(outer.size * 5, at);
+    this.#functions = new Map(outer);
     this.#variables.isolated(at, () => this.#within('shell', run));
+    this.#functions = outer;
   }
 
   /** @param outer why the items may not have run. */
@@ -89,9 +99,12 @@ class Script {
     };
     let chain: Cause | undefined;
     let wasAction = false;
+    let followsAction = false;
+    const inHandler = this.#handlesError;
     for (const [index, item] of items.entries()) {
       this.#session.statements.spend(OBJECT_STEPS * (1 + costOf(item)), item.at);
       if (item.kind === 'operator') {
+        followsAction = wasAction && chain === undefined;
         if (item.text === '||' || (item.text === '&&' && !wasAction)) chain ??= uncertain(item.at, item.text);
         continue;
       }
@@ -99,23 +112,28 @@ class Script {
       if (before === ';' || before === '&') chain = undefined;
       const condition = this.#scopes.find(({ left }) => left !== undefined)?.left ?? outer ?? chain;
       this.#session.changes.uncertainty = condition;
+      this.#handlesError = inHandler || (before === '||' && followsAction);
       const run = () => {
         if (item.kind === 'block') this.#block(item, condition);
         else if (item.kind !== 'shell') runCrmsh(this.#session, this.#listing, item);
         wasAction =
           item.kind === 'shell' &&
-          this.#command(withPipedInput(item, items[index - 2], before, after), condition, before, wasAction);
+          this.#command(withPipedInput(item, items[index - 2], before, after), condition, before);
       };
       if (before === '|' || after === '|' || after === '&') this.#subshell(item.at, run);
       else run();
     }
+    this.#handlesError = inHandler;
   }
 
   #block(block: Block, condition: Cause | undefined): void {
     const { keyword, head, body, at } = block;
     const conditional = condition ?? uncertain(at, keyword);
     if (keyword === 'function') {
-      this.#functions.set(head[0]?.text ?? '', { block, condition });
+      const name = head[0]?.text ?? '';
+      if (condition !== undefined && (this.#functions.has(name) || CLUSTER_TOOL.test(`${name} `)))
+        this.#session.statements.reject(condition, at);
+      this.#functions.set(name, { block, condition });
       this.#uncalled.add(block);
     } else if (keyword === '{') this.#run(body, condition);
     else if (keyword.endsWith('('))
@@ -131,7 +149,7 @@ class Script {
       isList && condition === undefined && list.every(({ text, unknown }) => !unknown && !/[*?[]/.test(text));
     if (name?.text === 'let') this.#forget(head, at);
     for (const value of isKnown ? texts(list) : [conditional]) {
-      this.#variables.set(name?.text ?? '', value);
+      this.#variables.set(name?.text ?? '', this.#scopes.at(-1)?.left ?? value);
       this.#run(body, isKnown ? undefined : conditional);
     }
   }
@@ -146,7 +164,12 @@ class Script {
       return;
     }
     const outer = this.#variables.positional;
-    this.#variables.positional = words;
+    // An unknown argument may be several words or none, which moves the later ones.
+    let unknown: Cause | undefined;
+    this.#variables.positional = words?.map((word) => {
+      unknown ??= word.unknown;
+      return { ...word, unknown };
+    });
     this.#running.add(block);
     this.#within('function', () => this.#run(block.body, condition));
     this.#running.delete(block);
@@ -166,11 +189,12 @@ class Script {
   }
 
   /** @returns true if the command is run for its effect, and false if it may be a test. */
-  #command(step: ShellStep, condition: Cause | undefined, operator: string, followsAction: boolean): boolean {
+  #command(step: ShellStep, condition: Cause | undefined, operator: string): boolean {
     const { statements, changes } = this.#session;
     const { at } = step;
     for (const text of step.substitutions)
       this.#embedded(text, at, condition ?? uncertain(at, '$(…)', 'the import does not run the commands inside it'));
+    for (const text of step.substitutions) if (ARITHMETIC_ASSIGNMENT.test(text)) this.#forget([{ text, at }], at);
     const isNegated = step.words[0]?.text === '!';
     const written = step.words.slice(Number(isNegated));
     if (written.every(isAssignment) || DECLARING.has(written[0]?.text ?? '')) {
@@ -200,13 +224,7 @@ class Script {
     }
     this.#builtin(name, words, at, condition);
     if (!step.isPrompted)
-      this.#jump(
-        wrappers.includes('exec') ? 'exec' : name === 'exec' ? '' : name,
-        words,
-        at,
-        condition,
-        operator === '||' && followsAction,
-      );
+      this.#jump(wrappers.includes('exec') ? 'exec' : name === 'exec' ? '' : name, words, at, condition);
     const inherited = this.#variables.get('CIB_file') || this.#variables.get('CIB_shadow') || undefined;
     changes.target =
       texts(environment)
@@ -222,10 +240,16 @@ class Script {
     const variables = this.#variables;
     if (READING.has(name)) this.#forget(name === 'let' ? words : words.filter(({ text }) => /^\w+$/.test(text)), at);
     else if (name === 'printf' && words[0]?.text === '-v') this.#forget(words.slice(1, 2), at);
-    else if (name === 'unset') for (const { text } of words) variables.set(text, condition);
+    else if (name === 'unset')
+      for (const { text } of words) {
+        variables.set(text, condition);
+        const defined = this.#functions.get(text);
+        if (defined !== undefined) this.#functions.set(text, { ...defined, condition: uncertain(at, name) });
+      }
     else if (name === 'shift')
       variables.positional = condition === undefined && words.length === 0 ? variables.positional?.slice(1) : undefined;
-    else if (name === 'set' && !/^[-+]\w/.test(words[0]?.text ?? '')) variables.positional = undefined;
+    else if (name === 'set' && (!/^[-+]\w/.test(words[0]?.text ?? '') || texts(words).includes('--')))
+      variables.positional = undefined;
   }
 
   #forget(words: readonly Word[], at: Span): void {
@@ -233,15 +257,15 @@ class Script {
       this.#variables.set(name, unknownValue(name, `line ${at.line} reads or computes its value`));
   }
 
-  /** @param handlesError true if the command runs only after a change has failed. */
-  #jump(name: string, [status]: readonly Word[], at: Span, condition: Cause | undefined, handlesError: boolean): void {
+  #jump(name: string, [status]: readonly Word[], at: Span, condition: Cause | undefined): void {
     const kind = JUMPS.get(name);
-    if (kind === undefined || handlesError) return;
+    // A loop that carries on after a failure expects some iterations to fail.
+    if (kind === undefined || (this.#handlesError && kind !== 'loop')) return;
     const scope = this.#scopes.findLast((one) => one.kind === kind || one.kind === 'shell');
     if (scope === undefined || scope.left !== undefined) return;
     // The script has built the cluster, so it did not fail, and did not end before its first change.
     const isGuard = /^[1-9]/.test(status?.text ?? '') || this.#session.changes.isEmpty;
-    if (name === 'exit' && condition !== undefined && isGuard)
+    if (name === 'exit' && condition !== undefined && isGuard && scope === this.#scopes[0])
       this.#session.statements.note(at, name, 'differently', 'the import assumes that the script did not exit here');
     else {
       const isMultilevel = kind === 'loop' && status !== undefined;
@@ -258,16 +282,25 @@ class Script {
       ? this.#scopes.findLast(({ kind }) => kind === 'function')
       : undefined;
     const hasAttributes = words.some(({ text }) => /^-(?![rx]+$)/.test(text));
-    for (const word of words.slice(Number(DECLARING.has(declaration)))) {
+    // A declaration expands all its arguments before it assigns the first.
+    const given: readonly Expanded[] = DECLARING.has(declaration) ? variables.expand(words.slice(1), false) : words;
+    for (const word of given) {
       const [{ text, unknown } = { text: '' }] = variables.expand([word], false);
       const [, name = '', operator = '', value = ''] = /^(\w*)([^=]*=)?(.*)$/s.exec(text) ?? [];
-      if (scope?.shadowed.has(name) === false) scope.shadowed.set(name, variables.get(name));
-      if (name === '' || (operator === '' && scope === undefined)) continue;
+      const isNewLocal = scope?.shadowed.has(name) === false;
+      if (hasAttributes) this.#converting.add(name);
+      if (isNewLocal) scope.shadowed.set(name, variables.get(name));
+      if (name === '' || (operator === '' && !isNewLocal)) continue;
       if (name === 'IFS')
         statements.unsupported(at, name, 'the import splits values only at white space: write them out');
       const earlier = operator === '+=' ? (variables.get(name) ?? '') : '';
       if (condition !== undefined) variables.set(name, unknownValue(name, `line ${at.line} sets it under a condition`));
-      else if (unknown !== undefined || hasAttributes || operator.length > 2 || typeof earlier !== 'string')
+      else if (
+        unknown !== undefined ||
+        this.#converting.has(name) ||
+        operator.length > 2 ||
+        typeof earlier !== 'string'
+      )
         variables.set(name, unknownValue(name, `the value that line ${at.line} gives it is unknown`));
       else variables.set(name, earlier + value);
     }

@@ -24,6 +24,19 @@ test('a change that may not have reached the cluster is not applied, and has one
     'for ((i=0; i<$1; i++)); do %; done',
     'for x in 1; do [ -f x ] && continue; %; done',
     'for x in 1; do for y in 1; do break 2; done; %; done',
+    'for x in 1; do [ -f x ] && echo || continue; %; done',
+    'for x in 1; do cd $x || continue; %; done',
+    'for R in b a; do break; done\npcs resource delete $R',
+    '[ -f x ] && echo || exit 0\n%',
+    '( [ -f x ] || exit 1; % )',
+    'f() { :; }\n( f() { %; } )\nf',
+    'f() { %; }\nunset -f f\nf',
+    'if [ -f x ]; then pcs() { :; }; fi\n%',
+    'f() { pcs resource delete $2; }\nf $OPTIONS a',
+    'f() { set -e -- b; pcs resource delete $1; }\nf a',
+    'R=a\necho $((R++))\npcs resource delete $R',
+    'declare -u R\nR=a\npcs resource delete $R',
+    `[ -f x ] && : \${R:=a}\npcs resource delete $R`,
     'f() { %; }',
     'function f\n{\n%\n}',
     'f () ( % )',
@@ -92,6 +105,10 @@ test('a change that provably ran is applied', () => {
     'cd /root && % || exit',
     '{ %; } > log',
     '( % )',
+    'die() { exit; }\npcs resource enable a || die\n%',
+    'f() { pcs resource enable a || { echo; return 1; }; %; }\nf',
+    'f() { (shift); pcs resource delete $1; }\nf a b',
+    'Q=a\nf() { local Q=b R=$Q; local R; pcs resource delete $R; }\nf',
     '% | tee log',
     'sudo -u root timeout 5 %',
     'ssh -q root@alice %',
@@ -118,6 +135,10 @@ test('a change that provably ran is applied', () => {
 test('a command that is only an argument or text is not run', () => {
   for (const text of ['sudo echo %', 'command -v pcs', ": <<'END'\n%\nEND", 'pcs() { :; }\n%'].map(script))
     deepEqual([facts(text), refused(text)], [['lsb:a a'], []], text);
+});
+
+test('pcs 0.11 takes the keyword `group` with --future', () => {
+  deepEqual(refused(script('pcs resource create b lsb:b group g --future')), []);
 });
 
 test('a push over later changes, and parameters after a lost backslash, are not possible', () => {

@@ -1,5 +1,7 @@
 /** Shell variables. Only values that the script itself assigns are known. */
 import type { Span, Word } from '../../../source.ts';
+import type { Changes } from '../changes.ts';
+import type { Session } from '../command.ts';
 import { OBJECT_STEPS } from '../limits.ts';
 import { type Cause, type Statements, USE_THE_CIB } from '../statements.ts';
 import { QUOTED, UNQUOTED } from './lexer.ts';
@@ -47,8 +49,10 @@ export class Variables {
   #values = new Map<string, Value | undefined>();
   readonly #defaulted = new Set<string>();
   readonly #statements: Statements;
+  readonly #changes: Changes;
 
-  constructor(statements: Statements) {
+  constructor({ statements, changes }: Session) {
+    this.#changes = changes;
     this.#statements = statements;
   }
 
@@ -63,10 +67,12 @@ export class Variables {
   /** Runs a subshell, whose assignments end with it. */
   isolated<Result>(at: Span, run: () => Result): Result {
     const outer = this.#values;
+    const { positional } = this;
     this.#statements.spend(outer.size * 5, at);
     this.#values = new Map(outer);
     const result = run();
     this.#values = outer;
+    this.positional = positional;
     return result;
   }
 
@@ -123,7 +129,7 @@ export class Variables {
         'its default is imported: check that the environment did not set it',
       );
     this.#defaulted.add(plain);
-    if (operator === '=') this.set(plain, fallback);
+    if (operator === '=') this.set(plain, this.#changes.uncertainty ?? fallback);
     return fallback;
   }
 }
