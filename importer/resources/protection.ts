@@ -11,7 +11,7 @@ const UNIT_HOLDS_STORAGE =
   /^(?:target|rtslib-fb-targetctl|iscsi-?target|(?:open-)?iscsid?|scst|nvmet|rbdmap|autofs|nfs|nfsserver|libvirtd?|xendomains|zfs|lvm2|docker|podman|containerd?|lxc|lxd|systemd-nspawn)(?:$|[-@])/;
 
 export interface Surroundings {
-  /** The resources of other groups that this group runs with or after. */
+  /** The resources of other groups that this group may use. */
   readonly dependencies?: readonly WrittenResource[];
   /** The group is colocated with a group that has a DRBD resource. */
   readonly withDrbd?: boolean;
@@ -70,6 +70,12 @@ export function protection(
 
   const share = dependencies.find(mountsShare);
   const writer = resources.find(({ written }) => mayWriteSharedData(written, hasDrbd && share === undefined));
+  const service = resources.find(({ written }) => mayWriteSharedData(written, false));
+  if (wasFenced && writer === undefined && service !== undefined) {
+    const what =
+      'DRBD’s fencing takes the place of stonith, but protects only the data on DRBD: add `fence: watchdog` if the group also writes to shared storage, such as NFS';
+    findings.push({ at: service.at, old: service.old[0] ?? 'resource', verdict: 'differently', what });
+  }
   if (writer === undefined || (!wasFenced && share === undefined)) return { resources, findings };
   const fenceReason = share === undefined ? 'it takes the place of stonith' : `several nodes mount ${deviceOf(share)}`;
   const what = `fence: watchdog, because ${fenceReason}: a hung node resets itself. Remove it only if the group writes no data that another node reaches`;

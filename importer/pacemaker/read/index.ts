@@ -70,7 +70,7 @@ export function readPacemaker(sources: readonly Source[], hasGivenNodes = false)
   };
 }
 
-const FENCING = /\bstonith[ :"]|\bsbd\b|(?:stonith|fencing)-enabled="?true/;
+const FENCING = /\bstonith[ :"]|\bsbd\b|cluster[ -]init|(?:stonith|fencing)-enabled=["']?(?:[ty1$]|on)/i;
 
 function hasUnreadFencing({ findings }: Statements, { name, text }: Source): boolean {
   // For each line, how many lines up to it mention fencing.

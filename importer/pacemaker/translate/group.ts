@@ -30,12 +30,15 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
   // A group that no node may run gets no `on`, so every node may run it once it is started.
   const nodes = plan.everywhere ? 1 : plan.on.length || cluster.nodes.length;
+  const isFenced = wasFenced(cluster.configuration, cluster.parts);
+  // A service can write to a cloned mount without a constraint, and stonith covered that too.
+  const clones = isFenced ? all.filter(({ everywhere }) => everywhere) : [];
   const guarded = protection(completed.resources, nodes, {
-    dependencies: [...dependenciesOf(plan)].flatMap(({ parts }) =>
+    dependencies: [...dependenciesOf(plan), ...clones].flatMap(({ parts }) =>
       parts.flatMap((part) => writtenOf(cluster, part) ?? []),
     ),
     withDrbd: ownDrbd.size > 0,
-    wasFenced: wasFenced(cluster.configuration, cluster.parts),
+    wasFenced: isFenced,
   });
   const failback = failbackReason(cluster, plan, all);
   const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;

@@ -151,6 +151,21 @@ test('a logical unit keeps its serial number under its new id, and the report sa
   match(verdictOn('id LUN1'), /stop it in Pacemaker before/);
 });
 
+test('DRBD replaces stonith with a warning, and not beside a cloned NFS mount', () => {
+  const text = `${units('db')}
+primitive s stonith:fence_ipmilan
+primitive d ocf:linbit:drbd params drbd_resource=r0
+ms replicas d
+colocation c inf: db replicas:Master`;
+  const outcomeOf = (more: string) => {
+    const { config, findings } = imported(`${text}\n${more}`);
+    return [config.groups.db.fence, findings.some(({ what }) => what.includes('only the data on DRBD'))];
+  };
+  deepEqual(outcomeOf(''), ['guard', true]);
+  const share = 'primitive fs Filesystem params device=nas:/data directory=/srv fstype=nfs\nclone shares fs';
+  deepEqual(outcomeOf(share), ['watchdog', false]);
+});
+
 test('a service keeps a protection under stonith or sbd, and on a cloned NFS mount', () => {
   const share = 'primitive fs Filesystem params device=nas:/data directory=/srv fstype=nfs\nclone shares fs';
   const device = 'primitive s stonith:fence_ipmilan';
@@ -158,6 +173,12 @@ test('a service keeps a protection under stonith or sbd, and on a cloned NFS mou
     ['', 'guard'],
     [`${device}\nproperty stonith-enabled=false`, 'guard'],
     [device, 'watchdog'],
+    ['primitive d Dummy op monitor interval=10 on-fail=fence', 'watchdog'],
+    ['crm cluster init -y', 'guard'],
+    ['crm cluster init -y -s /dev/sdb', 'watchdog'],
+    ['crm cluster init --yes --enable-sbd', 'watchdog'],
+    ['crm cluster init', 'watchdog'],
+    ['test -f x && crm configure property stonith-enabled=yes', 'watchdog'],
     [`${device}\nproperty symmetric-cluster=false\nlocation l db -inf: bob`, 'watchdog'],
     ['property stonith-watchdog-timeout=10s', 'watchdog'],
     [`${share}\ncolocation c inf: db shares`, 'watchdog'],

@@ -246,7 +246,10 @@ export function wasFenced({ properties, others, mayBeFenced }: Configuration, pa
     isTrue(valueIn(properties, 'have-watchdog')) ||
     properties.some(({ name, value }) => name.endsWith('-watchdog-timeout') && parseScore(value) !== 0);
   const hasDevice = parts.all.some(({ primitive }) => primitive.standard === 'stonith');
-  return mayBeFenced || isTrue(enabled) || hasSbd || (hasDevice && !isFalse(enabled));
+  const fencesOnFailure = parts.all.some(({ primitive }) =>
+    primitive.operations.some(({ values }) => valueIn(values, 'on-fail') === 'fence'),
+  );
+  return mayBeFenced || isTrue(enabled) || hasSbd || ((hasDevice || fencesOnFailure) && !isFalse(enabled));
 }
 
 /** Utilization matters only with a placement strategy. */

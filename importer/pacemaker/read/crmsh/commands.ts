@@ -105,6 +105,19 @@ function relocate(verb: 'move' | 'ban'): Handler {
   };
 }
 
+/** `cluster init` can set up sbd, by its options or by the answers to its questions. */
+function initCluster(command: Command): void {
+  const has = (pattern: RegExp) => command.words.some(({ text }) => pattern.test(text));
+  if (!has(/^(?:-[qS]*y|--yes$)/))
+    command.statements.unsupported(
+      command.at,
+      'cluster init',
+      `it asks whether to set up sbd and an address, and the answers are unknown: ${USE_THE_CIB}`,
+    );
+  else if (has(/^(?:-[qy]*[sS]|--sbd-device|--enable-sbd|sbd$)/)) other('sbd')(command);
+  else noEffect(command);
+}
+
 const DECLARATIONS = keywordMap<Handler>({
   primitive: (command) => readPrimitive(command, 'primitive'),
   rsc_template: (command) => readPrimitive(command, 'template'),
@@ -309,6 +322,7 @@ export class Crmsh {
       this.submit({ at, apply: () => this.#session.changes.push(words.at(-1) ?? '', at, 'merge') });
     } else if (old === 'refresh' && level === 'configure' && this.#pending !== undefined)
       statements.unsupported(at, old, 'it discards the uncommitted changes, but they are imported: remove them');
+    else if (isQuiet && old === 'cluster' && words[0] === 'init') initCluster(command);
     else if (isQuery || isQuiet || QUIET.has(old) || (old === 'erase' && statements.resources.size === 0))
       noEffect(command);
     else statements.reject({ old, what: `the import does not support this command: ${USE_THE_CIB}` }, at);
