@@ -1,9 +1,9 @@
 /** Which objects a request calls on Cloudflare, counted at the caller, and whether the meter agrees. */
-import { deepEqual, equal, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { ROUTES } from '../schemas/api/routes.ts';
 import { DAY_MS } from '../schemas/cloudflare.ts';
-import { documentOf, startCoordinator } from '../test/coordinator/harness.ts';
+import { ADMIN_TOKEN, documentOf, startCoordinator } from '../test/coordinator/harness.ts';
 
 /** Logs every call of a stub as `CALLER>BINDING`. GET /calls takes the log. */
 const main = `
@@ -23,10 +23,17 @@ const counting = (caller, env) => {
   return { ...env, ...Object.fromEntries(bindings.map((binding) => [binding, namespace(binding)])) };
 };
 export class Cluster extends product.Cluster { constructor(ctx, env) { super(ctx, counting('cluster', env)); } }
-export class Offload extends product.Offload { constructor(ctx, env) { super(ctx, counting('offload', env)); } }
+export class Offload extends product.Offload {
+  constructor(ctx, env) { super(ctx, counting('offload', env)); }
+  fetch(request) {
+    if (request.headers.has('x-fault')) this.ctx.abort(request.headers.get('x-fault'));
+    return super.fetch(request);
+  }
+}
 export default {
-  async fetch(request, env) {
+  async fetch(request, env, ctx) {
     if (request.url.endsWith('/calls')) return Response.json(calls.splice(0));
+    if (request.headers.has('x-self-hosted')) return worker.fetch(request, { ...env, USAGE: undefined, OFFLOAD: undefined }, ctx);
     const background = [];
     const response = await worker.fetch(request, counting('front', env), { waitUntil: (work) => background.push(work) });
     await Promise.all(background);
@@ -90,4 +97,44 @@ test('the meter counts every call of the routes that clients poll', async () => 
     // the remainder is the reading itself, and reports to the ledger
     equal(Math.floor(((await metered()) - before) / TIMES), calls.length / TIMES, path);
   }
+});
+
+test('every offloaded route has the status and headers that it has without forwarding', async () => {
+  const authorization = `Bearer ${ADMIN_TOKEN}`;
+  for (const route of Object.values(ROUTES).filter(({ offloaded }) => offloaded)) {
+    const path = route.path.replace(':cluster', 'shop').replace(':incident', 'last');
+    const requests =
+      route.method === 'GET'
+        ? [{}, { method: 'HEAD' }, { headers: { authorization, 'if-none-match': '*' } }, { headers: {} }]
+        : [{ body: '{}' }, { body: '#'.repeat(100_000), headers: { authorization: 'Bearer wrong' } }];
+    for (const request of requests) {
+      const send = async ({ origin }) => {
+        const defaults = { method: route.method, headers: { authorization }, redirect: 'manual' };
+        const response = await fetch(origin + path, { ...defaults, ...request });
+        await response.arrayBuffer();
+        return [route.method, path, request.method, response.status, ...response.headers.keys()];
+      };
+      deepEqual(await send(free), await send(paid));
+    }
+  }
+});
+
+test('if the Offload object fails, the front Worker serves a read, but does not repeat a change', async () => {
+  const fault = { 'x-fault': 'Exceeded allowed volume of requests in Durable Objects free tier.' };
+  for (const path of [`${SHOP}/nodes`, '/openapi.json'])
+    equal((await free.admin('GET', path, undefined, fault)).status, 200, path);
+  const { body } = await free.admin('PUT', `${SHOP}/config`, document, { ...fault, 'if-match': '*' });
+  match(body.detail, /daily limit/);
+});
+
+test('only Cloudflare refuses a document whose aliases outgrow its database row', async () => {
+  const many = (length, line) => Array.from({ length }, (_, n) => line(n)).join('');
+  const large =
+    `cluster: shop\nnodes: [alice]\nx-p: &p {${many(60, (n) => `p${n}: ${'v'.repeat(1_000)}, `)}}\ngroups:\n` +
+    many(40, (n) => `  g${n}: {resources: [ocf: {agent: "heartbeat:Dummy", params: {<<: *p, state: s${n}}}]}\n`);
+  const apply = (coordinator, headers) =>
+    coordinator.admin('PUT', `${SHOP}/config`, large, { 'if-match': '*', ...headers });
+  for (const coordinator of [free, paid]) match((await apply(coordinator)).body.detail, /exceeds 1\.9 MB/);
+  const { status, body } = await apply(paid, { 'x-self-hosted': '1' });
+  equal(status, 200, body.detail);
 });

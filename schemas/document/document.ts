@@ -4,7 +4,6 @@
  */
 import type * as z from 'zod';
 import type { ProblemError } from '../api/api.ts';
-import { MAX_REVISION_BYTES } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { needSchema } from '../resources/conditions.ts';
 import { check } from './checks.ts';
@@ -30,24 +29,26 @@ export function parseDocument(text: string): DocumentResult {
   return runToCompletion(parseIncrementally(text));
 }
 
-/** Like `parseDocument`, but yields so that the coordinator stays responsive. */
-export function* parseIncrementally(text: string): Incremental<DocumentResult> {
+/**
+ * Like `parseDocument`, but yields so that the coordinator stays responsive.
+ * @param maxBytes for the text and its expanded groups together. Default: no limit.
+ */
+export function* parseIncrementally(text: string, maxBytes?: number): Incremental<DocumentResult> {
   const result = yield* parseAsWritten(text);
   const plain = result.ok ? text : withPlainStructure(text);
   const normalized = plain === text ? result : yield* parseAsWritten(plain);
-  return normalized.ok
-    ? yield* checkSize(text, normalized.config)
-    : { ok: false, errors: withUnfilled(normalized.errors, plain) };
+  if (!normalized.ok) return { ok: false, errors: withUnfilled(normalized.errors, plain) };
+  return maxBytes === undefined ? normalized : yield* checkSize(text, normalized.config, maxBytes);
 }
 
 /** Counts group by group, because aliases of long values can expand to tens of megabytes. */
-function* checkSize(text: string, config: Config): Incremental<DocumentResult> {
+function* checkSize(text: string, config: Config, maxBytes: number): Incremental<DocumentResult> {
   const encoder = new TextEncoder();
   let bytes = encoder.encode(text).length;
   for (const group of Object.entries(config.groups)) {
     bytes += encoder.encode(JSON.stringify(group)).length;
-    if (bytes > MAX_REVISION_BYTES) {
-      const detail = `with aliases and defaults expanded, the document exceeds ${MAX_REVISION_BYTES / 1e6} MB; shorten repeated values, or split the cluster`;
+    if (bytes > maxBytes) {
+      const detail = `with aliases and defaults expanded, the document exceeds ${maxBytes / 1e6} MB; shorten repeated values, or split the cluster`;
       return failed([{ path: 'groups', detail }]);
     }
     yield;

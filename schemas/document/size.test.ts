@@ -30,13 +30,6 @@ const cases: readonly (readonly [what: string, document: string, line: number | 
     102,
     /with its aliases expanded, the document is nested too deeply/,
   ],
-  [
-    'aliases that outgrow a database row',
-    `${head}x-p: &p {${many(60, (n) => `p${n}: ${'v'.repeat(1_000)}, `)}}\ngroups:\n` +
-      many(40, (g) => `  g${g}: {resources: [ocf: {agent: "heartbeat:Dummy", params: {<<: *p, state: s${g}}}]}\n`),
-    undefined,
-    /exceeds 1\.9 MB/,
-  ],
   ['a key that appears twice', `${head}cluster: shop\n`, 3, /this key appears twice/],
 ];
 for (const [what, document, line, expectedDetail] of cases)

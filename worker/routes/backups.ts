@@ -51,7 +51,7 @@ export const backups = {
     const { cluster: name, revision, document } = body.spare;
     if (params.cluster !== name) throw problem('invalid-value', `this snapshot is of the cluster ${name}`);
     // no preflight check: the nodes already run this document
-    const config = revision === 0 ? null : (await parsedDocument(document)).config;
+    const config = revision === 0 ? null : (await parsedDocument(c, document)).config;
     const cluster = clusterStub(c, name);
     const adopted = unwrap(await cluster.adopt(body, config));
     await register(c.env, name);

@@ -2,7 +2,7 @@ import { accepts } from 'hono/accepts';
 import type { Plan } from '../../schemas/api/api.ts';
 import { parseIncrementally } from '../../schemas/document/document.ts';
 import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
-import { MAX_DOCUMENTS_AT_ONCE } from '../../schemas/limits.ts';
+import { MAX_DOCUMENTS_AT_ONCE, MAX_REVISION_BYTES } from '../../schemas/limits.ts';
 import { type AcceptedRisk, iso, Queue, type ReadDocument, type Result, realTime } from '../cluster/index.ts';
 import { readDocumentText, YAML } from './body.ts';
 import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
@@ -37,7 +37,7 @@ export const config = {
     const expected = query.dryRun ? 'any' : expectedRevisions(c);
     const { acceptRisk, confirmMs } = query;
     if (query.dryRun) return await planDocument(c, acceptRisk);
-    const document = await parsedDocument(await readDocumentText(c));
+    const document = await parsedDocument(c, await readDocumentText(c));
     const applied = await cluster.documents.apply(document, expected, acceptRisk, confirmMs);
     const { plan, before, newRevision } = await unwrapWithPositions(document, applied);
     const diff = await difference(plan.revision, before, document.text);
@@ -52,7 +52,7 @@ export const config = {
   async simulate(c, { body: { document, acceptRisk, ...assumed } }) {
     const cluster = await clusterOf(c);
     if (document === undefined) return unwrap(await cluster.simulate(assumed, null, acceptRisk));
-    const next = await parsedDocument(document);
+    const next = await parsedDocument(c, document);
     return await unwrapWithPositions(next, await cluster.simulate(assumed, next, acceptRisk));
   },
 } satisfies Handlers;
@@ -67,7 +67,7 @@ function documentType(c: RequestContext): string {
 
 async function planDocument(c: RequestContext, accepted: AcceptedRisk): Promise<Plan> {
   const cluster = await clusterOf(c);
-  const document = await parsedDocument(await readDocumentText(c));
+  const document = await parsedDocument(c, await readDocumentText(c));
   const { plan, before } = await unwrapWithPositions(document, await cluster.documents.plan(document, accepted));
   return { ...plan, diff: await difference(plan.revision, before, document.text) };
 }
@@ -103,9 +103,10 @@ function expectedRevisions(c: RequestContext): readonly number[] | 'any' {
 const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE, realTime);
 
 /** @throws {ProblemException} `invalid-configuration` with every error and its position; `too-many-requests`. */
-export async function parsedDocument(written: string): Promise<ReadDocument> {
+export async function parsedDocument(c: RequestContext, written: string): Promise<ReadDocument> {
   const text = unwrappedDocument(written);
-  const read = await parsing.do(parseIncrementally(text));
+  const isOnCloudflare = c.env.USAGE !== undefined;
+  const read = await parsing.do(parseIncrementally(text, isOnCloudflare ? MAX_REVISION_BYTES : undefined));
   if (read === undefined) {
     const detail = `${MAX_DOCUMENTS_AT_ONCE} other documents are waiting to be read; ask again in a moment`;
     throw problem('too-many-requests', detail);

@@ -14,9 +14,16 @@ export async function offload(c: RequestContext, route: Route): Promise<Response
   const metered = forwarded.then(({ status }) => (status === 401 ? undefined : meter(c, Date.now() - startedAt)));
   // a request that names no existing cluster has no meter
   c.executionCtx.waitUntil(metered.catch(() => undefined));
-  const response = await forwarded;
-  // the headers of a fetched response are immutable
-  return new Response(response.body, response);
+  try {
+    const response = await forwarded;
+    // the headers of a fetched response are immutable
+    return new Response(response.body, response);
+  } catch (error) {
+    // The object is overloaded or was reset. A read is safe to repeat, and may fit the front Worker's limit.
+    if (route.method !== 'GET') throw error;
+    console.warn(`the Offload object failed: ${error}`);
+    return undefined;
+  }
 }
 
 function isHeavy(c: RequestContext, route: Route): boolean {
