@@ -1,11 +1,14 @@
 /** Scripts, API clients and documents written for a release still work: its commands, routes and keys all exist. */
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
+import * as z from 'zod';
+import { ROUTES } from '../../schemas/api/routes.ts';
 import { commandReference } from '../../scripts/reference/commands.ts';
 import { jsonSchemaText } from '../../scripts/write-json-schema.ts';
 import { openapi } from '../../scripts/write-openapi.ts';
 import { FIRST_RELEASE, RELEASES, releaseUnavailable } from '../lab/product/released.ts';
 import { releasedFile, releasedModule } from '../released.ts';
+import { withEnforcedRequestLimits } from './enforced-limits.ts';
 import { dereferenced, fieldsOf, rejections, type Schema } from './json-schema.ts';
 
 type Content = Readonly<Record<string, { readonly schema: Schema }>>;
@@ -44,6 +47,14 @@ function responseFieldsOf({ operationId, responses }: Operation): string[] {
     Object.entries(content).flatMap(([type, { schema }]) => fieldsOf(schema, `${status} ${type} `)),
   );
   return [`operationId ${operationId}`, ...fields];
+}
+
+/** Responses that the document describes in words, because generated clients cannot use a union. */
+function impliedFields(): Record<string, string[]> {
+  return {
+    listEvents: fieldsOf(z.toJSONSchema(ROUTES.listEvents.streams), '200 text/event-stream '),
+    applyConfiguration: fieldsOf(z.toJSONSchema(ROUTES.applyConfiguration.clientResponse), '200 application/json '),
+  };
 }
 
 interface Usage {
@@ -102,14 +113,16 @@ for (const release of RELEASES) {
     const script = await releasedModule<{ openapi: typeof openapi }>(release, 'scripts/write-openapi.ts');
     const [before, today] = [operationsOf(script.openapi()), operationsOf(openapi())];
     ok(before.has('GET /v1/clusters/{cluster}/status'));
+    const { eventKinds } = await releasedModule<{ eventKinds: string[] }>(release, 'schemas/events.ts');
+    const implied = impliedFields();
     const breaks = [...before].flatMap(([route, old]) => {
       const now = today.get(route);
       if (now === undefined) return [`${route} is gone`];
+      const request = withEnforcedRequestLimits(old.operationId, withEnforcedLimits(requestOf(old)), eventKinds);
+      const fields = [...responseFieldsOf(now), ...(implied[now.operationId] ?? [])];
       return [
-        ...(comparesInput
-          ? rejections(withEnforcedLimits(requestOf(old)), requestOf(now), 'forbidden', `${route} `)
-          : []),
-        ...missing(responseFieldsOf(old), responseFieldsOf(now)).map((field) => `${route} lacks ${field}`),
+        ...(comparesInput ? rejections(request, requestOf(now), 'forbidden', `${route} `) : []),
+        ...missing(responseFieldsOf(old), fields).map((field) => `${route} lacks ${field}`),
       ];
     });
     deepEqual(breaks, []);
