@@ -59,6 +59,38 @@ describe('Alertmanager', { skip: !isInstalled(ALERTMANAGER) && `${ALERTMANAGER} 
       deepEqual(await send(cluster, 'failover', 'warning', { incident: 'inc_1' }), ['HoldfastFailover warning']);
     });
 
+  test('removing a node resolves its alerts, except a split brain', async (t) => {
+    const coordinator = await startCoordinator({ PRIVATE_RECEIVERS: '1' });
+    t.after(() => coordinator.close());
+    await coordinator.createCluster('depot');
+    const wanted = { url: alertmanager.url, format: 'alertmanager', allowPrivate: true, events: ['*'] };
+    const { body } = await coordinator.admin('POST', '/v1/clusters/depot/webhooks', wanted);
+    const record = async (rows: readonly string[], firing: number) => {
+      await coordinator.sql(
+        'depot',
+        `INSERT INTO event (at, severity, detail, kind, node, service_group, resource)
+         VALUES ${rows.map((row) => `(${Date.now()}, 'warning', 'x', ${row})`).join()}`,
+      );
+      await coordinator.admin('POST', `/v1/clusters/depot/webhooks/${body.webhook.id}/enable`);
+      const isReached = async () => (await alertmanager.firing('depot')).length === firing;
+      await until(isReached, { deadlineMs: 60_000, what: `${firing} alerts`, everyMs: 100 });
+    };
+    const alerts = [
+      "'node.lost', 'bob', NULL, NULL",
+      "'node.refuses', 'bob', 'web', 'ip'",
+      "'agent.watchdog-taken', 'bob', NULL, NULL",
+      "'copy.split-brain', 'bob', 'web', 'disk'",
+      "'node.refuses', 'alice', 'web', 'ip'",
+      "'copy.behind', 'bob', 'web', 'disk'",
+    ];
+    await record(alerts, alerts.length);
+    await record(["'node.removed', 'bob', NULL, NULL"], 2);
+    deepEqual((await alertmanager.firing('depot')).sort(), [
+      'HoldfastNodeRefuses warning',
+      'HoldfastSplitBrain warning',
+    ]);
+  });
+
   test('a replay restores an alert after a restart, and never reverts a later notice', async (t) => {
     const coordinator = await startCoordinator({ PRIVATE_RECEIVERS: '1' });
     t.after(() => coordinator.close());

@@ -2,7 +2,7 @@
 import type { Notice } from '../../schemas/api/webhook.ts';
 import { insert, type Sql, select } from '../cluster/sql.ts';
 import { attentionAfterMs, isOfFullDisk, isOfGroupState } from './attention.ts';
-import { endsAlarm, subjectOf } from './formats/index.ts';
+import { awaitsNodeReport, endsAlarm, subjectOf } from './formats/index.ts';
 
 /** These tables need no schema version: an older release ignores them. */
 export const DEFERRED_TABLES = [
@@ -109,6 +109,16 @@ export class DeferredStore {
   /** Drops an alert without sending it. */
   forget({ seq }: Pick<Notice, 'seq'>): void {
     this.#sql.exec('DELETE FROM trouble WHERE seq = ?', seq);
+  }
+
+  /** Drops the alerts that await a report of this node. @returns those that were sent. */
+  forgetNode(node: string): Notice[] {
+    const query = "SELECT notice, told FROM trouble WHERE json_extract(notice, '$.node') = ? ORDER BY seq";
+    const alerts = select<Pick<AlertRow, 'notice' | 'told'>>(this.#sql, query, node)
+      .map(({ notice, told }) => ({ notice: JSON.parse(notice) as Notice, isSent: told === 1 }))
+      .filter(({ notice }) => awaitsNodeReport(notice));
+    for (const { notice } of alerts) this.forget(notice);
+    return alerts.flatMap(({ notice, isSent }) => (isSent ? notice : []));
   }
 
   /** Records a finished outage. @param at when to check whether its incident is over. */

@@ -16,6 +16,7 @@ import {
   FAILOVER,
   MAX_WEBHOOK_ATTEMPTS,
   MAX_WEBHOOKS,
+  type Notice,
   SECRET_OVERLAP_MS,
   type Webhook,
 } from '../../schemas/api/webhook.ts';
@@ -36,7 +37,7 @@ import { addressProblem, originOfLinks } from './address.ts';
 import { attempt, type Networks, type Outgoing } from './attempt.ts';
 import { unreachableFromCloudflare, warningOnCloudflare } from './cloudflare.ts';
 import { type Addressed, sendDeferred, trackEvent, valueIn } from './deferred.ts';
-import { FORMATS } from './formats/index.ts';
+import { FORMATS, resolutionsFor } from './formats/index.ts';
 import { noticeOf, receives, refusedNotice, testNotice } from './notice.ts';
 import { pauseAfter, refusals } from './schedule.ts';
 import { type Message, type Source, type Subscription, WebhookStore } from './store.ts';
@@ -343,6 +344,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
             if (!receives(webhook, notice.kind) || FORMATS[webhook.format].takes?.(notice) === false) continue;
             this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
           }
+          if (notice.kind === 'node.removed') this.#resolveAlarmsOfNode(notice);
           if (isAsked) this.#enqueue(trackEvent(this.#store.deferred, notice, ended, Date.now()));
         }
         for (const { id } of webhooks) this.#store.trim(id);
@@ -350,6 +352,18 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       });
       if (last.seq < newest) this.#more = true;
       else await this.#sendDeferred({ ...source, taken: last.seq });
+    }
+  }
+
+  /** A removed node sends no more reports, so its alarms would stay open. */
+  #resolveAlarmsOfNode(removal: Notice): void {
+    const { node = '' } = removal;
+    const alerted = this.#store.deferred.forgetNode(node);
+    for (const { id, format, events } of this.#store.webhooks()) {
+      if (!FORMATS[format].keepsAlarms) continue;
+      const earlier = [...(events.includes(ATTENTION) ? alerted : []), ...this.#store.noticesAbout(id, node)];
+      for (const notice of resolutionsFor(removal, earlier))
+        this.#store.enqueue(id, `msg_${randomHex(12)}`, notice, Date.now());
     }
   }
 

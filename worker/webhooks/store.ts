@@ -297,6 +297,14 @@ export class WebhookStore {
     return deleted.toArray().length;
   }
 
+  /** The queued and retained notices about a node, oldest first. */
+  noticesAbout(webhook: string, node: string): Notice[] {
+    const query = "SELECT notice FROM message WHERE webhook = ? AND json_extract(notice, '$.node') = ? ORDER BY seq";
+    return select<{ notice: string }>(this.#sql, query, webhook, node).map(
+      ({ notice }) => JSON.parse(notice) as Notice,
+    );
+  }
+
   /** The notice that the webhook delivers next. */
   head(webhook: string): Message | null {
     const [row] = select<MessageRow>(

@@ -32,11 +32,15 @@ export function isUnattended(notice: Notice): boolean {
   return scheduled === true || type === 'trial';
 }
 
+/** A notice that resolves the alarm with this subject, instead of its own. */
+type Resolution = Notice & { readonly resolves: string };
+
 /**
  * The deduplication key of an alarm. Only an event with the same key resolves it, so a running group does not resolve
  * an alarm about its replica, and nothing resolves a split brain. A renamed group keeps its key.
  */
-export function subjectOf(notice: Notice): string {
+export function subjectOf(notice: Notice | Resolution): string {
+  if ('resolves' in notice) return notice.resolves;
   const { kind, group, lease = group, node, resource, incident, seq } = notice;
   // A running group must not resolve the alarm of a failed operation.
   if (kind === 'operation.finished' && isUnattended(notice)) return `operation-${seq}`;
@@ -53,3 +57,12 @@ export function subjectOf(notice: Notice): string {
 /** An event that neither opens nor ends an alarm is not sent to such a receiver. */
 export const concernsAlarm = ({ kind, severity }: Pick<Notice, 'kind' | 'severity'>): boolean =>
   severity !== 'info' || endsAlarm(kind);
+
+/** True for the alarms that only a report of their node resolves, except the alarm about the node itself. */
+export const awaitsNodeReport = (notice: Notice): boolean => /^(refuses|copy|watchdog)\//.test(subjectOf(notice));
+
+/** Resolves the open alarms of a removed node. @param earlier notices about that node, oldest first. */
+export function resolutionsFor(removal: Notice, earlier: readonly Notice[]): Resolution[] {
+  const latest = new Map(earlier.filter(awaitsNodeReport).map((notice) => [subjectOf(notice), notice]));
+  return [...latest].flatMap(([resolves, alarm]) => (endsAlarm(alarm.kind) ? [] : { ...alarm, ...removal, resolves }));
+}
