@@ -160,6 +160,14 @@ test('a token file that others can read is refused with the command that fixes i
   assert.match(writable.stderr, /chmod 700/);
 });
 
+test('an oversized token file is refused', async () => {
+  await mkdir(join(scratch, 'large-token'), { mode: 0o700 });
+  await writeFile(join(scratch, 'large-token', 'admin.token'), 'x'.repeat(1_000_000), { mode: 0o600 });
+  const refused = new Serve('large-token');
+  assert.equal(await refused.ended(), 78);
+  assert.match(refused.stderr, /holds no token/);
+});
+
 for (const mode of [0o750, 0o701])
   test(`a data directory of mode ${mode.toString(8)} is refused with the command that fixes it`, async () => {
     const dir = join(scratch, `open-${mode.toString(8)}`);

@@ -26,6 +26,7 @@ import {
 } from '../../node-agent/system/index.ts';
 import type { Connection } from '../client/context.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { MAX_SECRET_FILE_BYTES } from '../input-file.ts';
 import { printable } from '../text/format.ts';
 import { DEFAULT_DATA_DIR, type Endpoint, lacksName, urlsOf, writeEndpoint } from './endpoint.ts';
 import { COORDINATOR_FILE, type TlsChoice, variable, withoutComment } from './environment.ts';
@@ -257,7 +258,7 @@ async function makeDirectory(dir: string): Promise<void> {
 /** Reads the administrator's token, creating it at the first start. @param first on a standby, the primary's token. */
 async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toString('base64url')): Promise<string> {
   if ((await lstat(file).catch(missing)) === undefined) await writeOnce(file, `${first}\n`);
-  const { mode, uid } = await lstat(file);
+  const { mode, uid, size } = await lstat(file);
   if ((mode & constants.S_IFMT) !== constants.S_IFREG || uid !== process.getuid?.())
     throw new CliError(
       EXIT.notSetUp,
@@ -268,7 +269,7 @@ async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toStrin
       EXIT.notSetUp,
       `${file} can be read by others, who then administer every cluster: chmod 600 ${file}, and if that was so for long, remove it for a new token`,
     );
-  const token = (await readFile(file, 'utf8')).trim();
+  const token = size > MAX_SECRET_FILE_BYTES ? '' : (await readFile(file, 'utf8')).trim();
   if (!/^\S{20,}$/.test(token))
     throw new CliError(EXIT.notSetUp, `${file} holds no token: remove it, and the next start makes a new one`);
   return token;
