@@ -63,3 +63,8 @@ test('generated tokens are recognised, and ordinary text is not', () => {
   for (const text of ['hfa1_backup', 'whsec_old', 'a'.repeat(43), 'https://tickets.example.org/OPS-1234', hash('hex')])
     equal(redactSecrets(text), text);
 });
+
+test('a path may contain an id in the form of a token', async () => {
+  const { err } = await ran(['plan', `/nonexistent/${hash('base64url')}/shop.yaml`], { env: stub.env });
+  match(err, /cannot read/);
+});

@@ -9,6 +9,8 @@ const VARIABLES = ['HOLDFAST_URL', 'HOLDFAST_CLUSTER', 'HOLDFAST_TOKEN_FILE'];
 const VERBATIM = ['join <token|url>', 'create <url>', '<what>', '<words>'];
 /** Elsewhere a URL is a mistake, and may be a webhook's credential. */
 const TAKES_URL = /url|<text>|<file>/i;
+/** Paths and reasons may contain an id that has the form of the administrator's token. */
+const TAKES_IDS = /<(text|file|dir)>|_FILE/;
 
 /** @param token the token in use, once it is known. @throws {CliError} `usage` */
 export function refuseMisplacedSecrets(command: Command, env: Io['env'], token = env.HOLDFAST_TOKEN): void {
@@ -19,7 +21,8 @@ export function refuseMisplacedSecrets(command: Command, env: Io['env'], token =
       throw new CliError(EXIT.usage, `${place}: this takes no URL; nothing was sent or saved`, {
         next: 'give a name or id, as the `list` commands show them; the coordinator’s URL belongs in --url',
       });
-    if (redactSecrets(value, isGeneratedToken, token) === value) continue;
+    const isToken = (word: string) => isGeneratedToken(word) && (word === value.trim() || !TAKES_IDS.test(place));
+    if (redactSecrets(value, isToken, token) === value) continue;
     const id = /hfa1_([0-9a-f]{12})_/.exec(value)?.[1];
     throw new CliError(EXIT.usage, `${place}: this contains a token or secret; nothing was sent or saved`, {
       next:
