@@ -1,4 +1,4 @@
-/** Text with emphasis, as data. Markup is read only from literals in the source, never from a value. */
+/** Text with emphasis, as data. Markup is read only from literals in the source, never from users’ text. */
 
 type Span = string | { readonly style: 'code' | 'bold'; readonly text: string };
 /** A string is always plain text. */
@@ -20,6 +20,10 @@ export function rich(literals: TemplateStringsArray, ...values: readonly (RichTe
   }
   return sections.flatMap((spans, index) => (index % 2 === 0 ? spans : { style: 'code', text: plainText(spans) }));
 }
+
+/** Reads backticks as code. Only for a text that consists of literals and validated names, such as advice. */
+export const withCodeSpans = (text: string): RichText =>
+  text.split(/`([^`]+)`/).map((part, index) => (index % 2 === 0 ? part : { style: 'code', text: part }));
 
 export const joinRich = (texts: readonly RichText[], separator: string): RichText =>
   texts.flatMap((text, index) => (index === 0 ? text : [separator, ...spansOf(text)]));

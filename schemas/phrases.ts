@@ -28,9 +28,14 @@ export const stateText = (state: string) => (state === 'failed' ? 'has failed' :
 /** A reason as a suffix, `: no disk`. Empty without a reason. */
 export const because = (reason: string | undefined) => (reason === undefined ? '' : `: ${reason}`);
 
-/** Reformats the ISO 8601 timestamps inside a text. */
-export function withTimestamps(text: string, format: (at: string) => string): string {
-  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, format);
+/**
+ * Reformats the timestamps inside a text that have exactly the form that Holdfast writes.
+ * @param quoted an operator's reason or a resource's output within the text. Its timestamps stay as they are.
+ */
+export function withTimestamps(text: string, format: (at: string) => string, quoted = ''): string {
+  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (at) =>
+    new Date(at).toJSON() === at && !quoted.includes(at) ? format(at) : at,
+  );
 }
 
 /** @returns the value as one word of a POSIX shell; quoted where it has to be, such as `'srv-my\x2ddata.mount'`. */

@@ -6,7 +6,7 @@ import type { Page } from 'playwright-core';
 import { ADMIN_TOKEN, type Coordinator, documentOf, PATIENT_MS, startCoordinator } from '../coordinator/harness.ts';
 import { browserUnavailable, Chromium } from './browser.ts';
 
-const TEXT = "BEGIN **all** of `true` <i>it's</i> &amp; $HOME at 2027-13-01T25:00Z";
+const TEXT = "BEGIN **all** of `true` <i>it's</i> &amp; $HOME at 2027-13-01T25:00Z or 2026-03-04T05:06:07.000Z";
 
 describe('users’ text', { skip: browserUnavailable() ?? false }, () => {
   let coordinator: Coordinator;
@@ -39,6 +39,7 @@ describe('users’ text', { skip: browserUnavailable() ?? false }, () => {
       await page.getByText('BEGIN').first().waitFor();
       const shown = await page.locator('main').textContent();
       ok(shown?.replaceAll(TEXT, '').includes('BEGIN') === false, String(shown));
+      ok(!shown.replaceAll(TEXT, '').includes('`'), shown);
       if (path.includes('groups')) await page.locator('code', { hasText: 'holdfast node ready bob' }).waitFor();
       await page.close();
     });

@@ -1,9 +1,10 @@
 /** The result of planning a document: its effects and diff, or its errors. */
 import { planNotes } from '../../../messages/findings/index.ts';
 import { adviceOf } from '../../../messages/note.ts';
+import { withCodeSpans } from '../../../messages/spans.ts';
 import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
-import { Button, Card, Entry, Icon } from '../parts/elements.tsx';
+import { Button, Card, Entry, Icon, Rich } from '../parts/elements.tsx';
 import { localTimes, names, sentence } from '../text/format.ts';
 
 interface Props {
@@ -40,7 +41,11 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
         {planNotes(plan).map((note) => (
           <Entry key={note.text} shape="warn">
             {localTimes(note.text, now)}
-            {adviceOf(note) === '' ? null : <small class="line">{adviceOf(note)}</small>}
+            {adviceOf(note) === '' ? null : (
+              <small class="line">
+                {note.advice === undefined ? adviceOf(note) : <Rich text={withCodeSpans(note.advice)} />}
+              </small>
+            )}
           </Entry>
         ))}
       </ul>

@@ -1,6 +1,7 @@
 /** The page of one group: its state, resources, candidates, last outage and lease. */
 import { outageWindowsText } from '../../../messages/outage.ts';
 import { whatWouldChange } from '../../../messages/remedies.ts';
+import { withCodeSpans } from '../../../messages/spans.ts';
 import { isServed, successor } from '../../../messages/takeover.ts';
 import type { Why } from '../../../schemas/api/api.ts';
 import type { IncidentStory } from '../../../schemas/api/incident.ts';
@@ -10,7 +11,7 @@ import { useResponse } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import { blockerText } from '../text/blockers.ts';
-import { localTimes, richLocalTimes, seconds, sentence } from '../text/format.ts';
+import { quotedIn, richLocalTimes, seconds, sentence } from '../text/format.ts';
 import { groupHeadline } from '../text/headline.ts';
 import { beganAt } from '../text/incidents.ts';
 import type { Group as Shown, View } from '../view.ts';
@@ -98,7 +99,7 @@ function Candidates({ view, name, group }: Props) {
               <b>{node}</b> <Rich text={isOwner ? 'runs it' : eligible ? rank : blockerText(candidate, name, at)} />
               {remedies.map((text, index) => (
                 <small key={index} class="line">
-                  What would help: <Rich text={richLocalTimes(text, at)} />
+                  What would help: <Rich text={richLocalTimes(text, at, quotedIn(group))} />
                 </small>
               ))}
             </Entry>
@@ -140,7 +141,7 @@ function WithoutCoordinator({ group: { owner, outage } }: Pick<Props, 'group'>) 
       <p>{outage.survives ? `It keeps running on ${owner}.` : `It would stop${because(outage.reason)}.`}</p>
       {outageWindowsText(outage.windows, owner).map((line) => (
         <p class="soft" key={line}>
-          {sentence(line)}
+          <Rich text={withCodeSpans(sentence(line))} />
         </p>
       ))}
     </Card>
@@ -219,7 +220,7 @@ function Parts({ group }: { group: Shown }) {
                 <b>{id}</b> {kind === '' ? null : <span class="soft">{kind}</span>}
               </span>
               {report === undefined ? null : <small>{[report.state, ...took].join(', ')}</small>}
-              {report?.reason === undefined ? null : <small class="warn">{localTimes(report.reason)}</small>}
+              {report?.reason === undefined ? null : <small class="warn">{report.reason}</small>}
               {report?.startMs === undefined ? null : (
                 <svg width="100%" height="6" aria-hidden="true">
                   <rect class="rail" width="100%" height="6" rx="3" />

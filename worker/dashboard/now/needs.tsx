@@ -1,6 +1,7 @@
 /** The list of findings, each with its consequences and its fix. */
 
 import type { Action } from '../../../messages/note.ts';
+import { withCodeSpans } from '../../../messages/spans.ts';
 import { Ask } from '../actions/question.tsx';
 import { Command, Icon, Link, Rich } from '../parts/elements.tsx';
 import { type Need, needsOf } from '../text/needs.ts';
@@ -100,7 +101,12 @@ function Remedy({ view, need: { note } }: { view: View; need: Need }) {
       </>
     );
   if (action !== undefined) return more;
-  if (advice !== undefined) return <p class="soft advice">{advice}</p>;
+  if (advice !== undefined)
+    return (
+      <p class="soft advice">
+        <Rich text={withCodeSpans(advice)} />
+      </p>
+    );
   if (command === '') return null;
   return (
     <div class="advice">

@@ -4,7 +4,7 @@ import { isViolation, richReason } from '../../../messages/reasons.ts';
 import { hasCode, UNMET } from '../../../messages/refusals.ts';
 import { joinRich, type RichText } from '../../../messages/spans.ts';
 import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
-import { clock, localTimes, richLocalTimes } from './format.ts';
+import { clock, richLocalTimes } from './format.ts';
 
 /** @returns predicates of the node: `is lost, last seen 22:53:29`. */
 export function blockerText({ node, reasons }: Candidate, group: string, now: string): RichText {
@@ -12,14 +12,14 @@ export function blockerText({ node, reasons }: Candidate, group: string, now: st
     switch (reason.rule) {
       case 'failed-here': {
         const again = reason.until === undefined ? '' : `. It tries again at ${clock(reason.until, now)}`;
-        return `tried it, and ${reason.resource} failed: ${localTimes(reason.detail, now)}${again}`;
+        return `tried it, and ${reason.resource} failed: ${reason.detail}${again}`;
       }
       case 'maintenance': {
         const owner = reason.node === undefined ? '' : `${reason.node}, which has it, `;
         return `${owner}is in maintenance until ${clock(reason.until, now)} (${reason.detail})`;
       }
       default:
-        return richLocalTimes(richReason(reason, { group, node }), now);
+        return richLocalTimes(richReason(reason, { group, node }), now, 'detail' in reason ? reason.detail : '');
     }
   });
   return joinRich(texts, '; ');

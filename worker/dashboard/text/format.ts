@@ -69,11 +69,17 @@ export function day(at: string): string {
   return `${date(time)}, ${time.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })}`;
 }
 
-/** Converts the timestamps in a text to the reader's time zone, if they have exactly the form that Holdfast writes. */
-export function localTimes(text: string, now?: string): string {
-  return withTimestamps(text, (at) => (new Date(at).toJSON() === at ? clock(at, now) : at));
+/** Converts Holdfast's timestamps in a text to the reader's time zone: see {@link withTimestamps}. */
+export function localTimes(text: string, now?: string, quoted?: string): string {
+  return withTimestamps(text, (at) => clock(at, now), quoted);
 }
 
 /** Like {@link localTimes}; code stays as it is. */
-export const richLocalTimes = (text: RichText, now: string): RichText =>
-  spansOf(text).map((part) => (typeof part === 'string' ? localTimes(part, now) : part));
+export const richLocalTimes = (text: RichText, now: string, quoted?: string): RichText =>
+  spansOf(text).map((part) => (typeof part === 'string' ? localTimes(part, now, quoted) : part));
+
+/** The operators' reasons and resources' output that a text about the group may quote. */
+export function quotedIn({ paused, candidates }: Group): string {
+  const details = candidates.flatMap(({ reasons }) => reasons.map((one) => ('detail' in one ? one.detail : '')));
+  return [paused?.reason, ...details].join(' ');
+}

@@ -8,7 +8,7 @@ import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
-import { addressesOf, are, clock, localTimes, names, sentence, span } from './format.ts';
+import { addressesOf, are, clock, localTimes, names, quotedIn, sentence, span } from './format.ts';
 import { hasNoEligibleNode, needsOf, startsSoonOn } from './needs.ts';
 
 type Groups = readonly (readonly [name: string, group: Group])[];
@@ -192,7 +192,7 @@ export function groupHeadline(name: string, group: Group, view: View): Headline 
   const { status, operations } = view;
   const { state, owner, paused, reason, everywhere, unservedSince } = group;
   const now = Date.parse(status.at);
-  const why = reason === undefined ? '' : `${sentence(localTimes(reason, status.at), status)}.`;
+  const why = reason === undefined ? '' : `${sentence(localTimes(reason, status.at, quotedIn(group)), status)}.`;
   if (state === 'stopped')
     return {
       tone: 'off',

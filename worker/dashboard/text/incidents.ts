@@ -65,7 +65,8 @@ function merged(same: MergedEvent, { group, detail }: ClusterEvent): MergedEvent
 }
 
 function stepText(event: MergedEvent): string {
-  const { kind, node = 'a node', resource, detail, groups, times } = event;
+  const { kind, node = 'a node', resource, detail, groups, times, params = {} } = event;
+  const quoted = 'reason' in params ? String(params.reason) : '';
   const what = names(groups);
   const it = groups.length > 1 ? 'them' : 'it';
   switch (kind) {
@@ -88,8 +89,10 @@ function stepText(event: MergedEvent): string {
     case 'group.retried':
       return `${node} may try ${what} again`;
     case 'resource.failed':
-      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${localTimes(detail)}`;
+      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${detail}`;
     default:
-      return [...groups, ...(resource === undefined ? [] : [resource]), localTimes(detail)].join(': ');
+      return [...groups, ...(resource === undefined ? [] : [resource]), localTimes(detail, undefined, quoted)].join(
+        ': ',
+      );
   }
 }

@@ -12,7 +12,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
 import { blockerText } from './blockers.ts';
-import { are, clock, localTimes, names, sentence, span } from './format.ts';
+import { are, clock, localTimes, names, quotedIn, sentence, span } from './format.ts';
 import { storyText } from './incidents.ts';
 
 type Note = Verdict['notes'][number];
@@ -80,7 +80,7 @@ function shownParams({ code, subject, params }: Note, { groups }: Status): unkno
 function textOf(status: Status, { code, subject, render }: Note, subjects: readonly string[]): Text {
   const group = status.groups[subject];
   const { maintenance } = status.nodes[subject] ?? {};
-  const local = (text: string) => sentence(localTimes(text, status.at), status);
+  const local = (text: string) => sentence(localTimes(text, status.at, group && quotedIn(group)), status);
   if (code === 'down' && group !== undefined) {
     if (!hasNoEligibleNode(group))
       return { title: `${are(subjects)} not served`, lines: group.reason === undefined ? [] : [local(group.reason)] };
