@@ -44,8 +44,7 @@ describe('npm run deploy', { skip: !isIsolated && 'needs root, unshare, ip and o
   const clone = join(dir, 'clone');
   const config = join(clone, 'wrangler.toml');
   await mustRun(cloneCommand(clone));
-  const setHosts = (names: string[]) => writeFileSync(join(dir, 'hosts'), `127.0.0.1 localhost ${names.join(' ')}\n`);
-  setHosts(HOST_NAMES);
+  writeFileSync(join(dir, 'hosts'), `127.0.0.1 localhost ${HOST_NAMES.join(' ')}\n`);
   execFileSync('mount', ['--bind', join(dir, 'hosts'), '/etc/hosts']);
   const { account, cannedResponses, close } = await startCloudflare(dir, '127.0.0.1');
   after(async () => {
@@ -53,13 +52,16 @@ describe('npm run deploy', { skip: !isIsolated && 'needs root, unshare, ip and o
     rmSync(dir, { recursive: true });
   });
 
+  const bundle = join(mkdtempSync(join(clone, 'bundle-')), 'index.js');
   const original = parse(read(config));
   const { memberships, subdomain } = account;
   afterEach(() => {
     Object.assign(account, { memberships, subdomain, failing: undefined });
-    setHosts(HOST_NAMES);
-    // one build is enough
-    writeFileSync(config, stringify(existsSync(join(clone, 'dist')) ? { ...original, build: {} } : original));
+    // later deployments reuse the first one's build and bundle
+    const script = account.workers.get('holdfast')?.version.script;
+    if (script !== undefined) writeFileSync(bundle, script);
+    const built = existsSync(join(clone, 'dist')) && { build: {} };
+    writeFileSync(config, stringify({ ...original, ...built, ...(script && { main: bundle, no_bundle: true }) }));
   });
 
   let transcript = '';
@@ -159,14 +161,6 @@ describe('npm run deploy', { skip: !isIsolated && 'needs root, unshare, ip and o
     ok(!existsSync(other.tokenFile));
   });
 
-  test('a wrong token is reported, and does not replace the secret', async () => {
-    await admin.run(
-      'echo a-token-of-another-coordinator >~/wrong; npm run deploy -- --token-file ~/wrong',
-      EXIT.notAllowed,
-    );
-    await admin.run('holdfast cluster list');
-  });
-
   test('a rotation that is interrupted before or after the upload loses no valid token', async () => {
     const old = read(admin.tokenFile);
     account.failing = /POST .*deployments/;
@@ -174,12 +168,14 @@ describe('npm run deploy', { skip: !isIsolated && 'needs root, unshare, ip and o
     await admin.run('holdfast cluster list');
 
     account.failing = undefined;
-    setHosts([]);
-    await admin.run('npm run deploy -- --rotate-token --wait 1s', EXIT.timedOut);
-    setHosts(HOST_NAMES);
+    const pending = read(`${admin.tokenFile}.pending`);
+    // a block by Cloudflare ends the wait at once
+    cannedResponses.push('HTTP/1.1 403 Forbidden\r\nserver: cloudflare\r\ncf-mitigated: challenge\r\n\r\n');
+    match(await admin.run('npm run deploy -- --rotate-token', EXIT.notAllowed), /deployed, but not ready/);
     await admin.run('holdfast cluster list', EXIT.notAllowed);
     match(await admin.follow(await admin.run('npm run deploy')), /shop/);
     notEqual(read(admin.tokenFile), old);
+    equal(read(admin.tokenFile), pending);
   });
 
   test('a manual deployment of the first release is upgraded without its token', {
@@ -218,9 +214,15 @@ describe('npm run deploy', { skip: !isIsolated && 'needs root, unshare, ip and o
     await admin.run('npm pkg set version=0.1.9; npm run deploy', EXIT.unsafe);
   });
 
-  test('a block by Cloudflare ends the wait at once', async () => {
-    cannedResponses.push('HTTP/1.1 403 Forbidden\r\nserver: cloudflare\r\ncf-mitigated: challenge\r\n\r\n');
-    match(await admin.run('npm run deploy -- --allow-downgrade', EXIT.notAllowed), /deployed, but not ready/);
+  test('a wrong token is reported, and does not replace the secret', async () => {
+    writeFileSync(join(admin.home, 'wrong'), 'a-token-of-another-coordinator');
+    account.hosts.set('ha.example.org', 'holdfast');
+    const options = '--allow-downgrade --url https://ha.example.org --token-file ~/wrong';
+    match(
+      await admin.run(`npm run deploy -- ${options}`, EXIT.notAllowed),
+      /ready at https:..ha.example.org.*rejects/s,
+    );
+    await admin.run('holdfast cluster list');
   });
 
   test('the stand-in refuses a version that Cloudflare would refuse', async () => {

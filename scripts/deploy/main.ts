@@ -10,7 +10,7 @@ import { VERSION } from '../../node-agent/version.ts';
 import { selectAccount } from './account.ts';
 import { type Options, parseOptions, USAGE } from './options.ts';
 import { Probes } from './probes.ts';
-import { createToken, initialToken, pendingFileOf } from './token.ts';
+import { pendingFileOf, readOrCreateToken } from './token.ts';
 import { configuredWorker, preflight, upload } from './worker.ts';
 
 const TOKEN_ADVICE = 'run it again with `-- --token-file FILE`, or replace a lost token with `-- --rotate-token`';
@@ -57,12 +57,12 @@ async function deploy(options: Options): Promise<void> {
 
 /** @returns the token to install and its file, or undefined if the Worker keeps its token. */
 async function prepareToken(file: string, hasToken: boolean, { rotateToken, tokenFile }: Options) {
-  if (!hasToken && !rotateToken) return { file, token: await initialToken(file, io) };
+  if (!hasToken && !rotateToken) return { file, token: await readOrCreateToken(file, io) };
   const pending = pendingFileOf(file);
   // a wrong --token-file fails before the upload, and a rotation overwrites only a token
   const mustExist = !rotateToken && !existsSync(pending);
   if (tokenFile !== undefined && (mustExist || existsSync(file))) await readToken(file, io);
-  return rotateToken ? { file: pending, token: await createToken(pending) } : undefined;
+  return rotateToken ? { file: pending, token: await readOrCreateToken(pending, io) } : undefined;
 }
 
 /** An upgrade needs no token, so only a wrong token is an error. */

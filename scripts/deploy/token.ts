@@ -18,8 +18,8 @@ const MIN_TOKEN_LENGTH = 20;
 /** Holds the new token during a rotation. */
 export const pendingFileOf = (file: string) => `${file}.pending`;
 
-/** The token for a Worker that has none. An existing file is reused. */
-export async function initialToken(file: string, io: Io): Promise<string> {
+/** An existing file is reused, because an interrupted deployment may have installed its token. */
+export async function readOrCreateToken(file: string, io: Io): Promise<string> {
   if (!existsSync(file)) return await createToken(file);
   const token = await readToken(file, io);
   if (token.length >= MIN_TOKEN_LENGTH) return token;
@@ -28,7 +28,7 @@ export async function initialToken(file: string, io: Io): Promise<string> {
   });
 }
 
-export async function createToken(file: string): Promise<string> {
+async function createToken(file: string): Promise<string> {
   const token = randomBytes(TOKEN_BYTES).toString('base64url');
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });

@@ -1,7 +1,7 @@
 /** The Worker: its configuration, its state on Cloudflare, and its upload. */
 import { randomUUID } from 'node:crypto';
+import { createRequire } from 'node:module';
 import { isDeepStrictEqual } from 'node:util';
-import { unstable_readConfig } from 'wrangler';
 import * as z from 'zod';
 import { byVersion } from '../../cli/doctor/upgrade/parts.ts';
 import { CliError, EXIT } from '../../cli/exit.ts';
@@ -60,6 +60,8 @@ export function configuredWorker(options: Options): Worker {
 }
 
 function readConfig(env: string) {
+  // `import` would parse wrangler's 15 MB twice more, to find its format and its exports
+  const { unstable_readConfig }: typeof import('wrangler') = createRequire(import.meta.url)('wrangler');
   try {
     return unstable_readConfig({ config: 'wrangler.toml', env }, { hideWarnings: true });
   } catch (error) {
