@@ -176,6 +176,10 @@ function remediesFor({ waitingFor, revision, gathers }: Restored): string[] {
       waitingFor.length > 0 && gathers !== undefined,
       `if the nodes know the coordinator by another URL or a later key, on one of them: ${adopt}`,
     ],
+    [
+      waitingFor.length > 0 && gathers !== undefined,
+      'if the cluster was deleted, or missing for an hour, its agents back off for up to five minutes; to end that, on one node: systemctl restart holdfast',
+    ],
     [waitingFor.length > 0, 'for a node that is off, and only then: holdfast cluster confirm-history'],
   ];
   return remedies.flatMap(([applies, text]) => (applies ? [`-> ${text}`] : []));

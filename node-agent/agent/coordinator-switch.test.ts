@@ -30,6 +30,7 @@ function node(change: Partial<Moves> = {}) {
     moves,
     identity: OLD,
     link: { moveTo: ({ url }) => did.push(`move ${url}`) },
+    backoff: { reset: () => did.push('end backoff') },
     lan: { where: (knows) => asked.push(knows) },
     journal: { add: ({ kind }) => did.push(kind) },
     keep: () => keep as unknown as KeepState, // it reads these two fields alone
@@ -82,6 +83,14 @@ describe('a node', () => {
     await passes(4_000, true);
     equal(asked.length > away, true, 'what answers now may be the one that was replaced');
     deepEqual(asked[0], { ...OLD, generation: 7 });
+  });
+
+  test('ends its backoff once for each restore that a peer reports', async () => {
+    const { did, receivesHint } = node();
+    await receivesHint({ ...OLD, generation: 8 });
+    deepEqual(did, []);
+    for (const generation of [LATER, LATER, LATER + 1, nextTerm(LATER)]) await receivesHint({ ...OLD, generation });
+    deepEqual(did, ['end backoff', 'end backoff']);
   });
 
   test('stores the destination before it switches, and logs which peer named it', async () => {

@@ -9,7 +9,7 @@ import { MAX_COORDINATOR_URL } from '../../schemas/wire/peer.ts';
 import { termOf } from '../../schemas/wire/recovery-snapshot.ts';
 import { MAX_URL_PROBLEM, type UrlOrder, type UrlStatus } from '../../schemas/wire/url-order.ts';
 import type { KeepState } from '../leases/index.ts';
-import type { CoordinatorLocation, CoordinatorProbe, Identity, Journal, MovableLink } from '../link/index.ts';
+import type { Backoff, CoordinatorLocation, CoordinatorProbe, Identity, Journal, MovableLink } from '../link/index.ts';
 import type { Lan } from '../peers/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 
@@ -52,6 +52,7 @@ export interface CoordinatorSwitchOptions {
   readonly moves: Moves;
   readonly identity: Pick<Identity, 'url' | 'clusterKey' | 'urlOrder'>;
   readonly link: Pick<MovableLink, 'moveTo'>;
+  readonly backoff: Pick<Backoff, 'reset'>;
   readonly lan: Pick<Lan, 'where'>;
   readonly journal: Pick<Journal, 'add'>;
   readonly keep: () => KeepState;
@@ -68,6 +69,8 @@ export class CoordinatorSwitch {
   #timer: Timer | undefined;
   #closed = false;
   #isMoving = false;
+  /** The latest term that a peer has reported for this node's URL and key. */
+  #peerTerm = 0;
   /** By peer, its last destination that was rejected. */
   readonly #rejected = new Map<string, { readonly name: string; readonly atMs: number }>();
 
@@ -123,6 +126,11 @@ export class CoordinatorSwitch {
     const { clock, log } = this.#options;
     // a peer's reply may be delayed until the coordinator is reachable again
     if (clock.bootMs() >= this.#askUntilMs) return;
+    // a restored coordinator waits for every node, so one that backs off would delay all failovers
+    if (this.#isAt(knows) && termOf(knows.generation) > Math.max(this.#term(), this.#peerTerm)) {
+      this.#peerTerm = termOf(knows.generation);
+      this.#options.backoff.reset();
+    }
     const move = this.#isMoving ? undefined : this.#moveFromHint(knows, `as ${from} says`);
     if (move === undefined) return;
     const name = `${knows.url} ${knows.clusterKey}`;
