@@ -25,7 +25,7 @@ async function follow(cluster: Cluster, text: string): Promise<void> {
   // these hosts have no old cluster manager to end
   for (const step of made.steps.before)
     for (const node of step.nodes ?? [])
-      for (const command of step.commands.filter((one) => !/disable --now/.test(one)))
+      for (const command of step.commands.filter((one) => !/disable --now|systemctl \w+ heartbeat/.test(one)))
         await shell(cluster, node, `cd /root/out; ${command}`);
   await cluster.product.apply(made.document);
 }
