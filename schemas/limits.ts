@@ -73,8 +73,8 @@ export const MAX_PUBLIC_BODY_BYTES = 4_096;
 export const MIN_UPLOAD_RATE = { bytes: 8_192, perMs: 20_000 } as const;
 /** The file of a document, bytes: larger than the body, because it may be in UTF-16 or have CRLF line ends. */
 export const MAX_DOCUMENT_FILE_BYTES = 2 * MAX_BODY_BYTES;
-/** A document and its expanded groups, bytes. They share a database row, which Cloudflare limits to 2 MB. */
-export const MAX_REVISION_BYTES = 1_900_000;
+/** A document and its expanded groups, bytes. They share a database row, of 2 MB on Cloudflare and 8 MiB in workerd. */
+export const MAX_REVISION_BYTES = { cloudflare: 1_900_000, selfHosted: 8_350_000 } as const;
 /** Documents that wait at a coordinator to be parsed. */
 export const MAX_DOCUMENTS_AT_ONCE = 8;
 /** Default limit for the requests of one token; those of agents are not counted. */

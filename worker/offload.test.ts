@@ -127,14 +127,16 @@ test('if the Offload object fails, the front Worker serves a read, but does not 
   match(body.detail, /daily limit/);
 });
 
-test('only Cloudflare refuses a document whose aliases outgrow its database row', async () => {
+test('a document is refused if its aliases outgrow the platform’s database row', async () => {
   const many = (length, line) => Array.from({ length }, (_, n) => line(n)).join('');
-  const large =
-    `cluster: shop\nnodes: [alice]\nx-p: &p {${many(60, (n) => `p${n}: ${'v'.repeat(1_000)}, `)}}\ngroups:\n` +
-    many(40, (n) => `  g${n}: {resources: [ocf: {agent: "heartbeat:Dummy", params: {<<: *p, state: s${n}}}]}\n`);
-  const apply = (coordinator, headers) =>
-    coordinator.admin('PUT', `${SHOP}/config`, large, { 'if-match': '*', ...headers });
+  const resource = (id) => `{id: ${id}, ocf: {agent: "heartbeat:Dummy", params: {<<: *p, state: ${id}}}}, `;
+  const large = (length) =>
+    `cluster: shop\nnodes: [alice]\nx-p: &p {${many(60, (n) => `p${n}: ${'v'.repeat(length)}, `)}}\ngroups:\n` +
+    many(40, (n) => `  g${n}: {resources: [${many(4, (k) => resource(`r${n}x${k}`))}]}\n`);
+  const apply = (coordinator, headers, length = 850) =>
+    coordinator.admin('PUT', `${SHOP}/config`, large(length), { 'if-match': '*', ...headers });
   for (const coordinator of [free, paid]) match((await apply(coordinator)).body.detail, /exceeds 1\.9 MB/);
+  match((await apply(paid, { 'x-self-hosted': '1' }, 1_000)).body.detail, /exceeds 8\.35 MB/);
   const { status, body } = await apply(paid, { 'x-self-hosted': '1' });
   equal(status, 200, body.detail);
 });

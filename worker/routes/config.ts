@@ -105,8 +105,8 @@ const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE, realTime);
 /** @throws {ProblemException} `invalid-configuration` with every error and its position; `too-many-requests`. */
 export async function parsedDocument(c: RequestContext, written: string): Promise<ReadDocument> {
   const text = unwrappedDocument(written);
-  const isOnCloudflare = c.env.USAGE !== undefined;
-  const read = await parsing.do(parseIncrementally(text, isOnCloudflare ? MAX_REVISION_BYTES : undefined));
+  const maxBytes = MAX_REVISION_BYTES[c.env.USAGE === undefined ? 'selfHosted' : 'cloudflare'];
+  const read = await parsing.do(parseIncrementally(text, maxBytes));
   if (read === undefined) {
     const detail = `${MAX_DOCUMENTS_AT_ONCE} other documents are waiting to be read; ask again in a moment`;
     throw problem('too-many-requests', detail);
