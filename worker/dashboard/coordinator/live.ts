@@ -90,14 +90,17 @@ export function follow(cluster: string): () => void {
     }
   }
 
+  const refresh = () => {
+    if (!isPolling) pollIn(DEBOUNCE_MS);
+  };
   const wake = () => {
     wokenAt = performance.now();
     hasEvents = true;
-    if (!isPolling) pollIn(DEBOUNCE_MS);
+    refresh();
   };
   document.addEventListener('visibilitychange', wake, { signal: end });
   window.addEventListener('online', wake, { signal: end });
-  void listen(cluster, end, wake);
+  void listen(cluster, end, wake, refresh);
   void poll();
   return () => {
     ended.abort();
@@ -127,8 +130,8 @@ function pollInterval(shown: View | undefined, quietMs: number): number {
   return isBusy ? Math.min(idleMs, retryDelayMs(quietMs, BUSY_MS)) : idleMs;
 }
 
-/** Calls `wake` for every event, and reconnects when the stream ends. */
-async function listen(cluster: string, end: AbortSignal, wake: () => void): Promise<void> {
+/** Calls `wake` for every event. When the stream ends, calls `refresh` and reconnects. */
+async function listen(cluster: string, end: AbortSignal, wake: () => void, refresh: () => void): Promise<void> {
   let failingSince: number | undefined;
   let newestId: string | undefined;
   while (!end.aborted) {
@@ -142,8 +145,8 @@ async function listen(cluster: string, end: AbortSignal, wake: () => void): Prom
         if (id !== newestId) wake();
         newestId = id;
       }
-      // The token may have been revoked.
-      wake();
+      // The token may have been revoked. Streams also end routinely, which must not reset the backoff.
+      refresh();
     } catch {
       // The next poll reports that the coordinator is unreachable.
     }
