@@ -1,5 +1,6 @@
 /** Texts for the reasons of placement, which are data in schemas/api/decisions.ts. */
 import type { Reason, RefusalReason } from '../schemas/api/decisions.ts';
+import type { Status } from '../schemas/api/status.ts';
 import { stateText } from '../schemas/phrases.ts';
 import { refusalCode } from './legacy/reasons.ts';
 import { restoredText } from './restored.ts';
@@ -243,4 +244,10 @@ export function reasonLines(reasons: readonly Reason[], about: About, isBrief?: 
   const rest = reasons.filter(({ rule }) => SCORING_RULES.has(rule));
   const lines = [...violations.map((one) => [one]), ...(rest.length === 0 ? [] : [rest])];
   return lines.map((line) => reasonsText(line, about, isBrief));
+}
+
+/** The operators' reasons and resources' output that a text about the group may quote. */
+export function quotedIn({ paused, candidates }: Status['groups'][string]): string {
+  const details = candidates.flatMap(({ reasons }) => reasons.map((one) => ('detail' in one ? one.detail : '')));
+  return [paused?.reason, ...details].join(' ');
 }

@@ -6,6 +6,7 @@
 import type { EventCode } from '../../messages/events/index.ts';
 import { CATALOGUE } from '../../messages/findings/index.ts';
 import { withCode } from '../../messages/legacy/events.ts';
+import { quotedIn } from '../../messages/reasons.ts';
 import { areCandidatesUnknown, drainedFor, runsOnPromises, serviceOf, successor } from '../../messages/takeover.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Notice } from '../../schemas/api/webhook.ts';
@@ -77,7 +78,7 @@ export function judge(notice: Notice, status: Status, now: number): Judgement {
     // This alert inherited the shorter delay of a preceding outage, so wait for the rest of its own.
     if (leftMs > 0) return { kind: 'wait', forMs: leftMs };
   }
-  return { kind: 'alert', notice: withSummary(notice) };
+  return { kind: 'alert', notice: withSummary(notice, kind.startsWith('coordinator.') ? '' : notice.detail) };
 }
 
 function waitOn({ at }: Notice, now: number): Judgement {
@@ -106,12 +107,15 @@ function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: 
     drained === undefined || service === 'changing' ? '' : `: \`holdfast node ready ${drained}\` lets it run there`;
   return {
     kind: 'alert',
-    notice: withSummary({
-      ...notice,
-      params: undefined,
-      severity: 'error',
-      detail: `${detail ?? notice.detail}${fix}`,
-    }),
+    notice: withSummary(
+      {
+        ...notice,
+        params: undefined,
+        severity: 'error',
+        detail: `${detail ?? notice.detail}${fix}`,
+      },
+      quotedIn(group),
+    ),
   };
 }
 
@@ -169,8 +173,8 @@ export function resolvedNotice(notice: Notice): Notice {
   return { ...notice, summary: `${titleOf(notice)}${outage}` };
 }
 
-/** Adds a one-line summary with short timestamps, for a phone. */
-function withSummary(notice: Notice): Notice {
-  const detail = readable(notice.detail, notice.at);
+/** Adds a one-line summary for a phone. @param quoted see {@link readable}. */
+function withSummary(notice: Notice, quoted?: string): Notice {
+  const detail = readable(notice.detail, notice.at, quoted);
   return { ...notice, detail, summary: `${titleOf(notice)}: ${textOf({ ...notice, detail })}` };
 }

@@ -305,3 +305,13 @@ test('a notice is judged by its code, and by its text only if an older release s
   equal(isOfFullDisk(refusal), true);
   equal(isOfFullDisk({ ...refusal, code: 'node.refuses' }), false);
 });
+
+test('a timestamp in a node’s reason stays as written', async () => {
+  const cluster = new Followed();
+  const reason = 'the certificate expired at 2026-03-04T05:06:07.000Z';
+  cluster.keepReporting('bob', { refusals: ['db', 'web'].map((group) => ({ group, resource: 'ip', reason })) });
+  await cluster.advance(2 * MINUTE_MS);
+  cluster.kill('alice');
+  await cluster.advance(MINUTE_MS);
+  matchAll(cluster.sent, `…could not take over…${reason}`, `…not served…last seen …:… UTC…${reason}…`);
+});

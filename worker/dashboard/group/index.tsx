@@ -1,5 +1,7 @@
 /** The page of one group: its state, resources, candidates, last outage and lease. */
+
 import { outageWindowsText } from '../../../messages/outage.ts';
+import { quotedIn } from '../../../messages/reasons.ts';
 import { whatWouldChange } from '../../../messages/remedies.ts';
 import { withCodeSpans } from '../../../messages/spans.ts';
 import { isServed, successor } from '../../../messages/takeover.ts';
@@ -11,7 +13,7 @@ import { useResponse } from '../coordinator/call.ts';
 import { Outages } from '../incidents/outages.tsx';
 import { Card, Command, Entry, Link, Rich, Time, Verdict } from '../parts/elements.tsx';
 import { blockerText } from '../text/blockers.ts';
-import { quotedIn, richLocalTimes, seconds, sentence } from '../text/format.ts';
+import { richLocalTimes, seconds, sentence } from '../text/format.ts';
 import { groupHeadline } from '../text/headline.ts';
 import { beganAt } from '../text/incidents.ts';
 import type { Group as Shown, View } from '../view.ts';

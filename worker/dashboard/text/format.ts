@@ -77,9 +77,3 @@ export function localTimes(text: string, now?: string, quoted?: string): string 
 /** Like {@link localTimes}; code stays as it is. */
 export const richLocalTimes = (text: RichText, now: string, quoted?: string): RichText =>
   spansOf(text).map((part) => (typeof part === 'string' ? localTimes(part, now, quoted) : part));
-
-/** The operators' reasons and resources' output that a text about the group may quote. */
-export function quotedIn({ paused, candidates }: Group): string {
-  const details = candidates.flatMap(({ reasons }) => reasons.map((one) => ('detail' in one ? one.detail : '')));
-  return [paused?.reason, ...details].join(' ');
-}

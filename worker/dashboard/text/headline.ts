@@ -3,12 +3,13 @@
 import { type FindingCode, findingsOf } from '../../../messages/findings/index.ts';
 import { isAtWork, title } from '../../../messages/operations.ts';
 import { shareText } from '../../../messages/place.ts';
+import { quotedIn } from '../../../messages/reasons.ts';
 import { isFailoverSuspended, isServed, lacksSuccessor, successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
-import { addressesOf, are, clock, localTimes, names, quotedIn, sentence, span } from './format.ts';
+import { addressesOf, are, clock, localTimes, names, sentence, span } from './format.ts';
 import { hasNoEligibleNode, needsOf, startsSoonOn } from './needs.ts';
 
 type Groups = readonly (readonly [name: string, group: Group])[];

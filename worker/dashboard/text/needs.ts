@@ -2,9 +2,10 @@
  * The findings that need an operator, worst first. Unlike `holdfast status`, the page lists the consequences of a lost
  * node under that node, and omits findings that its heading already shows.
  */
+
 import { together } from '../../../messages/findings/index.ts';
 import type { Style } from '../../../messages/note.ts';
-import { isViolation } from '../../../messages/reasons.ts';
+import { isViolation, quotedIn } from '../../../messages/reasons.ts';
 import { bold, type RichText, rich } from '../../../messages/spans.ts';
 import { isFailoverSuspended, runsOnPromises, serviceOf, successor } from '../../../messages/takeover.ts';
 import { type Verdict, verdictOf } from '../../../messages/verdict.ts';
@@ -12,7 +13,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Status } from '../../../schemas/api/status.ts';
 import type { Group, View } from '../view.ts';
 import { blockerText } from './blockers.ts';
-import { are, clock, localTimes, names, quotedIn, sentence, span } from './format.ts';
+import { are, clock, localTimes, names, sentence, span } from './format.ts';
 import { storyText } from './incidents.ts';
 
 type Note = Verdict['notes'][number];

@@ -63,12 +63,16 @@ const MINUTE_MS = 60_000;
 export const outageText = (outageMs: number): string =>
   `outage ${outageMs < MINUTE_MS ? `${(outageMs / 1_000).toFixed(1)} s` : formatElapsed(outageMs)} at most`;
 
-/** The text on one line, with times as `22:53 UTC`. The date is added if it differs from that of `at`. */
-export function readable(text: string, at: string): string {
+/**
+ * The text on one line, with times as `22:53 UTC`. The date is added if it differs from that of `at`.
+ * @param quoted the parts that may be users' text, whose times stay as written. Default: all of it.
+ */
+export function readable(text: string, at: string, quoted = text): string {
   const day = (time: string) => (at.startsWith(time.slice(0, 10)) ? '' : `${time.slice(0, 10)} `);
   return withTimestamps(
     text.replaceAll(/\s*[\r\n]+\s*/g, ' ').trim(),
     (time) => `${day(time)}${time.slice(11, 16)} UTC`,
+    quoted,
   );
 }
 
