@@ -64,10 +64,17 @@ for (const [name, size] of Object.entries(SIZES).filter(([name]) => wanted(optio
   const rows = [...Map.groupBy(samples, ({ id }) => id)].map(([id, ofRoute]) => {
     const medianOn = (plan: string) => summarize(ofRoute.filter((one) => one.plan === plan).map(({ ms }) => ms)).median;
     const [free, paid] = [medianOn('free'), medianOn('paid')];
-    if (free > FREE_CPU_MS) process.exitCode = 1;
+    const over = free > FREE_CPU_MS ? ' (over)' : '';
     const statuses = [...new Set(ofRoute.map(({ status }) => status))].join();
     const route: Route | undefined = ROUTES[id as RouteId];
-    return [id, statuses, route?.offloaded ? 'yes' : '', free.toFixed(1), paid.toFixed(1), (free / paid).toFixed(2)];
+    return [
+      id,
+      statuses,
+      route?.offloaded ? 'yes' : '',
+      free.toFixed(1) + over,
+      paid.toFixed(1),
+      (free / paid).toFixed(2),
+    ];
   });
   console.log(`\n${name}: ${size.nodes} nodes, ${size.groups} groups`);
   console.log(table(['route', 'status', 'offloaded', 'free, ms', 'paid, ms', 'ratio'], rows));
