@@ -105,8 +105,29 @@ function relocate(verb: 'move' | 'ban'): Handler {
   };
 }
 
+/** Imports the name and the nodes of `cluster init`, and reports the options that may configure more. */
+function readInitOptions({ statements, words, at }: Command): void {
+  for (const [index, { text }] of words.entries()) {
+    const [, option, attached] = /^(--[^=]+|-[qySuUMI]*[A-Za-z])=?(.*)$/.exec(text) ?? [];
+    if (option === undefined) continue;
+    const value = attached || (words[index + 1]?.text ?? '');
+    if (/^(?:-\w*n|--name)$/.test(option) && /^\w/.test(value)) {
+      if (!value.includes('$')) statements.name = value;
+    } else if (/^(?:-\w*N|--nodes?)$/.test(option)) {
+      for (const node of value.trim().split(/[\s;]+/)) statements.declareNode(node.slice(node.indexOf('@') + 1), at);
+      statements.note(at, option, 'differently', 'the node that ran the command is also a member: check the nodes');
+    } else if (!INIT_OPTION.test(option))
+      statements.unsupported(at, option, 'the import does not apply this option: remove it');
+  }
+}
+
+/** Options for prompts, Corosync's transport and sbd. */
+const INIT_OPTION =
+  /^(?:-[qySuUMIisw]+|--(?:yes|quiet|unicast|multicast|ipv6|interface|watchdog|sbd-device|enable-sbd))$/;
+
 /** `cluster init` can set up sbd, by its options or by the answers to its questions. */
 function initCluster(command: Command): void {
+  readInitOptions(command);
   const has = (pattern: RegExp) => command.words.some(({ text }) => pattern.test(text));
   if (!has(/^(?:-[qS]*y|--yes$)/))
     command.statements.unsupported(
@@ -115,7 +136,7 @@ function initCluster(command: Command): void {
       `it asks whether to set up sbd and an address, and the answers are unknown: ${USE_THE_CIB}`,
     );
   else if (has(/^(?:-[qy]*[sS]|--sbd-device|--enable-sbd|sbd$)/)) other('sbd')(command);
-  else noEffect(command);
+  else applied(command);
 }
 
 const DECLARATIONS = keywordMap<Handler>({

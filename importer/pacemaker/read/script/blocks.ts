@@ -12,6 +12,8 @@ export interface Block {
   /** The words after `for`, `select`, `case` or `function`. */
   readonly head: readonly Word[];
   readonly body: Item[];
+  /** `then`, `elif`, `else` and `do`, by the index of the item that follows. */
+  readonly dividers: Map<number, string>;
   readonly at: Span;
 }
 
@@ -29,7 +31,7 @@ export function nest(steps: Iterable<Step>, statements: Statements): Item[] {
   let inPattern = false;
   const add = (item: Item) => (open.at(-1)?.body ?? top).push(item);
   const begin = (keyword: string, head: readonly Word[], at: Span) => {
-    const block: Block = { kind: 'block', keyword, head, body: [], at };
+    const block: Block = { kind: 'block', keyword, head, body: [], dividers: new Map(), at };
     add(block);
     if (open.push(block) > MAX_DEPTH)
       throw new ImportError(`the commands are nested more than ${MAX_DEPTH} deep`, USE_THE_CIB, at);
@@ -53,7 +55,8 @@ export function nest(steps: Iterable<Step>, statements: Statements): Item[] {
         index = words.length;
       } else if (text === 'function') begin(text, words.slice(++index, index + 1), at);
       else if (CLOSERS.has(text)) begin(text, [], at);
-      else if (!DIVIDERS.has(text)) break;
+      else if (DIVIDERS.has(text)) open.at(-1)?.dividers.set(open.at(-1)?.body.length ?? 0, text);
+      else break;
     }
     if (index > 0) statements.frame(at, 'shell syntax');
     if (index < words.length || step.substitutions.length > 0) add({ ...step, words: words.slice(index) });

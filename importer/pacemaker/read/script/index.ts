@@ -1,7 +1,7 @@
 /**
  * Follows the control flow of a script, a transcript or a crmsh listing. A command counts as run only if the text
  * proves it: at the top level, in a `for` loop over known words, or in a function that such a command calls. Conditions
- * are never evaluated.
+ * are evaluated only to find where the script certainly fails.
  */
 
 import { keywordMap, wordSet } from '../../../collections.ts';
@@ -14,7 +14,7 @@ import { type Cause, USE_THE_CIB } from '../statements.ts';
 import { shown } from '../written.ts';
 import { type Block, type Item, nest } from './blocks.ts';
 import { CLUSTER_TOOL, foreignHost, runCommand, runCrmsh } from './commands.ts';
-import { isAssignment, unwrap } from './programs.ts';
+import { isAssignment, succeeds, unwrap } from './programs.ts';
 import { type ShellStep, shellSteps, stepsOf } from './steps.ts';
 import { type Expanded, rejectUnknown, unknownValue, type Value, Variables } from './variables.ts';
 
@@ -24,6 +24,9 @@ const READING = wordSet('read let getopts mapfile readarray');
 /** The inside of `$((i++))` or `$((i += 1))`. */
 const ARITHMETIC_ASSIGNMENT = /^\(.*(?:\+\+|--|=)/;
 const CIB_VARIABLE = /^CIB_(?:file|shadow)=/;
+
+/** The attribute is stored beside its variable, so that it ends with the same function or subshell. */
+const readonlyKey = (name: string) => `readonly ${name}`;
 
 function uncertain(
   at: Span,
@@ -58,11 +61,30 @@ class Script {
   readonly #converting = new Set<string>();
   /** True in commands that run only after a change has failed. */
   #handlesError = false;
+  /** True if the current command has no condition, or only constant ones that hold. */
+  #isReached = false;
+  /** The result of the latest command, if it is constant. */
+  #succeeded: boolean | undefined;
+  #errexit = false;
 
   constructor(session: Session) {
     this.#session = session;
     this.#variables = new Variables(session);
     this.#listing = new Crmsh(session);
+  }
+
+  /** Applies the options of `set` or of the `#!` line. */
+  setOptions(words: readonly string[], at: Span, condition?: Cause): void {
+    const options = words.includes('--') ? words.slice(0, words.indexOf('--')) : words;
+    for (const [index, option] of options.entries()) {
+      if (!/^[-+][A-Za-z]+$/.test(option)) continue;
+      const has = (letter: string, name: string) =>
+        option.includes(letter) || (option.includes('o') && options[index + 1] === name);
+      const isOn = option.startsWith('-');
+      if (isOn && has('n', 'noexec'))
+        this.#session.statements.unsupported(at, 'noexec', 'the shell runs no command after it: remove it');
+      if (has('e', 'errexit') && (isOn || (condition === undefined && this.#scopes.length === 1))) this.#errexit = isOn;
+    }
   }
 
   read(items: readonly Item[]): void {
@@ -92,7 +114,7 @@ class Script {
   }
 
   /** @param outer why the items may not have run. */
-  #run(items: readonly Item[], outer: Cause | undefined): void {
+  #run(items: readonly Item[], outer: Cause | undefined, dividers?: Block['dividers']): void {
     const operatorAt = (index: number) => {
       const item = items[index];
       return item?.kind === 'operator' ? item.text : undefined;
@@ -101,9 +123,26 @@ class Script {
     let wasAction = false;
     let followsAction = false;
     const inHandler = this.#handlesError;
+    const wasReached = this.#isReached;
+    let inTest = dividers !== undefined;
+    let inBranch = true;
+    let allTestsFailed = true;
+    let inList = false;
     for (const [index, item] of items.entries()) {
       this.#session.statements.spend(OBJECT_STEPS * (1 + costOf(item)), item.at);
+      const divider = dividers?.get(index);
+      if (divider !== undefined) {
+        inTest = divider === 'elif';
+        inBranch = divider === 'then' ? this.#succeeded === true : allTestsFailed;
+        if (divider === 'then') allTestsFailed = this.#succeeded === false;
+      }
       if (item.kind === 'operator') {
+        if (item.text === '&' && inList)
+          this.#session.statements.unsupported(
+            item.at,
+            '&',
+            'the import does not follow a background list: put it in parentheses',
+          );
         followsAction = wasAction && chain === undefined;
         if (item.text === '||' || (item.text === '&&' && !wasAction)) chain ??= uncertain(item.at, item.text);
         continue;
@@ -113,6 +152,12 @@ class Script {
       const condition = this.#scopes.find(({ left }) => left !== undefined)?.left ?? outer ?? chain;
       this.#session.changes.uncertainty = condition;
       this.#handlesError = inHandler || (before === '||' && followsAction);
+      if (before !== '|') inList = before === '&&' || before === '||';
+      const isSelected = inBranch && (!inList || this.#succeeded === (before === '&&'));
+      this.#isReached =
+        condition === undefined ||
+        (isSelected && (outer === undefined || wasReached) && this.#scopes.every(({ left }) => !left));
+      this.#succeeded = undefined;
       const run = () => {
         if (item.kind === 'block') this.#block(item, condition);
         else if (item.kind !== 'shell') runCrmsh(this.#session, this.#listing, item);
@@ -122,13 +167,24 @@ class Script {
       };
       if (before === '|' || after === '|' || after === '&') this.#subshell(item.at, run);
       else run();
+      const isTested = inTest || /^(?:&&?|\|\|)$/.test(after ?? '');
+      if (
+        this.#errexit &&
+        this.#succeeded === false &&
+        !isTested &&
+        item.kind === 'shell' &&
+        item.words[0]?.text !== '!'
+      )
+        this.#session.statements.unsupported(item.at, 'set -e', 'this command fails and ends the script: remove it');
     }
+    this.#isReached = wasReached;
     this.#handlesError = inHandler;
   }
 
   #block(block: Block, condition: Cause | undefined): void {
     const { keyword, head, body, at } = block;
     const conditional = condition ?? uncertain(at, keyword);
+    if (!['if', '{', '('].includes(keyword)) this.#isReached = false;
     if (keyword === 'function') {
       const name = head[0]?.text ?? '';
       if (condition !== undefined && (this.#functions.has(name) || CLUSTER_TOOL.test(`${name} `)))
@@ -138,7 +194,7 @@ class Script {
     } else if (keyword === '{') this.#run(body, condition);
     else if (keyword.endsWith('('))
       this.#subshell(at, () => this.#run(body, keyword === '(' ? condition : conditional));
-    else if (keyword === 'if' || keyword === 'case') this.#run(body, conditional);
+    else if (keyword === 'if' || keyword === 'case') this.#run(body, conditional, block.dividers);
     else this.#within('loop', () => this.#loop(block, condition, conditional));
   }
 
@@ -148,6 +204,7 @@ class Script {
     const isKnown =
       isList && condition === undefined && list.every(({ text, unknown }) => !unknown && !/[*?[]/.test(text));
     if (name?.text === 'let') this.#forget(head, at);
+    else this.#checkWritable(name?.text ?? '', at);
     for (const value of isKnown ? texts(list) : [conditional]) {
       this.#variables.set(name?.text ?? '', this.#scopes.at(-1)?.left ?? value);
       this.#run(body, isKnown ? undefined : conditional);
@@ -182,10 +239,13 @@ class Script {
     const first = /^\s*(\S*)/.exec(text)?.[1] ?? '';
     if (!CLUSTER_TOOL.test(text) && !this.#functions.has(first) && !first.startsWith('$')) return;
     const { uncertainty } = changes;
+    const wasReached = this.#isReached;
+    this.#isReached = false;
     const steps = shellSteps({ statements, file: at.file, lines: [text.replaceAll('\n', ';')], first: at.line }, 0, 0);
     if (this.#scopes.length > MAX_DEPTH) statements.reject(cause, at);
     else this.#subshell(at, () => this.#run(nest(steps, statements), cause));
     changes.uncertainty = uncertainty;
+    this.#isReached = wasReached;
   }
 
   /** @returns true if the command is run for its effect, and false if it may be a test. */
@@ -214,6 +274,7 @@ class Script {
           this.#assign([{ text: 'local', at }, ...written.slice(0, environment.length)], at, condition);
         this.#call(called.block, words, condition ?? called.condition);
       });
+      if (isNegated && this.#succeeded !== undefined) this.#succeeded = !this.#succeeded;
       return false;
     }
     if (name.includes('$') && rejectUnknown(statements, all.slice(0, 1), at)) return false;
@@ -222,9 +283,11 @@ class Script {
       statements.frame(at, name);
       return true;
     }
+    const result = this.#isReached ? succeeds(name, texts(words)) : undefined;
+    this.#succeeded = result === undefined ? undefined : result !== isNegated;
+    if (name === 'set') this.setOptions(texts(words), at, condition);
     this.#builtin(name, words, at, condition);
-    if (!step.isPrompted)
-      this.#jump(wrappers.includes('exec') ? 'exec' : name === 'exec' ? '' : name, words, at, condition);
+    if (!step.isPrompted) this.#jump(wrappers.includes('exec') ? 'exec' : name === 'exec' ? '' : name, words, at);
     const inherited = this.#variables.get('CIB_file') || this.#variables.get('CIB_shadow') || undefined;
     changes.target =
       texts(environment)
@@ -242,6 +305,7 @@ class Script {
     else if (name === 'printf' && words[0]?.text === '-v') this.#forget(words.slice(1, 2), at);
     else if (name === 'unset')
       for (const { text } of words) {
+        this.#checkWritable(text, at);
         variables.set(text, condition);
         const defined = this.#functions.get(text);
         if (defined !== undefined) this.#functions.set(text, { ...defined, condition: uncertain(at, name) });
@@ -252,20 +316,27 @@ class Script {
       variables.positional = undefined;
   }
 
+  #checkWritable(name: string, at: Span): void {
+    if (this.#variables.get(readonlyKey(name)) !== undefined)
+      this.#session.statements.unsupported(at, shown(name), 'it changes a readonly variable: correct the script');
+  }
+
   #forget(words: readonly Word[], at: Span): void {
     for (const name of words.flatMap(({ text }) => text.match(/[A-Za-z_]\w*/g) ?? []))
       this.#variables.set(name, unknownValue(name, `line ${at.line} reads or computes its value`));
   }
 
-  #jump(name: string, [status]: readonly Word[], at: Span, condition: Cause | undefined): void {
+  #jump(name: string, [status]: readonly Word[], at: Span): void {
     const kind = JUMPS.get(name);
     // A loop that carries on after a failure expects some iterations to fail.
     if (kind === undefined || (this.#handlesError && kind !== 'loop')) return;
     const scope = this.#scopes.findLast((one) => one.kind === kind || one.kind === 'shell');
     if (scope === undefined || scope.left !== undefined) return;
+    const isFailure = /^[1-9]/.test(status?.text ?? '');
+    if (isFailure && this.#isReached && kind !== 'loop' && scope !== this.#scopes[0]) this.#succeeded = false;
     // The script has built the cluster, so it did not fail, and did not end before its first change.
-    const isGuard = /^[1-9]/.test(status?.text ?? '') || this.#session.changes.isEmpty;
-    if (name === 'exit' && condition !== undefined && isGuard && scope === this.#scopes[0])
+    const isGuard = isFailure || this.#session.changes.isEmpty;
+    if (name === 'exit' && !this.#isReached && isGuard && scope === this.#scopes[0])
       this.#session.statements.note(at, name, 'differently', 'the import assumes that the script did not exit here');
     else {
       const isMultilevel = kind === 'loop' && status !== undefined;
@@ -282,6 +353,7 @@ class Script {
       ? this.#scopes.findLast(({ kind }) => kind === 'function')
       : undefined;
     const hasAttributes = words.some(({ text }) => /^-(?![rx]+$)/.test(text));
+    const isReadonly = declaration === 'readonly' || words.some(({ text }) => /^-\w*r/.test(text));
     // A declaration expands all its arguments before it assigns the first.
     const given: readonly Expanded[] = DECLARING.has(declaration) ? variables.expand(words.slice(1), false) : words;
     for (const word of given) {
@@ -290,6 +362,9 @@ class Script {
       const isNewLocal = scope?.shadowed.has(name) === false;
       if (hasAttributes) this.#converting.add(name);
       if (isNewLocal) scope.shadowed.set(name, variables.get(name));
+      if (operator !== '') this.#checkWritable(name, at);
+      if (isNewLocal) scope.shadowed.set(readonlyKey(name), variables.get(readonlyKey(name)));
+      if (isReadonly && name !== '') variables.set(readonlyKey(name), '');
       if (name === '' || (operator === '' && !isNewLocal)) continue;
       if (name === 'IFS')
         statements.unsupported(at, name, 'the import splits values only at white space: write them out');
@@ -340,5 +415,7 @@ export function readScript(session: Session, file: string, text: string): void {
   const { statements } = session;
   // The lexer marks variables with control characters.
   const lines = text.replace(/[^\P{Cc}\s]/gu, '\uFFFD').split('\n');
-  new Script(session).read(nest(stepsOf({ statements, file, lines, first: 1 }), statements));
+  const script = new Script(session);
+  if (lines[0]?.startsWith('#!')) script.setOptions(lines[0].split(/\s+/), { file, line: 1, lastLine: 1 });
+  script.read(nest(stepsOf({ statements, file, lines, first: 1 }), statements));
 }

@@ -41,6 +41,18 @@ export function isAction(program: string, [verb = '']: readonly string[]): boole
   return /^(?:true|:|cd|echo|printf|sleep|mkdir|cp|mv|rm|touch|chmod|chown|apt-get)$/.test(program);
 }
 
+/** Whether the command succeeds, if its words alone decide that. */
+export function succeeds(program: string, words: readonly string[]): boolean | undefined {
+  if (/^(?:true|:|false)$/.test(program)) return program !== 'false';
+  if (!/^(?:test|\[\[?)$/.test(program) || words.some((word) => /[$*?[]/.test(word))) return undefined;
+  const operands = program === 'test' ? words : words.slice(0, -1);
+  const [first = '', second = '', third] = operands;
+  if (operands.length === 2 && /^-[nz]$/.test(first)) return (second === '') === (first === '-z');
+  if (operands.length !== 3) return undefined;
+  if (/^[!=]?=$/.test(second)) return (first === third) === (second !== '!=');
+  return /^-(?:eq|ne)$/.test(second) ? (Number(first) === Number(third)) === (second === '-eq') : undefined;
+}
+
 export const editsFiles = (program: string) => /^(?:sed|vim?|nano|tee|cp|mv|scp|rsync|wget|curl)$/.test(program);
 
 interface Wrapper {

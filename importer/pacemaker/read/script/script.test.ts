@@ -132,6 +132,44 @@ test('a change that provably ran is applied', () => {
     deepEqual([facts(text), refused(text), uncovered(text)], [[], [], []], text);
 });
 
+test('noexec, a changed readonly variable and a certain failure are not possible', () => {
+  for (const text of [
+    'set -n',
+    'set -eo noexec',
+    'readonly R=a; R=b',
+    'declare -r R=a; export R=b',
+    'R=a; readonly R; unset R',
+    'readonly R=a; for R in b; do :; done',
+    'R=a && R=b &',
+    'set -e; false',
+    'set -o errexit; [ a = b ]',
+    'set -e; (exit 1)',
+    'set -e; f() { return 1; }; f',
+    'false || exit 1',
+    'if true; then exit 1; fi',
+    'if false; then :; else exit 1; fi',
+    'R=1; [ $R -eq 1 ] && { echo; exit 1; }',
+  ])
+    ok(refused(script(`${text}\n%`)).includes(3), text);
+  deepEqual(refused(`#!/bin/sh -e\n${script('false\n%')}`), [4]);
+});
+
+test('guards, handled failures and background assignments do not affect later commands', () => {
+  for (const text of [
+    'R=b &',
+    'R=b & wait',
+    'set -- -n',
+    'false',
+    'set -e; set +e; false',
+    'set -e; false || true; ! true',
+    'set -e; if false; then exit 1; fi',
+    'if [ -z "$R" ]; then exit 1; fi',
+    'if [ -f x ]; then false || exit 1; fi',
+    'f() { local -r R=b; }; f; f; (readonly R); R=a',
+  ].map((line) => script(`R=a\n${line}\npcs resource delete $R`)))
+    deepEqual([facts(text), refused(text)], [[], []], text);
+});
+
 test('a command that is only an argument or text is not run', () => {
   for (const text of ['sudo echo %', 'command -v pcs', ": <<'END'\n%\nEND", 'pcs() { :; }\n%'].map(script))
     deepEqual([facts(text), refused(text)], [['lsb:a a'], []], text);
@@ -161,6 +199,14 @@ test('--nodes replaces unknown variables, which never become nodes', () => {
   const { nodes, cluster } = draftOf(text, ['alice', 'bob']);
   deepEqual([nodes.map(({ name }) => name), cluster], [['alice', 'bob'], undefined]);
   equal(reasons(text).size, 1);
+});
+
+test('the options of `crm cluster init` are imported or reported', () => {
+  for (const options of ['-y -n shop -N alice -N root@bob', '--yes --name=shop --nodes "alice bob"']) {
+    const { nodes, cluster } = draftOf(`crm cluster init ${options}\ncrm configure primitive a lsb:a`);
+    deepEqual([nodes.map(({ name }) => name), cluster], [['alice', 'bob'], 'shop'], options);
+  }
+  deepEqual(refused(script('crm cluster init -y -A 192.0.2.1')), [3]);
 });
 
 test('follow-up errors have the reason of their cause', () => {
