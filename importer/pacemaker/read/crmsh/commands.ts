@@ -111,7 +111,7 @@ function readInitOptions({ statements, words, at }: Command): void {
     const [, option, attached] = /^(--[^=]+|-[qySuUMI]*[A-Za-z])=?(.*)$/.exec(text) ?? [];
     if (option === undefined) continue;
     const value = attached || (words[index + 1]?.text ?? '');
-    if (/^(?:-\w*n|--name)$/.test(option) && /^\w/.test(value)) {
+    if (/^(?:-\w*n|--name)$/.test(option) && /^[\w$]/.test(value)) {
       if (!value.includes('$')) statements.name = value;
     } else if (/^(?:-\w*N|--nodes?)$/.test(option)) {
       for (const node of value.trim().split(/[\s;]+/)) statements.declareNode(node.slice(node.indexOf('@') + 1), at);
@@ -121,9 +121,9 @@ function readInitOptions({ statements, words, at }: Command): void {
   }
 }
 
-/** Options for prompts, Corosync's transport and sbd. */
+/** Options for prompts, SSH, Corosync's transport and sbd. */
 const INIT_OPTION =
-  /^(?:-[qySuUMIisw]+|--(?:yes|quiet|unicast|multicast|ipv6|interface|watchdog|sbd-device|enable-sbd))$/;
+  /^(?:-[qySuUMIisw]+|--(?:yes|quiet|unicast|multicast|ipv6|interface|watchdog|sbd-device|enable-sbd|.*ssh.*))$/;
 
 /** `cluster init` can set up sbd, by its options or by the answers to its questions. */
 function initCluster(command: Command): void {

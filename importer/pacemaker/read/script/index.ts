@@ -66,6 +66,8 @@ class Script {
   /** The result of the latest command, if it is constant. */
   #succeeded: boolean | undefined;
   #errexit = false;
+  /** True within a condition, where the shell ignores `set -e`. */
+  #isTested = false;
 
   constructor(session: Session) {
     this.#session = session;
@@ -83,7 +85,7 @@ class Script {
       const isOn = option.startsWith('-');
       if (isOn && has('n', 'noexec'))
         this.#session.statements.unsupported(at, 'noexec', 'the shell runs no command after it: remove it');
-      if (has('e', 'errexit') && (isOn || (condition === undefined && this.#scopes.length === 1))) this.#errexit = isOn;
+      if (has('e', 'errexit') && (isOn || condition === undefined)) this.#errexit = isOn;
     }
   }
 
@@ -107,10 +109,12 @@ class Script {
 
   #subshell(at: Span, run: () => void): void {
     const outer = this.#functions;
+    const errexit = this.#errexit;
     this.#session.statements.spend(outer.size * 5, at);
     this.#functions = new Map(outer);
     this.#variables.isolated(at, () => this.#within('shell', run));
     this.#functions = outer;
+    this.#errexit = errexit;
   }
 
   /** @param outer why the items may not have run. */
@@ -124,6 +128,7 @@ class Script {
     let followsAction = false;
     const inHandler = this.#handlesError;
     const wasReached = this.#isReached;
+    const wasTested = this.#isTested;
     let inTest = dividers !== undefined;
     let inBranch = true;
     let allTestsFailed = true;
@@ -157,6 +162,9 @@ class Script {
       this.#isReached =
         condition === undefined ||
         (isSelected && (outer === undefined || wasReached) && this.#scopes.every(({ left }) => !left));
+      const isNegated = item.kind === 'shell' && item.words[0]?.text === '!';
+      this.#isTested = wasTested || inTest || isNegated || /^(?:&&?|\|\|)$/.test(after ?? '');
+      const hasListFailed = before === '&&' && this.#succeeded === false;
       this.#succeeded = undefined;
       const run = () => {
         if (item.kind === 'block') this.#block(item, condition);
@@ -167,17 +175,12 @@ class Script {
       };
       if (before === '|' || after === '|' || after === '&') this.#subshell(item.at, run);
       else run();
-      const isTested = inTest || /^(?:&&?|\|\|)$/.test(after ?? '');
-      if (
-        this.#errexit &&
-        this.#succeeded === false &&
-        !isTested &&
-        item.kind === 'shell' &&
-        item.words[0]?.text !== '!'
-      )
+      if (hasListFailed) this.#succeeded = false;
+      else if (this.#errexit && this.#succeeded === false && !this.#isTested && item.kind === 'shell')
         this.#session.statements.unsupported(item.at, 'set -e', 'this command fails and ends the script: remove it');
     }
     this.#isReached = wasReached;
+    this.#isTested = wasTested;
     this.#handlesError = inHandler;
   }
 
@@ -362,9 +365,14 @@ class Script {
       const isNewLocal = scope?.shadowed.has(name) === false;
       if (hasAttributes) this.#converting.add(name);
       if (isNewLocal) scope.shadowed.set(name, variables.get(name));
-      if (operator !== '') this.#checkWritable(name, at);
       if (isNewLocal) scope.shadowed.set(readonlyKey(name), variables.get(readonlyKey(name)));
-      if (isReadonly && name !== '') variables.set(readonlyKey(name), '');
+      const attribute = variables.get(readonlyKey(name));
+      // A local variable may shadow the caller's, and two conditional assignments may be alternatives.
+      if (isNewLocal && attribute === 'local') variables.set(readonlyKey(name), undefined);
+      const isAlternative = condition !== undefined && attribute === 'conditional';
+      if (operator !== '' && !isAlternative) this.#checkWritable(name, at);
+      if (isReadonly && name !== '')
+        variables.set(readonlyKey(name), condition ? 'conditional' : scope ? 'local' : 'global');
       if (name === '' || (operator === '' && !isNewLocal)) continue;
       if (name === 'IFS')
         statements.unsupported(at, name, 'the import splits values only at white space: write them out');

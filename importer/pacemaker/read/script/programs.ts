@@ -45,12 +45,16 @@ export function isAction(program: string, [verb = '']: readonly string[]): boole
 export function succeeds(program: string, words: readonly string[]): boolean | undefined {
   if (/^(?:true|:|false)$/.test(program)) return program !== 'false';
   if (!/^(?:test|\[\[?)$/.test(program) || words.some((word) => /[$*?[]/.test(word))) return undefined;
+  // An unquoted empty variable leaves no word.
+  if (program === '[[' && /^-[nz] ]]$/.test(words.join(' '))) return words[0] === '-z';
   const operands = program === 'test' ? words : words.slice(0, -1);
   const [first = '', second = '', third] = operands;
   if (operands.length === 2 && /^-[nz]$/.test(first)) return (second === '') === (first === '-z');
   if (operands.length !== 3) return undefined;
   if (/^[!=]?=$/.test(second)) return (first === third) === (second !== '!=');
-  return /^-(?:eq|ne)$/.test(second) ? (Number(first) === Number(third)) === (second === '-eq') : undefined;
+  const difference = Number(first) - Number(third);
+  if (!/^-(?:eq|ne)$/.test(second) || Number.isNaN(difference)) return undefined;
+  return (difference === 0) === (second === '-eq');
 }
 
 export const editsFiles = (program: string) => /^(?:sed|vim?|nano|tee|cp|mv|scp|rsync|wget|curl)$/.test(program);

@@ -145,6 +145,8 @@ test('noexec, a changed readonly variable and a certain failure are not possible
     'set -o errexit; [ a = b ]',
     'set -e; (exit 1)',
     'set -e; f() { return 1; }; f',
+    'set -e; f() { [ a = b ] && echo; }; f',
+    'X=; if [[ -z $X ]]; then exit 1; fi',
     'false || exit 1',
     'if true; then exit 1; fi',
     'if false; then :; else exit 1; fi',
@@ -161,6 +163,13 @@ test('guards, handled failures and background assignments do not affect later co
     'set -- -n',
     'false',
     'set -e; set +e; false',
+    'set -e; f() { [ $R = b ]; }; if f; then echo; fi; f && echo; ! f',
+    'set -e; (exit 1) || true',
+    'set -e; f() { set +e; false; set -e; }; f',
+    '(set -e); false',
+    'N=0; if [[ N -ne 0 ]]; then exit 1; fi',
+    'if [ -f x ]; then readonly X=1; else readonly X=2; fi',
+    'f() { local -r X=1; }; g() { local -r X=2; f; }; g',
     'set -e; false || true; ! true',
     'set -e; if false; then exit 1; fi',
     'if [ -z "$R" ]; then exit 1; fi',
@@ -206,6 +215,12 @@ test('the options of `crm cluster init` are imported or reported', () => {
     const { nodes, cluster } = draftOf(`crm cluster init ${options}\ncrm configure primitive a lsb:a`);
     deepEqual([nodes.map(({ name }) => name), cluster], [['alice', 'bob'], 'shop'], options);
   }
+  const text = 'crm cluster init -y -n $NAME -N alice -N $PEER --use-ssh-agent\ncrm configure primitive a lsb:a';
+  deepEqual(refused(text.replace(' -N $PEER', '')), []);
+  deepEqual(
+    draftOf(text).nodes.map(({ name }) => name),
+    ['alice'],
+  );
   deepEqual(refused(script('crm cluster init -y -A 192.0.2.1')), [3]);
 });
 
