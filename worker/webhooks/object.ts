@@ -21,7 +21,6 @@ import {
   type Webhook,
 } from '../../schemas/api/webhook.ts';
 import { newSecret } from '../../schemas/api/webhook-signature.ts';
-import { PER_INVOCATION } from '../../schemas/cloudflare.ts';
 import {
   type Cluster,
   Copies,
@@ -34,25 +33,16 @@ import {
   type WebhooksToRestore,
 } from '../cluster/index.ts';
 import { addressProblem, originOfLinks } from './address.ts';
-import { attempt, type Networks, type Outgoing } from './attempt.ts';
+import type { Networks } from './attempt.ts';
 import { unreachableFromCloudflare, warningOnCloudflare } from './cloudflare.ts';
 import { type Addressed, sendDeferred, trackEvent, valueIn } from './deferred.ts';
+import { Dispatcher } from './dispatcher.ts';
 import { FORMATS, resolutionsFor } from './formats/index.ts';
-import { noticeOf, receives, refusedNotice, testNotice } from './notice.ts';
-import { pauseAfter, refusals } from './schedule.ts';
-import { type Message, type Source, type Subscription, WebhookStore } from './store.ts';
-import { type Priority, Subrequests, UNLIMITED } from './subrequests.ts';
+import { noticeOf, receives, testNotice } from './notice.ts';
+import { type Source, type Subscription, WebhookStore } from './store.ts';
 
 /** Events read from the cluster at once. */
 const PAGE = 50;
-/** If this instance ends during a delivery, the alarm starts the next one after this time. */
-const BACKSTOP_MS = 30_000;
-/** A webhook is disabled only after the cluster has stored an event about it. This is the retry delay for that. */
-const DISABLE_RETRY_MS = 60_000;
-/** The minimum interval between two checks of deferred notices. */
-const DEFERRED_PAUSE_MS = 1_000;
-/** Permanent errors for one notice before the webhook is disabled. They take up to 3 minutes. */
-const MAX_REFUSALS = 5;
 /** After a restore, this many of the newest events are sent, possibly for the second time. */
 const RESENT_AFTER_RESTORE = 20;
 
@@ -66,10 +56,8 @@ export interface WebhooksEnv extends Networks {
 export class Webhooks extends DurableObject<WebhooksEnv> {
   readonly #store: WebhookStore;
   readonly #copies: Copies;
-  readonly #subrequests: Subrequests;
+  readonly #dispatcher: Dispatcher;
   readonly #isSelfHosted = this.env.PRIVATE_RECEIVERS === '1';
-  /** Ids of the webhooks that are delivering now. */
-  readonly #queues = new Set<string>();
   #reading: Promise<void> | null = null;
   #more = false;
 
@@ -77,8 +65,10 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     super(ctx, env);
     const database = new CopySource(ctx.storage);
     this.#store = new WebhookStore(database);
-    const limits = env.PUBLIC_NETWORK === undefined ? PER_INVOCATION : UNLIMITED;
-    this.#subrequests = new Subrequests(limits, () => ctx.waitUntil(this.#arm()));
+    this.#dispatcher = new Dispatcher(ctx, env, this.#store, {
+      recordDisabled: (webhook, reason) => this.#recordDisabled(webhook, reason),
+      refreshStatus: () => this.#refreshStatus(),
+    });
     this.#copies = new Copies(database, {
       readable: () => done(null),
       write: (pages) =>
@@ -98,10 +88,10 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
    * @returns the disabled webhooks, for the cluster's status.
    */
   async wake(): Promise<DisabledWebhook[]> {
-    this.#subrequests.reset();
+    this.#dispatcher.beginInvocation();
     await this.#disableUnreachable();
     await this.#readEvents();
-    this.#deliver();
+    this.#dispatcher.deliver();
     return this.#store
       .webhooks()
       .flatMap(({ id, url, disabled }) =>
@@ -111,10 +101,10 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   /** Does not wait for deliveries: the next alarm cannot fire before this one returns. */
   override async alarm(): Promise<void> {
-    this.#subrequests.reset();
-    this.#deliver();
+    this.#dispatcher.beginInvocation();
+    this.#dispatcher.deliver();
     await this.#readEvents();
-    this.#deliver();
+    this.#dispatcher.deliver();
   }
 
   // Called by the cluster's object when it is restored or deleted (worker/cluster/copy/webhooks-to-restore.ts).
@@ -127,7 +117,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   async restore(wanted: WebhooksToRestore): Promise<void> {
     this.#store.restore({ ...wanted, origin: originOfLinks(wanted.origin, this.#store.source()?.origin) });
-    if (this.#store.webhooks().length > 0) await this.#showState();
+    if (this.#store.webhooks().length > 0) await this.#refreshStatus();
   }
 
   async erase(): Promise<void> {
@@ -247,8 +237,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
         this.#store.setDisabled(id, null);
         this.#store.retryNow(id, Date.now());
       });
-      this.#deliver();
-      this.ctx.waitUntil(this.#showState());
+      this.#dispatcher.deliver();
+      this.ctx.waitUntil(this.#refreshStatus());
       return done(this.#shown({ ...webhook, disabled: null }));
     });
   }
@@ -269,8 +259,8 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     const source = this.#store.source();
     const known = this.#known(id, done);
     if (!known.ok || source === null) return known.ok ? refuse('internal', 'there is no source') : known;
-    this.#subrequests.reset();
-    const { delivery } = await this.#attempt('first', known.value, {
+    this.#dispatcher.beginInvocation();
+    const { delivery } = await this.#dispatcher.attempt('first', known.value, {
       id: `msg_${randomHex(12)}`,
       notice: testNotice(source.cluster, source.origin, iso(Date.now())),
     });
@@ -295,7 +285,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
         return refuse('not-possible', `it is disabled (${disabled}): \`holdfast webhook enable ${id}\` first`);
       if (!this.#store.replay(webhook, message, Date.now()))
         return refuse('not-found', `no notice ${message} is kept for this webhook (any more)`);
-      this.#deliver();
+      this.#dispatcher.deliver();
       return done(null);
     });
   }
@@ -306,7 +296,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     return refuse('webhook-unknown', `no webhook ${id} in this cluster; \`holdfast webhook list\` shows them`);
   }
 
-  // Reading events and delivering them.
+  // Reading events and queueing their notices.
 
   /** Reads new events. One run at a time: a call meanwhile makes it read once more. */
   #readEvents(): Promise<void> {
@@ -388,106 +378,10 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
       }
   }
 
-  /** Delivers all queues side by side: a slow receiver delays no other. */
-  #deliver(): void {
-    for (const { id } of this.#store.webhooks()) {
-      if (this.#queues.has(id)) continue;
-      this.#queues.add(id);
-      const queue = this.#drain(id)
-        .catch((error: unknown) => console.error(`webhook ${id}:`, error))
-        .finally(() => this.#queues.delete(id))
-        .then(() => this.#arm());
-      this.ctx.waitUntil(queue);
-    }
-    this.ctx.waitUntil(this.#arm());
-  }
-
-  /** Sets the alarm for the next due delivery, or as a backstop in case this instance ends during one. */
-  async #arm(): Promise<void> {
-    const due = this.#subrequests.exhausted
-      ? Date.now()
-      : (this.#store.dueAt(this.#queues) ?? Number.POSITIVE_INFINITY);
-    const backstop = this.#queues.size > 0 ? Date.now() + BACKSTOP_MS : Number.POSITIVE_INFINITY;
-    // Notices that are due now were just checked. If that failed, wait before the retry.
-    const deferred = Math.max(
-      (this.#store.empty ? null : this.#store.deferred.dueAt()) ?? Number.POSITIVE_INFINITY,
-      Date.now() + DEFERRED_PAUSE_MS,
-    );
-    const at = Math.min(due, backstop, deferred);
-    if (at === Number.POSITIVE_INFINITY) await this.ctx.storage.deleteAlarm();
-    else await this.ctx.storage.setAlarm(Math.max(at, Date.now()));
-  }
-
-  async #drain(id: string): Promise<void> {
-    for (let priority: Priority = 'first'; ; priority = 'backlog') {
-      const webhook = this.#store.webhook(id);
-      if (webhook === null || webhook.disabled !== null) return;
-      const message = this.#store.head(id);
-      if (message === null || message.nextAt > Date.now()) return;
-      await this.#deliverOne(message.attempts > 0 ? 'retry' : priority, webhook, message);
-    }
-  }
-
-  #attempt(priority: Priority, webhook: Subscription, message: Outgoing) {
-    return attempt(this.env, webhook, message, (request) => this.#subrequests.run(priority, request));
-  }
-
-  async #deliverOne(priority: Priority, webhook: Subscription, message: Message): Promise<void> {
-    const { id } = webhook;
-    const { delivery, gone, refused, retryAfterMs } = await this.#attempt(priority, webhook, message);
-    const attempts = message.attempts + 1;
-    const refusedTimes = refused ? 1 + this.#refusedBefore(id, message) : 0;
-    const given = refusedTimes < MAX_REFUSALS ? 'nothing' : await this.#probeReceiver(webhook, message, delivery);
-    if (given === 'taken') return;
-    const nth = refused ? refusedTimes : attempts;
-    const planned = delivery.ok || gone || given === 'refused' ? null : pauseAfter(nth, retryAfterMs, Math.random());
-    const spent = !delivery.ok && planned === null;
-    const reason = gone
-      ? 'the receiver answered 410: it is not there any more'
-      : `${attempts} attempts failed, the last: ${delivery.detail}`;
-    // the event comes first: people must learn that this webhook no longer sends anything
-    const disabled = spent && (await this.#recordDisabled(webhook, reason));
-    if (this.#store.webhook(id) === null) return;
-    const pause = planned ?? (spent ? DISABLE_RETRY_MS : 0);
-    this.#store.transaction(() => {
-      this.#store.record(id, delivery);
-      this.#store.settle(id, message.id, delivery.ok ? 'delivered' : 'pending', attempts, Date.now() + pause);
-      if (disabled) this.#store.setDisabled(id, reason);
-    });
-    if (disabled) await this.#showState();
-  }
-
   /** Makes the cluster refresh the list of disabled webhooks in its status. */
-  async #showState(): Promise<void> {
+  async #refreshStatus(): Promise<void> {
     const source = this.#store.source();
     if (source !== null) await this.#cluster(source.cluster).follow(true);
-  }
-
-  #refusedBefore(id: string, { id: message, attempts }: Message): number {
-    const own = this.#store.attempts(id, MAX_WEBHOOK_ATTEMPTS).filter((delivery) => delivery.id === message);
-    return refusals(own, attempts);
-  }
-
-  /**
-   * After repeated permanent errors, sends a minimal notice to find out whether the receiver rejects all notices or
-   * only this one. If the probe is accepted, the queue continues, and the rejected notice can be replayed.
-   */
-  async #probeReceiver(
-    webhook: Subscription,
-    message: Message,
-    delivery: Delivery,
-  ): Promise<'taken' | 'refused' | 'nothing'> {
-    const { id } = webhook;
-    const inPlace = { id: `msg_${randomHex(12)}`, notice: refusedNotice(id, message.notice, delivery) };
-    const { delivery: probe, refused, gone } = await this.#attempt('retry', webhook, inPlace);
-    if (this.#store.webhook(id) === null) return 'taken';
-    this.#store.transaction(() => {
-      if (probe.ok) this.#store.record(id, delivery);
-      this.#store.record(id, probe);
-      if (probe.ok) this.#store.settle(id, message.id, 'delivered', message.attempts + 1, Date.now());
-    });
-    if (probe.ok) return 'taken';
-    return refused || gone ? 'refused' : 'nothing';
   }
 
   /** Stores the event `webhook.disabled`. @returns false if that failed, and the webhook must stay enabled. */
