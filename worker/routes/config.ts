@@ -5,7 +5,7 @@ import { unwrappedDocument } from '../../schemas/document/wrapped.ts';
 import { MAX_DOCUMENTS_AT_ONCE, MAX_REVISION_BYTES } from '../../schemas/limits.ts';
 import { type AcceptedRisk, iso, Queue, type ReadDocument, type Result, realTime } from '../cluster/index.ts';
 import { readDocumentText, YAML } from './body.ts';
-import { callCluster, clusterOf, type Handlers, type RequestContext } from './context.ts';
+import { callCluster, clusterOf, type Handlers, isOnCloudflare, type RequestContext } from './context.ts';
 import { difference } from './difference.ts';
 import { revisionsIn, tagOf } from './entity-tags.ts';
 import { withPositions } from './error-places.ts';
@@ -105,7 +105,7 @@ const parsing = new Queue(MAX_DOCUMENTS_AT_ONCE, realTime);
 /** @throws {ProblemException} `invalid-configuration` with every error and its position; `too-many-requests`. */
 export async function parsedDocument(c: RequestContext, written: string): Promise<ReadDocument> {
   const text = unwrappedDocument(written);
-  const maxBytes = MAX_REVISION_BYTES[c.env.USAGE === undefined ? 'selfHosted' : 'cloudflare'];
+  const maxBytes = MAX_REVISION_BYTES[isOnCloudflare(c) ? 'cloudflare' : 'selfHosted'];
   const read = await parsing.do(parseIncrementally(text, maxBytes));
   if (read === undefined) {
     const detail = `${MAX_DOCUMENTS_AT_ONCE} other documents are waiting to be read; ask again in a moment`;

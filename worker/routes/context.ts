@@ -87,6 +87,8 @@ export function originOf(c: RequestContext): string {
   return url.origin;
 }
 
+/** Only wrangler.toml binds the usage ledger. */
+export const isOnCloudflare = ({ env }: RequestContext) => env.USAGE !== undefined;
+
 /** True on Cloudflare, unless the paid plan is configured. */
-export const isFreePlan = ({ env }: RequestContext) =>
-  env.OFFLOAD !== undefined && planNamed(env.CLOUDFLARE_PLAN ?? '') !== 'paid';
+export const isFreePlan = (c: RequestContext) => isOnCloudflare(c) && planNamed(c.env.CLOUDFLARE_PLAN ?? '') !== 'paid';

@@ -1,7 +1,7 @@
 /** Serves the dashboard's files (worker/dashboard/) and the API reference, on Cloudflare and on workerd alike. */
 import { sha256Hex } from '../../schemas/wire/session.ts';
 import openapi from '../openapi.json';
-import type { Handlers, RequestContext } from './context.ts';
+import { type Handlers, isOnCloudflare, type RequestContext } from './context.ts';
 import { problem } from './problem.ts';
 import { REFERENCE_POLICY, referencePage } from './reference.ts';
 
@@ -47,7 +47,7 @@ async function pageFile(c: RequestContext, path: string): Promise<Response> {
   const headers = { etag: `"${tag}"`, 'cache-control': 'no-cache', 'content-security-policy': PAGE_POLICY };
   if (c.req.header('if-none-match')?.includes(tag) === true) return c.body(null, 304, headers);
   // this header makes the runtime compress the body; Cloudflare's edge does that outside the Worker's CPU limit
-  const compresses = c.env.OFFLOAD === undefined && c.req.header('accept-encoding')?.includes('gzip') === true;
+  const compresses = !isOnCloudflare(c) && c.req.header('accept-encoding')?.includes('gzip') === true;
   const coding = compresses ? { 'content-encoding': 'gzip' } : {};
   return c.body(body, 200, { ...headers, ...coding, vary: 'accept-encoding', 'content-type': type });
 }

@@ -4,7 +4,7 @@ import { DATA_VERSION } from '../../schemas/api/versions.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { eventPage, incidentList } from '../cluster/index.ts';
 import openapi from '../openapi.json';
-import { callCluster, clusterOf, type Handlers, nameIn } from './context.ts';
+import { callCluster, clusterOf, type Handlers, isOnCloudflare, nameIn } from './context.ts';
 import { eventStream, wantsStream } from './event-stream.ts';
 import { longPoll } from './long-poll.ts';
 import { metricsText } from './metrics-text.ts';
@@ -30,7 +30,7 @@ export const status = {
   },
 
   async getVersions(c) {
-    const platform = c.env.DATA === undefined ? 'cloudflare' : 'own';
+    const platform = isOnCloudflare(c) ? 'cloudflare' : 'own';
     return {
       schema: 'holdfast/versions/v1',
       coordinator: { version: openapi.info.version, dataVersion: DATA_VERSION, platform },
