@@ -141,7 +141,7 @@ export class Cluster {
   }
 
   #at(url: string): Coordinator | undefined {
-    return this.coordinators.find(({ place }) => place.url === url);
+    return this.coordinators.findLast(({ place }) => place.url === url);
   }
 
   /** @param receive gets the reply instead of the agent. */
@@ -156,6 +156,7 @@ export class Cluster {
       const coordinator = this.#at(url);
       if (coordinator === undefined || (!this.lateIncarnations && this.#isFromEndedIncarnation(from, report, sentAt)))
         return;
+      if (coordinator.awaitsRestore) return reply({ type: 'rejected', rejection: 'unproven' });
       const verdict = authenticate(from, coordinator);
       if (verdict === 'removed') refuse();
       // bypasses the network's faults, which draw random numbers and would change every recorded seed

@@ -70,6 +70,8 @@ export class Coordinator {
   #stale: Instance | undefined;
   /** The coordinator is switched off for good. */
   isRetired = false;
+  /** The server has lost its data, and responds with an unsigned `cluster-unknown`. */
+  awaitsRestore = false;
   /** There is no instance, and the next event starts one. */
   #isHibernated = false;
   /** The events that wait for the end of a stall. */
@@ -272,6 +274,7 @@ export class Coordinator {
     if (plan.ok) writeBackup(database, pages, plan.value, this.wall());
     this.#world.note('operator', () => `restores a backup: ${plan.ok ? 'done' : plan.problem.detail}`);
     if (plan.ok) {
+      this.awaitsRestore = false;
       this.#world.count('operation: restoreBackup');
       this.#world.referee.restored();
     }
