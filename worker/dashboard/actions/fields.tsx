@@ -5,7 +5,7 @@ import { shellWord } from '../../../schemas/phrases.ts';
 import { useResponse } from '../coordinator/call.ts';
 import { Icon } from '../parts/elements.tsx';
 import type { Form } from '../parts/form-dialog.tsx';
-import { localTimes } from '../text/format.ts';
+import { localTimesIn } from '../text/format.ts';
 import { impactOf, impactText, isDownThen } from '../text/impact.ts';
 import type { View } from '../view.ts';
 
@@ -76,14 +76,14 @@ export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
           );
         })}
       </ul>
-      <Warnings simulation={value} now={status.at} />
+      <Warnings simulation={value} status={status} />
     </>
   );
 }
 
-export const Warnings = ({ simulation, now }: { simulation: Simulation; now: string }) =>
+export const Warnings = ({ simulation, status }: { simulation: Simulation; status: View['status'] }) =>
   simulation.warnings.map((warning) => (
     <p key={warning} class="row tight">
-      <Icon shape="warn" /> <span>{localTimes(warning, now)}</span>
+      <Icon shape="warn" /> <span>{localTimesIn(status, warning)}</span>
     </p>
   ));

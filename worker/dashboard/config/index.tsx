@@ -32,7 +32,7 @@ groups:
 const MOST_ROWS = 40;
 
 export function Config({ view }: { view: View }) {
-  const { cluster, revision, at } = view.status;
+  const { cluster, revision } = view.status;
   const { value: read, problem: unread } = useResponse<Configuration>(cluster, '/config', revision);
   const [applied, setApplied] = useState<Configuration | undefined>();
   const [result, setResult] = useState<PlanResult | undefined>();
@@ -101,7 +101,7 @@ export function Config({ view }: { view: View }) {
           plan={shown.plan}
           isAllowed={may(view.me, 'admin')}
           isBusy={isBusy}
-          now={at}
+          status={view.status}
           onApply={() => void apply(shown.plan, shown.accepted)}
           onDiscard={() => {
             draft.value = undefined;

@@ -5,19 +5,20 @@ import { withCodeSpans } from '../../../messages/spans.ts';
 import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
 import { Button, Card, Entry, Icon, Rich } from '../parts/elements.tsx';
-import { localTimes, names, sentence } from '../text/format.ts';
+import { localTimesIn, names, sentence } from '../text/format.ts';
+import type { View } from '../view.ts';
 
 interface Props {
   readonly plan: Plan;
   /** True if the token may apply a document. */
   readonly isAllowed: boolean;
   readonly isBusy: boolean;
-  readonly now: string;
+  readonly status: View['status'];
   readonly onApply: () => void;
   readonly onDiscard: () => void;
 }
 
-export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Props) {
+export function Planned({ plan, isAllowed, isBusy, status, onApply, onDiscard }: Props) {
   const breaks = interruptions(plan);
   const changed = plan.effects.filter(({ effect }) => effect !== 'unchanged');
   const same = plan.effects.length - changed.length;
@@ -27,7 +28,7 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
         {changed.map((effect) => (
           <Entry key={effect.group} shape={interrupts(effect) ? 'warn' : 'off'}>
             <b>{effect.group}</b> {EFFECTS[effect.effect]}
-            <small class="line">{localTimes(effect.detail, now)}</small>
+            <small class="line">{localTimesIn(status, effect.detail)}</small>
           </Entry>
         ))}
         {same === 0 ? null : (
@@ -40,7 +41,7 @@ export function Planned({ plan, isAllowed, isBusy, now, onApply, onDiscard }: Pr
         )}
         {planNotes(plan).map((note) => (
           <Entry key={note.text} shape="warn">
-            {localTimes(note.text, now)}
+            {localTimesIn(status, note.text)}
             {adviceOf(note) === '' ? null : (
               <small class="line">
                 {note.advice === undefined ? adviceOf(note) : <Rich text={withCodeSpans(note.advice)} />}

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { isServed, serviceOf } from '../../../messages/takeover.ts';
 import { Card, Icon, Link } from '../parts/elements.tsx';
-import { localTimes } from '../text/format.ts';
+import { localTimesIn } from '../text/format.ts';
 import { type Impact, impactText, isDownThen } from '../text/impact.ts';
 import type { View } from '../view.ts';
 
@@ -51,7 +51,7 @@ export function NextFailure({ view }: { view: View }) {
                 .slice(0, NAMED)
                 .map(([group, impact]) => (
                   <div key={group}>
-                    <b>{group}</b> <ImpactLines impact={impact} reason={impact.reason} now={status.at} />
+                    <b>{group}</b> <ImpactLines impact={impact} reason={impact.reason} status={status} />
                   </div>
                 ))}
               {touched.length > NAMED ? <div class="soft">and {touched.length - NAMED} more</div> : null}
@@ -79,13 +79,19 @@ export function NextFailure({ view }: { view: View }) {
   );
 }
 
-export function ImpactLines({ impact, reason, now }: { impact: Impact; reason: string | undefined; now: string }) {
+interface ImpactProps {
+  readonly impact: Impact;
+  readonly reason: string | undefined;
+  readonly status: View['status'];
+}
+
+export function ImpactLines({ impact, reason, status }: ImpactProps) {
   const [text, out] = impactText(impact);
   return (
     <>
       {isDownThen(impact) ? <b class="bad">{text}</b> : text}
       {out === undefined ? null : <span class="soft">, {out}</span>}
-      {reason === undefined ? null : <small class="line">{localTimes(reason, now)}</small>}
+      {reason === undefined ? null : <small class="line">{localTimesIn(status, reason)}</small>}
     </>
   );
 }

@@ -1,5 +1,6 @@
 /** Formats names, addresses, durations and times. Times are in the reader's time zone. */
 
+import { quotedIn } from '../../../messages/reasons.ts';
 import { type RichText, spansOf } from '../../../messages/spans.ts';
 import { namesText, withTimestamps } from '../../../schemas/phrases.ts';
 import type { Group, View } from '../view.ts';
@@ -73,6 +74,10 @@ export function day(at: string): string {
 export function localTimes(text: string, now?: string, quoted?: string): string {
   return withTimestamps(text, (at) => clock(at, now), quoted);
 }
+
+/** Like {@link localTimes}, for a text that may quote any reason or output in the status. */
+export const localTimesIn = (status: View['status'], text: string): string =>
+  withTimestamps(text, (at) => localTimes(at, status.at, Object.values(status.groups).map(quotedIn).join(' ')));
 
 /** Like {@link localTimes}; code stays as it is. */
 export const richLocalTimes = (text: RichText, now: string, quoted?: string): RichText =>

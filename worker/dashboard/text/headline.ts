@@ -3,13 +3,12 @@
 import { type FindingCode, findingsOf } from '../../../messages/findings/index.ts';
 import { isAtWork, title } from '../../../messages/operations.ts';
 import { shareText } from '../../../messages/place.ts';
-import { quotedIn } from '../../../messages/reasons.ts';
 import { isFailoverSuspended, isServed, lacksSuccessor, successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import type { Group, Tone, View } from '../view.ts';
 import { isDown } from './cells.ts';
-import { addressesOf, are, clock, localTimes, names, sentence, span } from './format.ts';
+import { addressesOf, are, clock, localTimesIn, names, sentence, span } from './format.ts';
 import { hasNoEligibleNode, needsOf, startsSoonOn } from './needs.ts';
 
 type Groups = readonly (readonly [name: string, group: Group])[];
@@ -193,7 +192,7 @@ export function groupHeadline(name: string, group: Group, view: View): Headline 
   const { status, operations } = view;
   const { state, owner, paused, reason, everywhere, unservedSince } = group;
   const now = Date.parse(status.at);
-  const why = reason === undefined ? '' : `${sentence(localTimes(reason, status.at, quotedIn(group)), status)}.`;
+  const why = reason === undefined ? '' : `${sentence(localTimesIn(status, reason), status)}.`;
   if (state === 'stopped')
     return {
       tone: 'off',
@@ -234,7 +233,7 @@ const RESULT_SHOWN_MS = { succeeded: 15_000, failed: 60_000 };
 
 function operationText(operation: Operation, { status }: View): { title: string; text: string } {
   const { kind, group, node, progress, restart } = operation;
-  const text = `${sentence(localTimes(progress), status)}.`;
+  const text = `${sentence(localTimesIn(status, progress), status)}.`;
   if (restart !== undefined) return { title: `${group} restarts`, text };
   if (operation.roundTrip !== undefined) return { title: `${group} is in a drill`, text };
   const titles = {
@@ -257,5 +256,7 @@ function ended({ status, operations }: View, of?: string): string {
   if (last === undefined) return '';
   const what = ` The ${title({ ...last, node: last.kind === 'standby' ? last.node : null, ...(last.restart && { restart: {} }) })}`;
   if (last.state === 'succeeded') return `${what} is done.`;
-  return last.state === 'cancelled' ? `${what} was cancelled.` : `${what} failed: ${localTimes(last.progress)}.`;
+  return last.state === 'cancelled'
+    ? `${what} was cancelled.`
+    : `${what} failed: ${localTimesIn(status, last.progress)}.`;
 }

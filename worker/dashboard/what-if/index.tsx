@@ -18,7 +18,7 @@ const CHOICES = [
 ] as const;
 
 export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) {
-  const { cluster, nodes, groups, at } = view.status;
+  const { cluster, nodes, groups } = view.status;
   const listed = (name: string) => (query.get(name) ?? '').split(',').filter((node) => Object.hasOwn(nodes, node));
   const [down, drained, isAway] = [listed('down'), listed('drained'), query.has('coordinator')];
   const isNothing = down.length === 0 && drained.length === 0 && !isAway;
@@ -89,7 +89,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
                     <small>{addressesOf(groups[name] ?? {})}</small>
                   </th>
                   <td>
-                    <ImpactLines impact={impactOf(group)} reason={group.after?.reason} now={at} />
+                    <ImpactLines impact={impactOf(group)} reason={group.after?.reason} status={view.status} />
                   </td>
                 </tr>
               ))}
@@ -103,7 +103,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
               )}
             </tbody>
           </table>
-          <Warnings simulation={simulation} now={at} />
+          <Warnings simulation={simulation} status={view.status} />
         </Card>
       )}
       <div class="row">
