@@ -58,6 +58,8 @@ export async function send(cluster: string, path: string, options: Call): Promis
     ...(signal === undefined ? {} : { signal }),
     // Cloudflare Access authenticates by cookie.
     credentials: 'same-origin',
+    // The page's CSP would block a login redirect, which would then appear as an outage.
+    redirect: 'manual',
     cache: 'no-store',
   };
   const response = await fetch(url, request).catch((error: unknown) => {
@@ -70,8 +72,8 @@ export async function send(cluster: string, path: string, options: Call): Promis
     headers: Object.fromEntries(response.headers),
     body: text,
   });
-  if (cloudflare?.cause === 'access')
-    throw new CallError('The Cloudflare Access session has expired. Reload the page.');
+  if (response.type === 'opaqueredirect' || cloudflare?.cause === 'access')
+    throw new CallError('The session of Cloudflare Access or another proxy has expired. Reload the page.');
   if (cloudflare !== undefined)
     throw new CallError(`The coordinator does not answer: ${cloudflareErrorText(cloudflare)}.`);
   const problem = parseJson(text) as Problem | undefined;

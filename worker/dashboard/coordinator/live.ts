@@ -148,7 +148,8 @@ async function listen(cluster: string, end: AbortSignal, wake: () => void, refre
       // The token may have been revoked. Streams also end routinely, which must not reset the backoff.
       refresh();
     } catch {
-      // The next poll reports that the coordinator is unreachable.
+      // The next poll reports that the coordinator is unreachable. The next stream ends the polls' backoff.
+      if (silence.value !== undefined) newestId = undefined;
     }
     failingSince ??= performance.now();
     const delayMs = retryDelayMs(performance.now() - failingSince, RECONNECT_MS);
