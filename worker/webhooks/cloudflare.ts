@@ -2,6 +2,7 @@
  * The receivers that a Worker cannot reach, and the errors that Cloudflare returns in place of a receiver. Sources are
  * paths below https://developers.cloudflare.com/.
  */
+import { cloudflareErrorIn } from '../../schemas/cloudflare-errors.ts';
 import { addressProblem, ipAddressOf } from './address.ts';
 
 const NO_IP_ADDRESS = 'a Worker on Cloudflare cannot fetch an IP address: use a DNS name';
@@ -30,7 +31,7 @@ const CAUSES: Readonly<Record<number, string>> = {
   524: 'the receiver did not respond to Cloudflare in time: check the receiver’s log',
   525: 'Cloudflare’s TLS handshake with the receiver failed: check that this port serves HTTPS',
   526: 'Cloudflare rejects the receiver’s certificate: it needs a valid one from a public CA, not a self-signed one',
-  530: NOT_RESOLVED,
+  530: `${NOT_RESOLVED}, or its Cloudflare Tunnel is down`,
   1002: 'the receiver’s name resolves to an address that Cloudflare prohibits: it needs a public one',
   1003: NO_IP_ADDRESS,
   1010: 'Cloudflare’s Browser Integrity Check blocks the request: turn it off for the receiver',
@@ -44,7 +45,8 @@ const CAUSES: Readonly<Record<number, string>> = {
 
 /** The cause of an error that Cloudflare generated. A self-hosted coordinator gets these from a proxied receiver. */
 export function cloudflareCause({ status, headers }: Response, body: string): string | undefined {
-  if (headers.get('cf-mitigated') === 'challenge')
+  const error = cloudflareErrorIn({ status, headers: Object.fromEntries(headers), body });
+  if (error?.cause === 'challenge')
     return 'Cloudflare challenges the request as a bot: exempt the receiver’s path, or turn off Bot Fight Mode';
-  return CAUSES[Number(/^error code: (\d+)$/.exec(body)?.[1] ?? status)];
+  return CAUSES[error?.code ?? status] ?? CAUSES[status];
 }
