@@ -59,7 +59,7 @@ export class Backoff {
   #rejected:
     | { readonly kind: Rejection; readonly forMs: number; readonly atMs: number; readonly untilMs: number }
     | undefined;
-  /** As far as this node knows, it has a group to run or to take over. Such a cluster cannot be deleted. */
+  /** As far as this node knows, it has a group to run or to take over. */
   #isCandidate = false;
   #isLogged = false;
 

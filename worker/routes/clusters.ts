@@ -29,7 +29,10 @@ export function confirmedBy(given: string | undefined, name: string): boolean {
   throw problem('invalid-value', `confirm: “${given}” is not the name of the cluster, ${name}`);
 }
 
-/** Every step is idempotent and the name is unregistered last, so a retry completes an interrupted deletion. */
+/**
+ * Every step is idempotent and the name is unregistered last, so a retry completes an interrupted deletion. If the key
+ * is already erased, there is no tombstone, and agents get only unsigned rejections.
+ */
 async function deleteCluster(c: RequestContext, name: string, nodesAreOff: boolean): Promise<Deletion> {
   const tombstone = await clusterStub(c, name).agents.tombstone();
   await acrossInstances(clusterStub(c, name).lifecycle.delete(name, nodesAreOff), async () => {

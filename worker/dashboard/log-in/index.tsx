@@ -77,7 +77,7 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
         <p>Nobody has one yet? On the machine of the coordinator:</p>
         <Command text="cat /var/lib/holdfast-coordinator/admin.token" />
         <p>For Cloudflare, on the machine that deployed the coordinator:</p>
-        <Command text="cat ~/.config/holdfast/*/admin.token" />
+        <Command text="head ~/.config/holdfast/*/admin.token" />
         <p class="soft">Let your password manager keep it: then it is on your phone when you are woken.</p>
       </section>
     </main>

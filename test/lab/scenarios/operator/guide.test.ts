@@ -6,6 +6,7 @@ import { equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { ACCOUNT_ID } from '../../../cloudflare/account.ts';
 import { DeadlineError, type Finished, installNginx, Lab, labUnavailable, repoRoot, until } from '../../index.ts';
 import { offerPackages } from '../../product/packaged-node.ts';
 import { offerCloudflare } from '../../services/cloudflare.ts';
@@ -58,7 +59,7 @@ for (const [document, text] of Object.entries(documents))
     }
 
     async function type(host: string, script: string): Promise<string> {
-      const typed = script.replace('join TOKEN', `join ${tokens.get(host)}`);
+      const typed = script.replace('join TOKEN', `join ${tokens.get(host)}`).replace('ACCOUNT', ACCOUNT_ID);
       const done = await attempt(host, typed);
       equal(done.code, 0, `on ${host}:\n${script}\n${done.stdout}\n${await lab.logs()}`);
       for (const [, node = '', token = ''] of done.stdout.matchAll(/^on (\S+):\n +holdfast join (\S+)$/gm))
