@@ -28,7 +28,7 @@ export const SLOW: Tier = {
     'test/sim/{seeds,storm}.test.ts',
     'test/browser/*.test.ts',
     'test/openapi/*.test.ts',
-    'test/sim/{day,forecast,model}.test.ts',
+    'test/sim/{backoff,day,forecast,model}.test.ts',
     'test/import/{corpus,placement}.test.ts',
     'test/{deploy,monitoring}.test.ts',
     'test/situations/{incidents,situations}.test.ts',
