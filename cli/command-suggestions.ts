@@ -3,7 +3,7 @@
  * (`switchover web`), or mistyped. Pure.
  */
 import type { Command } from 'commander';
-import { shellWord } from '../node-agent/system/index.ts';
+import { shellWord } from '../schemas/phrases.ts';
 import { nearest } from '../schemas/spelling.ts';
 import { childCalled, commandPath, lineage, readLine, visibleCommands } from './completion/index.ts';
 

@@ -1,5 +1,5 @@
 /** Command lines for the policy's scripts and for generated units. */
-import { shellWord } from '../node-agent/system/index.ts';
+import { shellWord } from '../schemas/phrases.ts';
 
 export const shellLine = (words: readonly string[]): string => words.map(shellWord).join(' ');
 

@@ -60,12 +60,16 @@ export const MAX_RESOURCES_PER_GROUP = 32;
 export const MAX_ROUTES_OR_RULES = 16;
 export const MAX_CAPABILITIES = 32;
 export const MAX_NAME_LENGTH = 63;
+/** Every JavaScript object has this property, and records are looked up by name. */
+export const RESERVED_NAME = 'constructor';
+/** Names of clusters, nodes, groups and resources: close to host name labels, so that they can be used anywhere. */
+export const namePattern = /^[a-z0-9]([a-z0-9._-]*[a-z0-9])?$/;
 export const MAX_PARAMETERS = 64;
 export const MAX_VALUE_LENGTH = 1024;
 /** Longest time-out or interval of a resource. */
 export const MAX_OPERATION_MS = 24 * 3_600_000;
 export const MIN_INTERVAL_MS = 100;
-/** Configuration document and every other request body of the API, bytes. */
+/** A configuration document, and the default for other request bodies, bytes. */
 export const MAX_BODY_BYTES = 256 * 1024;
 /** The body of a request without credentials, bytes. The largest is an enrolment with a long join token. */
 export const MAX_PUBLIC_BODY_BYTES = 4_096;

@@ -1,11 +1,6 @@
 import * as z from 'zod';
-import { MAX_NAME_LENGTH } from './limits.ts';
+import { MAX_NAME_LENGTH, namePattern, RESERVED_NAME } from './limits.ts';
 
-/** Every JavaScript object has this property, and records are looked up by name. */
-export const RESERVED_NAME = 'constructor';
-
-/** Names of clusters, nodes, groups and resources: close to host name labels, so that they can be used anywhere. */
-export const namePattern = /^[a-z0-9]([a-z0-9._-]*[a-z0-9])?$/;
 export const nameSchema = nameSchemaWith(
   'lower-case letters, digits, `-`, `_` and `.`, beginning and ending with a letter or digit',
 );

@@ -16,8 +16,8 @@ import { documentedRoutes } from '../schemas/api/routes.ts';
 import { deliverySchema, webhookSchema } from '../schemas/api/webhook.ts';
 import { documentSchema } from '../schemas/document/config.ts';
 import { eventSchema } from '../schemas/events.ts';
-import { MAX_BODY_BYTES } from '../schemas/limits.ts';
-import { namePattern, nameSchema, RESERVED_NAME } from '../schemas/names.ts';
+import { MAX_BODY_BYTES, namePattern, RESERVED_NAME } from '../schemas/limits.ts';
+import { nameSchema } from '../schemas/names.ts';
 import { drbdReplicaSchema } from '../schemas/wire/replicas.ts';
 import { resourceReportSchema } from '../schemas/wire/report.ts';
 

@@ -1,7 +1,7 @@
 /** Checks that the node's policy allows the declared resources. The fix is the command that allows them. */
 import { dirname } from 'node:path';
 import { allowCommand, type Policy, type PolicyError } from '../../node-agent/policy/index.ts';
-import { shellWord } from '../../node-agent/system/index.ts';
+import { shellWord } from '../../schemas/phrases.ts';
 import { conditionText } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import type { Declared } from './declared.ts';

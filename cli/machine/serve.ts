@@ -20,10 +20,11 @@ import {
   ignoring,
   machineIdentity,
   notifyServiceManager,
-  shellWord,
   textAt,
   textOf,
 } from '../../node-agent/system/index.ts';
+import { shellWord } from '../../schemas/phrases.ts';
+import { MIN_TOKEN_LENGTH, newAdminToken } from '../admin-token.ts';
 import type { Connection } from '../client/context.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { MAX_SECRET_FILE_BYTES } from '../input-file.ts';
@@ -53,7 +54,6 @@ interface StandbyOf extends Pick<Connection, 'url' | 'serviceTokens'> {
   readonly token?: string | undefined;
 }
 
-const TOKEN_BYTES = 32;
 const NOTIFY_RETRY_MS = 5_000;
 /** How much of workerd's output is kept to diagnose a failed start. */
 const KEPT_STDERR_CHARACTERS = 16_384;
@@ -256,7 +256,7 @@ async function makeDirectory(dir: string): Promise<void> {
 }
 
 /** Reads the administrator's token, creating it at the first start. @param first on a standby, the primary's token. */
-async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toString('base64url')): Promise<string> {
+async function adminToken(file: string, first = newAdminToken()): Promise<string> {
   if ((await lstat(file).catch(missing)) === undefined) await writeOnce(file, `${first}\n`);
   const { mode, uid, size } = await lstat(file);
   if ((mode & constants.S_IFMT) !== constants.S_IFREG || uid !== process.getuid?.())
@@ -270,7 +270,7 @@ async function adminToken(file: string, first = randomBytes(TOKEN_BYTES).toStrin
       `${file} can be read by others, who then administer every cluster: chmod 600 ${file}, and if that was so for long, remove it for a new token`,
     );
   const token = size > MAX_SECRET_FILE_BYTES ? '' : (await readFile(file, 'utf8')).trim();
-  if (!/^\S{20,}$/.test(token))
+  if (token.length < MIN_TOKEN_LENGTH || /\s/.test(token))
     throw new CliError(EXIT.notSetUp, `${file} holds no token: remove it, and the next start makes a new one`);
   return token;
 }

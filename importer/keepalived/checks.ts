@@ -1,8 +1,8 @@
 /** Reads the target and timing of `vrrp_script`, `vrrp_track_process`, `track_file` and `bfd_instance`. */
 
-import { shellWord } from '../../node-agent/system/index.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { MAX_MONITORS_IN_A_ROW, MAX_OPERATION_MS, NEED_PACE } from '../../schemas/limits.ts';
+import { shellWord } from '../../schemas/phrases.ts';
 import { needSchema, readNeed } from '../../schemas/resources/conditions.ts';
 import { keywordMap } from '../collections.ts';
 import { shellLine } from '../commands.ts';

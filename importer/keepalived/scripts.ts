@@ -1,5 +1,5 @@
 /** Recognises common check commands, and builds the command lines for the policy. */
-import { shellWord } from '../../node-agent/system/index.ts';
+import { shellWord } from '../../schemas/phrases.ts';
 import { shellLine, splitWords } from '../commands.ts';
 import type { Machine } from './machines.ts';
 import { lastOf } from './syntax.ts';

@@ -1,8 +1,7 @@
 /** The manual steps before and after `apply`. Their commands run in the `--out` directory. */
 import { posix } from 'node:path';
-import { shellWord } from '../../node-agent/system/index.ts';
 import type { Config, GroupConfig } from '../../schemas/document/config.ts';
-import { namesText, someOf } from '../../schemas/phrases.ts';
+import { namesText, shellWord, someOf } from '../../schemas/phrases.ts';
 import type { Draft, DraftFile, DraftGroup } from '../draft.ts';
 
 export interface Instruction {

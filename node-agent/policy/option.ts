@@ -1,8 +1,9 @@
 /** Parses a policy entry given on the command line: `vip=192.0.2.0/24`, `ocf=heartbeat:nginx:port=80`. */
+
+import { shellWord } from '../../schemas/phrases.ts';
 import { nearest } from '../../schemas/spelling.ts';
 import { isParameterName, type ListName, parseAgentName, patternProblem } from '../resources/index.ts';
 import { DEFAULT_STATE_DIR } from '../state/index.ts';
-import { shellWord } from '../system/index.ts';
 import { scriptProblem } from './file.ts';
 import { LIST_TYPES, LISTS } from './types.ts';
 

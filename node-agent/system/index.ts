@@ -1,7 +1,6 @@
 /** The agent's interface to processes, /proc, the kernel and systemd. */
 
 export { parseJson } from '../../schemas/json.ts';
-export { shellWord } from '../../schemas/phrases.ts';
 export { LEASE_METRIC } from './address-monitor.ts';
 export {
   Addresses,

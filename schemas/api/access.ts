@@ -1,6 +1,7 @@
 /** API tokens, their roles, and the audit log. */
 import * as z from 'zod';
-import { nameSchema, RESERVED_NAME } from '../names.ts';
+import { RESERVED_NAME } from '../limits.ts';
+import { nameSchema } from '../names.ts';
 import { roles } from './roles.ts';
 
 const at = z.iso.datetime();

@@ -2,18 +2,14 @@
  * The file of the administrator's token. A token is on disk before Cloudflare gets its hash, and it replaces the old
  * token only after the Worker has accepted it. An interrupted deployment therefore never loses the valid token.
  */
-import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { MIN_TOKEN_LENGTH, newAdminToken } from '../../cli/admin-token.ts';
 import { readToken } from '../../cli/client/context.ts';
 import { CliError, EXIT } from '../../cli/exit.ts';
 import type { Io } from '../../cli/io.ts';
 import { textOf, writeFileDurably } from '../../node-agent/system/index.ts';
-
-const TOKEN_BYTES = 32;
-/** As for `holdfast serve`, because a standby uses the same token. */
-const MIN_TOKEN_LENGTH = 20;
 
 /** Holds the new token during a rotation. */
 export const pendingFileOf = (file: string) => `${file}.pending`;
@@ -29,7 +25,7 @@ export async function readOrCreateToken(file: string, io: Io): Promise<string> {
 }
 
 async function createToken(file: string): Promise<string> {
-  const token = randomBytes(TOKEN_BYTES).toString('base64url');
+  const token = newAdminToken();
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     await writeFileDurably(file, `${token}\n`);

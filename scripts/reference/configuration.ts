@@ -2,8 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { JSONSchema } from 'zod/v4/core';
 import { durationPattern } from '../../schemas/duration.ts';
-import { MAX_BODY_BYTES, MAX_NAME_LENGTH, MAX_VALUE_LENGTH } from '../../schemas/limits.ts';
-import { namePattern } from '../../schemas/names.ts';
+import { MAX_BODY_BYTES, MAX_NAME_LENGTH, MAX_VALUE_LENGTH, namePattern } from '../../schemas/limits.ts';
 import { namesText } from '../../schemas/phrases.ts';
 import { configurationJsonSchema } from '../write-json-schema.ts';
 

@@ -54,6 +54,25 @@ describe('users’ text', { skip: browserUnavailable() ?? false }, () => {
       await page.close();
     });
 
+  test('a cluster name that cannot exist is refused in the form', async () => {
+    const { page } = await chromium.open(`${coordinator.origin}/status`);
+    await page.getByLabel('Cluster').fill('shop.');
+    await page.getByLabel('Token').fill(ADMIN_TOKEN);
+    await page.getByRole('button', { name: 'Log in' }).click();
+    await page.getByRole('alert').getByText('Enter only the cluster’s name').waitFor();
+    await page.close();
+  });
+
+  test('a login redirect of a proxy is reported as an expired session', async () => {
+    const page = await logIn('/#/shop');
+    await page.getByText('BEGIN').first().waitFor();
+    const location = 'http://login.invalid/cdn-cgi/access/login';
+    await page.route('**/v1/**', (route) => route.fulfill({ status: 302, headers: { location } }));
+    await page.reload();
+    await page.getByText('has expired. Reload the page.').first().waitFor();
+    await page.close();
+  });
+
   test('a shell reads a field as one word of the command that is shown', async () => {
     const page = await logIn('/#/shop/alerts');
     const dialog = page.getByRole('dialog');

@@ -1,6 +1,5 @@
 /** Translates operations into `timeouts`, `interval` and `check`, and failure settings into their equivalents. */
 
-import { shellWord } from '../../../node-agent/system/index.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
 import {
   FAILURE_COUNT,
@@ -10,6 +9,7 @@ import {
   MIN_INTERVAL_MS,
   OPERATION_TIMES,
 } from '../../../schemas/limits.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
 import { keywordMap, wordSet } from '../../collections.ts';
 import {
   type DraftScript,

@@ -3,6 +3,7 @@
 import { release } from 'node:os';
 import { type Finding, findingMaker, orHealthy } from '../../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../../schemas/limits.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
 import {
   errnoOf,
   findDevice,
@@ -13,7 +14,6 @@ import {
   readMounts,
   run,
   type Systemd,
-  shellWord,
   textAt,
   textOf,
   topAt,

@@ -1,7 +1,8 @@
 /** Checks that nothing but the agent starts or stops the declared units of systemd. The agent refuses them by the same rules. */
 
 import { type Finding, findingMaker } from '../../../schemas/doctor.ts';
-import { type Systemd, shellWord, textOf, type UnitState } from '../../system/index.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
+import { type Systemd, textOf, type UnitState } from '../../system/index.ts';
 import { aptGet, type DiagnosedOf, type Diagnosis, type DiagnosisContext, NO_SYSTEMD } from '../diagnosis.ts';
 import { type Starters, serviceProblem, startersOf } from './state.ts';
 

@@ -1,6 +1,7 @@
 /** Explains why a unit is down, quoting its output if possible. Pure. Source: systemd.service(5), systemd.exec(5). */
 import { constants } from 'node:os';
-import { logLine, shellWord, type UnitState } from '../../system/index.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
+import { logLine, type UnitState } from '../../system/index.ts';
 import type { Severity } from '../resource.ts';
 import { isDown } from './state.ts';
 

@@ -2,7 +2,8 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Systemd, shellWord, type UnitOrigin, type UnitState } from '../../system/index.ts';
+import { shellWord } from '../../../schemas/phrases.ts';
+import type { Systemd, UnitOrigin, UnitState } from '../../system/index.ts';
 
 /** True if the unit is active, even while it reloads. */
 export function isUp(active: string): boolean {

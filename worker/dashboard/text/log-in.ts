@@ -1,5 +1,5 @@
 /** The fields of the login forms, of the dashboard and of /status. */
-import { MAX_NAME_LENGTH } from '../../../schemas/limits.ts';
+import { MAX_NAME_LENGTH, namePattern, RESERVED_NAME } from '../../../schemas/limits.ts';
 import { redactSecrets } from '../../../schemas/secrets.ts';
 import { plainValue } from '../../../schemas/text.ts';
 
@@ -13,11 +13,11 @@ export function readLogIn(form: { get(name: string): unknown }): { cluster: stri
   // the name becomes part of a URL, which proxies log
   if (redactSecrets(cluster) !== cluster)
     return { cluster: '', token, problem: 'The Cluster field contains a token. Enter the name of the cluster.' };
-  if (!/^[a-z0-9][a-z0-9_.-]*$/.test(cluster) || cluster.length > MAX_NAME_LENGTH)
+  if (!namePattern.test(cluster) || cluster === RESERVED_NAME || cluster.length > MAX_NAME_LENGTH)
     return {
       cluster: '',
       token,
-      problem: 'Enter only the cluster’s name: lower-case letters, digits, “-”, “_” and “.”.',
+      problem: 'Enter only the cluster’s name: lower-case letters and digits, with “-”, “_” or “.” between them.',
     };
   if (!/^[\x21-\x7e]+$/.test(token))
     return { cluster, token, problem: 'A token is one word of ASCII characters: copy it again, without other text.' };

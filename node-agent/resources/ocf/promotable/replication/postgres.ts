@@ -5,8 +5,9 @@ import { endianness } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { REPLICATION_PROBE_TIMEOUT_MS } from '../../../../../schemas/limits.ts';
+import { shellWord } from '../../../../../schemas/phrases.ts';
 import type { Condition } from '../../../../../schemas/wire/replication.ts';
-import { parseJson, readIfThere, run, shellWord } from '../../../../system/index.ts';
+import { parseJson, readIfThere, run } from '../../../../system/index.ts';
 import { BASE_ENVIRONMENT } from '../../agents.ts';
 import { type Driver, outputOf, type Parameter, PROBE_OUTPUT_BYTES, type Reading } from './driver.ts';
 
