@@ -219,6 +219,36 @@ test('a refusal counts when the coordinator has signed it for this node', async 
   deepEqual([...new Set(at.refusals)], ['node-removed']);
 });
 
+test('an HTTP refusal is logged once across reconnects, and is cleared by an accepted report', async (t) => {
+  const at = await bench(t);
+  at.coordinator.onHttp = () => ({ status: 426, body: JSON.stringify({ code: 'version-unsupported', detail: 'old' }) });
+  at.transport.start();
+  for (let round = 1; round <= 3; round++) {
+    await opened(at);
+    at.coordinator.upgrades = false;
+    at.coordinator.hangUp(4426, 'old');
+    await until(() => at.transport.way === 'http', { ...DEADLINE, what: 'the WebSocket to close' });
+    at.transport.send(report(), 0, WAIT_MS);
+    await until(() => at.refusals.length === round, { ...DEADLINE, what: 'the refusal' });
+    at.coordinator.upgrades = true;
+  }
+  equal(at.logged.filter((line) => line.includes('status 426')).length, 1);
+  at.coordinator.onReport = (asked, send) => send(JSON.stringify(replyTo(asked)));
+  await opened(at);
+  await at.ask();
+  equal(at.transport.trouble, undefined);
+});
+
+test('an HTTP problem other than a refusal is cleared when a WebSocket opens', async (t) => {
+  const at = await bench(t);
+  at.coordinator.onHttp = () => ({ status: 200, body: '{}' });
+  at.transport.send(report(), 0, WAIT_MS);
+  await until(() => at.transport.trouble !== undefined, { ...DEADLINE, what: 'the problem' });
+  at.transport.start();
+  await opened(at);
+  equal(at.transport.trouble, undefined);
+});
+
 test('a closed connection proves nothing, whatever its close reason', async (t) => {
   const at = await bench(t);
   at.transport.start();

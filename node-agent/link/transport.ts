@@ -92,6 +92,8 @@ export class Transport {
   /** The last verified proof of membership. */
   #proven: { readonly member: Member; readonly identity: Identity } | undefined;
   readonly #problems = new Map<'websocket' | 'http' | 'key', string>();
+  /** The last refusal of an HTTP report. Unlike other HTTP problems, an open WebSocket does not disprove it. */
+  #refusal: string | undefined;
 
   constructor(options: TransportOptions) {
     this.#options = options;
@@ -181,6 +183,7 @@ export class Transport {
   #reopen(session: Session, why: string): void {
     if (this.#session !== session) return;
     this.#session = undefined;
+    this.#downSinceMs ??= performance.now();
     session.socket.close(1000, 'reconnecting');
     this.#warnOnce('websocket', why);
     void this.#connect();
@@ -209,7 +212,7 @@ export class Transport {
       if (this.#closed) session.socket.close();
       if (!session.socket.open) throw new Error('it was closed at once');
       this.#session = session;
-      this.#problems.delete('http');
+      if (this.#problems.get('http') !== this.#refusal) this.#problems.delete('http');
       this.#address = session.socket.remoteAddress;
       this.#silentSinceMs = undefined;
       const early = session.early ?? [];
@@ -304,8 +307,8 @@ export class Transport {
     try {
       const answer = await this.#http.post('report', text, timeoutMs, this.#replyTimeout.timeoutMs(CONNECT_TIMEOUT_MS));
       if (answer.status !== 200) {
-        if (!isRemoval(answer))
-          this.#warnOnce('http', `a report was answered with status ${answer.status}: ${problemText(answer)}`);
+        this.#refusal = `a report was answered with status ${answer.status}: ${problemText(answer)}`;
+        if (!isRemoval(answer)) this.#warnOnce('http', this.#refusal);
         await this.#tryOtherKey(answer.body);
         this.#onRefusal(answer);
         return false;
@@ -431,6 +434,7 @@ export class Transport {
     this.#silentSinceMs = undefined;
     // Only a useful message resets the backoff, so that a connection that is refused after opening still backs off.
     if (message.data.type !== 'reply' || message.data.problem === undefined) {
+      if (this.#downSinceMs !== undefined) this.#problems.delete('http');
       this.#downSinceMs = undefined;
       this.#problems.delete('websocket');
     }
