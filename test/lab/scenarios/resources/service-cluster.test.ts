@@ -232,7 +232,7 @@ test('a unit on hold ends: nobody starts it; started by hand it belongs to the g
 
 test('units that do not start are reported with the reason, tried on every node, and tried again when their file is corrected', {
   skip,
-  timeout: 180_000,
+  timeout: 300_000,
 }, async () => {
   const bad: Readonly<Record<string, readonly [body: string, says: RegExp]>> = {
     never: ['Type=notify\nExecStart=/bin/sleep 1000', /did not become active within 1 s /],
@@ -240,6 +240,8 @@ test('units that do not start are reported with the reason, tried on every node,
     forks: ['Type=forking\nExecStart=/bin/sleep 1000', /put itself into the background/],
   };
   const units = Object.keys(bad);
+  // systemd may report a Type=exec unit as active before it exits; each such failure takes a monitor interval
+  const deadlineMs = 60_000;
   await using cluster = await Cluster.start({
     hosts,
     init: 'systemd',
@@ -261,7 +263,7 @@ test('units that do not start are reported with the reason, tried on every node,
   await cluster.product.apply(`cluster: lab\nnodes: [alice, bob]\ngroups:\n${groups.join('')}`);
   for (const [unit, [, expected]] of Object.entries(bad)) {
     for (const node of hosts)
-      match((await cluster.event('group.failed-on-node', { group: unit, node }, 30_000)).detail, expected);
+      match((await cluster.event('group.failed-on-node', { group: unit, node }, deadlineMs)).detail, expected);
     for (const host of hosts)
       match(
         await cluster
@@ -276,7 +278,7 @@ test('units that do not start are reported with the reason, tried on every node,
   await install('extra', 'ExecStart=/bin/sleep 1000');
   await cluster.settled('running', { group: 'half', deadlineMs: 20_000 });
   for (const unit of units) {
-    await cluster.settled('failed', { group: unit });
+    await cluster.settled('failed', { group: unit, deadlineMs });
     // repairing the unit file is enough: no cleanup is needed
     await install(unit, 'ExecStart=/bin/sleep 1000');
     await cluster.settled('running', { group: unit, deadlineMs: 20_000 });
