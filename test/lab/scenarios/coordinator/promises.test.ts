@@ -47,7 +47,8 @@ async function restartUntilContact(cluster: Cluster, host: Host, peer: string, e
   };
   await until(hasContact, {
     deadlineMs: 20_000,
-    everyMs: 50,
+    // each poll starts a Node process, which competes with the starting agent for the CPU
+    everyMs: 2_000,
     what: `the next agent of ${host.name} to have contact with ${peer}`,
   });
 }

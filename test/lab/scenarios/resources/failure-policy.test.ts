@@ -77,11 +77,13 @@ clusterTest(
     );
     untouched(alice, nginx);
 
-    await setFault(alice, 'liar', 'liar', 'failed');
+    // the flag links to the state file, so the stop clears the fault before the agent probes again
+    const files = '/run/resource-agents/liar-liar';
+    await alice.writeFile(`${files}.state`, 'failed');
+    await alice.mustExec(['ln', '-s', `${files}.state`, `${files}.flag`]);
     const failed = await cluster.event('resource.failed', { resource: 'liar' });
     match(failed.detail, /told to fail by/);
     await cluster.event('resource.restarting', { resource: 'liar' });
-    await setFault(alice, 'liar', 'liar', undefined);
     await cluster.settled('running', { on: 'alice', deadlineMs: 30_000 });
     equal((await cluster.status()).groups.web?.epoch, 1);
   },
