@@ -1,6 +1,8 @@
 /** Shared steps for outage tests: a client that must see no downtime, nodes' local status, and the outage forecast. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import type { Status } from '../../../schemas/api/api.ts';
 import { ABSTAIN_AFTER_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
@@ -46,11 +48,16 @@ export interface LocalStatus {
   }[];
 }
 
-/** Queries the agent's local socket. @returns undefined if no agent replies. */
+/**
+ * Queries the agent's local socket from this process: a process per poll would take CPU time from a restarting agent.
+ * @returns undefined if no agent replies.
+ */
 export async function localStatus(host: Host): Promise<LocalStatus | undefined> {
-  const script = `const s=require('net').connect('${stateDir}/agent.sock',()=>s.write('{"query":"status"}\\n'));s.pipe(process.stdout)`;
-  const result = await host.exec([process.execPath, '-e', script]);
-  return result.code === 0 ? (JSON.parse(result.stdout) as LocalStatus) : undefined;
+  const path = `/proc/${host.initPid}/root${stateDir}/agent.sock`;
+  const socket = connect({ path, signal: AbortSignal.timeout(60_000) });
+  socket.write('{"query":"status"}\n');
+  const reply = await text(socket).catch(() => '');
+  return reply === '' ? undefined : (JSON.parse(reply) as LocalStatus);
 }
 
 /** Waits until this node runs the group on promises, without the coordinator. */
