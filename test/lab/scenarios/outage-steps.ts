@@ -50,14 +50,16 @@ export interface LocalStatus {
 
 /**
  * Queries the agent's local socket from this process: a process per poll would take CPU time from a restarting agent.
- * @returns undefined if no agent replies.
+ * @returns undefined if no agent replies, or the agent is still starting.
  */
 export async function localStatus(host: Host): Promise<LocalStatus | undefined> {
   const path = `/proc/${host.initPid}/root${stateDir}/agent.sock`;
   const socket = connect({ path, signal: AbortSignal.timeout(60_000) });
   socket.write('{"query":"status"}\n');
   const reply = await text(socket).catch(() => '');
-  return reply === '' ? undefined : (JSON.parse(reply) as LocalStatus);
+  if (reply === '') return undefined;
+  const status = JSON.parse(reply) as LocalStatus | { error: string };
+  return 'error' in status ? undefined : status;
 }
 
 /** Waits until this node runs the group on promises, without the coordinator. */

@@ -47,8 +47,7 @@ async function restartUntilContact(cluster: Cluster, host: Host, peer: string, e
   };
   await until(hasContact, {
     deadlineMs: 20_000,
-    // each poll starts a Node process, which competes with the starting agent for the CPU
-    everyMs: 2_000,
+    everyMs: 100,
     what: `the next agent of ${host.name} to have contact with ${peer}`,
   });
 }

@@ -69,8 +69,7 @@ const gone = (host: Host, group: (typeof groups)[number]) =>
 /** Checks each resource, because a group with a tolerated orphan is `stopped` too. */
 async function stoppedByAgent(host: Host, group: string): Promise<void> {
   const isStopped = async () => {
-    // a starting agent replies without groups
-    const local = (await localStatus(host))?.groups?.find((one) => one.group === group);
+    const local = (await localStatus(host))?.groups.find((one) => one.group === group);
     return local?.phase === null && local.resources.every(({ state }) => state === 'stopped');
   };
   await until(isStopped, { deadlineMs: 30_000, what: `${host.name}’s agent to report ${group} as stopped` });
