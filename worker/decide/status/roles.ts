@@ -107,8 +107,13 @@ function problemOn(state: ClusterState, database: Database, node: string, now: n
   if (probe?.condition?.kind === 'crashed') {
     const isSuperseded = roles.writer !== undefined && roles.writer !== node;
     const command = isSuperseded ? probe.condition.afterCopy : probe.condition.repair;
+    // without standby.signal, a start that is already in progress would run the backup as a second primary
+    const rebuild = [
+      `take a base backup of ${roles.writer}, create standby.signal in it`,
+      `replace the data on ${node} with it`,
+    ];
     const steps = [
-      ...(isSuperseded ? [`replace its data with a base backup of ${roles.writer}`] : []),
+      ...(isSuperseded ? rebuild : []),
       ...(command === undefined ? [] : [`run \`${command}\` by hand on ${node}`]),
       `\`holdfast group cleanup ${name}\``,
     ];

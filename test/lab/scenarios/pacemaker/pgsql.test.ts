@@ -7,7 +7,17 @@ import type { TestContext } from 'node:test';
 import type { Why } from '../../../../schemas/api/api.ts';
 import { type Host, type Lab, Product, until, VIP } from '../../index.ts';
 import { attributes, configure, pacemakerState, startPacemaker } from '../../services/pacemaker.ts';
-import { copy, create, DATA, prepare, primariesOf, rowsIn, stop, writerOf } from '../replicated/postgres.ts';
+import {
+  copy,
+  create,
+  DATA,
+  prepare,
+  primariesOf,
+  replaceData,
+  rowsIn,
+  stop,
+  writerOf,
+} from '../replicated/postgres.ts';
 import { DEADLINE_MS, POSTGRES_BIN } from '../replicated/replicated.ts';
 import { step } from '../steps.ts';
 import { Changeover, CLUSTER, changeoverTest, installHoldfast } from './changeover.ts';
@@ -141,7 +151,7 @@ changeoverTest('heartbeat:pgsql changes over from Pacemaker and back', ['postgre
     });
     await writer.assertNoneLost(rowsIn(cluster));
     await alice.boot();
-    await copy(alice, bob);
+    await replaceData(alice, bob);
     await alice.mustExec(['rm', `${TMP}/PGSQL.lock`]);
     await until(async () => Object.values((await cluster.status()).nodes).every(({ state }) => state !== 'lost'), {
       deadlineMs: DEADLINE_MS,

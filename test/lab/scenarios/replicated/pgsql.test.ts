@@ -5,7 +5,7 @@
 import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { type Host, signalAll, until } from '../../index.ts';
 import { lasting, pidsOf, restartAgent, step } from '../steps.ts';
-import { asPostgres, copy, primariesOf, rowsIn, serverOf, startPgsql, writerOf } from './postgres.ts';
+import { asPostgres, primariesOf, replaceData, rowsIn, serverOf, startPgsql, writerOf } from './postgres.ts';
 import { DEADLINE_MS, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 const LOCK = '/srv/postgresql/tmp/PGSQL.lock';
@@ -27,7 +27,7 @@ replicatedTest(
     /** Rebuilds a failed primary as docs/recipes.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
       await waitForOutput(cluster, ['status'], /You have to remove \S+PGSQL.lock/);
-      await copy(host, primary);
+      await replaceData(host, primary);
       await host.mustExec(['rm', LOCK]);
       await product.mustCli(['group', 'cleanup', 'postgres']);
       await product.mustCli(['group', 'cleanup', 'primary']);

@@ -5,7 +5,7 @@
 import { equal } from 'node:assert/strict';
 import type { Host } from '../../index.ts';
 import { step } from '../steps.ts';
-import { copy, createForPgsqlms, follow, rowsIn, stop, writerOf } from './postgres.ts';
+import { createForPgsqlms, follow, replaceData, rowsIn, stop, writerOf } from './postgres.ts';
 import { holdfast, paste, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
 
 replicatedTest(
@@ -43,10 +43,14 @@ replicatedTest(
       await alice.powerCut();
       await primaryOn(cluster, 'bob');
       await alice.boot();
-      await waitForOutput(cluster, ['status'], /on alice has probably crashed .*base backup of bob/);
+      await waitForOutput(
+        cluster,
+        ['status'],
+        /on alice has probably crashed .*base backup of bob, create standby\.signal/,
+      );
       await crashAndRepair(bob);
       await writer.writes();
-      await copy(alice, bob);
+      await replaceData(alice, bob);
       await follow(alice);
       await holdfast(cluster, 'group', 'cleanup', 'postgres');
       await primaryOn(cluster, 'bob', 2);

@@ -6,10 +6,10 @@ import { deepEqual, ok } from 'node:assert/strict';
 import type { Host } from '../../index.ts';
 import { pidsOf, step } from '../steps.ts';
 import {
-  copy,
   createForPgsqlms,
   follow,
   primariesOf,
+  replaceData,
   rowsIn,
   SYNCHRONOUS,
   serverOf,
@@ -36,7 +36,7 @@ replicatedTest(
     /** Rebuilds a failed primary as docs/recipes.md describes. */
     async function rebuild(host: Host, primary: Host): Promise<void> {
       await waitForOutput(cluster, ['status'], /probably crashed/);
-      await copy(host, primary);
+      await replaceData(host, primary);
       await follow(host);
       await product.mustCli(['group', 'cleanup', 'postgres']);
       await product.mustCli(['group', 'cleanup', 'primary']);

@@ -30,10 +30,18 @@ export async function create(host: Host, settings = ''): Promise<void> {
 export const start = (host: Host) => asPostgres(host, `pg_ctl -D ${DATA} -l /srv/postgresql/log -w start`);
 export const stop = (host: Host) => asPostgres(host, `pg_ctl -D ${DATA} -w stop`);
 
-/** Replaces the data with a copy of the primary's. The old data is moved aside, because the agent may be trying to start in it. */
-export async function copy(host: Host, from: Host): Promise<void> {
-  const backup = `pg_basebackup --no-sync -c fast -h ${from.address('lan')} -D ${DATA}.new`;
-  await asPostgres(host, `${backup} && rm -rf ${DATA}.old && { mv ${DATA} ${DATA}.old; mv ${DATA}.new ${DATA}; }`);
+/** Makes a base backup of another host's database. */
+export const copy = (host: Host, from: Host, directory = DATA) =>
+  asPostgres(host, `pg_basebackup --no-sync -c fast -h ${from.address('lan')} -D ${directory}`);
+
+/**
+ * Replaces a crashed primary's data as docs/recipes.md describes. A start in progress has created `standby.signal` in
+ * the old directory, so without its own the copy would start as a second primary.
+ */
+export async function replaceData(host: Host, from: Host): Promise<void> {
+  await copy(host, from, `${DATA}.new`);
+  await asPostgres(host, `touch ${DATA}.new/standby.signal`);
+  await asPostgres(host, `rm -rf ${DATA}.old && mv ${DATA} ${DATA}.old && mv ${DATA}.new ${DATA}`);
 }
 
 /** For pgsqlms. The last line counts, so a copy may have that of another node before it. */
