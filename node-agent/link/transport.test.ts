@@ -340,16 +340,12 @@ test('a node whose key was rotated continues with the new key', async (t) => {
   const next = generateKeyPairSync('ed25519').privateKey;
   const at = await bench(t, () => [next]);
   at.coordinator.upgrades = false;
-  let asked_ = 0;
-  at.coordinator.onHttp = (asked) => {
-    asked_ += 1;
-    if (asked_ === 1)
-      return { status: 401, body: JSON.stringify({ code: 'signature-invalid', detail: 'does not fit' }) };
-    return { status: 200, body: JSON.stringify(replyTo(asked as Report)) };
-  };
-  const before = at.coordinator.signatures.length;
+  at.coordinator.nodeKey = rawPublicKey(next);
+  at.coordinator.onHttp = (asked) => ({ status: 200, body: JSON.stringify(replyTo(asked as Report)) });
   await at.ask();
-  const [first, second] = at.coordinator.signatures.slice(before);
-  ok(first !== undefined && second !== undefined && first !== second);
+  ok(
+    at.logged.some((line) => line.includes('signed with another key')),
+    'the old key is refused first',
+  );
   deepEqual(at.refusals, []);
 });

@@ -4,10 +4,12 @@ import type { IncomingMessage } from 'node:http';
 import {
   enrolledText,
   fingerprintOf,
+  isSignedBy,
   type Member,
   memberText,
   newSessionKey,
   rawPublicKey,
+  requestText,
   Seal,
   SIGNATURE_HEADERS,
   type Successor,
@@ -81,6 +83,20 @@ export class TestCluster {
     const { clusterKey: publicKey } = next;
     return { publicKey, signature: signText(this.#key, successionText(CLUSTER, publicKey)) };
   }
+}
+
+/** True if a node has signed the POST request with this key. */
+export function isPostSignedBy(publicKey: string, asked: Asked, body: string): boolean {
+  const text = requestText({
+    method: 'POST',
+    path: new URL(asked.url ?? '', 'http://any').pathname,
+    node: header(asked, 'node'),
+    incarnation: header(asked, 'incarnation'),
+    clusterKey: header(asked, 'clusterKey'),
+    nonce: header(asked, 'nonce'),
+    bodySha256: sha256Hex(body),
+  });
+  return isSignedBy(publicKey, header(asked, 'signature'), text);
 }
 
 function header({ headers }: Asked, name: keyof typeof SIGNATURE_HEADERS): string {

@@ -1,10 +1,10 @@
 /** A scriptable coordinator with a WebSocket. */
 import { createHash } from 'node:crypto';
-import { createServer, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { SIGNATURE_HEADERS } from '../../../schemas/wire/session.ts';
-import { type TestCluster, testCluster } from './cluster.ts';
+import { isPostSignedBy, type TestCluster, testCluster } from './cluster.ts';
 
 const ACCEPT_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
@@ -24,8 +24,8 @@ export class SocketCoordinator {
   tamper: (body: string) => string = (body) => body;
   /** Whether WebSockets are supported. */
   upgrades = true;
-  /** The signatures of the HTTP reports. */
-  readonly signatures: string[] = [];
+  /** If set, an HTTP report is refused unless this public key has signed it. */
+  nodeKey: string | undefined;
   /** The cluster whose key signs the responses. */
   cluster = testCluster;
   /** A different cluster for WebSockets, if any. */
@@ -42,9 +42,8 @@ export class SocketCoordinator {
         const name = request.url?.split('/').at(-1);
         // HTTP-only requests and long polls get no response here
         if (name !== 'nonce' && (name !== 'report' || this.onHttp === undefined)) return;
-        if (name === 'report') this.signatures.push(String(request.headers[SIGNATURE_HEADERS.signature]));
         const answer =
-          name === 'nonce' ? this.onNonce() : this.onHttp?.(JSON.parse(Buffer.concat(parts).toString('utf8')));
+          name === 'nonce' ? this.onNonce() : this.#answerReport(request, Buffer.concat(parts).toString('utf8'));
         if (answer === undefined) return;
         const { status, body } = answer;
         const code = status === 200 ? undefined : String(JSON.parse(body).code);
@@ -86,6 +85,12 @@ export class SocketCoordinator {
   hangUp(code: number, reason: string): void {
     const payload = Buffer.concat([Buffer.from([code >> 8, code & 0xff]), Buffer.from(reason)]);
     for (const socket of this.#sockets) socket.write(Buffer.concat([Buffer.from([0x88, payload.length]), payload]));
+  }
+
+  #answerReport(request: IncomingMessage, body: string): Answer | undefined {
+    if (this.nodeKey !== undefined && !isPostSignedBy(this.nodeKey, request, body))
+      return { status: 401, body: JSON.stringify({ code: 'signature-invalid', detail: 'signed with another key' }) };
+    return this.onHttp?.(JSON.parse(body));
   }
 
   #serve(socket: Socket, { begin, up, down }: ReturnType<TestCluster['session']>): void {
