@@ -41,6 +41,7 @@ export class TestSocket {
   readonly messages: any[] = [];
   readonly closed: Promise<{ code: number; reason: string }>;
   readonly #waiting = new Set<() => void>();
+  #closeEvent: CloseEvent | undefined;
 
   constructor(socket: WebSocket) {
     this.#socket = socket;
@@ -49,6 +50,9 @@ export class TestSocket {
       if (first) this.begun.resolve(String(event.data));
       else void this.#seals.promise.then(({ down }) => this.#take(down.open(String(event.data))));
       first = false;
+    });
+    socket.addEventListener('close', (event) => {
+      this.#closeEvent = event;
     });
     const closed = once(socket, 'close').then(([event]) => event as CloseEvent);
     this.closed = within(closed, { deadlineMs: WAIT_MS, what: 'the socket to close' });
@@ -100,7 +104,11 @@ export class TestSocket {
         await new Promise<void>((resolve) => this.#waiting.add(resolve));
       }
     };
-    return await within(find(), { deadlineMs: WAIT_MS, what });
+    return await within(find(), { deadlineMs: WAIT_MS, what }).catch((cause) => {
+      if (this.#closeEvent === undefined) throw cause;
+      const { code, reason } = this.#closeEvent;
+      throw new Error(`the socket was closed (${code}, ${reason}) before ${what}`, { cause });
+    });
   }
 
   async reply(report: Report): Promise<Reply> {
@@ -118,6 +126,7 @@ export class TestNode {
   readonly name: string;
   incarnation: string = randomUUID();
   revision = 0;
+  leaseMs: number = LEASE_PROFILES.default.leaseMs;
   /** Public key of the cluster, since it has joined. */
   clusterKey = '';
   readonly #origin: string;
@@ -140,6 +149,7 @@ export class TestNode {
     return Object.assign(other, {
       incarnation: this.incarnation,
       revision: this.revision,
+      leaseMs: this.leaseMs,
       clusterKey: this.clusterKey,
     });
   }
@@ -330,7 +340,7 @@ export class TestNode {
       history: null,
       revision: this.revision,
       quarantineMs: 0,
-      leaseMs: LEASE_PROFILES.default.leaseMs,
+      leaseMs: this.leaseMs,
       leases: [],
       claims: [],
       releases: [],

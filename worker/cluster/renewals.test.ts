@@ -6,18 +6,24 @@ import type { TestNode, TestSocket } from '../../test/coordinator/node.ts';
 const coordinator = await startCoordinator();
 after(() => coordinator.close());
 
+/** Test nodes report only on request, and the coordinator closes the socket of a node that is silent for a lease. */
+const LONG_LEASE_MS = 60_000;
+/** An eviction waits for the object's timers, which end with the lease. */
+const SHORT_LEASE_MS = 5_000;
+
 interface Member {
   readonly node: TestNode;
   readonly socket: TestSocket;
 }
 
 /** A cluster with one group, its nodes joined, connected and at the applied revision. */
-async function clusterOf(cluster: string, names: readonly string[], lease: 'default' | 'fast'): Promise<Member[]> {
-  await coordinator.createCluster(cluster, `lease: ${lease}\n${documentOf(cluster, names)}`);
+async function clusterOf(cluster: string, names: readonly string[], leaseMs = LONG_LEASE_MS): Promise<Member[]> {
+  await coordinator.createCluster(cluster, `lease: { ttl: ${leaseMs}ms, renew: 1s }\n${documentOf(cluster, names)}`);
   const members: Member[] = [];
   for (const name of names) {
     const node = await coordinator.join(cluster, name);
     node.revision = 1;
+    node.leaseMs = leaseMs;
     members.push({ node, socket: await node.connect() });
   }
   for (const { node, socket } of members) await socket.ask(node.report());
@@ -32,7 +38,7 @@ async function rowsWritten(cluster: string): Promise<number> {
 const claimWeb = { group: 'web', renewal: null, seenForMs: 0 };
 
 test('renewals write a row for a tick and nothing else, however many nodes report in it', async () => {
-  const members = await clusterOf('rows', ['alice', 'bob', 'carol'], 'default');
+  const members = await clusterOf('rows', ['alice', 'bob', 'carol']);
   const [alice] = members;
   assert.ok(alice);
   const granted = await alice.socket.ask(alice.node.report({ claims: [claimWeb] }));
@@ -60,7 +66,7 @@ test('renewals write a row for a tick and nothing else, however many nodes repor
 });
 
 test('a renewal waits for others no longer than the batch window', async () => {
-  const [alice, bob] = await clusterOf('apart', ['alice', 'bob'], 'default');
+  const [alice, bob] = await clusterOf('apart', ['alice', 'bob']);
   assert.ok(alice && bob);
   const before = await rowsWritten('apart');
   const reply = await alice.socket.ask(alice.node.report());
@@ -69,7 +75,7 @@ test('a renewal waits for others no longer than the batch window', async () => {
 });
 
 test('a repeated report commits at once, with all renewals that wait', async () => {
-  const [alice, bob] = await clusterOf('retry', ['alice', 'bob'], 'default');
+  const [alice, bob] = await clusterOf('retry', ['alice', 'bob']);
   assert.ok(alice && bob);
   const report = alice.node.report();
   const [first, second] = await Promise.all([alice.socket.ask(report), alice.socket.ask(alice.node.report())]);
@@ -78,7 +84,7 @@ test('a repeated report commits at once, with all renewals that wait', async () 
 });
 
 test('a claim whose answer was lost with the instance is granted again, in the same epoch', async () => {
-  const [alice] = await clusterOf('again', ['alice'], 'fast');
+  const [alice] = await clusterOf('again', ['alice'], SHORT_LEASE_MS);
   assert.ok(alice);
   const granted = await alice.socket.ask(alice.node.report({ claims: [claimWeb] }));
   assert.equal(granted.grants[0]?.epoch, 1);
@@ -94,7 +100,7 @@ test('a claim whose answer was lost with the instance is granted again, in the s
 });
 
 test('after a restart the coordinator waits before it grants a lease that another node may hold', async () => {
-  const [alice, bob] = await clusterOf('wait', ['alice', 'bob'], 'fast');
+  const [alice, bob] = await clusterOf('wait', ['alice', 'bob'], SHORT_LEASE_MS);
   assert.ok(alice && bob);
   const granted = await alice.socket.ask(alice.node.report({ claims: [claimWeb] }));
   await coordinator.evict('wait', 'close');
@@ -114,7 +120,7 @@ test('after a restart the coordinator waits before it grants a lease that anothe
 });
 
 test('the coordinator’s clock stepped back: every lease is suspect from then on', async () => {
-  const [alice] = await clusterOf('step', ['alice'], 'default');
+  const [alice] = await clusterOf('step', ['alice']);
   assert.ok(alice);
   await alice.socket.ask(alice.node.report({ claims: [claimWeb] }));
   await coordinator.withClock(-60_000, async () => {
@@ -125,7 +131,7 @@ test('the coordinator’s clock stepped back: every lease is suspect from then o
 });
 
 test('the coordinator’s clock stepped forward: no node counts as lost, and no lease expires', async () => {
-  const [alice] = await clusterOf('leap', ['alice', 'bob'], 'default');
+  const [alice] = await clusterOf('leap', ['alice', 'bob']);
   assert.ok(alice);
   await alice.socket.ask(alice.node.report({ claims: [claimWeb] }));
   await coordinator.withClock(3_600_000, async () => {
