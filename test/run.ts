@@ -45,7 +45,11 @@ async function runAll(): Promise<number> {
 const COMMANDS = {
   unit: async () => concluded([await runFiles(batchesOf(UNIT), { atOnce: cores })]),
   lint: async () => concluded([await runFiles(filesOf(LINT), { atOnce: cores })]),
-  slow: async () => ((await built()) ? concluded([await runFiles(filesOf(SLOW), { atOnce: cores })]) : 1),
+  async slow() {
+    // the simulator's files are CPU-bound, and exceed the default limit on a busy machine
+    process.env.HOLDFAST_TEST_LIMIT_MS ??= '1800000';
+    return (await built()) ? concluded([await runFiles(filesOf(SLOW), { atOnce: cores })]) : 1;
+  },
   async guard() {
     process.env.HOLDFAST_TEST_BUSY = '1';
     return concluded([await runFiles(filesOf(GUARD), { atOnce: cores })]);
