@@ -1,7 +1,9 @@
 /** Events of a group: its lease, its state, operators' commands, and the replicas of its data. */
+
 import type { Cause } from '../../schemas/api/decisions.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { because } from '../../schemas/phrases.ts';
+import { type Ordered, orderSuffix } from '../order.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
 /** @param adopted resources that already run on the node. */
@@ -53,9 +55,9 @@ type Move = { node: string; from: string | undefined; interrupts: string | undef
 export const interruptionText = ({ node, from, interrupts }: Move): string =>
   interrupts === undefined ? '' : `; its start on ${from} was not over (${interrupts}), and starts over on ${node}`;
 
-function moveText(move: Move): string {
+function moveText(move: Move & Ordered): string {
   const loss = move.acceptsLoss ? '; writes that its replica lacks may be lost' : '';
-  return `from ${move.from ?? 'nowhere'} to ${move.node}${interruptionText(move)}${loss}`;
+  return `from ${move.from ?? 'nowhere'} to ${move.node}${interruptionText(move)}${loss}${orderSuffix(move)}`;
 }
 
 export const restartScopeText = (only: string | undefined): string =>
@@ -105,7 +107,7 @@ export const GROUP_EVENTS = {
   'group.paused': warning((p: { until: string; reason: string }) => `until ${p.until}: ${p.reason}`),
   'group.resumed': info('an operator ends the pause'),
   'group.resumed/expired': info((p: { reason: string }) => `the pause ended by itself (${p.reason})`),
-  'group.stop-requested': info('an operator stops it'),
+  'group.stop-requested': info((p: Ordered) => `an operator stops it${orderSuffix(p)}`),
   'group.start-requested': info('an operator starts it'),
   'group.start-requested/restart': info(
     (p: { only: string | undefined; node: string | undefined }) =>
@@ -117,8 +119,8 @@ export const GROUP_EVENTS = {
       `from ${p.from} to ${p.node}: it is the better node and could run it for ${formatDuration(p.afterMs)} (failback)`,
   ),
   'group.move-requested/bootstrap': warning(
-    (p: { node: string }) =>
-      `it is bootstrapped from the data on ${p.node}; writes that this replica lacks may be lost`,
+    (p: { node: string } & Ordered) =>
+      `it is bootstrapped from the data on ${p.node}; writes that this replica lacks may be lost${orderSuffix(p)}`,
   ),
 
   'copy.current': info(replicaText),

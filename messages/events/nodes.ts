@@ -1,4 +1,5 @@
 /** Events of a node: membership, liveness, and the conditions that keep it from running a group. */
+import { type Ordered, orderSuffix } from '../order.ts';
 import { reasonText } from '../reasons.ts';
 import { ANY_START, refusalText, refuses } from '../refusals.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
@@ -52,7 +53,7 @@ export const NODE_EVENTS = {
   'node.leaving': info((p: { node: string }) => `${p.node} is shutting down: its groups are handed over`),
   'node.declared-dead': warning(declaredDeadText),
 
-  'node.standby': info('drained: its groups move away'),
+  'node.standby': info((p: Ordered) => `drained: its groups move away${orderSuffix(p)}`),
   'node.maintenance': warning(
     (p: { until: string; reason: string }) => `until ${p.until}: ${p.reason}; its groups are unmanaged`,
   ),

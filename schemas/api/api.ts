@@ -2,16 +2,17 @@
 
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
-import { JOIN_TOKEN_MAX_TTL_MS, MAX_PAUSE_REASON, PAUSE_MAX_MS } from '../limits.ts';
+import { JOIN_TOKEN_MAX_TTL_MS, PAUSE_MAX_MS } from '../limits.ts';
 import { nameSchema } from '../names.ts';
-import { singleLine } from '../text.ts';
 import { NEWER_WRITES_RISK } from '../wire/replicas.ts';
 import { deletionSchema } from './backup.ts';
 import { drilledSchema, roundTripSchema } from './drill.ts';
+import { operatorReasonSchema, orderSchema } from './order.ts';
 import { dueSchema, scheduledSchema, trialSchema } from './schedule.ts';
 import { coordinatorPlaceSchema, groupPreflightSchema, riskSchema } from './warnings.ts';
 
 export * from './drill.ts';
+export * from './order.ts';
 export * from './problem.ts';
 export * from './schedule.ts';
 export * from './simulation.ts';
@@ -172,6 +173,7 @@ export const moveSchema = z
     acceptRisk: z.literal(NEWER_WRITES_RISK).optional(),
     /** Default: now. */
     at: dueSchema.optional(),
+    reason: operatorReasonSchema.optional(),
   })
   .refine(
     ({ at, acceptRisk }) => acceptRisk === undefined || at === undefined,
@@ -183,19 +185,14 @@ export const moveSchema = z
   )
   .meta({ dependentRequired: { acceptRisk: ['to'] }, not: { required: ['acceptRisk', 'at'] } });
 /** `at` defaults to now. */
-export const drainSchema = z.strictObject({ at: dueSchema.optional() });
+export const drainSchema = z.strictObject({ at: dueSchema.optional(), reason: operatorReasonSchema.optional() });
+export const stopSchema = z.strictObject({ reason: operatorReasonSchema.optional() });
 /** `resource` limits the restart to that resource and its dependents. */
 export const restartSchema = z.strictObject({ resource: nameSchema.optional() });
 /** A pause of one or all groups, or the maintenance of a node. `forMs` defaults to an hour. */
 export const pauseSchema = z.strictObject({
   forMs: z.int().positive().max(PAUSE_MAX_MS).optional(),
-  reason: z
-    .string()
-    .overwrite(singleLine)
-    .trim()
-    .min(1, 'a reason is required: other operators will see it')
-    .max(MAX_PAUSE_REASON)
-    .meta({ pattern: '\\S' }),
+  reason: operatorReasonSchema,
 });
 export const removeNodeSchema = z.strictObject({ force: z.boolean().optional() });
 export const confirmDeadSchema = z.strictObject({ acceptRisk: z.literal('not-really-off') });
@@ -210,6 +207,8 @@ export const operationSchema = z.object({
   finishedAt: at.nullable(),
   /** The progress or result, as text. */
   progress: z.string(),
+  /** Who ordered a move, group drill, drain or stop. Absent if the coordinator began it, or an older version did. */
+  order: orderSchema.optional(),
   /** For a scheduled operation that has not begun: why it would have been refused when it was scheduled. */
   scheduleWarning: z.string().optional(),
   /** Marks a `start` as an in-place restart of the group, or of one resource and its dependents. */

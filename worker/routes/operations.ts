@@ -1,7 +1,7 @@
-import type { Operation } from '../../schemas/api/api.ts';
+import type { Operation, Order } from '../../schemas/api/api.ts';
 import { DRILL_DEFAULT_MS } from '../../schemas/limits.ts';
 import type { Action, InstantAction, Schedulable } from '../cluster/index.ts';
-import { permitGroup } from './authorise.ts';
+import { ADMINISTRATOR, permitGroup } from './authorise.ts';
 import { callCluster, clusterOf, doneAfter, type Handlers, nameIn, type RequestContext } from './context.ts';
 import { longPoll } from './long-poll.ts';
 import { unwrap } from './problem.ts';
@@ -26,6 +26,13 @@ export const operations = {
 } satisfies Handlers;
 
 const operationList = (operations: Operation[]) => ({ schema: 'holdfast/operations/v1', operations }) as const;
+
+/** The caller's order for the group or node in the path. */
+export function orderOf(c: RequestContext, action: Order['action'], reason?: string): Order {
+  const subject = nameIn(c, action === 'drain' ? 'node' : 'group');
+  const by = { kind: 'token', name: (c.var.caller ?? ADMINISTRATOR).name } as const;
+  return { action, subject, by, ...(reason !== undefined && { reason }), at: new Date().toISOString() };
+}
 
 /** Starts an operation, and sets `Location` to its address. */
 export async function start(c: RequestContext, action: Action): Promise<Operation> {

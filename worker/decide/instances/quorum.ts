@@ -1,4 +1,5 @@
 /** A database whose instances are all promoted (`promotable: all`), such as Galera, when none of them has a quorum. */
+import type { Order } from '../../../schemas/api/order.ts';
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { allowsPromotion, withWrite } from '../../../schemas/wire/roles.ts';
 import { withRoles } from '../leases/role-lifetime.ts';
@@ -45,7 +46,14 @@ export function mustRestart(state: ClusterState, database: Database, now: number
 }
 
 /** `move GROUP --to NODE --accept-risk`: bootstraps from this node's data, without waiting for absent nodes. */
-export function onBootstrap(state: ClusterState, database: Database, node: string, id: string, now: number): Outcome {
+export function onBootstrap(
+  state: ClusterState,
+  database: Database,
+  node: string,
+  id: string,
+  now: number,
+  order?: Order,
+): Outcome {
   const { name } = database;
   const { serving, partitioned, waiting } = quorumOf(state, database, now);
   const impossible = (detail: string) => refuse(state, 'not-possible', detail);
@@ -67,10 +75,10 @@ export function onBootstrap(state: ClusterState, database: Database, node: strin
   return {
     state: withOperation(
       withGroup(state, { ...database, target }),
-      { id, kind: 'move', group: name, node, progress },
+      { id, kind: 'move', group: name, node, progress, order },
       now,
     ),
-    effects: [event(now, 'group.move-requested/bootstrap', { group: name, node })],
+    effects: [event(now, 'group.move-requested/bootstrap', { group: name, node, order })],
   };
 }
 

@@ -1,6 +1,7 @@
 /** The input and output of a decision: cluster events, and the effects that the shell carries out. */
 
 import type { NewEvent } from '../../../messages/events/index.ts';
+import type { Ordered } from '../../../messages/order.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
 import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
 import type { Config } from '../../../schemas/document/config.ts';
@@ -72,7 +73,7 @@ export interface Verdicts {
   readonly refused: readonly { readonly group: string; readonly reason: string }[];
 }
 
-export interface GroupDrill {
+export interface GroupDrill extends Ordered {
   readonly type: 'group-drill';
   readonly group: string;
   readonly to: string | null;
@@ -81,8 +82,8 @@ export interface GroupDrill {
 
 /** The actions that can be scheduled. */
 export type Schedulable =
-  | { readonly type: 'move'; readonly group: string; readonly to: string | null }
-  | { readonly type: 'node-standby'; readonly node: string }
+  | ({ readonly type: 'move'; readonly group: string; readonly to: string | null } & Ordered)
+  | ({ readonly type: 'node-standby'; readonly node: string } & Ordered)
   | GroupDrill;
 
 /** Everything that can happen to a cluster. */
@@ -106,14 +107,14 @@ export type CoordinatorEvent =
   | { readonly type: 'rekey'; readonly node: string; readonly publicKey: string }
   /** C7: a node proves a membership, with this key and since this time, that the stored data lacks. */
   | { readonly type: 'recall'; readonly node: string; readonly publicKey: string; readonly since: number }
-  | {
+  | ({
       readonly type: 'move';
       readonly group: string;
       readonly to: string | null;
       readonly operation: string;
       readonly acceptsLoss?: true;
-    }
-  | { readonly type: 'group-stop'; readonly group: string; readonly operation: string }
+    } & Ordered)
+  | ({ readonly type: 'group-stop'; readonly group: string; readonly operation: string } & Ordered)
   | { readonly type: 'group-start'; readonly group: string; readonly operation: string }
   /** `resource`: restart only this resource and its dependents. */
   | { readonly type: 'group-restart'; readonly group: string; readonly operation: string; readonly resource?: string }
@@ -121,7 +122,7 @@ export type CoordinatorEvent =
   /** `group`: null means every group. */
   | { readonly type: 'pause'; readonly group: string | null; readonly forMs: number; readonly reason: string }
   | { readonly type: 'resume'; readonly group: string | null }
-  | { readonly type: 'node-standby'; readonly node: string; readonly operation: string }
+  | ({ readonly type: 'node-standby'; readonly node: string; readonly operation: string } & Ordered)
   | { readonly type: 'node-maintenance'; readonly node: string; readonly forMs: number; readonly reason: string }
   /** Ends standby and maintenance. */
   | { readonly type: 'node-ready'; readonly node: string }

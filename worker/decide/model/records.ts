@@ -1,5 +1,5 @@
 /** Changes of single records. Each returns a new state and leaves the old one as it was. */
-import type { Operation } from '../../../schemas/api/api.ts';
+import type { Operation, Order } from '../../../schemas/api/api.ts';
 import type { ClusterState, Durable, GroupRecord, Lease, NodeLive, NodeRecord, Renewal, Volatile } from './state.ts';
 
 export function withDurable(state: ClusterState, change: Partial<Durable>): ClusterState {
@@ -96,10 +96,16 @@ export function haveSameEntries<T>(a: Readonly<Record<string, T>>, b: Readonly<R
 /** Adds an operation that begins now. */
 export function withOperation(
   state: ClusterState,
-  begun: Omit<Operation, 'state' | 'startedAt' | 'finishedAt'>,
+  { order, ...begun }: Omit<Operation, 'state' | 'startedAt' | 'finishedAt'>,
   now: number,
 ): ClusterState {
-  return withUpdatedOperation(state, { ...begun, state: 'running', startedAt: iso(now), finishedAt: null });
+  return withUpdatedOperation(state, {
+    ...begun,
+    ...(order && { order }),
+    state: 'running',
+    startedAt: iso(now),
+    finishedAt: null,
+  });
 }
 
 /** Replaces the record of an operation that is running. */
@@ -129,6 +135,11 @@ export const nodesOf = ({ durable }: ClusterState, group: string) => durable.con
 
 export function membersOf({ durable }: ClusterState): string[] {
   return Object.values(durable.nodes).flatMap(({ name, removed }) => (removed ? [] : [name]));
+}
+
+/** Undefined if the node is not drained, or its order is not on record. */
+export function drainOrderOf(node: NodeRecord | undefined): Order | undefined {
+  return node?.mode === 'standby' && !node.removed ? node.drainOrder : undefined;
 }
 
 /** When the node got its current key, or was removed. */

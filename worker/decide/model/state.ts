@@ -4,7 +4,7 @@
  * Times are milliseconds of the coordinator's wall clock, which may step either way, so no decision depends on it alone
  * (C2). `Durable` is stored as declared here, and older versions use the same keys.
  */
-import type { GroupState, Operation } from '../../../schemas/api/api.ts';
+import type { GroupState, Operation, Order } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
 import type { Fencing } from '../../../schemas/wire/fencing.ts';
@@ -154,6 +154,8 @@ export interface GroupRecord {
   readonly desired: 'started' | 'stopped';
   /** When a group that runs everywhere was last ordered to stop. Absent: never, or by an older coordinator. */
   readonly stoppedAt?: number;
+  /** The latest order to stop it. It is in force only while `desired` is `stopped`. */
+  readonly stopOrder?: Order;
   readonly lease: Lease | null;
   /** The node that a planned move goes to. */
   readonly target: {
@@ -206,6 +208,8 @@ export interface NodeRecord extends Facts<'record'> {
   /** When it got its present key, or was removed. Absent: when it joined. */
   readonly memberChangedAt?: number;
   readonly mode: 'ready' | 'standby';
+  /** The latest order to drain it. It outlasts the drain, so read it with `drainOrderOf`. */
+  readonly drainOrder?: Order;
   /** During maintenance the node leaves its groups as they are, and is granted no others. */
   readonly maintenance: Pause | null;
   readonly removed: boolean;

@@ -1,4 +1,5 @@
 /** Dispatches operators' actions, and implements the simple ones. An action is applied or refused atomically. */
+import type { Ordered } from '../../../messages/order.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { restoredConfigBlocker } from '../documents/role-changes.ts';
@@ -54,7 +55,7 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
     case 'node-maintenance':
       return withJoinedNode(state, action.node, (node) => onMaintenance(state, node, action, now));
     case 'node-standby':
-      return withJoinedNode(state, action.node, (node) => onStandby(state, node, action.operation, now));
+      return withJoinedNode(state, action.node, (node) => onStandby(state, node, action.operation, now, action.order));
     case 'node-ready':
       return withJoinedNode(state, action.node, (node) => onReady(state, node, now));
     case 'node-remove':
@@ -76,8 +77,8 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
 
 function onDesired(
   state: ClusterState,
-  group: GroupRecord,
-  action: { type: 'group-stop' | 'group-start'; operation: string },
+  { stopOrder: _, ...group }: GroupRecord,
+  { order, ...action }: EventOf<'group-stop' | 'group-start'> & Ordered,
   now: number,
 ): Outcome {
   const stop = action.type === 'group-stop';
@@ -88,13 +89,22 @@ function onDesired(
   const next = withGroup(
     state,
     stop
-      ? { ...clean, desired: 'stopped', target: null, ...(clean.everywhere && { stoppedAt: now }) }
+      ? {
+          ...clean,
+          desired: 'stopped',
+          target: null,
+          ...(clean.everywhere && { stoppedAt: now }),
+          ...(order && { stopOrder: order }),
+        }
       : { ...clean, desired: 'started' },
   );
   const begun = stop
-    ? ({ kind: 'stop', progress: 'stopping' } as const)
+    ? ({ kind: 'stop', progress: 'stopping', order } as const)
     : ({ kind: 'start', progress: 'starting' } as const);
-  const effects = [event(now, stop ? 'group.stop-requested' : 'group.start-requested', { group: name }), ...cleanup];
+  const effects = [
+    event(now, stop ? 'group.stop-requested' : 'group.start-requested', { group: name, ...(order && { order }) }),
+    ...cleanup,
+  ];
   return { state: withOperation(next, { id: action.operation, group: name, node: null, ...begun }, now), effects };
 }
 

@@ -38,7 +38,7 @@ export function newRoundTrip(stayMs: number, now: number): RoundTrip {
 export function onGroupDrill(
   state: ClusterState,
   group: GroupRecord,
-  { to, stayMs, operation: id }: GroupDrill & { readonly operation: string },
+  { to, stayMs, operation: id, order }: GroupDrill & { readonly operation: string },
   now: number,
 ): Outcome {
   const cannot = (why: string) => refuse(state, 'not-possible', why);
@@ -51,7 +51,7 @@ export function onGroupDrill(
   const problem = problemOf(state, group, now);
   if (home === undefined || problem !== undefined)
     return cannot(`${problem ?? `${group.name} runs nowhere`}; a drill needs a healthy group`);
-  const moved = onHarmlessMove(state, group, { to, operation: id }, now);
+  const moved = onHarmlessMove(state, group, { to, operation: id, order }, now);
   const operation = moved.state.durable.operations[id];
   if (moved.refused !== undefined || operation === undefined) return moved;
   const along = [...dependantsOf(state, group.name)].filter((name) => isServed(state.durable.groups[name]?.shown));
@@ -154,7 +154,7 @@ function followStay(state: ClusterState, drill: Drill, group: GroupRecord, now: 
   const unhealthy = [...(found.size === 0 ? [group] : []), ...others.filter(({ shown }) => !isServed(shown))];
   for (const problem of unhealthy.flatMap((one) => problemOf(state, one, now) ?? [])) found.add(problem);
   if (phase === 'home' || owner === home || owner === undefined) return end(state, drill, [...found], owner, now);
-  const back = onMove(state, group, { to: home, operation: drill.id }, now);
+  const back = onMove(state, group, { to: home, operation: drill.id, order: drill.order }, now);
   if (!hasTime) {
     // Hours later, nobody expects another interruption.
     const why = back.refused?.detail ?? 'the coordinator missed the deadline';

@@ -23,7 +23,7 @@ import { violationsText, waitReasons } from '../status/group-state.ts';
 import { finish } from './operations.ts';
 import { strandedByMove } from './stranded.ts';
 
-type Move = Pick<EventOf<'move'>, 'to' | 'operation' | 'acceptsLoss'>;
+type Move = Pick<EventOf<'move'>, 'to' | 'operation' | 'acceptsLoss' | 'order'>;
 
 /** Refuses a move that the document rules out, regardless of the cluster's state. */
 export function refusalByDocument(state: ClusterState, name: string, to: string | null): Outcome | undefined {
@@ -54,13 +54,13 @@ function cannotTake(
 export function onMove(
   state: ClusterState,
   group: GroupRecord,
-  { to, operation: id, acceptsLoss }: Move,
+  { to, operation: id, acceptsLoss, order }: Move,
   now: number,
 ): Outcome {
   const cannot = (why: string) => refuse(state, 'not-possible', why);
   if (acceptsLoss === true && to !== null && isDatabase(group) && isMultiPrimary(state, group.name)) {
     const paused = actionBlockerText(state, group, now);
-    return paused === undefined ? onBootstrap(state, group, to, id, now) : cannot(paused);
+    return paused === undefined ? onBootstrap(state, group, to, id, now, order) : cannot(paused);
   }
   const ruledOut = refusalByDocument(state, group.name, to);
   if (ruledOut !== undefined) return ruledOut;
@@ -109,10 +109,10 @@ export function onMove(
   const { run, lease } = group;
   const interrupts = run?.state === 'starting' && run.epoch === lease?.epoch ? run.reason : undefined;
   const about = { group: group.name, node: target };
-  const move = { ...about, from: owner, interrupts, acceptsLoss: acceptsLoss === true };
+  const move = { ...about, from: owner, interrupts, acceptsLoss: acceptsLoss === true, order };
   const progress = `waiting for ${owner ?? 'nobody'} to release${interruptionText(move)}`;
   return {
-    state: withOperation(withGroup(state, aimed), { id, kind: 'move', ...about, progress }, now),
+    state: withOperation(withGroup(state, aimed), { id, kind: 'move', ...about, progress, order }, now),
     effects: [event(now, 'group.move-requested', move)],
   };
 }

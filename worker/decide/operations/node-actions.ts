@@ -2,6 +2,7 @@
 
 import { unconfirmedText } from '../../../messages/reasons.ts';
 import { plainText } from '../../../messages/spans.ts';
+import type { Order } from '../../../schemas/api/order.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
@@ -102,13 +103,20 @@ export function withBarred(before: ClusterState, name: string): ClusterState {
   });
 }
 
-export function onStandby(state: ClusterState, record: NodeRecord, id: string, now: number): Outcome {
+/** @param order replaces that of an earlier drain. */
+export function onStandby(
+  state: ClusterState,
+  { drainOrder: _, ...record }: NodeRecord,
+  id: string,
+  now: number,
+  order?: Order,
+): Outcome {
   const { name } = record;
-  const standby = withNode(state, { ...record, mode: 'standby' });
+  const standby = withNode(state, { ...record, mode: 'standby', ...(order && { drainOrder: order }) });
   const progress = 'its groups are moving away';
   return {
-    state: withOperation(standby, { id, kind: 'standby', group: null, node: name, progress }, now),
-    effects: [event(now, 'node.standby', { node: name })],
+    state: withOperation(standby, { id, kind: 'standby', group: null, node: name, progress, order }, now),
+    effects: [event(now, 'node.standby', { node: name, order })],
   };
 }
 

@@ -48,7 +48,8 @@ export function onSchedule(
     const warning = refused && { scheduleWarning: `it could not begin now: ${refused.detail}` };
     // Released clients read the warning from `progress`, after the first semicolon.
     const progress = `waiting until ${scheduled.at}${warning === undefined ? '' : `; ${warning.scheduleWarning}`}`;
-    return { state: withOperation(state, { id, ...what, scheduled, progress, ...warning }, now), effects: [] };
+    const order = action.order && { ...action.order, dueAt: scheduled.at };
+    return { state: withOperation(state, { id, ...what, order, scheduled, progress, ...warning }, now), effects: [] };
   };
   if (action.type === 'node-standby')
     return withJoinedNode(state, action.node, ({ name }) => stored({ kind: 'standby', group: null, node: name }));
@@ -82,11 +83,13 @@ function attempt(state: ClusterState, action: Schedulable, operation: string, no
   if (action.type === 'node-standby')
     return withJoinedNode(state, action.node, (node) => {
       const blocker = drainBlocker(state, node, now);
-      return blocker === undefined ? onStandby(state, node, operation, now) : refuse(state, 'not-possible', blocker);
+      return blocker === undefined
+        ? onStandby(state, node, operation, now, action.order)
+        : refuse(state, 'not-possible', blocker);
     });
   return withKnownGroup(state, action.group, (group) =>
     action.type === 'move'
-      ? onHarmlessMove(state, group, { to: action.to, operation }, now)
+      ? onHarmlessMove(state, group, { to: action.to, operation, order: action.order }, now)
       : onGroupDrill(state, group, { ...action, operation }, now),
   );
 }
@@ -155,9 +158,9 @@ function whyNeedless(
   return hasLeft ? `${name} has left ${scheduled.from} already, and runs on ${owner}` : undefined;
 }
 
-function actionOf({ kind, group, node, roundTrip }: Waiting): Schedulable {
-  if (kind === 'standby') return { type: 'node-standby', node: node ?? '' };
-  const move = { group: group ?? '', to: node };
+function actionOf({ kind, group, node, roundTrip, order }: Waiting): Schedulable {
+  if (kind === 'standby') return { type: 'node-standby', node: node ?? '', order };
+  const move = { group: group ?? '', to: node, order };
   return roundTrip === undefined
     ? { type: 'move', ...move }
     : { type: 'group-drill', ...move, stayMs: roundTrip.stayMs };
