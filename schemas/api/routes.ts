@@ -163,7 +163,11 @@ export const ROUTES = {
     body: api.groupDrillSchema,
     problems: ['node-unknown', 'not-possible'],
   }),
-  stopGroup: route('POST', `${GROUP}/stop`, 'operator', { ...operation, summary: 'Stop a group until it is started' }),
+  stopGroup: route('POST', `${GROUP}/stop`, 'operator', {
+    ...operation,
+    summary: 'Stop a group until it is started',
+    body: api.stopSchema,
+  }),
   startGroup: route('POST', `${GROUP}/start`, 'operator', {
     ...operation,
     summary: 'Start a stopped group, or retry a failed one',

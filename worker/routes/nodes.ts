@@ -3,13 +3,14 @@ import { nameSchema } from '../../schemas/names.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { iso } from '../cluster/index.ts';
 import { callCluster, clusterOf, type Handlers, nameIn, originOf, type RequestContext, webhooksOf } from './context.ts';
-import { perform, startAt } from './operations.ts';
+import { orderOf, perform, startAt } from './operations.ts';
 import { problem, unwrap } from './problem.ts';
 
 const nodeOf = (c: RequestContext) => nameIn(c, 'node');
 
 export const nodes = {
-  drainNode: (c, { body }) => startAt(c, { type: 'node-standby', node: nodeOf(c) }, body.at),
+  drainNode: (c, { body }) =>
+    startAt(c, { type: 'node-standby', node: nodeOf(c), order: orderOf(c, 'drain', body.reason) }, body.at),
   readyNode: (c) => perform(c, { type: 'node-ready', node: nodeOf(c) }),
   maintainNode: (c, { body: { forMs = PAUSE_DEFAULT_MS, reason } }) =>
     perform(c, { type: 'node-maintenance', node: nodeOf(c), forMs, reason }),
