@@ -6,7 +6,7 @@ import type { Io } from './io.ts';
 
 const VARIABLES = ['HOLDFAST_URL', 'HOLDFAST_CLUSTER', 'HOLDFAST_TOKEN_FILE'];
 /** These may be or contain secrets: a join token, a webhook's URL, a script's command, the line to complete. */
-const VERBATIM = ['join <token|url>', 'create <url>', '<what>', '<words>'];
+const VERBATIM = ['join <token|url>', 'create <url>', '<what>', 'roll <command>', '<words>'];
 /** Elsewhere a URL is a mistake, and may be a webhook's credential. */
 const TAKES_URL = /url|<text>|<file>/i;
 /** Paths and reasons may contain an id that has the form of the administrator's token. */

@@ -42,10 +42,20 @@ export async function askForName(io: Io, name: string, what: string, lines: read
       next: `run the same command with --confirm ${name}`,
     });
   io.note([`${what}:`, ...lines].join('\n'));
-  // Ctrl-C and Ctrl-D abort the question
-  const answer = await io.ask('Type the name of the cluster to continue: ').catch((error: unknown) => {
+  const answer = await ask(io, 'Type the name of the cluster to continue: ');
+  if (answer.trim() !== name) throw new CliError(EXIT.refused, `that is not “${name}”; nothing was changed`);
+}
+
+/** @throws {CliError} unless the operator answers yes. */
+export async function askToContinue(io: Io, question: string): Promise<void> {
+  const answer = await ask(io, `${question} [y/N] `);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.refused, 'Nothing was changed');
+}
+
+/** Ctrl-C and Ctrl-D count as an empty answer. */
+function ask(io: Io, question: string): Promise<string> {
+  return io.ask(question).catch((error: unknown) => {
     if (error instanceof Error && error.name === 'AbortError') return '';
     throw error;
   });
-  if (answer.trim() !== name) throw new CliError(EXIT.refused, `that is not “${name}”; nothing was changed`);
 }

@@ -7,6 +7,8 @@ const CLOSING = /[\u201c\u201d\u00bb]$/;
 export function asTyped(args: readonly string[]): string[] {
   const meant: string[] = [];
   for (let index = 0; index < args.length; index++) {
+    // the rest belongs to another program
+    if (args[index] === '--') return [...meant, ...args.slice(index)];
     const word = (args[index] ?? '').replace(/^[\u2013\u2014](?=[a-z])/, (_, at: number, text: string) =>
       /^.[a-z]$/.test(text.slice(at)) ? '-' : '--',
     );

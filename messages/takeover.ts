@@ -1,5 +1,5 @@
 /** Predicates on a group's status: service, failover, and survival of a coordinator outage. */
-import type { GroupState, Status } from '../schemas/api/api.ts';
+import type { GroupState, Simulation, Status } from '../schemas/api/api.ts';
 import type { Reason } from '../schemas/api/decisions.ts';
 import type { GroupStatus } from '../schemas/api/status.ts';
 import type { GroupReport } from '../schemas/wire/report.ts';
@@ -69,6 +69,16 @@ export function drainedFor({ candidates }: Pick<GroupStatus, 'candidates'>): str
     const against = reasons.filter(isViolation);
     return against.length > 0 && against.every(({ rule }) => rule === 'standby');
   })?.node;
+}
+
+/** The groups that an action on this node takes down, or keeps down although the node could run them. */
+export function groupsTakenDown({ groups, down }: Simulation, node: string): string[] {
+  const isByAction = ({ rule }: Reason) => rule === 'standby' || rule === 'maintenance' || rule === 'removed';
+  return down.filter((name) => {
+    const { before, candidates = [] } = groups[name] ?? {};
+    const violations = candidates.find((one) => one.node === node)?.reasons.filter(isViolation);
+    return isServed(before?.state) || before?.owner === node || violations?.every(isByAction) === true;
+  });
 }
 
 /** True if the owner cannot reach the coordinator, but keeps running the group on its peers' promises. */

@@ -181,6 +181,16 @@ export const SCHEDULE_GRACE_MS = 5 * 60_000;
 export const CONFIRM_MIN_MS = 1_000;
 export const CONFIRM_MAX_MS = 86_400_000;
 
+/** The maintenance slot is overdue after this time, unless its holder has asked for another. */
+export const SLOT_DEFAULT_MS = 30 * 60_000;
+/** Groups must be served elsewhere for this long before the work begins, and the node healthy before its slot ends. */
+export const SLOT_STEADY_MS = 5_000;
+/** The slot's drain is undone if a group is down, and no group has changed its state for this long. */
+export const SLOT_UNSERVED_MS = 15_000;
+export const SLOT_PROBE_MS = 1_000;
+/** A repeated roll skips the nodes that it has completed within this time. Older updates may be outdated. */
+export const ROLL_RESUME_MS = 24 * 60 * 60_000;
+
 /** The expiry of a group's pause or a node's maintenance. */
 export const PAUSE_DEFAULT_MS = 60 * 60_000;
 export const PAUSE_MAX_MS = 30 * 86_400_000;

@@ -21,6 +21,7 @@ import {
 import { type Problem, type ProblemCode, problemSchema } from '../../schemas/api/api.ts';
 import type { PathParameter, QueryOf, ResponseOf, Route } from '../../schemas/api/route.ts';
 import { ROUTES, type RouteId, type Routes } from '../../schemas/api/routes.ts';
+import { ownSlotRequestSchema } from '../../schemas/api/slot.ts';
 import { type CloudflareError, cloudflareErrorIn, type HttpResponse } from '../../schemas/cloudflare-errors.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import { CliError, EXIT, type ExitCode } from '../exit.ts';
@@ -57,6 +58,7 @@ interface RequestSettings {
 }
 
 interface Request extends RequestSettings {
+  readonly route: RouteId;
   readonly method: Route['method'];
   /** Relative to the base URL: `v1/clusters`. */
   readonly path: string;
@@ -179,7 +181,13 @@ export class Client {
   async call(id: RouteId, input: Partial<Request> & { params?: Record<string, string> } = {}): Promise<unknown> {
     const { method, path: pattern, body, response, clientResponse = response }: Route = ROUTES[id];
     const fill = (_: string, name: string) => encodeURIComponent(input.params?.[name] ?? this.cluster);
-    const request = { body: body && {}, ...input, method, path: pattern.slice(1).replaceAll(/:(\w+)/g, fill) };
+    const request = {
+      body: body && {},
+      ...input,
+      route: id,
+      method,
+      path: pattern.slice(1).replaceAll(/:(\w+)/g, fill),
+    };
     const answer = await this.#sendWithRetries(request);
     const sent = parseJson(answer.body);
     if (answer.status >= 200 && answer.status < 300) {
@@ -287,16 +295,20 @@ export class Client {
 }
 
 /**
- * Sends a read-only request without a token, signed with the local node's key (node-agent/link/reader.ts).
+ * Sends a read, or a request of the maintenance slot, without a token, signed with the local node's key (node-agent/link/reader.ts).
  * @throws {CliError}; Error when the coordinator cannot be reached.
  */
-async function askAsMember(reader: Reader, { path, query, signal, extraTimeMs = 0 }: Request): Promise<HttpResponse> {
+async function askAsMember(reader: Reader, request: Request): Promise<HttpResponse> {
+  const { route, path, query, signal, extraTimeMs = 0 } = request;
   const { url, cluster } = reader.identity;
   const { origin } = new URL(url);
   const below = path.slice(`v1/clusters/${cluster}/`.length);
-  const answer = await reader.ask({ ...query, path: below }, MEMBER_TIMEOUT_MS + extraTimeMs, signal);
+  const isOfSlot = ownSlotRequestSchema.options.some(({ shape }) => shape.route.value === route);
+  const question = isOfSlot ? { ...query, route, body: request.body } : { ...query, path: below };
+  const answer = await reader.ask(question, MEMBER_TIMEOUT_MS + extraTimeMs, signal);
   const { status, headers, body, authentic, code } = answer;
-  if (status === 404 && code === 'not-found' && !authentic) throw new NodeReadsUnsupported(origin);
+  if (status === 404 && code === 'not-found' && !authentic)
+    throw isOfSlot ? new CliError(EXIT.refused, UPGRADE_ADVICE) : new NodeReadsUnsupported(origin);
   if ([200, 401].includes(status) && !authentic && cloudflareErrorIn(answer) === undefined)
     throw new CliError(EXIT.unreachable, `the server at ${origin} does not have the key of this cluster`, {
       next: 'holdfast doctor',

@@ -320,7 +320,7 @@ function checkedToken(text: string, where: string): string {
 }
 
 /** @returns the local node's reader, or why there is none. @throws {CliError} if the node's identity is damaged. */
-async function readerHere(stateDir: string): Promise<Reader | 'not-joined' | 'not-allowed'> {
+export async function readerHere(stateDir: string): Promise<Reader | 'not-joined' | 'not-allowed'> {
   try {
     return await Reader.of(stateDir);
   } catch (error) {

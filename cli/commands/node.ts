@@ -1,16 +1,23 @@
 /** `node` and `confirm-dead`: join tokens, draining, maintenance, removal, and the confirmation that a node is off. */
 
+import { Option } from 'commander';
+import { blockersText } from '../../messages/slot.ts';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { followStarted } from '../client/operation.ts';
-import { CliError, EXIT } from '../exit.ts';
+import { SlotClient } from '../client/slot.ts';
+import { CliError, EXIT, orUndefined } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
 import { DEFAULT_WAIT, durationOption } from '../options.ts';
+import { REASON_OPTION, reasonOption } from '../reason.ts';
 import { print, printDone, type Register, type Setting } from '../setting.ts';
 import { nodeTable } from '../text/status.ts';
 import { createToken } from './join-token.ts';
+import { afterForecast, type ForecastOptions, SAFE_OPTION, YES_OPTION } from './node-forecast.ts';
+import { registerRoll } from './node-roll.ts';
 import { setAccess } from './node-set-access.ts';
 import { setUrl } from './node-set-url.ts';
+import { registerSlot } from './node-slot.ts';
 import { awaitPauseAck, awaitResumeAck, DEFAULT_FOR, type PauseOptions, pauseBody } from './pause.ts';
 
 async function list(setting: Setting): Promise<void> {
@@ -18,32 +25,54 @@ async function list(setting: Setting): Promise<void> {
   print(setting, { schema: 'holdfast/nodes/v1', nodes: value.nodes }, nodeTable(value, setting.io));
 }
 
-async function standby(
-  setting: Setting,
-  node: string,
-  options: { readonly wait: string; readonly at?: string },
-): Promise<void> {
-  const waitMs = durationOption(options.wait, '--wait');
-  const at = atOption(options.at, setting.io);
-  await followStarted(setting, await setting.call('drainNode', { params: { node }, body: { at } }), waitMs);
+interface DrainOptions extends ForecastOptions {
+  readonly wait: string;
+  readonly at?: string;
+  readonly reason?: string;
 }
 
-async function ready(setting: Setting, node: string): Promise<void> {
+async function drain(setting: Setting, node: string, options: DrainOptions): Promise<void> {
+  const waitMs = durationOption(options.wait, '--wait');
+  const body = { at: atOption(options.at, setting.io), reason: reasonOption(options.reason) };
+  const act = () => setting.call('drainNode', { params: { node }, body });
+  // the coordinator checks a scheduled drain when it is due
+  const started = body.at === undefined ? afterForecast(setting, { action: 'standby', node }, options, act) : act();
+  await followStarted(setting, await started, waitMs);
+}
+
+async function ready(setting: Setting, node: string, { wait }: { readonly wait?: string }): Promise<void> {
+  const waitMs = wait === undefined ? 0 : durationOption(wait, '--wait');
   await setting.call('readyNode', { params: { node } });
-  printDone(setting, `${node} may run groups again`);
+  if (waitMs > 0) {
+    const slot = new SlotClient(await setting.connect(), setting.io, node, waitMs);
+    await slot.until(async () => blockersText((await slot.view()).unready) || true);
+  }
+  const shown = (await orUndefined(setting.call('getStatus')))?.value.nodes[node];
+  const reports = shown && shown.state !== 'lost' && shown.silent !== true && shown.note === undefined;
+  const detail =
+    reports === false
+      ? `${node} is no longer drained, but does not report: it runs nothing until it is back (--wait waits for that)`
+      : `${node} may run groups again`;
+  print(setting, { schema: 'holdfast/done/v1', detail, reports }, detail);
   await awaitResumeAck(setting, (_, { owner }) => owner === node);
 }
 
-async function maintenance(setting: Setting, node: string, options: PauseOptions): Promise<void> {
+async function maintenance(setting: Setting, node: string, options: PauseOptions & ForecastOptions): Promise<void> {
   const body = pauseBody(options, `holdfast node maintenance ${node}`);
   const done = `${node} is in maintenance for ${formatDuration(body.forMs)}: its groups are unmanaged and do not fail over; \`holdfast node ready ${node}\` ends it`;
-  await setting.call('maintainNode', { params: { node }, body });
+  const act = () => setting.call('maintainNode', { params: { node }, body });
+  await afterForecast(setting, { action: 'maintenance', node }, options, act);
   printDone(setting, done);
   await awaitPauseAck(setting, (_, { owner }) => owner === node);
 }
 
-async function remove(setting: Setting, node: string, { force }: { readonly force: boolean }): Promise<void> {
-  await setting.call('removeNode', { params: { node }, body: { force } });
+async function remove(
+  setting: Setting,
+  node: string,
+  options: ForecastOptions & { readonly force: boolean },
+): Promise<void> {
+  const act = () => setting.call('removeNode', { params: { node }, body: { force: options.force } });
+  await afterForecast(setting, { action: 'remove', node }, options, act);
   printDone(setting, `${node} is removed; its key is no longer accepted`);
 }
 
@@ -82,23 +111,31 @@ export const registerNode: Register = (program, action) => {
     .alias('drain')
     .argument('<node>', 'its name')
     .option(...AT_OPTION)
+    .option(...REASON_OPTION)
+    .addOption(new Option(...SAFE_OPTION).conflicts('at'))
+    .option(...YES_OPTION)
     .option('--wait <duration>', 'how long to wait until its groups have moved; 0s: not at all', DEFAULT_WAIT)
     .description('Drain a node: its groups move away, and none comes back until `node ready`')
     .epilogue(
       'Example: holdfast node drain alice --wait 5m\nExample: holdfast node drain alice --at "Sun 04:00"   (returns at once)\nTo undo: holdfast node ready alice',
     )
-    .action(action(standby));
+    .action(action(drain));
   node
     .command('ready')
     .argument('<node>', 'its name')
-    .description('End standby and maintenance: the node may run groups again')
-    .epilogue('Example: holdfast node ready alice')
+    .addOption(new Option('--wait [duration]', 'wait until it reports and could run its groups').preset('10m'))
+    .description('End a drain or maintenance, and free the node’s maintenance slot')
+    .epilogue('Example: holdfast node ready alice --wait 10m')
     .action(action(ready));
+  registerRoll(node, action);
+  registerSlot(node, action);
   node
     .command('maintenance')
     .argument('<node>', 'its name')
     .option('--reason <text>', 'the reason, shown to other operators')
     .option('--for <duration>', 'time until the maintenance expires', DEFAULT_FOR)
+    .option(...SAFE_OPTION)
+    .option(...YES_OPTION)
     .description('Leave a node’s groups unmanaged, and place no more groups on it')
     .epilogue('Example: holdfast node maintenance alice --reason "new kernel" --for 30m')
     .action(action(maintenance));
@@ -106,6 +143,8 @@ export const registerNode: Register = (program, action) => {
     .command('remove')
     .argument('<node>', 'its name')
     .option('--force', 'even if it runs groups: they move when its leases expire', false)
+    .option(...SAFE_OPTION)
+    .option(...YES_OPTION)
     .description('Remove a node from the cluster permanently')
     .epilogue('Example: holdfast node remove carol')
     .action(action(remove));

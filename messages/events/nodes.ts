@@ -64,6 +64,17 @@ export const NODE_EVENTS = {
     (p: { blockedBy: string }) => `its drain is cancelled, because ${p.blockedBy} could not be handed over`,
   ),
 
+  'slot.acquired': info((p: { until: string }) => `has the maintenance slot, due back by ${p.until}`),
+  'slot.released': info((p: { cancelled: string | undefined }) =>
+    p.cancelled === undefined
+      ? 'is healthy, and has returned the maintenance slot'
+      : `the maintenance slot is free: ${p.cancelled}`,
+  ),
+  'slot.overdue': error(
+    (p: { node: string; progress: string }) =>
+      `no other node gets the maintenance slot until ${p.node} returns it, or \`holdfast node ready ${p.node}\` frees it; ${p.progress}`,
+  ),
+
   'node.refuses': warning((p: { reason: string }) => p.reason),
   'node.refuses/all': warning((p: { reason: string; running: Names }) =>
     refusalText({ ...ANY_START, reason: p.reason, ofNode: true }, p.running),

@@ -5,6 +5,7 @@ import { someOf } from '../../schemas/phrases.ts';
 import { run } from '../note.ts';
 import { quotesRefusal } from '../reason-parts.ts';
 import { POLICY_FILE, refusalWording, runsOn } from '../refusals.ts';
+import { slotProgressText } from '../slot.ts';
 import { serviceOf, successor } from '../takeover.ts';
 import { scoped, windowOf, windowText } from './entry.ts';
 
@@ -62,6 +63,34 @@ export const NODE_FINDINGS = {
         detail: 'is in maintenance, so its groups would not fail over',
         fix: `holdfast node ready ${name}`,
       },
+  }),
+
+  'slot-overdue': entry({
+    rank: 145,
+    severity: 'error',
+    find: ({ name, status: { slot } }) =>
+      slot?.node === name && slot.overdue && { phase: slot.phase, waitsFor: slot.waitsFor },
+    text: (slot, { name }) => ({
+      predicate: 'has not returned the maintenance slot',
+      cause: slotProgressText(slot),
+      effect: 'no other node gets it',
+      fix: { advice: `repair ${name} and repeat the work, or free the slot: holdfast node ready ${name}` },
+    }),
+    summary: 'overdue from maintenance',
+    alertAfterMs: { 'slot.overdue': 0 },
+  }),
+
+  slot: entry({
+    rank: 146,
+    severity: 'warning',
+    find: ({ name, status: { slot } }) =>
+      slot?.node === name && !slot.overdue && { phase: slot.phase, waitsFor: slot.waitsFor },
+    text: (slot) => ({
+      predicate: 'has the maintenance slot',
+      cause: slotProgressText(slot),
+      fix: { command: 'holdfast watch' },
+    }),
+    summary: 'with the maintenance slot',
   }),
 
   /** An orphan: a resource is active on a node that has no lease for its group. */

@@ -1,6 +1,6 @@
 /**
- * Read-only requests to the coordinator, signed with the node's key instead of a token. The command line sends them
- * without the agent, so any user who can read the key can read the cluster.
+ * Requests to the coordinator, signed with the node's key instead of a token. The command line sends them without the
+ * agent, so any user who can read the key can read the cluster, and acquire the maintenance slot for this node.
  */
 import { type KeyObject, randomUUID } from 'node:crypto';
 import type { Read } from '../../schemas/wire/read.ts';
@@ -28,12 +28,17 @@ export class Reader {
   }
 
   /** @param signal ends the request. @throws {Error} when the coordinator does not answer in time. */
-  async ask(question: Read, timeoutMs: number, signal?: AbortSignal): Promise<SignedResponse> {
+  async ask(
+    question: Read | { readonly route: string },
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<SignedResponse> {
+    const name = 'route' in question ? 'slot' : 'read';
     const end = () => this.#http.close();
     signal?.addEventListener('abort', end, { once: true });
     try {
       for (;;) {
-        const answer = await this.#http.post('read', JSON.stringify(question), timeoutMs).catch(nonceRefusal);
+        const answer = await this.#http.post(name, JSON.stringify(question), timeoutMs).catch(nonceRefusal);
         const key = answer.code === 'signature-invalid' ? this.#keys.pop() : undefined;
         if (key === undefined) return answer;
         this.#http.identity = { ...this.#http.identity, key };

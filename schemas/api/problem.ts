@@ -30,6 +30,7 @@ export const PROBLEMS = {
   'token-wrong-node': { status: 403, title: 'The join token is for another node' },
   'node-exists': { status: 409, title: 'The node exists' },
   'too-many-nodes': { status: 409, title: 'Too many nodes' },
+  'slot-unavailable': { status: 409, title: 'The maintenance slot is not available' },
   'node-owns-groups': { status: 409, title: 'The node runs groups' },
   'node-alive': { status: 409, title: 'The node is alive' },
   'not-possible': { status: 409, title: 'Not possible now' },

@@ -14,6 +14,7 @@ import { backupSchema, deletionResponseSchema, MAX_BACKUP_BYTES, restoredSchema 
 import { COPIED_PARTS, copyPageSchema, takenPagesSchema } from './copy.ts';
 import { incidentListSchema, incidentStorySchema } from './incident.ts';
 import { type Route, route } from './route.ts';
+import * as slot from './slot.ts';
 import { versionsSchema } from './versions.ts';
 import { UNABLE_RISK } from './warnings.ts';
 import * as webhook from './webhook.ts';
@@ -221,6 +222,27 @@ export const ROUTES = {
     summary: 'Leave a node’s groups unmanaged until the maintenance ends',
     body: api.pauseSchema,
   }),
+  getSlot: route('GET', `${NODE}/slot`, 'viewer', {
+    summary: 'Get the maintenance slot and a node’s readiness; with `task`, also why the node cannot acquire the slot',
+    query: { task: text },
+    response: slot.slotViewSchema,
+  }),
+  acquireSlot: route('POST', `${NODE}/slot`, 'operator', {
+    summary: 'Acquire the maintenance slot and drain the node, if every group stays served; work in the phase `held`',
+    body: slot.acquireSlotSchema,
+    response: slot.slotViewSchema,
+    problems: ['slot-unavailable', 'not-possible'],
+  }),
+  releaseSlot: route('POST', `${NODE}/slot/release`, 'operator', {
+    summary: 'End the work on a node; the slot is free once the node is back and healthy',
+    body: slot.releaseSlotSchema,
+    response: slot.slotViewSchema,
+    problems: ['not-possible'],
+  }),
+  endSlotTask: route('DELETE', `${CLUSTER}/slot-tasks/:task`, 'operator', {
+    summary: 'Forget which nodes have completed a task under the maintenance slot',
+    response: api.doneSchema,
+  }),
   confirmNodeDead: route('POST', `${NODE}/confirm-dead`, 'operator', {
     ...done,
     summary: 'Confirm that a node is powered off',
@@ -405,6 +427,7 @@ export const ROUTES = {
   agentReport: route('POST', `${CLUSTER}/agent/report`, 'node', {}),
   agentWait: route('POST', `${CLUSTER}/agent/wait`, 'node', {}),
   agentRekey: route('POST', `${CLUSTER}/agent/rekey`, 'node', {}),
+  agentSlot: route('POST', `${CLUSTER}/agent/slot`, 'node', {}),
   agentRead: route('POST', `${CLUSTER}/agent/read`, 'node', {}),
 
   // Pages and files have no operation id, and go by their address.

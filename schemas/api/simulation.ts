@@ -15,6 +15,10 @@ export const simulateSchema = z
     down: z.array(nameSchema).max(MAX_NODES).default([]),
     /** These nodes are drained. */
     standby: z.array(nameSchema).max(MAX_NODES).default([]),
+    /** These nodes enter maintenance. */
+    maintenance: z.array(nameSchema).max(MAX_NODES).optional(),
+    /** These nodes are removed, even if they run groups. */
+    remove: z.array(nameSchema).max(MAX_NODES).optional(),
     /** The coordinator goes away and stays away. */
     coordinatorDown: z.boolean().default(false),
     /** These groups are moved; `to` defaults to the next in line. */
@@ -27,9 +31,11 @@ export const simulateSchema = z
     acceptRisk: z.literal(UNABLE_RISK).optional(),
   })
   .refine(
-    ({ down, standby, coordinatorDown, move, stop, document }) =>
-      [down, standby, move, stop].some(({ length }) => length > 0) || coordinatorDown || document !== undefined,
-    'say what to assume: down, standby, coordinatorDown, move, stop or document',
+    ({ down, standby, maintenance = [], remove = [], coordinatorDown, move, stop, document }) =>
+      [down, standby, maintenance, remove, move, stop].some(({ length }) => length > 0) ||
+      coordinatorDown ||
+      document !== undefined,
+    'say what to assume: down, standby, maintenance, remove, coordinatorDown, move, stop or document',
   )
   .meta({ minProperties: 1, description: 'At least one assumption is required.' });
 
@@ -61,6 +67,8 @@ export const simulationSchema = z.object({
   assumed: z.object({
     down: z.array(nameSchema),
     standby: z.array(nameSchema),
+    maintenance: z.array(nameSchema).optional(),
+    remove: z.array(nameSchema).optional(),
     /** Older coordinators omit `move` and `stop`. */
     move: z.array(z.object(movedSchema.shape)).optional(),
     stop: z.array(nameSchema).optional(),

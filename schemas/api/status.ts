@@ -9,6 +9,7 @@ import { resourceReportSchema, runStates } from '../wire/report.ts';
 import { ROLES } from '../wire/roles.ts';
 import { candidateSchema, decisionSchema, gathersSchema } from './decisions.ts';
 import { trialSchema, upcomingSchema } from './schedule.ts';
+import { shownSlotSchema } from './slot.ts';
 import { usageSchema } from './usage.ts';
 import { coordinatorPlaceSchema, disabledWebhookSchema, knownStandbySchema, riskSchema } from './warnings.ts';
 
@@ -227,6 +228,8 @@ export const statusSchema = z.object({
   scheduled: z.array(upcomingSchema).optional(),
   /** Present while the current document is unconfirmed. */
   unconfirmed: trialSchema.optional(),
+  /** Present while a node has the maintenance slot. */
+  slot: shownSlotSchema.optional(),
   /** Webhooks that were disabled because their receivers reject notices or are gone. */
   disabledWebhooks: z.array(disabledWebhookSchema).optional(),
   /** Standby coordinators. Absent if none has polled since this coordinator started. */

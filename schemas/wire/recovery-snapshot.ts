@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import { MAX_ACCESS_TOKENS } from '../api/access.ts';
 import { roles } from '../api/roles.ts';
+import { storedSlotSchema } from '../api/slot.ts';
 import {
   MAX_BODY_BYTES,
   MAX_DETAIL_LENGTH,
@@ -35,6 +36,7 @@ export const recoverySnapshotSchema = z.object({
         publicKey: z.string().max(64),
         mode: z.enum(['ready', 'standby']),
         maintenance: pauseSchema.optional(),
+        slot: storedSlotSchema.optional(),
         endpoint: peerEndpointSchema.optional(),
       }),
     )

@@ -42,6 +42,8 @@ export const sampleSchema = z.object({
   isAppendOnly: z.boolean().optional(),
   /** Of a primary: a write is acknowledged only when one of these has it. Absent: replication is asynchronous. */
   synchronous: nodes.optional(),
+  /** With fewer synchronous standbys, commits block. Absent: 1. 0: the OCF agent lets the primary continue alone. */
+  requiredStandbys: count.optional(),
 });
 export type Sample = z.infer<typeof sampleSchema>;
 

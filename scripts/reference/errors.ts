@@ -32,6 +32,7 @@ const ADVICE: Readonly<Record<ProblemCode, string>> = {
   'token-wrong-node': 'Create one for this node.',
   'node-exists': 'It is alive or may still run a group. See [replace a node](../operate.md#replace-a-node).',
   'too-many-nodes': 'The cluster is at its [limit](../concepts.md#limits). Remove a node first.',
+  'slot-unavailable': 'Another node has the slot, or a group would not be served. Retry when that has changed.',
   'node-owns-groups': 'Run `holdfast node drain NODE` first.',
   'node-alive': 'It reported recently, so you cannot confirm it dead.',
   'not-possible': '`detail` explains what prevents the action.',

@@ -20,6 +20,8 @@ const MEANINGS: Readonly<Record<FindingCode, string>> = {
   'stop-unconfirmed': 'The group must stop or move, but its owner is lost.',
   paused: 'The group is paused and does not fail over.',
   maintenance: 'The node is in maintenance, and its groups do not fail over.',
+  slot: 'The node has the maintenance slot.',
+  'slot-overdue': 'The node has not returned the maintenance slot, which blocks the maintenance of all others.',
   restored: 'A restored or replaced coordinator does not grant leases yet.',
   webhook: 'A webhook is disabled.',
   standby: 'A standby coordinator has stopped copying data.',

@@ -50,6 +50,12 @@ interface Open {
   readonly authentication: Authentication;
 }
 
+/** Serves the commands that run on a node and sign with its key (reads.ts, slots.ts). */
+export interface NodeCommands {
+  readonly read: (question: Uint8Array) => Promise<Result<string>>;
+  readonly slot: (node: string, request: Uint8Array) => Promise<Result<object>>;
+}
+
 /** Why a socket is closed when a message on it cannot be read. */
 const UNREADABLE = {
   'no-cluster': { code: CLOSE.notMember, reason: 'there is no such cluster' },
@@ -75,23 +81,14 @@ export class Agents extends RpcTarget {
   /** Nodes to wake as soon as they connect. */
   readonly #pendingWakes = new Set<string>();
 
-  readonly #read: (question: Uint8Array) => Promise<Result<string>>;
+  readonly #commands: NodeCommands;
 
-  /**
-   * @param engine returns the cluster's engine, or why there is none.
-   * @param read serves read requests from operators on a node (reads.ts).
-   */
-  constructor(
-    ctx: DurableObjectState,
-    sql: Sql,
-    engine: () => Result<Engine>,
-    read: (question: Uint8Array) => Promise<Result<string>>,
-    time: Time,
-  ) {
+  /** @param engine returns the cluster's engine, or why there is none. */
+  constructor(ctx: DurableObjectState, sql: Sql, engine: () => Result<Engine>, commands: NodeCommands, time: Time) {
     super();
     this.#polls = new Waiters(1, time);
     this.preflights = new Preflights((node) => this.wake(node), time);
-    this.#read = read;
+    this.#commands = commands;
     this.#tokens = new JoinTokens(sql);
     this.#keys = new ClusterKeys(sql);
     this.recoverySnapshots = new RecoverySnapshots(sql);
@@ -238,7 +235,14 @@ export class Agents extends RpcTarget {
 
   /** An operator's read request, signed with a node's key. Unlike a report, it is no sign that the node is alive. */
   async read(request: SignedRequest): Promise<AgentAnswer> {
-    return await this.#authenticated(request, () => this.#read(request.body), `people on ${request.node}`);
+    return await this.#authenticated(request, () => this.#commands.read(request.body), `people on ${request.node}`);
+  }
+
+  /** A request of `holdfast node reboot`. */
+  async slot(request: SignedRequest): Promise<AgentAnswer> {
+    const answer = async (_: Open, { node }: Sender) =>
+      mapResult(await this.#commands.slot(node, request.body), (view) => JSON.stringify(view));
+    return await this.#authenticated(request, answer, `people on ${request.node}`);
   }
 
   async #authenticated(

@@ -27,7 +27,7 @@ import {
   withPlace,
 } from '../decide/index.ts';
 import { Actions } from './actions.ts';
-import { Agents } from './agents.ts';
+import { Agents, type NodeCommands } from './agents.ts';
 import { now, realTime, type Time } from './clock.ts';
 import { CommitTimes } from './commit-times.ts';
 import { Copies } from './copy/copies.ts';
@@ -49,6 +49,7 @@ import { type RecordedEvent, Records } from './records.ts';
 import { type Adopted, adopt } from './recovery-snapshots.ts';
 import { done, mapResult, type Result, refuse, type With } from './result.ts';
 import { type Assumed, Simulations } from './simulations.ts';
+import { Slots } from './slots.ts';
 import type { Database } from './sql.ts';
 import { ClusterStorage, hasWebhooks, type NotOpen } from './storage.ts';
 import { MeteredStandbys, meterCalls, metered, reporterOf, type UsageEnv } from './usage/cluster-usage.ts';
@@ -87,6 +88,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   readonly #documents: Documents;
   readonly #actions: Actions;
   readonly #simulations: Simulations;
+  readonly #slots: Slots;
   readonly #commits = new CommitTimes(this.ctx.storage);
   /** Sets every timer of the object (unclamped-time.ts). */
   readonly #time: Time;
@@ -115,7 +117,11 @@ export class Cluster extends DurableObject<ClusterEnv> {
       this.#agents.recoverySnapshots.invalidate();
       this.#polls.wake();
     });
-    this.#agents = new Agents(ctx, database.sql, engine, (question) => answerRead(this, question), this.#time);
+    const commands: NodeCommands = {
+      read: (question) => answerRead(this, question),
+      slot: (node, request) => this.#slots.answerNode(node, request),
+    };
+    this.#agents = new Agents(ctx, database.sql, engine, commands, this.#time);
     this.#documents = new Documents({
       withEngine: this.#withEngine,
       records: this.#records,
@@ -125,6 +131,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
     });
     this.#actions = new Actions(this.#withEngine, this.#records, this.#agents, this.#polls);
     this.#simulations = new Simulations(engine, this.#machine, this.#time);
+    this.#slots = new Slots(this.#withEngine, this.#simulations);
     this.#follower = new Follower(ctx, env, this.#time, this.#usage?.meter);
     this.#standbys = new MeteredStandbys(counted.sql, this.#usage);
     this.#copies = new Copies(database, {
@@ -308,6 +315,10 @@ export class Cluster extends DurableObject<ClusterEnv> {
   /** What each single failure would do now. */
   async failures(): Promise<Result<Failures>> {
     return await this.#simulations.failures();
+  }
+
+  get slots(): Slots {
+    return this.#slots;
   }
 
   get actions(): Actions {

@@ -70,11 +70,12 @@ export class RecoverySnapshots {
       cluster,
       history,
       revision,
-      nodes: members.map(({ name, publicKey, mode, maintenance, endpoint }) => ({
+      nodes: members.map(({ name, publicKey, mode, maintenance, slot, endpoint }) => ({
         name,
         publicKey,
         mode,
         ...(maintenance === null ? {} : { maintenance }),
+        ...(slot && { slot: { ...slot, steadySince: undefined } }),
         ...(endpoint === null ? {} : { endpoint }),
       })),
       groups: Object.values(durable.groups).flatMap(({ name, desired, pause }) => {

@@ -10,6 +10,7 @@ import {
   coordinatorPlace,
   failures,
   simulated,
+  slotBlockers,
   type WhatIf,
 } from '../decide/index.ts';
 import { now, type Time } from './clock.ts';
@@ -27,6 +28,9 @@ const TIMEOUT_MS = 15_000;
 const RETRY_MS = 1_000;
 
 const ALL = 'failures';
+
+const queueFull = () =>
+  refuse('too-many-requests', `${MAX_SIMULATIONS} other simulations of this cluster are waiting; ask again`);
 
 /** The assumptions other than a document. */
 export type Assumed = Omit<WhatIf, 'config' | 'preflight'>;
@@ -59,8 +63,7 @@ export class Simulations {
   ): Promise<Result<Simulation>> {
     const preflight = checked && { preflight: checked.preflight };
     const answer = await this.#queue.do(this.#simulated({ ...assumed, config, ...preflight }));
-    if (answer === undefined)
-      return refuse('too-many-requests', `${MAX_SIMULATIONS} other simulations of this cluster are waiting; ask again`);
+    if (answer === undefined) return queueFull();
     if ('refused' in answer.result) return { ok: false, problem: answer.result.refused };
     const { simulation } = answer.result;
     const doubts = Object.entries(checked?.found.doubts ?? {}).map(([group, doubt]) => `${group} ${doubtText(doubt)}`);
@@ -73,6 +76,16 @@ export class Simulations {
     // the coordinator fails with the node on which it runs
     const coordinatorDown = whatIf.coordinatorDown || (place !== undefined && whatIf.down.includes(place));
     return yield* simulated(state, { ...whatIf, coordinatorDown }, now());
+  }
+
+  /** Forecasts an acquisition of the maintenance slot. `basis`: the stored state for which the result holds. */
+  async slot(node: string, task: string) {
+    const state = this.#state();
+    const hostsCoordinator = this.#placeIn(state) === node;
+    const answer = await this.#queue.do(slotBlockers(state, { node, task, hostsCoordinator }, now()));
+    return answer === undefined
+      ? queueFull()
+      : done({ basis: state.durable, hostsCoordinator, foreseen: answer.result });
   }
 
   #state(): ClusterState {

@@ -28,6 +28,7 @@ import { outageOf, ownerOf } from './status/outage.ts';
 import { riskNow } from './status/risks.ts';
 import { withRolesShown } from './status/roles.ts';
 import { doubtsOf, unservedOf } from './status/served.ts';
+import { shownSlot } from './status/slot.ts';
 import { successorOf } from './status/successor.ts';
 import { uncheckedNodes } from './status/unchecked.ts';
 
@@ -86,6 +87,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       ...(maintenance === undefined ? {} : { maintenance }),
     };
   }
+  const slot = shownSlot(state, now);
   return {
     schema: 'holdfast/status/v1',
     cluster: durable.cluster,
@@ -94,6 +96,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
     timing: { renewMs, takeoverMs },
     ...(durable.restored && { restored: { since: iso(durable.restored.since), ...missingSinceRestore(state) } }),
     ...timedOf(state),
+    ...(slot && { slot }),
     groups,
     nodes,
   };

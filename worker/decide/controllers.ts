@@ -13,6 +13,7 @@ import { followGroupDrills, groupDrillTimes } from './operations/group-drill.ts'
 import { dropAcceptedLosses } from './operations/move.ts';
 import { endOperations } from './operations/operations.ts';
 import { beginScheduled, dropScheduled, scheduleTimes } from './operations/schedule.ts';
+import { followSlot, slotTimes } from './operations/slot.ts';
 import { followTrial, trialTimes } from './operations/trial.ts';
 import { expireFailures, failureTimes } from './placement/failure.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
@@ -81,16 +82,19 @@ const CONTROLLERS: readonly Controller[] = [
   { step: followDatabases, dueAt: whileNodesLive(handoverTimes) },
   { step: updateGroupStates, dueAt: noTimer },
   { step: eachGroup(expireFailures), dueAt: whileNodesLive(retryTimes) },
-  { step: advanceGroupDrills, dueAt: groupDrillTimes, isDeadline: true },
+  { step: thenGroupStates(followGroupDrills), dueAt: groupDrillTimes, isDeadline: true },
+  { step: thenGroupStates(followSlot), dueAt: whileNodesLive(slotTimes) },
   { step: endOperations, dueAt: noTimer },
 ];
 
-/** A drill may begin its move back, which changes the state of its group. */
-function advanceGroupDrills(before: ClusterState, now: number): Outcome {
-  const drilled = followGroupDrills(before, now);
-  if (drilled.state === before) return drilled;
-  const { state, effects } = updateGroupStates(drilled.state, now);
-  return { state, effects: [...drilled.effects, ...effects] };
+/** For a step that reads the states of groups and may change them, as by beginning a move. */
+function thenGroupStates(step: Controller['step']): Controller['step'] {
+  return (before, now) => {
+    const stepped = step(before, now);
+    if (stepped.state === before) return stepped;
+    const { state, effects } = updateGroupStates(stepped.state, now);
+    return { state, effects: [...stepped.effects, ...effects] };
+  };
 }
 
 /** Runs every controller, and wakes the nodes if the change since `original` concerns them. */

@@ -17,6 +17,7 @@ export const agent = {
   agentWait: (c) => forwardSigned(c, 'wait'),
   agentRekey: (c) => forwardSigned(c, 'rekey'),
   agentRead: (c) => forwardSigned(c, 'read'),
+  agentSlot: (c) => forwardSigned(c, 'slot'),
 
   async agentSocket(c) {
     if (c.req.method !== 'GET' || c.req.header('upgrade')?.toLowerCase() !== 'websocket') {
@@ -38,7 +39,10 @@ function requestOf(c: RequestContext): AgentRequest {
   return agentRequest({ method: c.req.method, path: pathname, header: (name) => c.req.header(name) });
 }
 
-async function forwardSigned(c: RequestContext, method: 'report' | 'wait' | 'rekey' | 'read'): Promise<Response> {
+async function forwardSigned(
+  c: RequestContext,
+  method: 'report' | 'wait' | 'rekey' | 'read' | 'slot',
+): Promise<Response> {
   return await respond(c, async ({ agents }) => {
     const body = await readBytes(c.req.raw, MAX_AGENT_MESSAGE_BYTES);
     return await agents[method]({ ...requestOf(c), body });

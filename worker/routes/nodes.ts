@@ -17,6 +17,10 @@ export const nodes = {
   confirmNodeDead: (c) => perform(c, { type: 'confirm-dead', node: nodeOf(c) }),
   removeNode: (c, { query, body }) =>
     perform(c, { type: 'node-remove', node: nodeOf(c), force: query.force || body.force === true }),
+  getSlot: (c, { query }) => callCluster(c, ({ slots }) => slots.view(nodeOf(c), query.task)),
+  acquireSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.acquire(nodeOf(c), body, orderOf(c, 'drain').by)),
+  releaseSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.release(nodeOf(c), body)),
+  endSlotTask: (c, { params }) => perform(c, { type: 'slot-end-task', task: params.task }),
   getNodeUrl: urlProgress,
 
   async listNodes(c) {

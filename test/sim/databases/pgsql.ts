@@ -163,7 +163,10 @@ export const PGSQL: Behaviour = {
           receiver = link && { link, position: copy.position, isStalled };
           if (state === 'loading') return { condition: { kind: 'recovering' } };
           if (state !== 'up') throw new Error('the server does not accept connections');
-          const waitsFor = isPrimary && database.kind.store.isSynchronous ? { synchronous: [...synchronous] } : {};
+          const waitsFor =
+            isPrimary && database.kind.store.isSynchronous
+              ? { synchronous: [...synchronous], requiredStandbys: 0 }
+              : {};
           return {
             sample: {
               ...sample(),

@@ -1,5 +1,6 @@
 /** Parts that the dialogs for groups and nodes share: the expiry of a pause, and the predicted outcome. */
 
+import { groupsTakenDown } from '../../../messages/takeover.ts';
 import type { Simulation } from '../../../schemas/api/api.ts';
 import { shellWord } from '../../../schemas/phrases.ts';
 import { useResponse } from '../coordinator/call.ts';
@@ -51,13 +52,21 @@ interface OutcomeProps {
   readonly assumed: unknown;
   /** The text to show if no group is affected. */
   readonly nothing: string;
+  /** For an action on this node: the user has to accept that a group goes down, or that there is no forecast. */
+  readonly node?: string;
 }
 
 /** The simulated effect of an action on each group. */
-export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
+export function Outcome({ view: { status }, assumed, nothing, node }: OutcomeProps) {
   const { value, problem } = useResponse<Simulation>(status.cluster, '/simulate', 0, assumed);
   if (value === undefined)
-    return <p class="soft">{problem === undefined ? 'Simulating …' : `The effect is unknown: ${problem}`}</p>;
+    return (
+      <>
+        <p class="soft">{problem === undefined ? 'Simulating …' : `The effect is unknown: ${problem}`}</p>
+        {node === undefined ? null : <Consent key="unknown" text="Continue without a forecast" />}
+      </>
+    );
+  const down = node === undefined ? [] : groupsTakenDown(value, node);
   const hit = Object.entries(value.groups).filter(([, { how }]) => how !== 'stays');
   return (
     <>
@@ -77,9 +86,16 @@ export function Outcome({ view: { status }, assumed, nothing }: OutcomeProps) {
         })}
       </ul>
       <Warnings simulation={value} status={status} />
+      {down.length === 0 ? null : <Consent text={`Continue although ${down.join(', ')} would not be served`} />}
     </>
   );
 }
+
+const Consent = ({ text }: { text: string }) => (
+  <label class="row tight">
+    <input type="checkbox" required /> <b>{text}</b>
+  </label>
+);
 
 export const Warnings = ({ simulation, status }: { simulation: Simulation; status: View['status'] }) =>
   simulation.warnings.map((warning) => (

@@ -22,7 +22,12 @@ export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): Dial
         go: `Drain ${node}`,
         body: (
           <>
-            <Outcome view={view} assumed={{ standby: [node] }} nothing="It runs nothing, so nothing is interrupted." />
+            <Outcome
+              view={view}
+              node={node}
+              assumed={{ standby: [node] }}
+              nothing="It runs nothing, so nothing is interrupted."
+            />
             <p>Then it may be rebooted or upgraded. Nothing comes back to it until you say that it is ready.</p>
           </>
         ),
@@ -33,7 +38,14 @@ export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): Dial
       return {
         title: `Is ${node} ready again?`,
         go: 'It is ready',
-        body: <p>It may run groups again. They come back by themselves only where the configuration says so.</p>,
+        body: (
+          <p>
+            It may run groups again. They come back by themselves only where the configuration says so.
+            {view.status.slot?.node === node ? (
+              <b> This frees its maintenance slot, even if work is in progress.</b>
+            ) : null}
+          </p>
+        ),
         command: `holdfast node ready ${node}`,
         request: post('ready'),
       };
@@ -47,6 +59,7 @@ export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): Dial
               {names(runs) || 'Nothing'} stays there, and nothing more comes to it.{' '}
               <b>Nobody takes over from {node} meanwhile.</b>
             </p>
+            <Outcome view={view} node={node} assumed={{ maintenance: [node] }} nothing="No group is interrupted." />
             <ExpiryFields />
           </>
         ),

@@ -3,6 +3,7 @@
 import { isUpcoming } from '../../../messages/operations.ts';
 import type { Status } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
+import { PAUSE_DEFAULT_MS } from '../../../schemas/limits.ts';
 import { nearest } from '../../../schemas/spelling.ts';
 import { statusOf } from '../cluster-status.ts';
 import { decide } from '../decide.ts';
@@ -13,15 +14,20 @@ import { timingOf } from '../leases/lease.ts';
 import { isDatabase, isMultiPrimary, promoterOf } from '../model/databases.ts';
 import type { Outcome } from '../model/events.ts';
 import { memoized } from '../model/memo.ts';
-import { mapGroups, membersOf, withDurable, withoutKeys } from '../model/records.ts';
+import { mapGroups, membersOf, withDurable, withNode, withoutKeys } from '../model/records.ts';
 import type { Member } from '../model/role-state.ts';
 import type { ClusterState } from '../model/state.ts';
+import { slotHolder } from '../status/slot.ts';
 
 export interface WhatIf {
   /** These nodes lose power. */
   readonly down: readonly string[];
   /** These nodes are drained. */
   readonly standby: readonly string[];
+  /** These nodes enter maintenance. */
+  readonly maintenance?: readonly string[] | undefined;
+  /** These nodes are removed, even if they run groups. */
+  readonly remove?: readonly string[] | undefined;
   /** These groups are moved; without `to`, to the best candidate. */
   readonly move: readonly { readonly group: string; readonly to?: string | undefined }[];
   /** These groups are stopped. */
@@ -33,6 +39,15 @@ export interface WhatIf {
   /** The nodes' preflight results for `config`. Absent if no node was asked. */
   readonly preflight?: PreflightResults;
 }
+
+export const NO_ASSUMPTIONS: WhatIf = {
+  down: [],
+  standby: [],
+  move: [],
+  stop: [],
+  coordinatorDown: false,
+  config: null,
+};
 
 export type Rejection = NonNullable<Outcome['refused']>;
 
@@ -53,8 +68,10 @@ export function unknownNode(state: ClusterState, { down, standby, config }: What
   return undefined;
 }
 
-/** Removes timed operations, so that the forecast shows the effect of its assumptions alone. */
-export function withoutTimedOperations(state: ClusterState): ClusterState {
+/** Removes timed operations and the maintenance slot, so that the forecast shows the effect of its assumptions alone. */
+export function withoutTimedOperations(before: ClusterState): ClusterState {
+  const holder = slotHolder(before);
+  const state = holder === undefined ? before : withNode(before, { ...holder, slot: undefined });
   const { operations } = state.durable;
   const timed = Object.values(operations)
     .filter((one) => isUpcoming(one) || (one.trial ?? one.roundTrip) !== undefined)
@@ -65,12 +82,16 @@ export function withoutTimedOperations(state: ClusterState): ClusterState {
 /** Applies the document, drains nodes, and stops and moves groups. If one action is refused, all are. */
 export function assumed(
   state: ClusterState,
-  { standby, stop, move, config }: WhatIf,
+  { standby, maintenance = [], remove = [], stop, move, config }: WhatIf,
   now: number,
 ): { readonly state: ClusterState; readonly refused?: Rejection } {
   const actions = [
     ...(config === null ? [] : [{ type: 'apply', config } as const]),
     ...standby.map((node) => ({ type: 'node-standby', node, operation: `forecast-${node}` }) as const),
+    ...maintenance.map(
+      (node) => ({ type: 'node-maintenance', node, forMs: PAUSE_DEFAULT_MS, reason: 'assumed' }) as const,
+    ),
+    ...remove.map((node) => ({ type: 'node-remove', node, force: true }) as const),
     ...stop.map((group) => ({ type: 'group-stop', group, operation: `forecast-stop-${group}` }) as const),
     ...move.map(({ group, to = null }) => ({ type: 'move', group, to, operation: `forecast-move-${group}` }) as const),
   ];

@@ -8,7 +8,7 @@ import { computedOnce } from '../model/memo.ts';
 import { iso, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import type { Rejection, WhatIf } from './assume.ts';
-import { presentStatus } from './assume.ts';
+import { NO_ASSUMPTIONS, presentStatus } from './assume.ts';
 import { beginForecast } from './forecast.ts';
 
 /**
@@ -36,15 +36,14 @@ export function* failures(state: ClusterState, now: number, place: string | unde
   const nodes = Object.entries(presentStatus(state, now).nodes).filter(
     ([, node]) => node.joined && (node.state === 'ready' || node.state === 'standby'),
   );
-  const nothing: WhatIf = { down: [], standby: [], move: [], stop: [], coordinatorDown: false, config: null };
   for (const [node] of nodes) {
     yield;
-    const whatIf = { ...nothing, down: [node], coordinatorDown: node === place };
+    const whatIf = { ...NO_ASSUMPTIONS, down: [node], coordinatorDown: node === place };
     const concerned = node === place ? state : concernedBy(state, node, now);
     found.push({ node, groups: interruptedIn(yield* simulated(concerned, whatIf, now), node) });
   }
   yield;
-  const alone = yield* simulated(state, { ...nothing, coordinatorDown: true }, now);
+  const alone = yield* simulated(state, { ...NO_ASSUMPTIONS, coordinatorDown: true }, now);
   found.push({ node: null, groups: interruptedIn(alone, null) });
   return {
     schema: 'holdfast/failures/v1',

@@ -128,8 +128,9 @@ export class Forecast {
 
   /** Applies the assumptions. @returns the reason if they are refused. */
   assume(): Rejection | undefined {
-    const { standby, move, stop, config, coordinatorDown } = this.#whatIf;
-    const ordersFirst = coordinatorDown && (standby.length + move.length + stop.length > 0 || config !== null);
+    const { standby, maintenance = [], remove = [], move, stop, config, coordinatorDown } = this.#whatIf;
+    const ordersFirst =
+      coordinatorDown && ([standby, maintenance, remove, move, stop].flat().length > 0 || config !== null);
     if (!ordersFirst) this.#losePower();
     const outcome = assumed(this.#state, this.#whatIf, this.#now);
     if (outcome.refused !== undefined) return outcome.refused;

@@ -6,6 +6,7 @@ import { formatDuration } from '../../../schemas/duration.ts';
 import { firstNames } from '../../../schemas/phrases.ts';
 import { statusOf } from '../cluster-status.ts';
 import { changedMembers } from '../documents/members.ts';
+import { lacksStandbys } from '../instances/redundancy.ts';
 import { timingOf } from '../leases/lease.ts';
 import { abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
 import { iso, mapValues } from '../model/records.ts';
@@ -45,7 +46,7 @@ export function simulationOf(ending: Ending): Simulation {
     ending.outage === undefined ? statusOf(after, endedAt).groups : withoutCoordinator(ending.outage, after);
   const groups: Simulation['groups'] = {};
   for (const name of new Set([...Object.keys(shownBefore), ...Object.keys(shownAfter)]))
-    groups[name] = groupOf(ending, name, shownBefore[name], shownAfter[name]);
+    groups[name] = groupOf(ending, name, shownBefore[name], withBlockedCommits(ending, name, shownAfter[name]));
   return {
     schema: 'holdfast/simulation/v1',
     cluster: before.durable.cluster,
@@ -54,6 +55,8 @@ export function simulationOf(ending: Ending): Simulation {
     assumed: {
       down: [...new Set(whatIf.down)],
       standby: [...new Set(whatIf.standby)],
+      ...(whatIf.maintenance && { maintenance: [...whatIf.maintenance] }),
+      ...(whatIf.remove && { remove: [...whatIf.remove] }),
       move: [...whatIf.move],
       stop: [...whatIf.stop],
       coordinatorDown: whatIf.coordinatorDown,
@@ -66,6 +69,18 @@ export function simulationOf(ending: Ending): Simulation {
     down: Object.keys(groups).filter((name) => groups[name]?.how === 'down'),
     warnings: warningsOf(ending, groups, shownAfter),
   };
+}
+
+/** A primary whose commits wait for a missing standby serves no writer. Model agents do not replicate. */
+function withBlockedCommits(
+  { whatIf, before, beganAt }: Ending,
+  name: string,
+  after: Shown | undefined,
+): Shown | undefined {
+  const absent = [...whatIf.down, ...whatIf.standby, ...(whatIf.remove ?? [])];
+  const isAffected = absent.length > 0 && after !== undefined && isServed(after.state);
+  if (!isAffected || !lacksStandbys(before, name, absent, beganAt)) return after;
+  return { ...after, state: 'waiting', reason: 'too few synchronous standbys are left, so commits block' };
 }
 
 /** `unnoticedMs` is for an owner that was about to renew, `stoppedMs` for one that has just renewed. */

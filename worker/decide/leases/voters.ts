@@ -140,6 +140,8 @@ export function hasCurrentPeers(state: ClusterState, owner: string): boolean {
 function mayVote(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
   const record = state.durable.nodes[node];
   if (record === undefined || record.removed || record.declaredDead !== null) return false;
+  // a voter that goes down together with the coordinator would stop the group
+  if (record.slot?.hostsCoordinator === true && record.slot.phase !== 'recovering') return false;
   const timeoutMs = voterTimeoutMs(state);
   const refusesSince = refusalSince(state, group, node);
   if (refusesSince !== undefined && !(votes(group, node) && now < refusesSince + timeoutMs)) return false;

@@ -2,8 +2,10 @@
 
 import type { NewEvent } from '../../../messages/events/index.ts';
 import type { Ordered } from '../../../messages/order.ts';
+import type { SlotBlocker } from '../../../messages/slot.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
 import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
+import type { AcquireSlot, ReleaseSlot, Slot } from '../../../schemas/api/slot.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Adoption } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Grant, LeaseVerdict, Reply } from '../../../schemas/wire/reply.ts';
@@ -124,8 +126,17 @@ export type CoordinatorEvent =
   | { readonly type: 'resume'; readonly group: string | null }
   | ({ readonly type: 'node-standby'; readonly node: string; readonly operation: string } & Ordered)
   | { readonly type: 'node-maintenance'; readonly node: string; readonly forMs: number; readonly reason: string }
-  /** Ends standby and maintenance. */
+  /** Ends the node's drain, maintenance and maintenance slot. */
   | { readonly type: 'node-ready'; readonly node: string }
+  /** `foreseen`: the result of `slotBlockers` for this state. */
+  | (Omit<AcquireSlot, 'reason'> &
+      Pick<Slot, 'order' | 'hostsCoordinator'> & {
+        readonly type: 'slot-acquire';
+        readonly node: string;
+        readonly foreseen: readonly SlotBlocker[];
+      })
+  | (ReleaseSlot & { readonly type: 'slot-release'; readonly node: string })
+  | { readonly type: 'slot-end-task'; readonly task: string }
   | { readonly type: 'node-remove'; readonly node: string; readonly force: boolean }
   | { readonly type: 'confirm-dead'; readonly node: string }
   | { readonly type: 'confirm-history' }

@@ -5,6 +5,7 @@
  * (C2). `Durable` is stored as declared here, and older versions use the same keys.
  */
 import type { GroupState, Operation, Order } from '../../../schemas/api/api.ts';
+import type { Slot, SlotResult } from '../../../schemas/api/slot.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
 import type { Fencing } from '../../../schemas/wire/fencing.ts';
@@ -212,6 +213,9 @@ export interface NodeRecord extends Facts<'record'> {
   readonly drainOrder?: Order;
   /** During maintenance the node leaves its groups as they are, and is granted no others. */
   readonly maintenance: Pause | null;
+  /** The maintenance slot (operations/slot.ts). At most one node has it. */
+  readonly slot?: Slot | undefined;
+  readonly lastSlot?: SlotResult;
   readonly removed: boolean;
   /** An operator declared this incarnation dead: its reports are refused for good. */
   readonly declaredDead: {

@@ -19,6 +19,7 @@ import { formerMember, onConfirmDead, onEnrol, onReady, onRekey, onRemove, onSta
 import { onRecall } from './recall.ts';
 import { onRestart } from './restart.ts';
 import { onSchedule } from './schedule.ts';
+import { onAcquireSlot, onEndTask, onReleaseSlot } from './slot.ts';
 import { onConfirm, onDocument } from './trial.ts';
 
 type Action = Exclude<CoordinatorEvent, { type: 'report' | 'tick' | 'late' }>;
@@ -58,6 +59,12 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
       return withJoinedNode(state, action.node, (node) => onStandby(state, node, action.operation, now, action.order));
     case 'node-ready':
       return withJoinedNode(state, action.node, (node) => onReady(state, node, now));
+    case 'slot-acquire':
+      return withJoinedNode(state, action.node, (node) => onAcquireSlot(state, node, action, now));
+    case 'slot-release':
+      return withJoinedNode(state, action.node, (node) => onReleaseSlot(state, node, action, now));
+    case 'slot-end-task':
+      return onEndTask(state, action.task);
     case 'node-remove':
       return withJoinedNode(state, action.node, (node) => onRemove(state, node, action.force, now));
     case 'confirm-dead':

@@ -114,13 +114,13 @@ function withSnapshot(
   const { at } = readVersion(snapshot.version);
   // A node that the snapshot lacks was removed, unless it joined later.
   for (const node of Object.values(durable.nodes))
-    nodes[node.name] = { ...node, removed: node.removed || memberSince(node) <= at };
-  for (const { name, publicKey, mode, maintenance = null, endpoint } of snapshot.nodes) {
+    nodes[node.name] = { ...node, slot: undefined, removed: node.removed || memberSince(node) <= at };
+  for (const { name, publicKey, mode, maintenance = null, slot, endpoint } of snapshot.nodes) {
     const known =
       durable.nodes[name]?.publicKey === publicKey
         ? durable.nodes[name]
         : { ...newNode(name, publicKey, now), memberChangedAt: now };
-    nodes[name] = { ...known, removed: false, mode, maintenance, endpoint: known.endpoint ?? endpoint ?? null };
+    nodes[name] = { ...known, removed: false, mode, maintenance, slot, endpoint: known.endpoint ?? endpoint ?? null };
   }
   // Groups that the snapshot lacks keep their records, and their leases end like those of any removed group.
   const groups = { ...durable.groups };

@@ -37,6 +37,7 @@ import {
   withVolatile,
 } from '../model/records.ts';
 import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../model/state.ts';
+import { freeSlot } from './slot.ts';
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
   const known = state.durable.nodes[name];
@@ -69,7 +70,13 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
   const again = known !== undefined;
   const barred = again && known.publicKey !== publicKey ? withBarred(state, name) : state;
   const changedAt = again ? { memberChangedAt: changedAfter(known, now) } : {};
-  const joined = withNode(withWriterReplicas(barred, name), { ...newNode(name, publicKey, now), ...changedAt });
+  // the work may be a new installation
+  const kept = known?.slot && { slot: known.slot, mode: known.mode };
+  const joined = withNode(withWriterReplicas(barred, name), {
+    ...newNode(name, publicKey, now),
+    ...changedAt,
+    ...kept,
+  });
   return {
     state: withVolatile(joined, {
       nodes: withoutKeys(joined.volatile.nodes, [name]),
@@ -112,7 +119,8 @@ export function onStandby(
   order?: Order,
 ): Outcome {
   const { name } = record;
-  const standby = withNode(state, { ...record, mode: 'standby', ...(order && { drainOrder: order }) });
+  const slot = record.slot && { slot: { ...record.slot, keepsDrain: true } };
+  const standby = withNode(state, { ...record, ...slot, mode: 'standby', ...(order && { drainOrder: order }) });
   const progress = 'its groups are moving away';
   return {
     state: withOperation(standby, { id, kind: 'standby', group: null, node: name, progress, order }, now),
@@ -120,13 +128,12 @@ export function onStandby(
   };
 }
 
-/** Ends standby and maintenance. */
+/** Ends the node's drain, maintenance and maintenance slot. */
 export function onReady(state: ClusterState, record: NodeRecord, now: number): Outcome {
   const code = record.maintenance === null ? 'node.ready' : 'node.ready/maintenance-ended';
-  return {
-    state: withNode(state, { ...record, mode: 'ready', maintenance: null }),
-    effects: [event(now, code, { node: record.name })],
-  };
+  const ready = withNode(state, { ...record, mode: 'ready', maintenance: null });
+  const freed = freeSlot(ready, record.name, now, 'an operator made the node ready');
+  return { state: freed.state, effects: [event(now, code, { node: record.name }), ...freed.effects] };
 }
 
 /** O6: a removed node cannot report that it has stopped a paused group, so others wait until the pause ends. */

@@ -31,7 +31,7 @@ export function onRecall(before: ClusterState, { node, publicKey, since }: Event
     );
   // The name may have belonged to another machine, whose promises are unknown.
   const state = known === undefined ? before : withBarred(before, node);
-  const kept = known?.removed === false && { mode: known.mode, maintenance: known.maintenance };
+  const kept = known?.removed === false && { mode: known.mode, maintenance: known.maintenance, slot: known.slot };
   const declaredDead = known?.declaredDead ?? null;
   const record: NodeRecord = { ...newNode(node, publicKey, since), memberChangedAt: since, ...kept, declaredDead };
   const joined = withVolatile(withNode(state, record), { nodes: withoutKeys(state.volatile.nodes, [node]) });

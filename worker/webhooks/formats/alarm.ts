@@ -11,6 +11,7 @@ const ENDING: readonly string[] = [
   'node.returned',
   'node.removed',
   'node.accepts',
+  'slot.released',
   'copy.current',
   'agent.watchdog-free',
 ];
@@ -48,6 +49,7 @@ export function subjectOf(notice: Notice | Resolution): string {
   if (kind === 'copy.split-brain') return `split-brain/${lease}/${resource}`;
   // All refusals of a node share one alarm, which is resolved when none is left.
   if (['node.refuses', 'node.accepts', 'agent.state-not-writable'].includes(kind)) return `refuses/${node}`;
+  if (kind.startsWith('slot.')) return `slot/${node}`;
   if (kind.startsWith('copy.')) return `copy/${lease}/${resource}/${node}`;
   if (kind.startsWith('agent.watchdog-')) return `watchdog/${node}`;
   if (lease !== undefined) return `group/${lease}`;

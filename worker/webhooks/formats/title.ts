@@ -21,6 +21,8 @@ const PHRASES: Readonly<Record<string, Phrase>> = {
   'group.stopped': ({ what, is }) => `${what} ${is} stopped`,
   'group.held': ({ what, is }) => `${what} ${is} on hold`,
   'node.lost': ({ where }) => `${where} is lost`,
+  'slot.overdue': ({ where }) => `the maintenance of ${where} has not finished`,
+  'slot.released': ({ where }) => `the maintenance of ${where} is over`,
   'node.removed': ({ where }) => `${where} was removed`,
   'node.returned': ({ where }) => `${where} is back`,
   'node.refuses': ({ where, what, group, groups = [] }) =>

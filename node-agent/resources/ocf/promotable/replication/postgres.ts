@@ -28,6 +28,8 @@ const SHUT_DOWN = 1;
 const AS_PRIMARY = [3, 4, 6];
 /** pg_isready's exit code while the server refuses connections. */
 const REJECTS = 1;
+/** The number in a `synchronous_standby_names` such as `ANY 2 (*)`. */
+const STANDBY_COUNT = /^\s*(?:any|first)?\s*(\d+)\s*\(/i;
 
 export const dataDirectoryOf = (parameter: Parameter): string =>
   parameter('datadir').startsWith('/') ? parameter('datadir') : parameter('pgdata');
@@ -134,7 +136,10 @@ class Postgres implements Driver {
       this.#last?.state.senders.some((one) => one.pid === pid && one.flushed === flushed),
     );
     this.#last = { state, synchronous, stalled };
-    return { sample: { ...sample, position, link: 'up', ...(synchronous && { synchronous }) } };
+    const requiredStandbys = this.#server.managesSynchronous
+      ? 0
+      : Number(STANDBY_COUNT.exec(state.names ?? '')?.[1] ?? 1);
+    return { sample: { ...sample, position, link: 'up', ...(synchronous && { synchronous, requiredStandbys }) } };
   }
 
   async inspect(): Promise<Reading & { readonly isRunning: boolean }> {
