@@ -176,7 +176,7 @@ class MachineAgent extends Agent {
       close: () => transport.close(),
       send: (report, attempt, timeoutMs) => process.soon(() => transport.send(report, attempt, timeoutMs)),
       // hides that all machines and the coordinator share this computer
-      place: () => ({}),
+      place: () => ({ machine: host.bootId }),
       get way() {
         return transport.way;
       },

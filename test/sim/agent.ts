@@ -96,7 +96,8 @@ export class Agent {
         host.wires.report(host, sent, options.identity.url);
         if (attempt > 0) host.wires.report(host, sent, options.identity.url);
       });
-    return { start() {}, close() {}, send, place: () => ({}), way: 'websocket', trouble: undefined, removed: false };
+    const place = () => ({ machine: host.bootId });
+    return { start() {}, close() {}, send, place, way: 'websocket', trouble: undefined, removed: false };
   }
 
   receive(message: Received, url: string): void {

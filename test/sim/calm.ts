@@ -12,6 +12,7 @@ import { wanCuts } from './faults/network.ts';
 import type { Host } from './host.ts';
 import { isInstanceBlocked, statusNow } from './liveness.ts';
 import { isApplied, Operator } from './operator.ts';
+import { Roll } from './roll.ts';
 
 /** Time for all groups to start before the single fault is injected. */
 const SETTLE_MS = 30_000;
@@ -181,6 +182,10 @@ export class Calm {
       const isExact = outageMs === 0 && !isRecovering(cluster) && !hasRivals;
       this.#expect({ owner, named, hasOutage: outageMs > 0, isExact, until: world.now + withinMs });
     });
+  }
+
+  roll(): void {
+    this.#inCalm('rolls', () => new Roll(this.#faults, () => this.#endCalm()).begin());
   }
 
   #expect(takeover: Takeover): void {

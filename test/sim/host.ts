@@ -148,6 +148,11 @@ export class Host {
     return `${this.name}.lan`;
   }
 
+  /** Changes with each boot. The first release does not report it. */
+  get bootId(): string | undefined {
+    return this.version === 'older' ? undefined : `${this.name}-${this.#boots}`;
+  }
+
   /** True if the guard can pass resources between groups. */
   get passes(): boolean {
     return this.version === 'new' || this.version === 'second release';

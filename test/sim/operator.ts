@@ -100,8 +100,9 @@ export class Operator {
     const { coordinator } = cluster;
     if (!isApplied(cluster)) cluster.apply();
     const { nodes = {}, groups = {} } = coordinator.state?.durable ?? {};
-    for (const { name, mode, maintenance, removed } of Object.values(nodes))
-      if (!removed && (mode !== 'ready' || maintenance !== null)) coordinator.act({ type: 'node-ready', node: name });
+    for (const { name, mode, maintenance, slot, removed } of Object.values(nodes))
+      if (!removed && (mode !== 'ready' || maintenance !== null || slot !== undefined))
+        coordinator.act({ type: 'node-ready', node: name });
     if (Object.values(groups).some(({ pause }) => pause !== null)) coordinator.act({ type: 'resume', group: null });
     for (const group of cluster.groups)
       if (cluster.world.now === this.#arrivedAt || groups[group]?.desired === 'stopped')

@@ -40,6 +40,7 @@ const REACHED = [
   'joined',
   'joined under the name of another machine',
   'coordinator replaced',
+  'node rolled',
   'DRBD goes on without its peer',
 ];
 /** The situations of `REACHED` that few seeds draw, with the faults that cause them. */
@@ -50,6 +51,7 @@ const AIMS = {
   'joined under the name of another machine': ['node-replaced'],
   'coordinator replaced': ['coordinator-adopt'],
   'outage watched': ['outages'],
+  'node rolled': ['rolls', 'slot'],
   'grant lost': ['chains'],
 };
 /** Situations that must occur at least once, with the faults that cause them. */

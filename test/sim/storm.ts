@@ -29,6 +29,7 @@ export const CHAINS = 'chains';
 export const OUTAGES = 'outages';
 export const RESTORES = 'restores';
 export const FAILOVERS = 'failovers';
+const ROLLS = 'rolls';
 /** Every nth seed includes restores. */
 const RESTORES_IN = 4;
 
@@ -39,7 +40,7 @@ const coveredIn = ({ edited, database }: Layout) =>
 
 /** All kinds of fault, the uncovered ones last. */
 export function kindsOf(layout: Layout): readonly string[] {
-  return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, FAILOVERS, ...Object.keys(UNCOVERED)];
+  return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, FAILOVERS, ROLLS, ...Object.keys(UNCOVERED)];
 }
 
 export interface StormOptions extends ClusterOptions {
@@ -100,6 +101,8 @@ export class Storm {
     if (outages) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.outage());
     const failovers = only === undefined ? random.chance(0.3) : only.includes(FAILOVERS);
     if (failovers) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.failover());
+    const rolls = only === undefined ? random.chance(0.2) : only.includes(ROLLS);
+    if (rolls) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.roll());
     const restores = only === undefined ? this.#options.seed % RESTORES_IN === 0 : only.includes(RESTORES);
     // an older agent does not report its resources, so those from a lost document would be unknown
     const known = this.cluster.hosts.every(({ version }) => version !== 'older');

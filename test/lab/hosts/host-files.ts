@@ -89,6 +89,9 @@ function addAccounts(passwd: string, group: string): { passwd: string; group: st
   return { passwd, group };
 }
 
+/** The hosts share a kernel, so each boot writes its own boot id to this file. */
+export const bootIdFile = ({ dir }: HostFiles): string => join(dir, 'boot_id');
+
 /** The mounts of a booting host, in the language of `native/lab-host.c`. */
 export function mountPlan(files: HostFiles, devices: readonly Device[]): string {
   const root = join(files.dir, 'root');
@@ -118,6 +121,7 @@ export function mountPlan(files: HostFiles, devices: readonly Device[]): string 
   plan.push(...devicePlan(root, devices));
   if (existsSync('/proc/sysrq-trigger')) plan.push(['bind', '/dev/null', join(root, 'proc/sysrq-trigger'), 'rw']);
   if (files.init === 'systemd') plan.push(...systemdPlan(root));
+  plan.push(['bind', bootIdFile(files), join(root, 'proc/sys/kernel/random/boot_id'), 'ro']);
   plan.push(['pivot', root], ...sysctlPlan());
   for (const fields of plan) {
     if (fields.some((field) => /[\t\n]/.test(field)))

@@ -3,6 +3,7 @@
  * its files through /proc/PID/root, and it ends, with everything in it, when its PID 1 is killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { chmod, mkdir, readFile, unlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -11,7 +12,7 @@ import type { Finished } from '../tools/command.ts';
 import { signalAll } from '../tools/signals.ts';
 import { until, within } from '../tools/until.ts';
 import { cgroupProcesses, makeCgroup, removeCgroup } from './cgroup.ts';
-import { type Device, type HostFiles, layOut, mountPlan, onUpper } from './host-files.ts';
+import { bootIdFile, type Device, type HostFiles, layOut, mountPlan, onUpper } from './host-files.ts';
 import { resolveInside } from './inside.ts';
 import { type Cable, type Direction, detachChild, type LinkName, type Network, networks, readyPid } from './network.ts';
 import type { ExecOptions, Exit, HostProcess, HostState, ProcessOptions, SpawnOptions } from './process.ts';
@@ -89,6 +90,7 @@ export class Host {
     if (this.#state.is === 'on') throw new Error(`host ${this.name} is on already`);
     for (const name of ['init.scope', 'session', 'system.slice']) await makeCgroup(join(this.cgroup, name));
     const { labHost, network, links, number } = this.#options;
+    await writeFile(bootIdFile(this.#options), `${randomUUID()}\n`);
     const plan = mountPlan(this.#options, this.#devices);
     const systemd = this.#options.init === 'systemd';
     const outer = spawn(labHost, ['boot', this.cgroup, this.name, ...(systemd ? systemdInit : [])], {

@@ -10,6 +10,7 @@ import { BROKEN_NETWORK, NETWORK } from './network.ts';
 import { NODE, UNCOVERED_NODE_FAULTS } from './node.ts';
 import { OPERATIONS } from './operations.ts';
 import { REPLACEMENT } from './replacement.ts';
+import { SLOT } from './slot.ts';
 
 const COMMON: Kinds = {
   ...NETWORK,
@@ -19,6 +20,7 @@ const COMMON: Kinds = {
   ...MEMBERS,
   ...CONTROL,
   ...OPERATIONS,
+  ...SLOT,
 };
 /** The faults that the protocol tolerates. */
 export const COVERED: Kinds = { ...COMMON, ...VARIANTS };

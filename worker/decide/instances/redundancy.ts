@@ -28,3 +28,11 @@ export function lacksStandbys(state: ClusterState, promoter: string, absent: rea
     return instanceNodes(state, database).filter(remains).length - 1 < requiredStandbys;
   });
 }
+
+/** True if a primary's commits wait for this node. heartbeat:pgsql drops a stopped standby at its next monitor. */
+export function isOnlySynchronousStandby(state: ClusterState, promoter: string, node: string): boolean {
+  return databasesOf(state, promoter).some((database) => {
+    const { synchronous = [] } = probedOn(state, database, primaryOf(database.roles) ?? '')?.sample ?? {};
+    return synchronous.length === 1 && synchronous[0] === node;
+  });
+}

@@ -8,7 +8,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import { REBOOT_TASK, type ShownSlot, type Slot, type SlotView } from '../../../schemas/api/slot.ts';
 import { isCurrent } from '../../../schemas/wire/replicas.ts';
 import { instancesOn, isHealthyOn, runsEverywhere, servingNodes } from '../instances/instances.ts';
-import { isInSync, lacksStandbys } from '../instances/redundancy.ts';
+import { isInSync, isOnlySynchronousStandby, lacksStandbys } from '../instances/redundancy.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownedGroups } from '../leases/lease.ts';
 import { awaitsFirstReport, isGone, isSilent, liveNode, lostSince } from '../leases/liveness.ts';
@@ -171,7 +171,9 @@ export function phaseBlockers(state: ClusterState, holder: Holder, now: number):
       const votes = wantedGroups(state).filter(
         ({ lease }) => slot.hostsCoordinator && lease?.released === false && lease.voters.names.includes(node),
       );
+      const confirms = groupsFor(state, node).filter(({ name }) => isOnlySynchronousStandby(state, name, node));
       return [
+        ...confirms.map(({ name }) => ({ code: 'needs-replica', group: name, node }) as const),
         ...departureBlockers(state, node, slot.hostsCoordinator, now),
         ...votes.map(({ name }) => ({ code: 'needs-coordinator', group: name, node }) as const),
       ];

@@ -17,6 +17,7 @@ import {
   signalAll,
   until,
 } from '../../index.ts';
+import type { ClusterOptions } from '../../product/cluster.ts';
 import { clusterTest, pidsOf } from '../steps.ts';
 
 /** One list, so that they are unpacked once. */
@@ -42,6 +43,8 @@ export interface ReplicatedOptions {
   readonly names?: Readonly<Record<string, string>>;
   /** Changes the document before the nodes and their policy are derived from it. */
   readonly edit?: (document: string) => string;
+  /** Additions to the hosts. */
+  readonly more?: Pick<ClusterOptions, 'init' | 'services' | 'packages' | 'allow'>;
 }
 
 /** `HOLDFAST_LAB_AGENTS=debian-13` runs every scenario with the agents of Debian 13. */
@@ -58,7 +61,7 @@ export function replicatedTest(
   name: string,
   heading: string,
   body: (cluster: Cluster, document: string, t: TestContext) => Promise<void>,
-  { agents = defaultAgents, names = {}, edit = (document) => document }: ReplicatedOptions = {},
+  { agents = defaultAgents, names = {}, edit = (document) => document, more = {} }: ReplicatedOptions = {},
 ): void {
   const renamed = new Map(Object.entries(names));
   const page = readFileSync(join(repoRoot, 'docs/recipes.md'), 'utf8');
@@ -75,7 +78,15 @@ export function replicatedTest(
   const allow = Object.values(groups)
     .flatMap(({ resources }) => resources.filter((one) => one.type === 'ocf'))
     .flatMap(({ agent, params }) => Object.entries(params).map(([key, value]) => `ocf=${agent}:${key}=${value}`));
-  const options = { hosts, allow, packages, services: [], document: null, timeoutMs: 900_000 };
+  const options = {
+    hosts,
+    services: [],
+    ...more,
+    allow: [...allow, ...(more.allow ?? [])],
+    packages: [...packages, ...(more.packages ?? [])],
+    document: null,
+    timeoutMs: 900_000,
+  };
   // the servers run on every node
   const check = async ({ observer }: Cluster) =>
     deepEqual(await observer.overlaps({ sinceMs: 0 }), [], 'never two holders of an address');
@@ -194,16 +205,16 @@ export class Writer {
     await until(() => this.#acknowledged.length >= enough, { deadlineMs, what: 'rows to be written' });
   }
 
-  /** Waits for writes before and after `happens`, and prints the longest time without one. */
-  async through(t: TestContext, happens: () => Promise<unknown>): Promise<void> {
+  /** Waits for writes before and after `happens`, and prints and returns the longest time without one. */
+  async through(t: TestContext, happens: () => Promise<unknown>): Promise<number> {
     await this.writes();
     const first = this.#acknowledged.length - 1;
     await happens();
     await this.writes();
     const times = this.#acknowledged.slice(first).map(({ atMs }) => atMs);
-    t.diagnostic(
-      `no writes for ${Math.round(Math.max(...times.map((at, index) => at - (times[index - 1] ?? at))))} ms`,
-    );
+    const pauseMs = Math.round(Math.max(...times.map((at, index) => at - (times[index - 1] ?? at))));
+    t.diagnostic(`no writes for ${pauseMs} ms`);
+    return pauseMs;
   }
 
   /** @param read gives the rows of the database, one a line. */

@@ -1,0 +1,176 @@
+import { deepEqual, equal, ok } from 'node:assert/strict';
+import { test } from 'node:test';
+import { REBOOT_TASK, type ReleaseSlot } from '../../../schemas/api/slot.ts';
+import { SLOT_STEADY_MS } from '../../../schemas/limits.ts';
+import { statusOf } from '../cluster-status.ts';
+import { restart } from '../decide.ts';
+import { slotBlockers } from '../forecast/slot.ts';
+import { iso } from '../model/records.ts';
+import { type ClusterWithAgents, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+
+const PHASE_MS = SLOT_STEADY_MS + 2 * SOON_MS;
+
+function shop(groups: Parameters<typeof settledEverywhere>[0] = { web: {} }): ClusterWithAgents {
+  const cluster = settledEverywhere(groups);
+  for (const [node, { reportFields }] of cluster.agents) reportFields.machine = `${node}-first-boot`;
+  cluster.round();
+  return cluster;
+}
+
+/** @returns the codes of the blockers; none if the node has got the slot. */
+function acquire(
+  cluster: ClusterWithAgents,
+  node: string,
+  { task = 'patch', id = node, hostsCoordinator = false } = {},
+) {
+  const request = { node, task, hostsCoordinator };
+  const forecast = slotBlockers(cluster.state, request, cluster.now);
+  let step = forecast.next();
+  while (step.done !== true) step = forecast.next();
+  const order = { action: 'drain', subject: node, by: { kind: 'token', name: 'ana' }, at: iso(cluster.now) } as const;
+  const action = {
+    type: 'slot-acquire',
+    ...request,
+    id,
+    order,
+    reboot: true,
+    forMs: 60_000,
+    foreseen: step.value,
+  } as const;
+  const { refused } = cluster.handle(action);
+  return refused === undefined ? [] : [refused.code, ...step.value.map(({ code }) => code)].slice(-1);
+}
+
+function hold(cluster: ClusterWithAgents, node: string): void {
+  deepEqual(acquire(cluster, node), []);
+  cluster.runFor(PHASE_MS);
+  equal(slotOf(cluster)?.phase, 'held');
+}
+
+const release = (cluster: ClusterWithAgents, node: string, result: ReleaseSlot['result'] = 'done') =>
+  cluster.handle({ type: 'slot-release', node, id: node, result });
+
+function reboot(cluster: ClusterWithAgents, node: string, machine = `${node}-second-boot`): void {
+  cluster.kill(node);
+  cluster.runFor(TAKEOVERS_MS);
+  cluster.agent(node).reportFields.machine = machine;
+  cluster.reboot(node);
+  cluster.runFor(PHASE_MS);
+}
+
+const slotOf = ({ state, now }: ClusterWithAgents) => statusOf(state, now).slot;
+const modeOf = ({ state }: ClusterWithAgents, node: string) => state.durable.nodes[node]?.mode;
+
+test('the slot drains its node, and ends when the node is back with a new boot id', () => {
+  const cluster = shop({ web: {}, proxy: { everywhere: true } });
+  hold(cluster, 'alice');
+  equal(cluster.place('web'), 'bob');
+  release(cluster, 'alice');
+  reboot(cluster, 'alice', 'alice-first-boot');
+  deepEqual(
+    slotOf(cluster)?.waitsFor.map(({ code }) => code),
+    ['not-rebooted'],
+  );
+  reboot(cluster, 'alice');
+  equal(slotOf(cluster), undefined);
+  equal(modeOf(cluster, 'alice'), 'ready');
+  deepEqual(acquire(cluster, 'bob'), []);
+});
+
+test('a slot that is not returned becomes overdue, survives a coordinator restart, and goes to no other node', () => {
+  const cluster = shop();
+  hold(cluster, 'carol');
+  release(cluster, 'carol');
+  cluster.kill('carol');
+  cluster.state = restart(JSON.parse(JSON.stringify(cluster.state.durable)), 'second', cluster.now).state;
+  cluster.runFor(60_000);
+  equal(slotOf(cluster)?.overdue, true);
+  cluster.handle({ type: 'confirm-dead', node: 'carol' });
+  deepEqual(acquire(cluster, 'bob'), ['taken']);
+  cluster.handle({ type: 'node-remove', node: 'carol', force: false });
+  deepEqual(acquire(cluster, 'bob'), []);
+});
+
+test('the slot is refused if a group would have no node', () => {
+  const dead = shop({ web: { on: ['alice', 'bob'] } });
+  dead.kill('bob');
+  dead.runFor(TAKEOVERS_MS);
+  const crowded = shop({ a: { apart: ['b', 'c'] }, b: { apart: ['c'] }, c: {} });
+  for (const cluster of [dead, crowded, shop({ web: { on: ['alice'] } })]) {
+    deepEqual(acquire(cluster, 'alice'), ['would-be-unserved']);
+    equal(modeOf(cluster, 'alice'), 'ready');
+  }
+  deepEqual(acquire(dead, 'bob'), ['not-reporting']);
+  deepEqual(acquire(dead, 'carol'), []);
+});
+
+test('the slot is refused during a pause, for an agent without a boot id, and if a group needs the node’s coordinator', () => {
+  const paused = shop();
+  paused.handle({ type: 'pause', group: 'web', forMs: 60_000, reason: 'resize' });
+  deepEqual(acquire(paused, 'alice'), ['unmanaged']);
+  deepEqual(acquire(settledEverywhere({ web: {} }), 'bob'), ['not-possible']);
+  deepEqual(acquire(shop({ web: { requires: 'uplink' } }), 'bob', { hostsCoordinator: true }), ['needs-coordinator']);
+});
+
+test('the slot does not undo an operator’s drain, whether that came before or during it', () => {
+  for (const when of ['before', 'during']) {
+    const cluster = shop();
+    if (when === 'before') cluster.standby('bob');
+    hold(cluster, 'bob');
+    if (when === 'during') cluster.standby('bob');
+    release(cluster, 'bob');
+    reboot(cluster, 'bob');
+    deepEqual([slotOf(cluster), modeOf(cluster, 'bob')], [undefined, 'standby'], when);
+  }
+});
+
+test('the drain is undone if a group does not start elsewhere, even if its leader has to move back', () => {
+  for (const failing of ['web', 'log']) {
+    const on = ['alice', 'bob'];
+    const cluster = shop({ web: { on }, log: { on, with: ['web'] } });
+    cluster.failingStarts.add(`${failing}/bob`);
+    deepEqual(acquire(cluster, 'alice'), []);
+    cluster.runFor(PHASE_MS);
+    deepEqual(cluster.places, { web: 'alice', log: 'alice' }, failing);
+    equal(slotOf(cluster), undefined);
+    ok(cluster.state.durable.nodes.alice?.lastSlot?.cancelled);
+  }
+});
+
+test('the drain is undone if the successor has died unnoticed', () => {
+  const cluster = shop({ web: { on: ['alice', 'bob'] } });
+  cluster.kill('bob');
+  deepEqual(acquire(cluster, 'alice'), []);
+  cluster.runFor(TAKEOVERS_MS);
+  equal(cluster.place('web'), 'alice');
+});
+
+test('a node that returns unhealthy stays drained and keeps the slot, unless it was as unhealthy before', () => {
+  const refusals = [{ group: 'web', resource: 'ip', reason: 'no interface' }];
+  for (const wasHealthy of [true, false]) {
+    const cluster = shop();
+    if (!wasHealthy) cluster.agent('bob').reportFields.refusals = refusals;
+    cluster.round();
+    hold(cluster, 'bob');
+    cluster.agent('bob').reportFields.refusals = refusals;
+    release(cluster, 'bob');
+    reboot(cluster, 'bob');
+    deepEqual(
+      [slotOf(cluster)?.phase, modeOf(cluster, 'bob')],
+      wasHealthy ? ['returning', 'standby'] : [undefined, 'ready'],
+    );
+  }
+});
+
+test('other work may take over a slot only after a failure, and then the earlier holder cannot release it', () => {
+  const cluster = shop();
+  hold(cluster, 'bob');
+  deepEqual(acquire(cluster, 'bob', { task: 'other', id: 'second' }), ['taken']);
+  release(cluster, 'bob', 'failed');
+  equal(slotOf(cluster)?.overdue, true);
+  deepEqual(acquire(cluster, 'bob', { task: REBOOT_TASK, id: 'second' }), ['taken']);
+  deepEqual(acquire(cluster, 'bob', { task: 'other', id: 'second' }), []);
+  equal(release(cluster, 'bob').refused?.code, 'not-possible');
+  cluster.handle({ type: 'node-ready', node: 'bob' });
+  deepEqual([slotOf(cluster), modeOf(cluster, 'bob')], [undefined, 'ready']);
+});
