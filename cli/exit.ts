@@ -6,7 +6,7 @@ export const EXIT = {
   refused: 1,
   /** Only with `--detailed-exitcode` of `plan` and `import`. */
   planChanges: 2,
-  /** Only of `simulate` and `drill`: a group would not be served. */
+  /** Only of `simulate`, `drill` and `--safe`: a group would not be served. */
   wouldBeDown: 3,
   usage: 64,
   badConfiguration: 65,

@@ -10,7 +10,7 @@ const MEANINGS: Readonly<Record<keyof typeof EXIT, readonly [meaning: string, de
     'Differences found (only with --detailed-exitcode)',
     '`plan` found changes, or `import` is incomplete. With `import --compare`, placement differs.',
   ],
-  wouldBeDown: ['A simulation or drill found a problem', 'A group would not be served, or failed its drill.'],
+  wouldBeDown: ['A simulation, drill or `--safe` found a problem', 'A group would not be served, or failed its drill.'],
   usage: ['Invalid command line', 'Also used when an input file cannot be read.'],
   badConfiguration: [
     'Invalid document',

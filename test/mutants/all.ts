@@ -26,6 +26,7 @@ import { RESET_BY_GUARD } from './reset.ts';
 import { RESTART } from './restart.ts';
 import { BETWEEN_GROUPS } from './rules.ts';
 import { SESSIONS } from './sessions.ts';
+import { SLOT } from './slot.ts';
 import { TIMING } from './timing.ts';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HOSTS_OWN,
   ...TIMING,
   ...NEEDED,
+  ...SLOT,
   ...BETWEEN_GROUPS,
   ...PROMOTION,
 ];

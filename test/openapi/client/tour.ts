@@ -97,6 +97,10 @@ async function operate(api: Api) {
   (await may(api.POST(`${C}/nodes/{node}/standby`, bob)))?.id satisfies string | undefined;
   (await must(api.POST(`${C}/nodes/{node}/maintenance`, { ...bob, body }))).done satisfies true;
   (await must(api.POST(`${C}/nodes/{node}/ready`, bob))).done satisfies true;
+  (await must(api.GET(`${C}/nodes/{node}/slot`, bob))).slot?.phase satisfies string | undefined;
+  await may(api.POST(`${C}/nodes/{node}/slot`, { ...bob, body: { id: 'first' } }));
+  await may(api.POST(`${C}/nodes/{node}/slot/release`, { ...bob, body: { id: 'first' } }));
+  await must(api.DELETE(`${C}/slot-tasks/{task}`, { params: { path: { ...shop.params.path, task: 'manual' } } }));
   await may(api.POST(`${C}/nodes/{node}/confirm-dead`, { ...bob, body: { acceptRisk: 'not-really-off' } }));
   await must(api.DELETE(`${C}/nodes/{node}`, { params: { ...bob.params, query: { force: true } } }));
 }

@@ -102,9 +102,12 @@ function groupsWithNeedsOn(state: ClusterState, node: string): string[] {
 }
 
 /** When an event about the group's needs on the node is due; undefined if the last event is still accurate. */
-function dueAt(state: ClusterState, { name: node, unmet = NONE }: NodeRecord, group: string): number | undefined {
+function dueAt(state: ClusterState, record: NodeRecord, group: string): number | undefined {
+  const { name: node, unmet = NONE, mode, slot } = record;
   const found = needsStatusOf(state, group, node);
   const wasEmitted = unmet.includes(group);
+  // a drain stops the instances that a group needs, which must not raise an alert
+  if (!wasEmitted && (mode === 'standby' || slot !== undefined)) return undefined;
   // a change that waits for the group to leave is not a fault
   if (found.is === 'unfit' && !wasEmitted)
     return found.foreseen === true || isNotLeader(found) ? undefined : found.since + NEEDS_STEADY_MS;
