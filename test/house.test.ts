@@ -219,7 +219,8 @@ test('only node-agent/system and the guard’s client start processes', () => {
     .filter((file) => !helpsTests(file) && /from 'node:child_process'/.test(readFileSync(join(root, file), 'utf8')));
   const outside = starters.filter((file) => !file.startsWith('node-agent/system/'));
   // the guard's client starts the guard, serve starts workerd: both before anything that the network says is acted upon
-  deepEqual(outside.sort(), ['cli/machine/serve.ts', 'node-agent/guard/client.ts']);
+  // foreground.ts runs the command that an operator has typed
+  deepEqual(outside.sort(), ['cli/machine/foreground.ts', 'cli/machine/serve.ts', 'node-agent/guard/client.ts']);
 });
 
 test('the agent combines signals with anySignal alone, which loses no abort', () => {

@@ -3,9 +3,11 @@ import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { anySignal } from '../../node-agent/system/index.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { AcquireSlot, SlotView } from '../../schemas/api/slot.ts';
 import { ROLL_RESUME_MS } from '../../schemas/limits.ts';
+import { nameSchema } from '../../schemas/names.ts';
 import { shellWord } from '../../schemas/phrases.ts';
 import { namesOffered } from '../../schemas/spelling.ts';
 import { readerHere } from '../client/context.ts';
@@ -87,8 +89,9 @@ async function roll(setting: Setting, command: readonly string[], options: RollO
 const commandText = (command: readonly string[]) => command.map(shellWord).join(' ');
 
 /** The holder of the slot first, then standbys before owners. Lost nodes are last, so that they delay no other. */
-export function rollOrder({ nodes, groups, slot }: Status, chosen: readonly string[] | undefined): string[] {
-  const members = Object.keys(nodes).filter((name) => nodes[name]?.joined);
+function rollOrder({ nodes, groups, slot }: Status, chosen: readonly string[] | undefined): string[] {
+  // the names become part of a command, so the coordinator is not trusted to have validated them
+  const members = Object.keys(nodes).filter((name) => nodes[name]?.joined && nameSchema.safeParse(name).success);
   const unknown = chosen?.find((name) => !members.includes(name));
   if (unknown !== undefined)
     throw new CliError(EXIT.usage, `--nodes: no node “${unknown}” has joined${namesOffered(unknown, members)}`);
@@ -135,7 +138,7 @@ async function runCommand(setting: Setting, slot: SlotClient, id: string, work: 
   io.note(`${slot.node}: running ${commandText(command)}`);
   const ended = new AbortController();
   const [code] = await Promise.all([
-    runInForeground(setting, command, AbortSignal.any([io.interrupted, ended.signal])).finally(() => ended.abort()),
+    runInForeground(setting, command, anySignal([io.interrupted, ended.signal])).finally(() => ended.abort()),
     reboot && isSshToNode(work.command) && abortAfterReboot(slot, ended),
   ]).catch(async (error: unknown) => {
     await slot.abandon(id, 'cancelled');

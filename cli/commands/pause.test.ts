@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Status, Why } from '../../schemas/api/api.ts';
-import { db as clusterDb, clusterWith, type Group, type Node } from '../../schemas/testing/status.ts';
+import { db as clusterDb, clusterWith, type Group, HARMLESS, type Node } from '../../schemas/testing/status.ts';
 import { problem, ran, stubCoordinator } from '../testing/terminal.ts';
 import { verdictShown } from '../testing/verdict.ts';
 import { checkText, groupText, nodeTable, statusText } from '../text/status.ts';
@@ -181,13 +181,13 @@ describe('requests to the coordinator', () => {
   for (const [args, path, body, expected] of cases)
     it(args.join(' '), async () => {
       const stub = await stubCoordinator((question) => ({
-        body: question.startsWith('GET') ? status({}) : { done: true },
+        body: question.endsWith('/simulate') ? HARMLESS : question.startsWith('GET') ? status({}) : { done: true },
       }));
       try {
         const { exit, out, err } = await ran(args, { env: stub.env });
         assert.deepEqual([exit, err], [0, '']);
         assert.match(out, expected);
-        const asked = stub.asked.find(({ method }) => method !== 'GET');
+        const asked = stub.asked.findLast(({ method }) => method !== 'GET');
         assert.deepEqual([asked?.method, asked?.path, JSON.parse(asked?.body ?? '')], ['POST', path, body]);
         assert.equal(stub.asked.at(-1)?.path, '/v1/clusters/shop/status', 'the owners know');
         const json = await ran([...args, '--json'], { env: stub.env });

@@ -71,3 +71,17 @@ export const alone = {
   voters: ['alice'],
   reason: 'alice is its only voter, so no other node may take it over (bob is lost)',
 };
+
+/** A simulation in which no group goes down. */
+export const HARMLESS = {
+  schema: 'holdfast/simulation/v1',
+  cluster: 'shop',
+  at: '2026-11-22T09:00:00.000Z',
+  revision: 1,
+  assumed: { down: [], standby: [], coordinatorDown: false, document: false },
+  simulatedMs: 0,
+  settled: true,
+  groups: {},
+  down: [],
+  warnings: [],
+};
