@@ -15,7 +15,13 @@ export type SlotBlocker =
     }
   | { readonly code: 'changing'; readonly group: string }
   | {
-      readonly code: 'still-runs' | 'needs-replica' | 'needs-coordinator' | 'instance-unhealthy' | 'not-in-sync';
+      readonly code:
+        | 'still-runs'
+        | 'no-successor'
+        | 'needs-replica'
+        | 'needs-coordinator'
+        | 'instance-unhealthy'
+        | 'not-in-sync';
       readonly group: string;
       readonly node: string;
     }
@@ -53,6 +59,8 @@ export function blockerText(blocker: SlotBlocker): string {
       return `${blocker.group} is starting, stopping or moving`;
     case 'still-runs':
       return `${blocker.node} still runs ${blocker.group}`;
+    case 'no-successor':
+      return `no standby is certain to take over ${blocker.group}; see \`holdfast why ${blocker.group}\`, or drain ${blocker.node} yourself first`;
     case 'needs-replica':
       return `${blocker.group} needs the replica on ${blocker.node}`;
     case 'needs-coordinator':

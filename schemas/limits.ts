@@ -188,6 +188,8 @@ export const SLOT_STEADY_MS = 5_000;
 /** The slot's drain is undone if a group is down, and no group has changed its state for this long. */
 export const SLOT_UNSERVED_MS = 15_000;
 export const SLOT_PROBE_MS = 1_000;
+/** A roll that has not polled its slot for this long counts as ended, and its repeat may take the slot over. */
+export const SLOT_ATTENDED_MS = 25_000;
 /** A repeated roll skips the nodes that it has completed within this time. Older updates may be outdated. */
 export const ROLL_RESUME_MS = 24 * 60 * 60_000;
 

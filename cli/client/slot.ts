@@ -14,7 +14,11 @@ const POLL = { share: 0.05, minMs: 500, maxMs: 10_000 };
 /** Every request of the slot may be repeated. */
 const TRANSIENT: readonly ExitCode[] = [EXIT.unreachable, EXIT.tryAgain, EXIT.outcomeUnknown];
 /** These clear without an operator. */
-const PASSING: readonly string[] = ['taken', 'changing', 'coordinator-unsure'] satisfies SlotBlocker['code'][];
+const TRANSIENT_BLOCKERS: readonly string[] = [
+  'taken',
+  'changing',
+  'coordinator-unsure',
+] satisfies SlotBlocker['code'][];
 /** Longer than a replica usually takes to follow a new primary. */
 const GIVE_UP_MS = 30_000;
 
@@ -23,6 +27,7 @@ export class SlotClient {
   readonly #client: Client;
   readonly #io: Io;
   readonly #waitMs: number;
+  #attends: string | undefined;
 
   /** @param waitMs the limit of each wait. */
   constructor(client: Client, io: Io, node: string, waitMs: number) {
@@ -33,17 +38,21 @@ export class SlotClient {
   }
 
   async view(task?: string): Promise<SlotView> {
-    return (await this.#client.call('getSlot', { params: { node: this.node }, query: { task } })).value;
+    return (
+      await this.#client.call('getSlot', { params: { node: this.node }, query: { task, attends: this.#attends } })
+    ).value;
   }
 
   /**
    * Waits for the slot, and until the work may begin. If that fails, the drain is undone.
-   * @param givesUp do not wait long for a blocker that needs an operator.
+   * @param isAttended the caller polls `view` during the work, which keeps other commands from taking the slot over.
+   * It does not wait long for a blocker that needs an operator.
    * @returns the id of the acquisition.
    */
-  async acquire(request: Omit<AcquireSlot, 'id'>, { givesUp = false } = {}): Promise<string> {
+  async acquire(request: Omit<AcquireSlot, 'id'>, { isAttended = false } = {}): Promise<string> {
     const id = `s${randomBytes(8).toString('hex')}`;
-    let [isSent, passingAt] = [false, this.#io.now()];
+    if (isAttended) this.#attends = id;
+    let [isSent, transientAt] = [false, this.#io.now()];
     try {
       await this.until(async () => {
         const { slot, blockers = [] } = await this.view(request.task);
@@ -53,8 +62,9 @@ export class SlotClient {
           await this.#client.call('acquireSlot', { params: { node: this.node }, body: { ...request, id } });
           return true;
         }
-        if (slot?.overdue !== true && blockers.some(({ code }) => PASSING.includes(code))) passingAt = this.#io.now();
-        if (!givesUp || this.#io.now() - passingAt < GIVE_UP_MS)
+        if (slot?.overdue !== true && blockers.some(({ code }) => TRANSIENT_BLOCKERS.includes(code)))
+          transientAt = this.#io.now();
+        if (!isAttended || this.#io.now() - transientAt < GIVE_UP_MS)
           return `waiting for the slot: ${blockersText(blockers)}`;
         throw this.#error(EXIT.refused, `cannot leave service: ${blockersText(blockers)}`);
       });

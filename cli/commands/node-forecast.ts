@@ -1,6 +1,5 @@
 /** The forecast that precedes `node drain`, `node maintenance` and `node remove`. */
 import { groupsTakenDown } from '../../messages/takeover.ts';
-import { because } from '../../schemas/phrases.ts';
 import { Refused } from '../client/client.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { askToContinue } from '../options.ts';
@@ -10,6 +9,8 @@ import { oneLine } from '../text/format.ts';
 export interface ForecastOptions {
   readonly safe?: boolean;
   readonly yes?: boolean;
+  /** False: the coordinator refuses the action for an owner, so there is nothing to ask. */
+  readonly force?: boolean;
 }
 
 export const SAFE_OPTION = ['--safe', 'refuse, with exit code 3, if a group would not be served'] as const;
@@ -22,7 +23,7 @@ export const YES_OPTION = ['-y, --yes', 'do not ask if a group would not be serv
 export async function afterForecast<T>(
   { io, call }: Setting,
   { action, node }: { readonly action: 'standby' | 'maintenance' | 'remove'; readonly node: string },
-  { safe = false, yes = false }: ForecastOptions,
+  { safe = false, yes = false, force }: ForecastOptions,
   act: () => Promise<T>,
 ): Promise<T> {
   const advice = { unreachable: 'check the URL and the network', unknown: 'nothing was changed; run it again' };
@@ -43,13 +44,16 @@ export async function afterForecast<T>(
   }
   const down = groupsTakenDown(forecast.value, node);
   const lines = (verb: string) =>
-    down.map((name) => oneLine(`${name} ${verb} not be served${because(forecast.value.groups[name]?.after?.reason)}`));
+    down.map((name) =>
+      oneLine(`${name} ${verb} not be served (afterwards: ${forecast.value.groups[name]?.after?.reason ?? 'no node'})`),
+    );
   if (down.length > 0 && safe)
     throw new CliError(EXIT.wouldBeDown, `${down.join(', ')} would not be served; nothing was changed`, {
       lines: lines('would'),
       next: `holdfast why ${down[0]}`,
     });
-  if (down.length > 0 && asks) await askToContinue(io, `${lines('would').join('\n')}\nContinue?`);
+  const isRefused = force === false && down.some((name) => forecast.value.groups[name]?.before?.owner === node);
+  if (down.length > 0 && asks && !isRefused) await askToContinue(io, `${lines('would').join('\n')}\nContinue?`);
   const result = await act();
   for (const line of lines('will')) io.note(`warning: ${line}`);
   return result;

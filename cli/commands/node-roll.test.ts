@@ -84,6 +84,9 @@ describe('routine work on nodes', () => {
     writeFileSync(join(dir, 'ssh'), `#!/bin/sh\ntouch ${dir}/connected\nexec sleep 600\n`, { mode: 0o755 });
     const rolling = node(['roll', '--yes', '--reboot', '--nodes', standby, '--', 'ssh', '{node}']);
     await until(() => existsSync(join(dir, 'connected')), { deadlineMs: 60_000, what: 'the command to run' });
+    const second = await node(['roll', '--yes', '--reboot', '--wait', '1s', '--', 'ssh', '{node}']);
+    match(second.err, /has the maintenance slot/, 'an identical roll does not take over');
+    equal((await node(['slot', 'release', standby])).exit, 1);
     await shop.coordinator.powerOff();
     await shop.coordinator.powerOn();
     shop.machines[standby]?.powerOff();

@@ -34,7 +34,7 @@ const PLACEHOLDER = '{node}';
 const EXAMPLE = `holdfast node roll --reboot -- ssh ${PLACEHOLDER} 'apt-get -y upgrade && reboot'`;
 /** How long after a cut connection the node must begin to go down. systemd may first wait 90 s for a session. */
 const SHUTDOWN_BEGINS_MS = 120_000;
-const BOOT_POLL_MS = 5_000;
+const POLL_MS = 5_000;
 
 async function roll(setting: Setting, command: readonly string[], options: RollOptions): Promise<void> {
   const { io } = setting;
@@ -47,7 +47,7 @@ async function roll(setting: Setting, command: readonly string[], options: RollO
   const { value: status } = await client.call('getStatus');
   const nodes = rollOrder(status, options.nodes);
   // the coordinator stores only this hash: the command may contain a secret
-  const hash = createHash('sha256').update(JSON.stringify([command, request.reboot, options.nodes?.toSorted()]));
+  const hash = createHash('sha256').update(JSON.stringify([command, request.reboot]));
   const task = `roll-${hash.digest('hex').slice(0, 16)}`;
   const pending: SlotClient[] = [];
   for (const slot of nodes.map((node) => new SlotClient(client, io, node, waitMs))) {
@@ -66,8 +66,8 @@ async function roll(setting: Setting, command: readonly string[], options: RollO
       });
     await askToContinue(io, `${plan}\nContinue?`);
   }
-  const endTask = () => client.call('endSlotTask', { params: { task } });
-  if (options.restart === true) await endTask();
+  const clearResults = () => Promise.all(nodes.map((node) => client.call('clearSlotResult', { params: { node } })));
+  if (options.restart === true) await clearResults();
   const work = { command, waitMs, request: { ...request, task, reason: request.reason ?? 'node roll' } };
   for (const [index, slot] of pending.entries()) {
     io.note(`${slot.node}: node ${index + 1} of ${pending.length}`);
@@ -81,7 +81,7 @@ async function roll(setting: Setting, command: readonly string[], options: RollO
     });
     io.note(`${slot.node}: done`);
   }
-  await endTask();
+  await clearResults();
   const skipped = nodes.filter((node) => !rolled.includes(node));
   print(setting, { schema: 'holdfast/rolled/v1', rolled, skipped }, `the roll is complete: ${nodes.join(', ')}`);
 }
@@ -125,7 +125,7 @@ async function rollNode(setting: Setting, slot: SlotClient, work: Work): Promise
   const isOwn = earlier?.node === slot.node && earlier.task === work.request.task && earlier.cancelled === undefined;
   const isDone = isOwn && ['returning', 'recovering'].includes(earlier.phase) && earlier.reboot !== 'pending';
   if (isDone) return await slot.returned(earlier.id);
-  const id = await slot.acquire(work.request, { givesUp: true });
+  const id = await slot.acquire(work.request, { isAttended: true });
   await runCommand(setting, slot, id, work);
   await slot.release(id);
   await slot.returned(id);
@@ -139,7 +139,7 @@ async function runCommand(setting: Setting, slot: SlotClient, id: string, work: 
   const ended = new AbortController();
   const [code] = await Promise.all([
     runInForeground(setting, command, anySignal([io.interrupted, ended.signal])).finally(() => ended.abort()),
-    reboot && isSshToNode(work.command) && abortAfterReboot(slot, ended),
+    attend(slot, ended, isSshToNode(work.command)),
   ]).catch(async (error: unknown) => {
     await slot.abandon(id, 'cancelled');
     throw error;
@@ -173,12 +173,13 @@ export function isSshToNode([program = '', ...args]: readonly string[]): boolean
   return basename(program) === 'ssh' && destination?.includes(PLACEHOLDER) === true;
 }
 
-/** If the network goes down before sshd, ssh waits for hours on a connection to the previous boot. */
-async function abortAfterReboot(slot: SlotClient, command: AbortController): Promise<void> {
+/** Polls the slot until the command ends. */
+async function attend(slot: SlotClient, command: AbortController, isSsh: boolean): Promise<void> {
   const { signal } = command;
-  while (await pause(BOOT_POLL_MS, true, { signal }).catch(() => !signal.aborted)) {
+  while (await pause(POLL_MS, true, { signal }).catch(() => !signal.aborted)) {
     const shown = (await orUndefined(slot.view()))?.slot;
-    if (shown?.node === slot.node && shown.reboot === 'done') command.abort();
+    // if the network goes down before sshd, ssh waits for hours on a connection to the previous boot
+    if (isSsh && shown?.node === slot.node && shown.reboot === 'done') command.abort();
   }
 }
 

@@ -69,7 +69,7 @@ async function reboot(setting: Setting, given: readonly string[], options: SlotO
     if (code !== 0 && code < SIGNALLED)
       throw new CliError(
         EXIT.refused,
-        `\`${command.join(' ')}\` exited with ${code}, so the drain of ${node} is undone`,
+        `\`${command.join(' ')}\` exited with ${code}, so the reboot of ${node} is cancelled`,
       );
   } catch (error) {
     await slot.abandon(id, 'cancelled');
@@ -82,22 +82,41 @@ async function reboot(setting: Setting, given: readonly string[], options: SlotO
   );
 }
 
-async function acquire(setting: Setting, node: string, options: SlotOptions): Promise<void> {
+const TASK_OPTION = [
+  '--task <name>',
+  'names the work; tools that may run at the same time need different names',
+  DEFAULT_TASK,
+] as const;
+type TaskOptions = SlotOptions & { readonly task: string };
+
+async function acquire(setting: Setting, node: string, { task, ...options }: TaskOptions): Promise<void> {
   const { waitMs, request } = readSlotOptions(options);
   const slot = new SlotClient(await setting.connect(), setting.io, node, waitMs);
   const { slot: before } = await slot.view();
-  await slot.acquire({ ...request, task: DEFAULT_TASK });
-  const isRepeat = before?.node === node && before.task === DEFAULT_TASK && before.phase === 'held';
-  printResult(setting, !isRepeat, `${node} is drained; after the work: holdfast node slot release ${node}`);
+  await slot.acquire({ ...request, task });
+  const isRepeat = before?.node === node && before.task === task && before.phase === 'held';
+  printResult(
+    setting,
+    !isRepeat,
+    `${node} is drained, and has the maintenance slot until \`holdfast node slot release\``,
+  );
 }
 
-async function release(setting: Setting, node: string, { wait }: Pick<SlotOptions, 'wait'>): Promise<void> {
+async function release(
+  setting: Setting,
+  node: string,
+  { wait, task }: Pick<TaskOptions, 'wait' | 'task'>,
+): Promise<void> {
   const slot = new SlotClient(await setting.connect(), setting.io, node, durationOption(wait, '--wait'));
   const { slot: held } = await slot.view();
   if (held?.node !== node) return printResult(setting, false, `${node} does not have the maintenance slot`);
+  if (held.task !== task)
+    throw new CliError(EXIT.refused, `${node} has the maintenance slot for another task, ${held.task}`, {
+      next: `repeat that work, or abandon it: holdfast node ready ${node}`,
+    });
   await slot.release(held.id);
   await slot.returned(held.id);
-  printResult(setting, true, `${node} is healthy, and has returned the maintenance slot`);
+  printResult(setting, true, `${node} is back, and has returned the maintenance slot`);
 }
 
 export const registerSlot: Register = (node, action) => {
@@ -116,12 +135,14 @@ Example: test ! -e /run/reboot-required || holdfast node reboot`);
     .description('The maintenance slot, for tools that do the work on a node themselves');
   withSlotOptions(slot.command('acquire').argument('<node>', 'its name'))
     .option(...REBOOT_OPTION)
+    .option(...TASK_OPTION)
     .description('Wait for the maintenance slot, and until the node is drained with every group served')
     .epilogue('Example: holdfast node slot acquire alice --reboot')
     .action(action(acquire));
   slot
     .command('release')
     .argument('<node>', 'its name')
+    .option(...TASK_OPTION)
     .option('--wait <duration>', 'how long to wait for the node', DEFAULT_TIME)
     .description('Wait until the node is back and healthy, which ends its drain and frees the slot')
     .epilogue('Example: holdfast node slot release alice')

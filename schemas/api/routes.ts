@@ -223,8 +223,9 @@ export const ROUTES = {
     body: api.pauseSchema,
   }),
   getSlot: route('GET', `${NODE}/slot`, 'viewer', {
-    summary: 'Get the maintenance slot and a node’s readiness; with `task`, also why the node cannot acquire the slot',
-    query: { task: text },
+    summary:
+      'Get the maintenance slot and a node’s readiness; `task` adds why it cannot acquire the slot; polling with the slot’s id in `attends` prevents a takeover',
+    query: { task: text, attends: text },
     response: slot.slotViewSchema,
   }),
   acquireSlot: route('POST', `${NODE}/slot`, 'operator', {
@@ -239,8 +240,8 @@ export const ROUTES = {
     response: slot.slotViewSchema,
     problems: ['not-possible'],
   }),
-  endSlotTask: route('DELETE', `${CLUSTER}/slot-tasks/:task`, 'operator', {
-    summary: 'Forget which nodes have completed a task under the maintenance slot',
+  clearSlotResult: route('DELETE', `${NODE}/slot/last`, 'operator', {
+    summary: 'Clear the result of a node’s last maintenance slot',
     response: api.doneSchema,
   }),
   confirmNodeDead: route('POST', `${NODE}/confirm-dead`, 'operator', {

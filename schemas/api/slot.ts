@@ -20,7 +20,7 @@ export const DEFAULT_TASK = 'manual';
 
 /** Identifies one acquisition, so that a request can be retried. */
 const id = nameSchema;
-/** Names the work. A later acquisition for the same node and task replaces an earlier one. */
+/** Names the work. A later acquisition for the same node and task replaces one that is not attended. */
 const task = nameSchema;
 
 export const acquireSlotSchema = z.strictObject({
@@ -63,8 +63,10 @@ export const storedSlotSchema = z.object({
   /** An operator has drained the node as well, so it stays drained. */
   keepsDrain: z.boolean(),
   hostsCoordinator: z.boolean(),
+  /** Earlier work may have left the node half updated, so a cancellation does not end the drain. */
+  isRetry: z.boolean(),
   /** The lease names of groups that the node could not run before either. */
-  excused: z.array(nameSchema).max(MAX_GROUPS),
+  ignoredGroups: z.array(nameSchema).max(MAX_GROUPS),
   /** `slot.overdue` was emitted. */
   isOverdue: z.boolean(),
   /** Why the work was cancelled, as text. */

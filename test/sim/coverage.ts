@@ -56,7 +56,7 @@ const OPERATIONS: Readonly<
   'node-ready': ['readyNode'],
   'slot-acquire': ['acquireSlot'],
   'slot-release': ['releaseSlot'],
-  'slot-end-task': ['endSlotTask'],
+  'slot-clear-result': ['clearSlotResult'],
   'node-remove': ['removeNode'],
   'confirm-dead': ['confirmNodeDead'],
   'confirm-history': ['confirmHistory'],

@@ -63,7 +63,7 @@ export class Roll {
   #work(host: Host, id: string): void {
     const { cluster, random } = this.#faults;
     const { world, database } = cluster;
-    const { phase, cancelled, excused } = slotOf(cluster, host, id) ?? {};
+    const { phase, cancelled, ignoredGroups } = slotOf(cluster, host, id) ?? {};
     if (phase !== 'held') {
       world.count('slot cancelled');
       world.note('FAULT', () => `the slot of ${host.name} is cancelled: ${cancelled}`);
@@ -87,7 +87,7 @@ export class Roll {
           const isProbed = host.version === 'new' && database?.primary?.host.version === 'new';
           const lags =
             isProbed && written !== undefined && host.server !== undefined && !contains(host.server.copy, written);
-          if (excused?.length === 0 && (lags || (host.drbd?.replica.disk ?? 'UpToDate') !== 'UpToDate'))
+          if (ignoredGroups?.length === 0 && (lags || (host.drbd?.replica.disk ?? 'UpToDate') !== 'UpToDate'))
             throw world.violated(`${host.name} has returned the maintenance slot before its replica is in sync`);
           world.count('node rolled');
           this.#next(ATTEMPTS);

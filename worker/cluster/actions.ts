@@ -16,7 +16,7 @@ export type Action =
 type WithoutId<Event> = Event extends unknown ? Omit<Event, 'operation'> : never;
 type GroupAction = 'cleanup' | 'pause' | 'resume';
 type NodeAction = 'node-maintenance' | 'node-ready' | 'node-remove' | 'confirm-dead';
-export type InstantAction = EventOf<GroupAction | NodeAction | 'confirm-history' | 'slot-end-task'>;
+export type InstantAction = EventOf<GroupAction | NodeAction | 'confirm-history' | 'slot-clear-result'>;
 
 export class Actions extends RpcTarget {
   readonly #withEngine: With<Engine>;

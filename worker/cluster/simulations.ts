@@ -79,13 +79,13 @@ export class Simulations {
   }
 
   /** Forecasts an acquisition of the maintenance slot. `basis`: the stored state for which the result holds. */
-  async slot(node: string, task: string) {
+  async slot(node: string, task: string, isAttended: boolean) {
     const state = this.#state();
     const hostsCoordinator = this.#placeIn(state) === node;
-    const answer = await this.#queue.do(slotBlockers(state, { node, task, hostsCoordinator }, now()));
+    const answer = await this.#queue.do(slotBlockers(state, { node, task, hostsCoordinator, isAttended }, now()));
     return answer === undefined
       ? queueFull()
-      : done({ basis: state.durable, hostsCoordinator, foreseen: answer.result });
+      : done({ basis: state.durable, hostsCoordinator, forecastBlockers: answer.result });
   }
 
   #state(): ClusterState {

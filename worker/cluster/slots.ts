@@ -9,6 +9,7 @@ import {
   type ReleaseSlot,
   type SlotView,
 } from '../../schemas/api/slot.ts';
+import { SLOT_ATTENDED_MS } from '../../schemas/limits.ts';
 import { type CoordinatorEvent, iso, slotViewOf, withJoinedNode } from '../decide/index.ts';
 import { now } from './clock.ts';
 import { jsonIn } from './encoding.ts';
@@ -19,6 +20,8 @@ import type { Simulations } from './simulations.ts';
 export class Slots extends RpcTarget {
   readonly #withEngine: With<Engine>;
   readonly #simulations: Simulations;
+  /** When the holder's command last polled. It may have polled the previous instance of this object. */
+  #attendedAt = now();
 
   constructor(withEngine: With<Engine>, simulations: Simulations) {
     super();
@@ -26,25 +29,37 @@ export class Slots extends RpcTarget {
     this.#simulations = simulations;
   }
 
-  /** @param task adds the blockers of an acquisition for this task. */
-  view(node: string, task?: string): Promise<Result<SlotView>> {
+  /** `task` adds the blockers of an acquisition. `attends`: the id of the caller's own acquisition. */
+  view(
+    node: string,
+    { task, attends }: Partial<Record<'task' | 'attends', string | undefined>>,
+  ): Promise<Result<SlotView>> {
     return this.#withEngine(async (engine) => {
       const view = viewOf(engine, node);
+      if (view.ok && attends !== undefined && attends === view.value.slot?.id) this.#attendedAt = now();
       if (!view.ok || task === undefined) return view;
-      const forecast = await this.#simulations.slot(node, task);
-      return mapResult(forecast, ({ foreseen }) => ({ ...view.value, blockers: shownBlockers(foreseen) }));
+      const forecast = await this.#forecast(node, task);
+      return mapResult(forecast, ({ forecastBlockers }) => ({
+        ...view.value,
+        blockers: shownBlockers(forecastBlockers),
+      }));
     });
   }
 
   acquire(node: string, { reason, ...request }: AcquireSlot, by: Order['by']): Promise<Result<SlotView>> {
     return this.#withEngine(async (engine) => {
-      const forecast = await this.#simulations.slot(node, request.task);
+      const forecast = await this.#forecast(node, request.task);
       if (!forecast.ok) return forecast;
       const { basis, ...facts } = forecast.value;
       if (basis !== engine.state.durable) return refuse('slot-unavailable', 'the cluster changed during the forecast');
       const order = { action: 'drain', subject: node, by, reason, at: iso(now()) } as const;
+      if (facts.forecastBlockers.length === 0) this.#attendedAt = 0;
       return perform(engine, { type: 'slot-acquire', node, ...request, ...facts, order });
     });
+  }
+
+  #forecast(node: string, task: string) {
+    return this.#simulations.slot(node, task, Math.abs(now() - this.#attendedAt) < SLOT_ATTENDED_MS);
   }
 
   release(node: string, request: ReleaseSlot): Promise<Result<SlotView>> {
@@ -55,7 +70,7 @@ export class Slots extends RpcTarget {
   async answerNode(node: string, body: Uint8Array): Promise<Result<SlotView>> {
     const { data: request, error } = ownSlotRequestSchema.safeParse(jsonIn(body));
     if (error !== undefined) return refuse('malformed-body', `not a valid slot request: ${error.issues[0]?.message}`);
-    if (request.route === 'getSlot') return await this.view(node, request.task);
+    if (request.route === 'getSlot') return await this.view(node, request);
     if (request.route === 'acquireSlot')
       return await this.acquire(
         node,

@@ -17,10 +17,10 @@ export const nodes = {
   confirmNodeDead: (c) => perform(c, { type: 'confirm-dead', node: nodeOf(c) }),
   removeNode: (c, { query, body }) =>
     perform(c, { type: 'node-remove', node: nodeOf(c), force: query.force || body.force === true }),
-  getSlot: (c, { query }) => callCluster(c, ({ slots }) => slots.view(nodeOf(c), query.task)),
+  getSlot: (c, { query }) => callCluster(c, ({ slots }) => slots.view(nodeOf(c), query)),
   acquireSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.acquire(nodeOf(c), body, orderOf(c, 'drain').by)),
   releaseSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.release(nodeOf(c), body)),
-  endSlotTask: (c, { params }) => perform(c, { type: 'slot-end-task', task: params.task }),
+  clearSlotResult: (c) => perform(c, { type: 'slot-clear-result', node: nodeOf(c) }),
   getNodeUrl: urlProgress,
 
   async listNodes(c) {

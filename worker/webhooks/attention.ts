@@ -74,11 +74,21 @@ export function judge(notice: Notice, status: Status, now: number): Judgement {
   if (kind === ('group.degraded' satisfies EventKind)) {
     // The owner is cut off, and has its own alert.
     if (group !== undefined && runsOnPromises(group, status.nodes)) return waitOn(notice, now);
+    if (group !== undefined && awaitsSlotHolder(group, status)) return waitOn(notice, now);
     const leftMs = Date.parse(notice.at) + (AFTER_MS.get(kind) ?? 0) - now;
     // This alert inherited the shorter delay of a preceding outage, so wait for the rest of its own.
     if (leftMs > 0) return { kind: 'wait', forMs: leftMs };
   }
   return { kind: 'alert', notice: withSummary(notice, kind.startsWith('coordinator.') ? '' : notice.detail) };
+}
+
+/** True if only the instance under the maintenance slot is not up yet. An overdue slot has its own alert. */
+function awaitsSlotHolder({ everywhere }: Status['groups'][string], { slot }: Status): boolean {
+  if (everywhere === undefined || slot?.overdue !== false) return false;
+  return Object.entries(everywhere.nodes).every(
+    ([node, { state, replication }]) =>
+      node === slot.node || (state === 'running' && replication?.state !== 'not-replicating'),
+  );
 }
 
 function waitOn({ at }: Notice, now: number): Judgement {

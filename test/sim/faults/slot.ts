@@ -27,7 +27,17 @@ export function acquireSlot(cluster: Cluster, { node, version }: Host): string |
     at: iso(coordinator.wall()),
   } as const;
   const reboot = version !== 'older';
-  if (!coordinator.act({ type: 'slot-acquire', ...request, id, order, reboot, forMs: 120_000, foreseen: step.value }))
+  if (
+    !coordinator.act({
+      type: 'slot-acquire',
+      ...request,
+      id,
+      order,
+      reboot,
+      forMs: 120_000,
+      forecastBlockers: step.value,
+    })
+  )
     return undefined;
   const holders = Object.values(coordinator.state?.durable.nodes ?? {}).filter(({ slot }) => slot !== undefined);
   if (holders.length > 1) throw world.violated(`${holders.map(({ name }) => name)} have the maintenance slot`);
@@ -55,7 +65,7 @@ export const SLOT: Kinds = {
   slot: (faults) => {
     const host = faults.host();
     const id = acquireSlot(faults.cluster, host);
-    if (id === undefined) faults.act({ type: 'slot-end-task', task: TASK });
+    if (id === undefined) faults.act({ type: 'slot-clear-result', node: host.node });
     else workWhenHeld(faults, host, id);
   },
 };

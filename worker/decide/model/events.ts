@@ -128,15 +128,15 @@ export type CoordinatorEvent =
   | { readonly type: 'node-maintenance'; readonly node: string; readonly forMs: number; readonly reason: string }
   /** Ends the node's drain, maintenance and maintenance slot. */
   | { readonly type: 'node-ready'; readonly node: string }
-  /** `foreseen`: the result of `slotBlockers` for this state. */
+  /** `forecastBlockers`: the result of `slotBlockers` for this state. */
   | (Omit<AcquireSlot, 'reason'> &
       Pick<Slot, 'order' | 'hostsCoordinator'> & {
         readonly type: 'slot-acquire';
         readonly node: string;
-        readonly foreseen: readonly SlotBlocker[];
+        readonly forecastBlockers: readonly SlotBlocker[];
       })
   | (ReleaseSlot & { readonly type: 'slot-release'; readonly node: string })
-  | { readonly type: 'slot-end-task'; readonly task: string }
+  | { readonly type: 'slot-clear-result'; readonly node: string }
   | { readonly type: 'node-remove'; readonly node: string; readonly force: boolean }
   | { readonly type: 'confirm-dead'; readonly node: string }
   | { readonly type: 'confirm-history' }

@@ -19,7 +19,7 @@ import { formerMember, onConfirmDead, onEnrol, onReady, onRekey, onRemove, onSta
 import { onRecall } from './recall.ts';
 import { onRestart } from './restart.ts';
 import { onSchedule } from './schedule.ts';
-import { onAcquireSlot, onEndTask, onReleaseSlot } from './slot.ts';
+import { onAcquireSlot, onClearSlotResult, onReleaseSlot } from './slot.ts';
 import { onConfirm, onDocument } from './trial.ts';
 
 type Action = Exclude<CoordinatorEvent, { type: 'report' | 'tick' | 'late' }>;
@@ -63,8 +63,8 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
       return withJoinedNode(state, action.node, (node) => onAcquireSlot(state, node, action, now));
     case 'slot-release':
       return withJoinedNode(state, action.node, (node) => onReleaseSlot(state, node, action, now));
-    case 'slot-end-task':
-      return onEndTask(state, action.task);
+    case 'slot-clear-result':
+      return withJoinedNode(state, action.node, (node) => onClearSlotResult(state, node));
     case 'node-remove':
       return withJoinedNode(state, action.node, (node) => onRemove(state, node, action.force, now));
     case 'confirm-dead':

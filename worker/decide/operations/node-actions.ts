@@ -37,7 +37,7 @@ import {
   withVolatile,
 } from '../model/records.ts';
 import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../model/state.ts';
-import { freeSlot } from './slot.ts';
+import { drainedByOperator, freeSlot } from './slot.ts';
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
   const known = state.durable.nodes[name];
@@ -119,7 +119,7 @@ export function onStandby(
   order?: Order,
 ): Outcome {
   const { name } = record;
-  const slot = record.slot && { slot: { ...record.slot, keepsDrain: true } };
+  const slot = record.slot && { slot: drainedByOperator(record.slot) };
   const standby = withNode(state, { ...record, ...slot, mode: 'standby', ...(order && { drainOrder: order }) });
   const progress = 'its groups are moving away';
   return {

@@ -7,6 +7,7 @@ import { restart } from '../decide.ts';
 import { slotBlockers } from '../forecast/slot.ts';
 import { iso } from '../model/records.ts';
 import { type ClusterWithAgents, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import { ClusterWithDatabase } from '../testing/database.ts';
 
 const PHASE_MS = SLOT_STEADY_MS + 2 * SOON_MS;
 
@@ -21,7 +22,7 @@ function shop(groups: Parameters<typeof settledEverywhere>[0] = { web: {} }): Cl
 function acquire(
   cluster: ClusterWithAgents,
   node: string,
-  { task = 'patch', id = node, hostsCoordinator = false } = {},
+  { task = 'patch', id = node, hostsCoordinator = false, reboot = true } = {},
 ) {
   const request = { node, task, hostsCoordinator };
   const forecast = slotBlockers(cluster.state, request, cluster.now);
@@ -33,9 +34,9 @@ function acquire(
     ...request,
     id,
     order,
-    reboot: true,
+    reboot,
     forMs: 60_000,
-    foreseen: step.value,
+    forecastBlockers: step.value,
   } as const;
   const { refused } = cluster.handle(action);
   return refused === undefined ? [] : [refused.code, ...step.value.map(({ code }) => code)].slice(-1);
@@ -173,4 +174,73 @@ test('other work may take over a slot only after a failure, and then the earlier
   equal(release(cluster, 'bob').refused?.code, 'not-possible');
   cluster.handle({ type: 'node-ready', node: 'bob' });
   deepEqual([slotOf(cluster), modeOf(cluster, 'bob')], [undefined, 'ready']);
+});
+
+test('a manual group that does not start elsewhere moves back', () => {
+  const cluster = shop({ web: { on: ['alice', 'bob'], failover: 'manual' } });
+  cluster.failingStarts.add('web/bob');
+  deepEqual(acquire(cluster, 'alice'), []);
+  cluster.runFor(PHASE_MS);
+  equal(cluster.place('web'), 'alice');
+});
+
+test('a cancelled retry does not return a half-updated node to service', () => {
+  const cluster = shop();
+  hold(cluster, 'bob');
+  release(cluster, 'bob', 'failed');
+  deepEqual(acquire(cluster, 'bob', { id: 'second' }), []);
+  cluster.kill('carol');
+  cluster.runFor(TAKEOVERS_MS);
+  cluster.handle({ type: 'slot-release', node: 'bob', id: 'second', result: 'cancelled' });
+  deepEqual([slotOf(cluster)?.phase, modeOf(cluster, 'bob')], ['failed', 'standby']);
+});
+
+test('a transient blocker before the work does not excuse a fault after it', () => {
+  const cluster = shop();
+  const refusals = [{ group: 'web', resource: 'ip', reason: 'no link' }];
+  cluster.agent('bob').reportFields.hindered = refusals;
+  cluster.round();
+  hold(cluster, 'bob');
+  release(cluster, 'bob');
+  reboot(cluster, 'bob');
+  equal(slotOf(cluster)?.phase, 'returning');
+});
+
+test('draining a holder whose instance is unhealthy does not free the slot', () => {
+  const cluster = shop({ proxy: { everywhere: true } });
+  hold(cluster, 'bob');
+  release(cluster, 'bob');
+  cluster.agent('bob').groupReports.set('proxy', { state: 'starting' });
+  reboot(cluster, 'bob');
+  cluster.standby('bob');
+  cluster.runFor(PHASE_MS);
+  equal(slotOf(cluster)?.phase, 'failed');
+});
+
+function synchronous(): ClusterWithDatabase {
+  const cluster = new ClusterWithDatabase({ persistence: 'crash' });
+  cluster.synchronous = ['bob', 'carol'];
+  cluster.runSeconds(15);
+  deepEqual(acquire(cluster, 'bob', { reboot: false }), []);
+  cluster.synchronous = ['carol'];
+  return cluster;
+}
+
+test('the drain of a standby is undone if the other one stops replicating', () => {
+  const cluster = synchronous();
+  cluster.server('carol').link = 'down';
+  cluster.runSeconds(40);
+  equal(modeOf(cluster, 'bob'), 'ready');
+});
+
+test('a scheduled drain does not take the last synchronous standby', () => {
+  const cluster = synchronous();
+  cluster.handle({
+    type: 'schedule',
+    action: { type: 'node-standby', node: 'carol' },
+    at: cluster.now + 10_000,
+    operation: 'op',
+  });
+  cluster.runSeconds(40);
+  deepEqual([cluster.state.durable.operations.op?.state, modeOf(cluster, 'carol')], ['running', 'ready']);
 });

@@ -14,11 +14,11 @@ import {
 import type { Slot } from '../../../schemas/api/slot.ts';
 import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { SLOT_DEFAULT_MS, SLOT_PROBE_MS, SLOT_STEADY_MS, SLOT_UNSERVED_MS } from '../../../schemas/limits.ts';
+import { lacksStandbys } from '../instances/redundancy.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { lostSince, nodeTimeoutMs } from '../leases/liveness.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
-import { leaseName } from '../model/group-names.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { iso, membersOf, withNode } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from '../model/state.ts';
@@ -30,9 +30,9 @@ import {
   groupsFor,
   type Holder,
   phaseBlockers,
+  refusedGroups,
   returnBlockers,
   slotHolder,
-  unreadyFor,
 } from '../status/slot.ts';
 import { onMove } from './move.ts';
 
@@ -47,14 +47,25 @@ export function onAcquireSlot(
   if (earlier?.id === id || record.lastSlot?.id === id) return { state, effects: [] };
   const boot = reboot ? state.volatile.nodes[node]?.machine : undefined;
   const present = acquisitionBlockers(state, action, now);
-  const blockers = present.length > 0 ? present : action.foreseen; // mutant: slot/forecast
+  const blockers = present.length > 0 ? present : action.forecastBlockers; // mutant: slot/forecast
   if (blockers.length > 0) return refuse(state, 'slot-unavailable', blockersText(shownBlockers(blockers)));
   if (reboot && boot === undefined) return refuse(state, 'not-possible', blockerText({ code: 'no-boot-id', node }));
-  const unready = groupsFor(state, node).filter((group) => unreadyFor(state, group, node, now) !== undefined);
   // a repeat keeps what was true before the first drain
-  const { keepsDrain = record.mode === 'standby', excused = unready.map(leaseName), isOverdue = false } = earlier ?? {};
-  const times = { since: now, dueAt: now + forMs, isOverdue };
-  const slot: Slot = { id, task, phase: 'draining', order, boot, keepsDrain, hostsCoordinator, excused, ...times };
+  const { keepsDrain = record.mode === 'standby', ignoredGroups = refusedGroups(state, record, now) } = earlier ?? {};
+  const isRetry =
+    earlier?.phase === 'draining' ? earlier.isRetry : earlier !== undefined && earlier.phase !== 'recovering';
+  const kept = { keepsDrain, ignoredGroups, isRetry, isOverdue: earlier?.isOverdue ?? false };
+  const slot: Slot = {
+    id,
+    task,
+    phase: 'draining',
+    order,
+    boot,
+    hostsCoordinator,
+    since: now,
+    dueAt: now + forMs,
+    ...kept,
+  };
   return {
     state: withNode(state, { ...record, mode: 'standby', slot, ...(!keepsDrain && { drainOrder: order }) }),
     effects: [
@@ -74,17 +85,23 @@ export function onReleaseSlot(
   if (lastSlot?.id === id) return { state, effects: [] };
   if (holder?.name !== name || holder.slot.id !== id)
     return refuse(state, 'not-possible', `${name} no longer has the maintenance slot for this request`);
-  const { phase } = holder.slot;
+  const { phase, isRetry } = holder.slot;
   if (phase === 'recovering') return { state, effects: [] };
-  if (result === 'cancelled' || phase === 'draining')
-    return cancel(state, holder, 'released before the work began', now);
-  return update(state, holder, { phase: result === 'done' ? 'returning' : 'failed' });
+  const isCancelled = result === 'cancelled' || phase === 'draining';
+  if (isCancelled && !isRetry) return cancel(state, holder, 'released before the work began', now);
+  return update(state, holder, { phase: isCancelled || result === 'failed' ? 'failed' : 'returning' });
 }
 
-/** Ends a task, so that the next roll with its name begins with the first node. */
-export function onEndTask(before: ClusterState, task: string): Outcome {
-  const nodes = Object.values(before.durable.nodes).filter(({ lastSlot }) => lastSlot?.task === task);
-  return { state: nodes.reduce((state, { lastSlot: _, ...node }) => withNode(state, node), before), effects: [] };
+/** A roll clears its results when it is complete, so that the next one skips no node. */
+export function onClearSlotResult(state: ClusterState, { lastSlot: _, ...node }: NodeRecord): Outcome {
+  return { state: withNode(state, node), effects: [] };
+}
+
+/** An operator drains the holder. If its instances have yet to prove healthy, stopping them must not free the slot. */
+export function drainedByOperator(slot: Slot): Slot {
+  const isUnproven =
+    slot.phase === 'recovering' && slot.cancelled === undefined && !slot.keepsDrain && slot.steadySince === undefined;
+  return { ...slot, keepsDrain: true, ...(isUnproven && { phase: 'failed' }) };
 }
 
 /** Frees the slot if this node has it. @param reason why, if the node has not completed all phases. */
@@ -129,8 +146,8 @@ function advance(state: ClusterState, holder: Holder, now: number): Outcome | un
   if (mode === 'ready' && phase !== 'recovering')
     return cancel(state, holder, handoverFailure(state, { node: name }) ?? 'its drain was cancelled', now);
   if (phase === 'held' || phase === 'failed') return undefined;
-  const trouble = phase === 'draining' ? drainFailure(state, holder, now) : undefined;
-  if (trouble !== undefined) return cancel(state, holder, blockerText(trouble), now); // mutant: slot/undo
+  const failure = phase === 'draining' && !slot.isRetry ? drainFailure(state, holder, now) : undefined;
+  if (failure !== undefined) return cancel(state, holder, blockerText(failure), now); // mutant: slot/undo
   const isBlocked = phaseBlockers(state, holder, now).length > 0;
   if (phase === 'returning') {
     // a node that could run only some of its groups is better than none
@@ -149,7 +166,7 @@ function advance(state: ClusterState, holder: Holder, now: number): Outcome | un
 
 const isDown = ({ shown }: GroupRecord) => shown === 'failed' || shown === 'waiting';
 
-/** A failure that the forecast could not know: a node was lost, or a group does not start elsewhere. */
+/** A failure that the forecast could not know: a node or standby was lost, or a group does not start elsewhere. */
 function drainFailure(state: ClusterState, { name, slot }: Holder, now: number): SlotBlocker | undefined {
   if (staleDataBlocker(state, now) !== undefined) return undefined;
   const lost = membersOf(state).find((node) => {
@@ -160,22 +177,31 @@ function drainFailure(state: ClusterState, { name, slot }: Holder, now: number):
   const groups = groupsFor(state, name);
   // a group may wait for another to start or stop
   const isStalled = Object.values(state.durable.groups).every(
-    ({ shown, since }) => !['starting', 'stopping', 'moving'].includes(shown) && now - since >= SLOT_UNSERVED_MS,
+    ({ shown, since }) =>
+      !['starting', 'stopping', 'moving'].includes(shown) && now - Math.max(since, slot.since) >= SLOT_UNSERVED_MS,
   );
+  const blocked = groups.find((group) => isStalled && lacksStandbys(state, group.name, [name], now));
+  if (blocked !== undefined) return { code: 'needs-replica', group: blocked.name, node: name };
   const hasFailed = ({ shown, failures }: GroupRecord) =>
     shown === 'failed' || Object.values(failures).some(({ at }) => at >= slot.since);
   const down = groups.find((group) => isDown(group) && (isStalled || hasFailed(group)));
   return down && { code: 'unserved', group: down.name, reason: groupState(state, down, now).reason };
 }
 
-/** After a cancelled drain: a group that could not follow its leader runs again only if the leader moves back. */
+/** After a cancelled drain, placement would return neither the leader of a group that is down, nor a manual group. */
 function moveBack(state: ClusterState, { name: to, slot }: Holder, now: number): Outcome | undefined {
   if (slot.cancelled === undefined) return undefined;
   const leaders = new Set(groupsFor(state, to).flatMap((one) => (isDown(one) ? leadersOf(state, one.name) : [])));
   // the iteration also visits the names that it adds
   for (const name of leaders) for (const next of leadersOf(state, name)) leaders.add(next);
+  const mustMove = (one: GroupRecord) =>
+    isDown(one)
+      ? one.lease?.failed === true &&
+        one.lease.owner !== to &&
+        state.durable.config?.groups[one.name]?.failover === 'manual'
+      : leaders.has(one.name) && (currentOwner(state, one, now) ?? to) !== to;
   return groupsFor(state, to)
-    .filter((one) => leaders.has(one.name) && (currentOwner(state, one, now) ?? to) !== to)
+    .filter(mustMove)
     .filter(({ lease }) => lease !== null && lease.grantedAt >= slot.since)
     .map((one) => onMove(state, one, { to, operation: `op_${slot.id}_${one.name}_${one.lease?.epoch}` }, now))
     .find(({ refused }) => refused === undefined);

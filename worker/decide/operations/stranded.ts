@@ -4,6 +4,7 @@ import { isViolation, reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { runsEverywhere, servingNodes } from '../instances/instances.ts';
+import { lacksStandbys } from '../instances/redundancy.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent, lostSince } from '../leases/liveness.ts';
 import { nodesOf } from '../model/records.ts';
@@ -68,6 +69,7 @@ export function strandedByDrain(state: ClusterState, node: string, now: number):
   for (const group of Object.values(state.durable.groups)) {
     const nodes = nodesOf(state, group.name);
     if (group.desired === 'stopped' || nodes.length < 2 || !nodes.includes(node)) continue;
+    if (lacksStandbys(state, group.name, [node], now)) return `${group.name} would have too few synchronous standbys`;
     const why = runsEverywhere(state, group.name)
       ? lastInstance(state, group, node, now)
       : noOtherNode(state, group, node, now);

@@ -46,16 +46,24 @@ function presenceBlockers(state: ClusterState, node: string, now: number): SlotB
   return isPresent(state, node, now) ? [] : [{ code: 'not-reporting', node }];
 }
 
+export interface SlotRequest extends Pick<Slot, 'task' | 'hostsCoordinator'> {
+  readonly node: string;
+  /** The command that has acquired the present slot still polls it. */
+  readonly isAttended?: boolean;
+}
+
+/** True if a request for the same node may take the slot over. */
+function mayReplace({ task, phase, isOverdue, cancelled }: Slot, request: SlotRequest): boolean {
+  if (request.isAttended === true && phase !== 'failed' && cancelled === undefined) return false;
+  // an operator may repair failed work, but cron must not reboot a half-updated node
+  return task === request.task || (isOverdue && phase !== 'held' && request.task !== REBOOT_TASK);
+}
+
 /** Why the node cannot acquire the slot for this task, apart from the forecast of its drain (forecast/slot.ts). */
-export function acquisitionBlockers(
-  state: ClusterState,
-  { node, task, hostsCoordinator }: Pick<Slot, 'task' | 'hostsCoordinator'> & { readonly node: string },
-  now: number,
-): SlotBlocker[] {
+export function acquisitionBlockers(state: ClusterState, request: SlotRequest, now: number): SlotBlocker[] {
+  const { node, hostsCoordinator } = request;
   const holder = slotHolder(state);
-  // an operator may correct failed work, but cron must not reboot a half-updated node
-  const isRepair = holder?.slot.phase === 'failed' && task !== REBOOT_TASK;
-  const isRepeat = holder?.name === node && (holder.slot.task === task || isRepair);
+  const isRepeat = holder?.name === node && mayReplace(holder.slot, request);
   // mutant: slot/one-holder
   if (holder !== undefined && !isRepeat) return [{ code: 'taken', node: holder.name, phase: holder.slot.phase }];
   return departureBlockers(state, node, hostsCoordinator, now);
@@ -110,25 +118,31 @@ function needsReplica(state: ClusterState, group: GroupRecord, node: string, now
 const replicasOn = ({ durable }: ClusterState, { name }: GroupRecord, node: string) =>
   durable.nodes[node]?.copies?.filter(({ group }) => group === name) ?? [];
 
-/** Why the node could not run all its groups. Its drain does not count. @param excused lease names to skip. */
+/** Why the node could not run all its groups. Its drain does not count. @param ignoredGroups lease names to skip. */
 export function readinessBlockers(
   state: ClusterState,
   node: string,
   now: number,
-  excused: readonly string[] = [],
+  ignoredGroups: readonly string[] = [],
 ): SlotBlocker[] {
   const absent = presenceBlockers(state, node, now);
   if (absent.length > 0) return absent;
-  const groups = groupsFor(state, node).filter((group) => !excused.includes(leaseName(group)));
+  const groups = groupsFor(state, node).filter((group) => !ignoredGroups.includes(leaseName(group)));
   return groups.flatMap((group) => unreadyFor(state, group, node, now) ?? []);
 }
 
-export function unreadyFor(
-  state: ClusterState,
-  record: GroupRecord,
-  node: string,
-  now: number,
-): SlotBlocker | undefined {
+/** The lease names of groups that the node cannot run for a lasting reason. A replica that lags is no such reason. */
+export function refusedGroups(state: ClusterState, { name: node, refusals, unmet }: NodeRecord, now: number): string[] {
+  const isLasting = (reason: Reason) =>
+    reason.rule === 'no-watchdog' || hasCode(reason, 'agent-too-old') || hasCode(reason, 'reset-unsupported');
+  const isRefused = (group: GroupRecord) =>
+    refusals.some((one) => one.group === group.name && one.ofNode !== true) ||
+    (unmet?.includes(group.name) === true && unreadyFor(state, group, node, now) !== undefined) ||
+    nodeViolations(state, group, node, now).some(isLasting);
+  return groupsFor(state, node).filter(isRefused).map(leaseName);
+}
+
+function unreadyFor(state: ClusterState, record: GroupRecord, node: string, now: number): SlotBlocker | undefined {
   const about = { group: record.name, node };
   const isDrained = state.durable.nodes[node]?.mode === 'standby';
   if (runsEverywhere(state, record.name)) {
@@ -184,7 +198,7 @@ export function phaseBlockers(state: ClusterState, holder: Holder, now: number):
     case 'returning':
     case 'recovering': {
       const away = returnBlockers(state, holder, now);
-      return away.length > 0 ? away : readinessBlockers(state, node, now, slot.excused);
+      return away.length > 0 ? away : readinessBlockers(state, node, now, slot.ignoredGroups);
     }
     default:
       return slot.phase satisfies never;
