@@ -1,6 +1,8 @@
 /** `events`: prints events, oldest first; with --follow also new ones. */
+
 import { parseDuration, suggestDuration } from '../../schemas/duration.ts';
 import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
+import { namesOffered } from '../../schemas/spelling.ts';
 import { plainValue } from '../../schemas/text.ts';
 import type { Client, ValueOf } from '../client/client.ts';
 import { orLocally } from '../client/local.ts';
@@ -13,6 +15,8 @@ import { oneLine } from '../text/format.ts';
 type ShownEvent = ValueOf<'listEvents'>['events'][number];
 
 type EventPage = Awaited<ReturnType<typeof fetchEvents>>;
+
+type Options = { readonly follow: boolean; readonly since?: string; readonly group?: string };
 
 /** How many events are shown by default. */
 const NEWEST = 50;
@@ -30,17 +34,21 @@ export async function fetchEvents(
   return { events: value.events.map((event, index) => ({ event, sent: bodies[index] })), next: value.next };
 }
 
-async function events(setting: Setting, options: { follow: boolean; since?: string }): Promise<void> {
+async function events(setting: Setting, options: Options): Promise<void> {
   const { io, json } = setting;
   const since = options.since === undefined ? undefined : sinceMs(options.since, io.now());
   const show = (page: EventPage) => {
     for (const { event, sent } of page.events) {
       if (since !== undefined && Date.parse(event.at) < since) continue;
+      if (options.group !== undefined && event.group !== options.group) continue;
       if (json) printJson(io, { schema: 'holdfast/event/v1', ...sent });
       else io.data(eventLine(event, io));
     }
   };
-  const stored = await orLocally(setting, async (client) => ({ client, next: await showStored(client, since, show) }));
+  const stored = await orLocally(setting, async (client) => ({
+    client,
+    next: await showStored(client, options, show),
+  }));
   if (!options.follow) return;
   const { client } = stored;
   let { next } = stored;
@@ -61,20 +69,37 @@ export function connectionLost(io: Io, reason: string): string {
   return `${new Date(io.now()).toISOString()} connection lost: ${reason}; trying again`;
 }
 
-/** Prints stored events: the newest, or all since a time. @returns the sequence number to continue from. */
-async function showStored(client: Client, since: number | undefined, show: (page: EventPage) => void): Promise<number> {
-  if (since === undefined) {
-    const page = await fetchEvents(client, { limit: NEWEST });
-    show(page);
-    return page.next;
-  }
+/** Pages through the whole log, which has at most MAX_STORED_EVENTS. @returns the sequence number to continue from. */
+async function readLog(client: Client, onPage: (page: EventPage) => void): Promise<number> {
   let next = 0;
   for (;;) {
     const page = await fetchEvents(client, { after: next, limit: MAX_EVENTS_PER_PAGE });
-    show(page);
+    onPage(page);
     next = page.next;
     if (page.events.length < MAX_EVENTS_PER_PAGE) return next;
   }
+}
+
+/**
+ * The stored events of a group, which may have been removed. Filtering here works with coordinators of every version.
+ * @throws {CliError} if the name is neither in the log nor in the cluster.
+ */
+async function eventsOfGroup(client: Client, group: string): Promise<EventPage> {
+  const found: EventPage['events'] = [];
+  const next = await readLog(client, (page) => found.push(...page.events.filter(({ event }) => event.group === group)));
+  const known = found.length > 0 ? [group] : Object.keys((await client.call('getStatus')).value.groups);
+  if (known.includes(group)) return { events: found, next };
+  throw new CliError(EXIT.refused, `--group: no group “${oneLine(group)}” is on record${namesOffered(group, known)}`, {
+    next: '`holdfast status` lists the groups',
+  });
+}
+
+/** Prints stored events: the newest, or all since a time. @returns the sequence number to continue from. */
+async function showStored(client: Client, { since, group }: Options, show: (page: EventPage) => void): Promise<number> {
+  if (group === undefined && since !== undefined) return await readLog(client, show);
+  const page = await (group === undefined ? fetchEvents(client, { limit: NEWEST }) : eventsOfGroup(client, group));
+  show(since === undefined ? { ...page, events: page.events.slice(-NEWEST) } : page);
+  return page.next;
 }
 
 /**
@@ -113,6 +138,7 @@ export const registerEvents: Register = (program, action) => {
     .command('events')
     .option('-f, --follow', 'keep printing new events until interrupted', false)
     .option('--since <when>', `a duration (2h) or a time; default: the newest ${NEWEST}`)
+    .option('--group <group>', 'only the events of this group')
     .option(...NODE_HERE)
     .description('Show events, oldest first; with --json one object per line')
     .epilogue('Example: holdfast events --since 2h --follow')
