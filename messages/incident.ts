@@ -1,6 +1,8 @@
 /** Texts for incidents and changes of owner. */
+
 import type { Decision } from '../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../schemas/api/incident.ts';
+import { agentEventKinds, type ClusterEvent } from '../schemas/events.ts';
 
 /** The previous and the new owner: `alice -> bob`. */
 export function ownersText({ from, to }: Incident): string {
@@ -18,6 +20,15 @@ export function begunAt({ incident, lastRenewalAt, outages = [] }: IncidentStory
   return served.toSorted()[0] ?? lastRenewalAt ?? incident.openedAt;
 }
 
+/**
+ * Sorts events by time. The log is in order of arrival, and a node reports its events after they happened. Within one
+ * millisecond they come first, because the coordinator's events are its reaction to that report.
+ */
+export function chronological(events: readonly ClusterEvent[]): ClusterEvent[] {
+  const rank = ({ kind }: ClusterEvent) => (agentEventKinds.some((one) => one === kind) ? 0 : 1);
+  return events.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at) || rank(a) - rank(b) || a.seq - b.seq);
+}
+
 /** The signed offset from the start of the incident, in seconds. */
 export function sinceText(at: string, begun: string): string {
   const seconds = (Date.parse(at) - Date.parse(begun)) / 1_000;
@@ -33,7 +44,7 @@ export function causeText(grant: Decision): string {
     case 'first-start':
       return 'first start';
     case 'released':
-      return `released by ${from}`;
+      return `node ${from} released it`;
     case 'lease-expired':
       return `the lease of ${from} expired: it stopped renewing`;
     case 'declared-dead':

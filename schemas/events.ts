@@ -61,7 +61,7 @@ const clusterEventKinds = [
 ] as const;
 
 /** Events that agents report. The coordinator accepts no others, so that a node cannot forge coordinator events. */
-const agentEventKinds = [
+export const agentEventKinds = [
   'agent.started',
   'agent.lease-lost',
   'agent.lives-on-promises',

@@ -105,6 +105,36 @@ AFTER    WEBHOOK              EVENT          ANSWER
     );
   });
 
+  it('show sorts the steps of several groups by time, and names the group of each', () => {
+    const web = { ...story.incident, lastServedAt: at(0) };
+    const db = { ...web, group: 'db', from: 'carol', lastServedAt: at(3) };
+    const late = { severity: 'info', node: 'carol', group: 'db', detail: 'x' } as const;
+    const text = incidentText({
+      ...story,
+      incident: db,
+      outages: [web, db],
+      refusals: story.grants,
+      timeline: [
+        { seq: 39, at: at(-1), kind: 'config.applied', severity: 'info', detail: 'x' },
+        ...story.timeline,
+        { ...late, seq: 44, at: at(3), kind: 'group.failed-on-node' },
+        { ...late, seq: 45, at: at(3), kind: 'resource.failed' },
+      ],
+    });
+    equal(
+      text.split('\n\n')[2],
+      `AFTER    GROUP  NODE   WHAT                  DETAIL
+-1.00 s  -             config.applied        x
++0.00 s  web    alice  last renewal          the last proof that the owner had it
++2.10 s  -      alice  node.lost             no report for 2100 ms
++3.00 s  db     carol  last served           as far as is known
++3.00 s  db     carol  resource.failed       x
++3.00 s  db     carol  group.failed-on-node  x
++8.90 s  web    bob    group.running         every resource is up`,
+    );
+    match(text, /^web: Granted to bob.*\+4\.18 s {2}web: bob: .*group\.running web /ms);
+  });
+
   it('show reports that no notification was sent', () => {
     match(incidentText({ ...story, alerts: [] }), /No notification attempt is on record/);
   });

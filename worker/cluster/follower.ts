@@ -58,11 +58,10 @@ export class Follower {
 
   /** Delivery attempts for the events of an incident. */
   async alertsOf(cluster: string, timeline: IncidentStory['timeline']): Promise<IncidentStory['alerts']> {
-    const [first, last] = [timeline[0], timeline.at(-1)];
-    if (first === undefined || last === undefined) return [];
-    this.#meter?.request();
-    const deliveries = await this.#env.WEBHOOKS.getByName(cluster).told(first.seq, last.seq);
     const own = new Set(timeline.map(({ seq }) => seq));
+    if (own.size === 0) return [];
+    this.#meter?.request();
+    const deliveries = await this.#env.WEBHOOKS.getByName(cluster).told(Math.min(...own), Math.max(...own));
     // the receiver's answer is shown to administrators alone
     return deliveries.filter(({ seq }) => own.has(seq)).map(({ said: _, ...alert }) => alert);
   }

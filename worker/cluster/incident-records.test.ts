@@ -223,3 +223,17 @@ test('an incident is stored as it happens, and kept while it is open', async () 
   equal(rows?.n, 1, 'only what opened it is kept of the old events');
   deepEqual(await list(), [incident]);
 });
+
+test('an event that a node reported late has its place in the timeline by its time', async () => {
+  const kinds = ['group.failed-on-node', 'group.granted', 'resource.failed', 'group.running'] as const;
+  await clusterWith(
+    'late',
+    kinds.map((kind, index) => ({ seq: index + 1, kind, group: 'web' })),
+  );
+  await coordinator.sql('late', 'UPDATE event SET at = 1500 WHERE seq = 3');
+  const { body } = await coordinator.admin('GET', '/v1/clusters/late/incidents/last');
+  deepEqual(
+    body.timeline.map(({ seq }: Logged) => seq),
+    [1, 3, 2, 4],
+  );
+});

@@ -1,5 +1,6 @@
 /** Reads incidents from the database. */
 
+import { chronological } from '../../messages/incident.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import { type Incident, incidentIdPattern, MAX_INCIDENTS_LISTED } from '../../schemas/api/incident.ts';
 import { INCIDENT_TOGETHER_MS, MAX_GROUPS } from '../../schemas/limits.ts';
@@ -168,7 +169,7 @@ export class Incidents {
       lastRenewalAt: grants[0]?.lastRenewalAt ?? null,
       grants: grants.slice(0, MAX_DECISIONS),
       refusals: decisions.filter(({ kind }) => kind === 'refusal').slice(0, MAX_DECISIONS),
-      timeline: events.filter((event) => own.has(event)),
+      timeline: chronological([...own]),
     };
   }
 
