@@ -91,9 +91,10 @@ export function isFailoverSuspended(group: GroupStatus, nodes: Status['nodes']):
   return group.paused !== undefined || owner?.maintenance !== undefined;
 }
 
-/** True if no other node can take over, unless the group has only one node or its own rules are the cause. */
+/** True if no other node can take over, unless the document allows no other node or the group's rules are the cause. */
 export function lacksSuccessor(group: GroupStatus): boolean {
-  if (group.candidates.length < 2 || successor(group) !== undefined || areCandidatesUnknown(group)) return false;
+  const allowed = group.candidates.filter(({ node, excludedBy }) => excludedBy === undefined || node === group.owner);
+  if (allowed.length < 2 || successor(group) !== undefined || areCandidatesUnknown(group)) return false;
   return ruledOut(group) === undefined;
 }
 
@@ -107,7 +108,7 @@ export function isExposed(group: GroupStatus): boolean {
   return !outage.survives && outage.requires === undefined && outage.settling !== true;
 }
 
-/** The group's own rule against failover, if any: `with GROUP`, `not without GROUP`, `the next leader`, `by hand`. */
+/** The rule that leaves the group without a named successor, if any: `with GROUP`, `the next leader`, `by hand`, … */
 export function ruledOut(group: GroupStatus): string | undefined {
   // Without another voter, a manual move is impossible too.
   if (hasNoTakeover(group)) return undefined;
@@ -118,16 +119,21 @@ export function ruledOut(group: GroupStatus): string | undefined {
     reasons.flatMap((reason) => (reason.rule === 'not-with' ? [reason.group] : [])),
   );
   if (leaders.length > 0) return `with ${[...new Set(leaders)].join(', ')}`;
-  return waiting.some(({ reasons }) => reasons.some(isLeaderOnly)) ? 'the next leader' : 'by hand';
+  const reasons = waiting.flatMap((candidate) => candidate.reasons);
+  if (reasons.some(isLeaderOnly)) return 'the next leader';
+  return reasons.some(({ rule }) => rule === 'manual-failover') ? 'by hand' : 'the newest standby';
 }
 
 /** True for an unmet leader-only condition. */
 const isLeaderOnly = (reason: Reason) => hasCode(reason, 'not-leader');
 
-/** True if the node is ineligible only because of `with`, `failover: manual` or a leader-only condition. */
+/** True for a standby that can take over from a lost primary, but not in a planned move. */
+const awaitsElection = (reason: Reason): boolean => reason.rule === 'refuses' && reason.awaitsElection === true;
+
+/** True if the node is ineligible only because of `with`, `failover: manual`, a leader-only condition or an election. */
 function isExcludedByRule({ reasons }: GroupStatus['candidates'][number]): boolean {
   const byRule = (reason: Reason) =>
-    reason.rule === 'not-with' || reason.rule === 'manual-failover' || isLeaderOnly(reason);
+    reason.rule === 'not-with' || reason.rule === 'manual-failover' || isLeaderOnly(reason) || awaitsElection(reason);
   const inFavour = (reason: Reason) => 'weight' in reason;
   return reasons.some(byRule) && reasons.every((reason) => byRule(reason) || inFavour(reason));
 }

@@ -2,8 +2,8 @@
  * The first line of `status` and its notes: is everything served, and would it survive the next failure? Pure.
  *
  * A cluster is DEGRADED if no other node would take a group over, or if a coordinator outage would stop one, unless
- * the document asks for that: `on` with one node, `failover: manual`, `requires: uplink`. Values that are about to
- * change (`settling`) cause no finding.
+ * the document asks for that: `on` with one node, `failover: manual`, `requires: uplink`, or `with` and `apart`
+ * that leave no other node. Values that are about to change (`settling`) cause no finding.
  */
 import type { Status } from '../schemas/api/api.ts';
 import { count } from '../schemas/phrases.ts';

@@ -1,4 +1,5 @@
 /** `move` and `group`: moves, stops, starts, restarts, pauses and cleans up groups. */
+
 import { formatDuration } from '../../schemas/duration.ts';
 import { namesText } from '../../schemas/phrases.ts';
 import { NEWER_WRITES_RISK } from '../../schemas/wire/replicas.ts';
@@ -6,6 +7,7 @@ import { followStarted } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
 import { DEFAULT_WAIT, durationOption } from '../options.ts';
+import { REASON_OPTION, reasonOption } from '../reason.ts';
 import { printDone, type Register, type Setting } from '../setting.ts';
 import { awaitPauseAck, awaitResumeAck, DEFAULT_FOR, groupsChangedBy, type PauseOptions, pauseBody } from './pause.ts';
 
@@ -13,6 +15,7 @@ interface MoveOptions {
   readonly to?: string;
   readonly acceptRisk?: string;
   readonly at?: string;
+  readonly reason?: string;
   readonly wait: string;
 }
 
@@ -28,11 +31,12 @@ async function move(setting: Setting, group: string, options: MoveOptions): Prom
     );
   const waitMs = durationOption(wait, '--wait');
   const at = atOption(options.at, setting.io);
-  const started = await setting.call('moveGroup', { params: { group }, body: { to, acceptRisk, at } });
+  const reason = reasonOption(options.reason);
+  const started = await setting.call('moveGroup', { params: { group }, body: { to, acceptRisk, at, reason } });
   await followStarted(setting, started, waitMs);
 }
 
-type GroupAction = 'stop' | 'start' | 'cleanup';
+type GroupAction = 'start' | 'cleanup';
 
 interface RestartOptions {
   readonly resource?: string;
@@ -44,16 +48,21 @@ async function restart(setting: Setting, group: string, { resource, wait }: Rest
   await followStarted(setting, await setting.call('restartGroup', { params: { group }, body: { resource } }), waitMs);
 }
 
+async function stop(setting: Setting, group: string, options: Pick<MoveOptions, 'wait' | 'reason'>): Promise<void> {
+  const waitMs = durationOption(options.wait, '--wait');
+  const body = { reason: reasonOption(options.reason) };
+  await followStarted(setting, await setting.call('stopGroup', { params: { group }, body }), waitMs);
+}
+
 const change = (what: GroupAction) => async (setting: Setting, group: string, options: { readonly wait: string }) => {
   const waitMs = durationOption(options.wait, '--wait');
-  if (what !== 'cleanup')
-    return await followStarted(setting, await setting.call(`${what}Group`, { params: { group } }), waitMs);
+  if (what === 'start')
+    return await followStarted(setting, await setting.call('startGroup', { params: { group } }), waitMs);
   await setting.call('cleanUpGroup', { params: { group } });
   printDone(setting, `the failures of ${group} are cleared`);
 };
 
 const DESCRIPTIONS: Readonly<Record<GroupAction, string>> = {
-  stop: 'Stop a group and the groups that run `with` it, until `group start`',
   start: 'Start a stopped or failed group, and clear the failures that block it',
   cleanup: 'Clear a group’s failures, including those that wait for an operator',
 };
@@ -98,6 +107,7 @@ export const registerGroup: Register = (program, action) => {
       `${NEWER_WRITES_RISK}: if the group has no owner, accept a replica that may lack the latest writes`,
     )
     .option(...AT_OPTION)
+    .option(...REASON_OPTION)
     .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
     .description('Move a group to another node, in order: stop, release, start')
     .epilogue(
@@ -105,7 +115,15 @@ export const registerGroup: Register = (program, action) => {
     )
     .action(action(move));
   const group = program.command('group').description('Stop, start, restart or pause a group, or clear its failures');
-  for (const what of ['stop', 'start', 'cleanup'] as const) {
+  group
+    .command('stop')
+    .argument('<group>', 'its name')
+    .option(...REASON_OPTION)
+    .option('--wait <duration>', 'how long to wait for the end; 0s: not at all', DEFAULT_WAIT)
+    .description('Stop a group and the groups that run `with` it, until `group start`')
+    .epilogue('Example: holdfast group stop db')
+    .action(action(stop));
+  for (const what of ['start', 'cleanup'] as const) {
     group
       .command(what)
       .argument('<group>', 'its name')

@@ -1,6 +1,7 @@
 /** `why` as text: every candidate with its reasons, and the last grant. Pure. */
 
 import { causeText } from '../../messages/incident.ts';
+import { orderText } from '../../messages/order.ts';
 import { onText } from '../../messages/place.ts';
 import { briefReason, showsDetail } from '../../messages/reason-parts.ts';
 import { reasonLines, reasonText } from '../../messages/reasons.ts';
@@ -21,6 +22,10 @@ export function whyText(why: Why, only: string | undefined, io: Pick<Io, 'paint'
   const nodes =
     everywhere === undefined ? candidateTable(why.group, candidates, why.owner) : everywhereText(everywhere, io, only);
   const parts = [headline({ ...why, reason: briefReason(why, why.group, candidates) }, io), nodes];
+  const orders = (why.orders ?? []).filter(
+    ({ action, subject }) => action !== 'drain' || subject === (only ?? subject),
+  );
+  if (orders.length > 0) parts.push(['Orders in force:', ...orders.map((one) => oneLine(orderText(one)))].join('\n  '));
   if (everywhere !== undefined) return parts.join('\n\n');
   if (only !== undefined) {
     const changes = whatWouldChange(why, only).map(plainText).map(oneLine);
@@ -114,7 +119,7 @@ export function lastGrantText(grant: Decision, table: readonly Candidate[]): str
   const start = grant.lastRenewalAt ?? grant.at;
   const after = (at: string) => `+${seconds(Date.parse(at) - Date.parse(start))} s`;
   const lines = [
-    `Last change: ${causeText(grant)}`,
+    `Last change: ${grant.order === undefined ? '' : `${oneLine(orderText(grant.order))}\n  `}${causeText(grant)}`,
     `  ${from}${grant.node}, epoch ${grant.epoch}, decision ${grant.seq}`,
     ...(grant.lastRenewalAt === null ? [] : [`  last renewal  ${grant.lastRenewalAt}`]),
     ...actionsLine('stops', grant.stops),

@@ -3,7 +3,7 @@
 import type { Cause } from '../../schemas/api/decisions.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { because } from '../../schemas/phrases.ts';
-import { type Ordered, orderSuffix } from '../order.ts';
+import { type Ordered, orderSuffix, orderText } from '../order.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
 /** @param adopted resources that already run on the node. */
@@ -36,9 +36,9 @@ type Release = {
   preemptedBy: string | undefined;
 };
 
-function releaseText({ node, how, reason, preemptedBy }: Release): string {
+function releaseText({ node, how, reason, preemptedBy, order }: Release & Ordered): string {
   const preemption = preemptedBy === undefined ? '' : `: it gave way to ${preemptedBy}, which needs ${node}`;
-  return `${RELEASES[how]}${because(reason)}${preemption}`;
+  return `${RELEASES[how]}${because(reason)}${preemption}${order === undefined ? '' : `; ${orderText(order)}`}`;
 }
 
 type Failure = { node: string; resource: string };

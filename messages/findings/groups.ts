@@ -247,9 +247,9 @@ export const GROUP_FINDINGS = {
     find: ({ group, service }) =>
       service === 'served' &&
       !lacksSuccessor(group) &&
-      group.candidates.flatMap(({ node, reasons }) => {
+      group.candidates.flatMap(({ node, reasons, excludedBy }) => {
         const need = reasons.find((one) => hasCode(one, 'need-unmet', 'companion-down'));
-        if (need?.rule !== 'refuses' || node === group.owner) return [];
+        if (need?.rule !== 'refuses' || node === group.owner || excludedBy === 'with') return [];
         return { node, need: need.resource, since: need.since, reason: need.detail };
       }),
     text: ({ node, need, since, reason }, { name }) => ({

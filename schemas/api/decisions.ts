@@ -1,6 +1,8 @@
 /** Placement decisions and their reasons, stored with each grant and refusal. messages/reasons.ts has the texts. */
+
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
+import { orderSchema } from './order.ts';
 
 const at = z.iso.datetime();
 
@@ -44,6 +46,8 @@ const refusalReasonSchema = z.object({
   detail: z.string(),
   holder: nameSchema.optional(),
   abstains: nameSchema.optional(),
+  /** With `not-promotable`: the standby is healthy, and its OCF agent scores it only once the primary is gone. */
+  awaitsElection: z.boolean().optional(),
   /** When the need became unmet. */
   since: at.optional(),
   // these repeat `code` for clients of 0.1.0
@@ -182,6 +186,8 @@ export const candidateSchema = z.object({
   /** The sum of the weights; the eligible node with the highest wins. Absent in decisions of older versions. */
   score: z.int().optional(),
   reasons: z.array(reasonSchema),
+  /** The rule of the document that denies the group this node even in a healthy cluster. Not stored with decisions. */
+  excludedBy: z.enum(['with', 'apart']).optional(),
   /** Non-critical resources that would not start there, if any are known. */
   lacks: z.array(z.object({ resource: z.string(), reason: z.string() })).optional(),
 });
@@ -202,6 +208,8 @@ export const decisionSchema = z.object({
   epoch: z.int().nonnegative(),
   cause: z.enum(causes).optional(),
   from: nameSchema.optional(),
+  /** Of a grant: the move, drain or stop that led to it. */
+  order: orderSchema.optional(),
   reasons: z.array(reasonSchema),
   candidates: z.array(candidateSchema),
   /** Of a grant: when the previous owner's last renewal arrived, when the group was reported running. */

@@ -1,4 +1,5 @@
 /** The state of a cluster (`status`), and why a group is where it is (`why`). */
+
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 import { fencingSchema } from '../wire/fencing.ts';
@@ -8,6 +9,7 @@ import { CONDITIONS, LINKS } from '../wire/replication.ts';
 import { resourceReportSchema, runStates } from '../wire/report.ts';
 import { ROLES } from '../wire/roles.ts';
 import { candidateSchema, decisionSchema, gathersSchema } from './decisions.ts';
+import { orderSchema } from './order.ts';
 import { trialSchema, upcomingSchema } from './schedule.ts';
 import { shownSlotSchema } from './slot.ts';
 import { usageSchema } from './usage.ts';
@@ -348,6 +350,8 @@ export const whySchema = z.object({
   everywhere: everywhereSchema.optional(),
   /** Placement as it would be decided now. */
   candidates: z.array(candidateSchema),
+  /** The stops, moves and drains in force that affect the group. Older coordinators omit it. */
+  orders: z.array(orderSchema).optional(),
   /** The newest grant: the last failover, move or start, with everything it was decided on. */
   lastGrant: decisionSchema.nullable(),
   /** The newest refusals since that grant, newest first. */

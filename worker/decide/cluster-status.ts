@@ -22,6 +22,8 @@ import type { ClusterState, GroupRecord, Pause } from './model/state.ts';
 import { upcoming } from './operations/schedule.ts';
 import { onTrial } from './operations/trial.ts';
 import { rank } from './placement/ranking.ts';
+import { ordersInForce } from './reconcile/operator-orders.ts';
+import { withExclusion } from './status/excluded.ts';
 import { groupState, isDeclaredDead } from './status/group-state.ts';
 import { nodesAsCandidates, nodesShown } from './status/instances.ts';
 import { outageOf, ownerOf } from './status/outage.ts';
@@ -148,7 +150,7 @@ function timedOf({ durable }: ClusterState): Pick<Status, 'scheduled' | 'unconfi
 /** The current ranking of all nodes, with a `promised` reason for those that have promised not to take over. */
 function candidatesOf(state: ClusterState, group: GroupRecord, now: number): Candidate[] {
   if (runsEverywhere(state, group.name)) return nodesAsCandidates(state, group, now);
-  const candidates = rank(state, group, now);
+  const candidates = rank(state, group, now).map((candidate) => withExclusion(state, group, candidate, now));
   const { lease } = group;
   const promised = lease === null ? [] : promisingNodes(state, group, now);
   if (lease === null || promised.length === 0) return candidates;
@@ -215,6 +217,7 @@ export function whyOf(
     schema: 'holdfast/why/v1',
     group: name,
     ...summaryOf(state, group, now),
+    orders: ordersInForce(state, name, now),
     lastGrant: isCurrentGrant(stored.lastGrant, group) ? stored.lastGrant : null,
     refusals: [...stored.refusals],
   };

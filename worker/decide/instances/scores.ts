@@ -3,11 +3,12 @@
 import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
+import { promotableOf } from '../../../schemas/document/promotion.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { allowsPromotion, scoreOf } from '../../../schemas/wire/roles.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isRunning } from '../leases/role-presence.ts';
-import { attributeOf, type Database, databasesOf, isDatabase, scoreAttribute } from '../model/databases.ts';
+import { attributeOf, type Database, databasesOf, isDatabase, primaryOf, scoreAttribute } from '../model/databases.ts';
 import { computedOnce } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { type PromotionViolation, promotionViolation } from './eligibility.ts';
@@ -47,8 +48,25 @@ export function scoreViolations(
     if (other !== undefined) return against(`the instance on ${other} is promoted already`);
     const candidate = { state, promoter, database, node, now };
     const violation = promotionViolation(candidate);
-    return violation === undefined ? [] : against(violationText(violation, candidate, config.on));
+    if (violation === undefined) return [];
+    const refusal = refuses('not-promotable', id, violationText(violation, candidate, config.on));
+    return [
+      violation.kind === 'score' && awaitsElection(state, database, node)
+        ? { ...refusal, awaitsElection: true }
+        : refusal,
+    ];
   });
+}
+
+/**
+ * With `rep_mode: async` and more than two nodes, heartbeat:pgsql scores no standby while a primary runs. Afterwards
+ * the streaming standbys elect the one with the newest data (`have_master_right`). For `status` only.
+ */
+function awaitsElection({ durable }: ClusterState, { name, roles }: Database, node: string): boolean {
+  const { id, params } = promotableOf(durable.config?.groups[name]) ?? {};
+  if (params?.rep_mode === 'sync' || roles.promotion?.synchronous !== undefined) return false;
+  const isCurrent = primaryOf(roles) !== undefined && roles.members[node]?.standing === 'current';
+  return isCurrent && attributeOf(roles, node, `${id}-data-status`) === 'STREAMING|ASYNC';
 }
 
 /** True if the primary is gone and a move's target cannot be promoted. The move would block nodes and operators. */

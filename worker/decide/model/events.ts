@@ -14,7 +14,7 @@ import type { ClusterState, ResourceDuration } from './state.ts';
 
 export type { NewEvent };
 
-export interface NewDecision {
+export interface NewDecision extends Ordered {
   readonly group: string;
   readonly kind: 'grant' | 'refusal';
   readonly node: string;

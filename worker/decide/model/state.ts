@@ -92,6 +92,8 @@ export interface Lease {
   readonly forced?: boolean;
   /** The owner released the lease because the group failed there. */
   readonly failed?: boolean;
+  /** The order for which the owner released the lease. */
+  readonly releaseOrder?: Order;
   /** How long the resources took to stop before the release. Absent: not reported. */
   readonly stops?: readonly ResourceDuration[];
   /** T_C has passed, and the expiry event was emitted. A renewal resets this. */

@@ -9,7 +9,8 @@ import { currentOwner } from '../leases/lease.ts';
 import { awaitsFirstReport, isGone, ownerReports } from '../leases/liveness.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { promisingNodes } from '../leases/voters.ts';
-import { computedOnce, memoizedByGroup } from '../model/memo.ts';
+import { computedOnce, memoized, memoizedByGroup } from '../model/memo.ts';
+import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { needsMoveOf } from './needs.ts';
 
@@ -131,3 +132,9 @@ export function steadyNode(state: ClusterState, name: string, now: number): stri
   const group = state.durable.groups[name];
   return group === undefined || isLeavingAnyway(state, name, now) ? undefined : holderOf(state, group, now);
 }
+
+/** The nodes that are in `on` of the group, and of every group that it runs `with`. */
+export const sharedNodes = memoized((state, name, now): readonly string[] => {
+  const leaders = state.durable.config?.groups[name]?.with ?? [];
+  return nodesOf(state, name).filter((node) => leaders.every((one) => sharedNodes(state, one, now).includes(node)));
+});

@@ -13,6 +13,7 @@ import type { ClusterState, Lease, Volatile } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
 import type { Wait } from './grant-conditions.ts';
 import { type Claimant, claimRefusal, isRepeated, successors } from './grant-conditions.ts';
+import { orderBehindGrant } from './operator-orders.ts';
 
 type ClaimOutcome = Outcome & {
   readonly grant?: Grant;
@@ -82,6 +83,7 @@ export function onClaim(
     kind: 'grant',
     cause,
     from: lease?.owner,
+    order: orderBehindGrant(before, group, report.node),
     reasons: mine?.reasons ?? [],
     candidates,
     ...served,

@@ -13,6 +13,7 @@ import { event } from '../model/outcome.ts';
 import { isEqual, supports, withLive, withNode, withVolatile } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { groupsWithNeeds, isNotLeader, needsStatusOf, unmetText } from '../placement/needs.ts';
+import { sharedNodes } from '../placement/related.ts';
 
 export function onConditions(before: ClusterState, report: Report, now: number): Outcome {
   return foldSteps(before, [onRefusals, onMissingResources], (state, step) => step(state, report, now));
@@ -96,9 +97,9 @@ function onMissingResources(state: ClusterState, { node, lacks: reported }: Repo
 
 const NONE: readonly string[] = [];
 
-/** The groups with needs whose `on` lists the node. */
-function groupsWithNeedsOn(state: ClusterState, node: string): string[] {
-  return groupsWithNeeds(state).flatMap(({ name, on }) => (on.includes(node) ? [name] : []));
+/** The groups with needs that the document allows on the node. */
+function groupsWithNeedsOn(state: ClusterState, node: string, now: number): string[] {
+  return groupsWithNeeds(state).flatMap(({ name }) => (sharedNodes(state, name, now).includes(node) ? [name] : []));
 }
 
 /** When an event about the group's needs on the node is due; undefined if the last event is still accurate. */
@@ -120,7 +121,7 @@ export function emitNeedsEvents(before: ClusterState, now: number): Outcome {
   const effects: Effect[] = [];
   for (const record of Object.values(before.durable.nodes)) {
     const { name: node, unmet = NONE } = record;
-    const groups = groupsWithNeedsOn(before, node);
+    const groups = groupsWithNeedsOn(before, node, now);
     if (groups.length === 0 && unmet.length === 0) continue;
     const isReporting = lostSince(before, node, now) === undefined;
     const due = isReporting
@@ -146,7 +147,7 @@ export function emitNeedsEvents(before: ClusterState, now: number): Outcome {
 export function unmetTimes(state: ClusterState, now: number): number[] {
   return Object.values(state.durable.nodes).flatMap((record) => {
     if (lostSince(state, record.name, now) !== undefined) return [];
-    return groupsWithNeedsOn(state, record.name).flatMap((group) => {
+    return groupsWithNeedsOn(state, record.name, now).flatMap((group) => {
       const found = needsStatusOf(state, group, record.name);
       // from then on its group counts as degraded
       const lasts = found.is === 'unfit' && found.since + NEEDS_STEADY_MS > now ? [found.since + NEEDS_STEADY_MS] : [];
