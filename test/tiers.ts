@@ -29,7 +29,7 @@ export const SLOW: Tier = {
     'cli/commands/node-roll.test.ts',
     'test/browser/*.test.ts',
     'test/openapi/*.test.ts',
-    'test/sim/{backoff,day,forecast,model}.test.ts',
+    'test/sim/{backoff,day,forecast,healthy,model}.test.ts',
     'test/import/{corpus,placement}.test.ts',
     'test/{deploy,monitoring}.test.ts',
     'test/situations/{incidents,situations}.test.ts',

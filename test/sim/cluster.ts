@@ -29,6 +29,8 @@ export interface ClusterOptions extends WorldOptions {
   readonly sleeps?: boolean;
   /** Without the features that a seed draws (features.ts). */
   readonly plain?: boolean;
+  /** Derives the initial document from the seed's, for a run that applies no other. */
+  readonly document?: (kind: ClusterKind) => Document;
 }
 
 /** Features have their own random generator, so that a new feature changes nothing else in a seed. */
@@ -65,11 +67,13 @@ export class Cluster {
   isReplacing = false;
   #operations = 0;
   readonly #sleeps: boolean;
+  readonly #document: Document | undefined;
 
   constructor(options: ClusterOptions) {
     this.world = new World(options);
     const Kind = options.database === true ? DatabaseKind : options.edited === true ? EditedKind : VariedKind;
     this.kind = new Kind(this.world.random);
+    this.#document = options.document?.(this.kind);
     const { hosts, ruleName } = this.kind;
     const isCurrent = options.plain !== true && hosts.every((host) => this.kind.versionOf(host) !== 'older');
     this.features = new Features(new Random(options.seed + FEATURES_SEED), hosts, isCurrent);
@@ -89,7 +93,7 @@ export class Cluster {
 
   /** The desired configuration. */
   get config(): Config {
-    return configOf(this.features.addTo(this.kind.document()));
+    return configOf(this.features.addTo(this.#document ?? this.kind.document()));
   }
 
   get groups(): readonly string[] {

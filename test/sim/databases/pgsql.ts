@@ -10,6 +10,7 @@ export const LOCK = 'PGSQL.lock';
 const CLEAN = 'shut-down';
 const SCORE = scoreName(INSTANCE);
 const NEVER = '-INFINITY';
+const DATA_STATUS = `${INSTANCE}-data-status`;
 /** `xlog_check_count`. */
 const STEADY_MONITORS = 3;
 
@@ -19,8 +20,8 @@ const othersOf = (server: Server) => server.database.servers.filter((one) => one
 const setScore = (script: Script, score: string) => script.write(SCORE, score, ...untilBoot(script.server.name));
 
 async function scoreStandby(script: Script, node: string, status: string, score: string): Promise<void> {
-  if ((await script.read('data-status', ...forever(node))) !== status)
-    await script.write('data-status', status, ...forever(node));
+  if ((await script.read(DATA_STATUS, ...forever(node))) !== status)
+    await script.write(DATA_STATUS, status, ...forever(node));
   const before = await script.read(SCORE, ...untilBoot(node));
   if (before !== undefined && before !== score) await script.write(SCORE, score, ...untilBoot(node));
 }
@@ -48,7 +49,7 @@ async function controlStandbys(script: Script): Promise<void> {
 async function scoreSelf(script: Script): Promise<void> {
   const { server } = script;
   const { name, files, database } = server;
-  const status = await script.read('data-status', ...forever(name));
+  const status = await script.read(DATA_STATUS, ...forever(name));
   const promotable = [
     undefined,
     'LATEST',
@@ -65,7 +66,7 @@ async function scoreSelf(script: Script): Promise<void> {
   if (count < STEADY_MONITORS) return;
   files.delete('positions');
   if (Math.max(...positions) === server.copy.position) await setScore(script, '1000');
-  else await script.write('data-status', 'DISCONNECT', ...forever(name));
+  else await script.write(DATA_STATUS, 'DISCONNECT', ...forever(name));
 }
 
 /** A fast shutdown: a primary writes a checkpoint, and waits until every connected standby has it. */
@@ -108,8 +109,8 @@ export const PGSQL: Behaviour = {
       const { isPrimary, name } = server;
       if (script.isProbe) await setScore(script, isPrimary ? '1000' : NEVER);
       if (isPrimary) {
-        if ((await script.read('data-status', ...forever(name))) !== 'LATEST')
-          await script.write('data-status', 'LATEST', ...forever(name));
+        if ((await script.read(DATA_STATUS, ...forever(name))) !== 'LATEST')
+          await script.write(DATA_STATUS, 'LATEST', ...forever(name));
         await controlStandbys(script);
       } else if (!(await script.isAnyPromoted())) await scoreSelf(script);
       return isPrimary ? CODES.promoted : CODES.ok;
@@ -123,7 +124,7 @@ export const PGSQL: Behaviour = {
       Object.assign(server, { isPrimary: true, follows: null, link: undefined });
       server.take(advance(branchOff(server.copy, String(Number(server.copy.branch.id) + 1))));
       server.database.ledger.promoted(server, server.promotedIn ?? '');
-      await script.write('data-status', 'LATEST', ...forever(server.name));
+      await script.write(DATA_STATUS, 'LATEST', ...forever(server.name));
       await setScore(script, '1000');
       return CODES.ok;
     },
