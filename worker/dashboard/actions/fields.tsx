@@ -46,6 +46,16 @@ export const expiryBody = ({ reason, for: length = DEFAULT_LENGTH }: Form) => ({
   forMs: LENGTHS.find(([value]) => value === length)?.[2],
 });
 
+export const ReasonField = () => (
+  <label>
+    <span>Reason (optional)</span>
+    <input name="reason" maxLength={500} placeholder="shown to other operators" />
+  </label>
+);
+
+export const reasonBody = ({ reason = '' }: Form) => (reason.trim() === '' ? {} : { reason });
+export const reasonFlag = ({ reason = '' }: Form) => (reason.trim() === '' ? '' : ` --reason ${shellWord(reason)}`);
+
 interface OutcomeProps {
   readonly view: View;
   /** The request body for `POST simulate`. */

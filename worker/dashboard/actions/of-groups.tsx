@@ -5,7 +5,7 @@ import type { Form } from '../parts/form-dialog.tsx';
 import { blockerText } from '../text/blockers.ts';
 import { names } from '../text/format.ts';
 import type { Group, View } from '../view.ts';
-import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
+import { ExpiryFields, expiryBody, expiryFlags, Outcome, ReasonField, reasonBody, reasonFlag } from './fields.tsx';
 import type { DialogContent, Question } from './question.tsx';
 
 type OfGroup = Extract<Question, { readonly group: string }>;
@@ -25,7 +25,7 @@ export function groupDialog(question: OfGroup, view: View, form: Form): DialogCo
   ) : null;
   switch (kind) {
     case 'move':
-      return moveDialog(view, name, group, form.to);
+      return moveDialog(view, name, group, form);
     case 'pause':
       return {
         title: `Pause ${name}?`,
@@ -69,10 +69,11 @@ export function groupDialog(question: OfGroup, view: View, form: Form): DialogCo
               <b>{name} is not served until somebody starts it again.</b>
             </p>
             <Outcome view={view} assumed={{ stop: [name] }} nothing="No group is touched." />
+            <ReasonField />
           </>
         ),
-        command,
-        request: post(),
+        command: `${command}${reasonFlag(form)}`,
+        request: post(reasonBody(form)),
       };
     case 'start': {
       const text = `${name} starts on ${successor(group) ?? 'the first of its nodes that can run it'}.`;
@@ -87,11 +88,11 @@ export function groupDialog(question: OfGroup, view: View, form: Form): DialogCo
   }
 }
 
-function moveDialog(view: View, name: string, group: Group, wanted: string | undefined): DialogContent {
+function moveDialog(view: View, name: string, group: Group, form: Form): DialogContent {
   const others = group.candidates.filter(({ node }) => node !== group.owner);
   const able = others.filter(({ eligible }) => eligible).map(({ node }) => node);
   const next = successor(group) ?? able[0];
-  const to = wanted !== undefined && able.includes(wanted) ? wanted : next;
+  const to = form.to !== undefined && able.includes(form.to) ? form.to : next;
   const parts = (group.parts ?? group.resources).map(({ id }) => id);
   const { at } = view.status;
   return {
@@ -137,12 +138,16 @@ function moveDialog(view: View, name: string, group: Group, wanted: string | und
             </ol>
             <Outcome view={view} assumed={{ move: [{ group: name, to }] }} nothing="No group is touched." />
             <p>If {to} cannot start it, it comes back.</p>
+            <ReasonField />
           </>
         )}
       </>
     ),
-    command: `holdfast move ${name} --to ${to ?? '…'}`,
-    request: to === undefined ? undefined : { path: `/groups/${encodeURIComponent(name)}/move`, body: { to } },
+    command: `holdfast move ${name} --to ${to ?? '…'}${reasonFlag(form)}`,
+    request:
+      to === undefined
+        ? undefined
+        : { path: `/groups/${encodeURIComponent(name)}/move`, body: { to, ...reasonBody(form) } },
   };
 }
 

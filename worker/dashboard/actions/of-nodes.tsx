@@ -4,7 +4,7 @@ import { runsOn } from '../../../messages/refusals.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import { names, span } from '../text/format.ts';
 import type { View } from '../view.ts';
-import { ExpiryFields, expiryBody, expiryFlags, Outcome } from './fields.tsx';
+import { ExpiryFields, expiryBody, expiryFlags, Outcome, ReasonField, reasonBody, reasonFlag } from './fields.tsx';
 import type { DialogContent } from './question.tsx';
 import { Ask, mayAsk, type Question } from './question.tsx';
 
@@ -29,10 +29,11 @@ export function nodeDialog({ kind, node }: OfNode, view: View, form: Form): Dial
               nothing="It runs nothing, so nothing is interrupted."
             />
             <p>Then it may be rebooted or upgraded. Nothing comes back to it until you say that it is ready.</p>
+            <ReasonField />
           </>
         ),
-        command: `holdfast node drain ${node}`,
-        request: post('standby'),
+        command: `holdfast node drain ${node}${reasonFlag(form)}`,
+        request: post('standby', reasonBody(form)),
       };
     case 'ready':
       return {

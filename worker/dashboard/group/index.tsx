@@ -17,6 +17,7 @@ import { richLocalTimes, seconds, sentence } from '../text/format.ts';
 import { groupHeadline } from '../text/headline.ts';
 import { beganAt } from '../text/incidents.ts';
 import type { Group as Shown, View } from '../view.ts';
+import { Orders } from './orders.tsx';
 
 export function Group({ view, name }: { view: View; name: string }) {
   const group = Object.hasOwn(view.status.groups, name) ? view.status.groups[name] : undefined;
@@ -84,7 +85,11 @@ function Buttons({ view, name, group }: Props) {
 function Candidates({ view, name, group }: Props) {
   const { cluster, at, revision } = view.status;
   // Reload when an input of placement changes.
-  const version = JSON.stringify([revision, group.state, group.owner, group.epoch, group.paused?.until]);
+  const orders = [
+    view.operations.map(({ id, state }) => id + state),
+    group.candidates.map((one) => one.reasons.length),
+  ];
+  const version = JSON.stringify([revision, group.state, group.owner, group.epoch, group.paused?.until, orders]);
   const { value: why, problem } = useResponse<Why>(cluster, `/groups/${encodeURIComponent(name)}/why`, version);
   const next = successor(group);
   return (
@@ -108,6 +113,7 @@ function Candidates({ view, name, group }: Props) {
           );
         })}
       </ul>
+      {why === undefined ? null : <Orders why={why} now={at} />}
     </Card>
   );
 }

@@ -67,6 +67,14 @@ function Steps({ story }: { story: IncidentStory }) {
   const begun = begunAt(story);
   const { from, cause, group, groups = [group], applied } = story.incident;
   const silent = cause === 'lease-expired' || cause === 'declared-dead';
+  const steps = stepsOf(story.timeline);
+  const items = (some: typeof steps) =>
+    some.map(({ at, text }) => (
+      <li key={`${at} ${text}`}>
+        <span class="num">{since(at, begun)}</span>
+        <span>{text}</span>
+      </li>
+    ));
   return (
     <Card title="Step by step">
       <ol class="steps">
@@ -78,6 +86,7 @@ function Steps({ story }: { story: IncidentStory }) {
             </span>
           </li>
         )}
+        {items(steps.filter(({ at }) => at < begun))}
         <li>
           <span class="num">
             <Time at={begun} />
@@ -86,12 +95,7 @@ function Steps({ story }: { story: IncidentStory }) {
             {silent ? `${from} reports for the last time` : `${groups.join(' and ')} served for the last time`}
           </span>
         </li>
-        {stepsOf(story.timeline).map(({ at, text }) => (
-          <li key={`${at} ${text}`}>
-            <span class="num">{since(at, begun)}</span>
-            <span>{text}</span>
-          </li>
-        ))}
+        {items(steps.filter(({ at }) => at >= begun))}
       </ol>
       <Command text={`holdfast incident show ${story.incident.id}`} />
     </Card>

@@ -1,5 +1,6 @@
 /** Texts for an incident: a summary and its steps. */
 
+import type { Ordered } from '../../../messages/order.ts';
 import type { Incident } from '../../../schemas/api/incident.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
 import { are, localTimes, names } from './format.ts';
@@ -50,7 +51,8 @@ export function stepsOf(timeline: readonly ClusterEvent[]): Step[] {
     if (same === undefined) steps.push({ ...event, groups: event.group === undefined ? [] : [event.group], times: 1 });
     else steps[index] = merged(same, event);
   }
-  return steps.map((event) => ({ at: event.at, text: stepText(event) }));
+  const hasSeveralGroups = new Set(timeline.flatMap(({ group }) => group ?? [])).size > 1;
+  return steps.map((event) => ({ at: event.at, text: stepText(event, hasSeveralGroups) }));
 }
 
 function isSame(one: MergedEvent, event: ClusterEvent): boolean {
@@ -64,9 +66,9 @@ function merged(same: MergedEvent, { group, detail }: ClusterEvent): MergedEvent
   return { ...same, detail, times: same.times + 1, groups: isNew ? [...same.groups, group] : same.groups };
 }
 
-function stepText(event: MergedEvent): string {
+function stepText(event: MergedEvent, hasSeveralGroups: boolean): string {
   const { kind, node = 'a node', resource, detail, groups, times, params = {} } = event;
-  const quoted = 'reason' in params ? String(params.reason) : '';
+  const { order, reason: quoted = order?.reason ?? '' }: Ordered & { reason?: string } = params;
   const what = names(groups);
   const it = groups.length > 1 ? 'them' : 'it';
   switch (kind) {
@@ -89,7 +91,7 @@ function stepText(event: MergedEvent): string {
     case 'group.retried':
       return `${node} may try ${what} again`;
     case 'resource.failed':
-      return `${resource} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${detail}`;
+      return `${resource}${hasSeveralGroups ? ` of ${what}` : ''} fails on ${node}${times > 1 ? `, ${times} times` : ''}: ${detail}`;
     default:
       return [...groups, ...(resource === undefined ? [] : [resource]), localTimes(detail, undefined, quoted)].join(
         ': ',
