@@ -2,7 +2,6 @@
 
 import type { Decision } from '../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../schemas/api/incident.ts';
-import { agentEventKinds, type ClusterEvent } from '../schemas/events.ts';
 
 /** The previous and the new owner: `alice -> bob`. */
 export function ownersText({ from, to }: Incident): string {
@@ -18,15 +17,6 @@ export function endText({ outageMs }: Incident): string {
 export function begunAt({ incident, lastRenewalAt, outages = [] }: IncidentStory): string {
   const served = [incident, ...outages].flatMap(({ lastServedAt }) => lastServedAt ?? []);
   return served.toSorted()[0] ?? lastRenewalAt ?? incident.openedAt;
-}
-
-/**
- * Sorts events by time. The log is in order of arrival, and a node reports its events after they happened. Within one
- * millisecond they come first, because the coordinator's events are its reaction to that report.
- */
-export function chronological(events: readonly ClusterEvent[]): ClusterEvent[] {
-  const rank = ({ kind }: ClusterEvent) => (agentEventKinds.some((one) => one === kind) ? 0 : 1);
-  return events.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at) || rank(a) - rank(b) || a.seq - b.seq);
 }
 
 /** The signed offset from the start of the incident, in seconds. */

@@ -61,7 +61,7 @@ const clusterEventKinds = [
 ] as const;
 
 /** Events that agents report. The coordinator accepts no others, so that a node cannot forge coordinator events. */
-export const agentEventKinds = [
+const agentEventKinds = [
   'agent.started',
   'agent.lease-lost',
   'agent.lives-on-promises',
@@ -124,3 +124,12 @@ export const eventSchema = z.object({
   detail: z.string(),
 });
 export type ClusterEvent = z.infer<typeof eventSchema>;
+
+/**
+ * Sorts events by time. The log is in order of arrival, and a node reports its events after they happened. Within one
+ * millisecond they come first, because the coordinator's events are its reaction to that report.
+ */
+export function chronological(events: readonly ClusterEvent[]): ClusterEvent[] {
+  const rank = ({ kind }: ClusterEvent) => (agentEventKinds.some((one) => one === kind) ? 0 : 1);
+  return events.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at) || rank(a) - rank(b) || a.seq - b.seq);
+}

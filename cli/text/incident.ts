@@ -1,9 +1,10 @@
 /** Incidents as text. Pure. */
 
-import { begunAt, chronological, endText, ownersText, sinceText } from '../../messages/incident.ts';
+import { begunAt, endText, ownersText, sinceText } from '../../messages/incident.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
 import { formatElapsed } from '../../schemas/duration.ts';
+import { chronological } from '../../schemas/events.ts';
 import { count, someOf } from '../../schemas/phrases.ts';
 import { oneLine, table } from './format.ts';
 import { candidateLines, refusedBecause } from './why.ts';

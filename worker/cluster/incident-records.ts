@@ -1,8 +1,8 @@
 /** Reads incidents from the database. */
 
-import { chronological } from '../../messages/incident.ts';
 import type { Decision } from '../../schemas/api/decisions.ts';
 import { type Incident, incidentIdPattern, MAX_INCIDENTS_LISTED } from '../../schemas/api/incident.ts';
+import { chronological } from '../../schemas/events.ts';
 import { INCIDENT_TOGETHER_MS, MAX_GROUPS } from '../../schemas/limits.ts';
 import { iso } from '../decide/index.ts';
 import {
