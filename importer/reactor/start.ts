@@ -22,7 +22,7 @@ export type Started = Translation & {
   readonly isWrapped?: true;
 };
 
-const OTHER_UNIT = /^\w[\w:.@\\-]{0,240}\.(mount|automount|target|socket|timer|path|swap)$/;
+const OTHER_UNIT = /^\w[\w:.@\\-]{0,240}\.(mount|automount|target|socket|path|swap)$/;
 
 export function fromEntry(entry: string, at: Span, context: Context): Started {
   const text = entry.trim();

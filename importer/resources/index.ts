@@ -1,7 +1,7 @@
 /** Translates single agents, units and disks. Shared by Pacemaker, Heartbeat and drbd-reactor. */
 
 import { drbdSchema } from '../../schemas/resources/drbd.ts';
-import { readUnitName } from '../../schemas/resources/unit-name.ts';
+import { isTimer, readServiceOrTimer } from '../../schemas/resources/unit-name.ts';
 import { keywordMap } from '../collections.ts';
 import { byBoolean, IS_DEFAULT, judgeBy } from '../settings.ts';
 import { fromAddressAgent } from './address.ts';
@@ -92,8 +92,12 @@ const RENAMED = keywordMap({
 
 /** Translates a systemd unit or an init script into a `service`. */
 export function fromUnit(name: string, kind: 'unit' | 'script', statement: Pick<AgentCall, 'old' | 'at'>): Translation {
-  const read = readUnitName(name.replace(/^\/etc\/(?:rc\.d\/)?init\.d\//, '').replace(/\.sh$/, ''));
+  const read = readServiceOrTimer(name.replace(/^\/etc\/(?:rc\.d\/)?init\.d\//, '').replace(/\.sh$/, ''));
   if (!read.ok) return impossible(statement, `${read.detail}; write a service unit that does its job`);
+  if (isTimer(read.unit)) {
+    const what = `service: ${read.unit}; its service stops with it, and missed runs are not caught up; if it has Unit=, add \`triggers\``;
+    return carried(statement, { service: read.unit }, ['differently', what]);
+  }
   const service = read.unit.slice(0, -'.service'.length);
   if (kind === 'unit') return carried(statement, { service }, ['over', `service: ${service}`]);
   const today = RENAMED.has(service) ? ` (today often ${RENAMED.get(service)})` : '';

@@ -28,6 +28,7 @@ export { Instances, type PromotionContext } from './ocf/promotable/instances.ts'
 export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.ts';
 export * from './permission.ts';
 export type * from './resource.ts';
+export { groupEnvironment } from './resource.ts';
 export { AGENT_UNIT, releaseUnits, unmanageUnits } from './service/drop-in.ts';
 export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';

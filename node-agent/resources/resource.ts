@@ -98,6 +98,16 @@ export interface Scripts {
   readonly node: string;
   /** The group's current display name. */
   group(): string;
+  /** The epoch of the group's lease on this node, or of the lease that promotes its instance. */
+  epoch?(): number | undefined;
+}
+
+/** The variables that units, OCF agents and scripts receive. The epoch is the fencing token, and needs a lease. */
+export function groupEnvironment(scripts: Scripts | undefined): Record<string, string> {
+  if (scripts === undefined) return {};
+  const epoch = scripts.epoch?.();
+  const token = epoch === undefined ? {} : { HOLDFAST_EPOCH: String(epoch) };
+  return { HOLDFAST_GROUP: scripts.group(), HOLDFAST_NODE: scripts.node, ...token };
 }
 
 /** Sends ARP and neighbour discovery messages on an interface's segment, through the guard. */
@@ -151,6 +161,8 @@ export type Probe =
   | {
       readonly state: 'running';
       readonly note?: string;
+      /** A problem for the operator that a restart would not fix. Only a monitor reports it. */
+      readonly warning?: string;
       /** An instance id that changes with every restart, whatever caused it. Absent if restarts are undetectable. */
       readonly life?: string;
       /** `holdings` has grown since it was registered with the guard. */

@@ -119,10 +119,11 @@ export class Systemd {
 
   /**
    * Reads a unit, loading its files if systemd has not. A name without files gives `load: 'not-found'`.
+   * @param service supplies the service properties, for a unit of another type.
    * @throws {DbusError} when systemd does not answer.
    */
-  async unit(name: string): Promise<UnitState> {
-    return stateOf(...(await this.#ofService(name)));
+  async unit(name: string, service = name): Promise<UnitState> {
+    return stateOf(...(await this.#ofService(name, service)));
   }
 
   /** Reads only the unit's runtime state. */
@@ -282,8 +283,8 @@ export class Systemd {
     return new Map(Array.isArray(all) ? all.filter(isPair) : []);
   }
 
-  #ofService(name: string): Promise<[unit: Properties, service: Properties]> {
-    return Promise.all([this.#properties(objectPath(name), UNIT), this.#properties(objectPath(name), SERVICE)]);
+  #ofService(name: string, service = name): Promise<[unit: Properties, service: Properties]> {
+    return Promise.all([this.#properties(objectPath(name), UNIT), this.#properties(objectPath(service), SERVICE)]);
   }
 
   #address(): { destination?: string } {

@@ -121,6 +121,9 @@ export function stateOf(unit: Properties, service: Properties) {
     /** Identifies the output of the last run in the journal. */
     invocation: hex(unit, 'InvocationID'),
     dropIns: list(unit, 'DropInPaths'),
+    /** The file from which a generator made the unit. */
+    source: text(unit, 'SourcePath'),
+    triggers: list(unit, 'Triggers'),
     before: list(unit, 'Before'),
     type: text(service, 'Type'),
     restart: text(service, 'Restart'),

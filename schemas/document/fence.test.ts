@@ -66,7 +66,7 @@ testRefusals('fences and risks', {
   'a risk beside a unit that is written as one word': [
     with_('', `service: compose\n        ${TWICE}`),
     '7',
-    /^`acceptRisk` belongs inside `service`, written as a mapping with unit and acceptRisk$/,
+    /^`acceptRisk` belongs inside `service`, written as a mapping with unit, triggers and acceptRisk$/,
   ],
   'a fence of the cluster': [
     `fence: watchdog\n${with_('', CONTAINER)}`,

@@ -27,7 +27,7 @@ test('an exclusive resource in a group that runs everywhere is reported once, at
     'groups.web.resources[0].vip',
     'groups.web.resources[2].drbd',
   ]);
-  deepEqual(errorPaths(withGroups('  web: { everywhere: true, resources: [service: x.timer, drbd: r0] }')), [
+  deepEqual(errorPaths(withGroups('  web: { everywhere: true, resources: [service: x.socket, drbd: r0] }')), [
     'groups.web.resources[0].service',
     'groups.web.resources[1].drbd',
   ]);

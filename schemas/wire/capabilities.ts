@@ -8,6 +8,7 @@ import { missingCapabilities } from '../resources/index.ts';
 export { PROBES_REPLICATION } from '../resources/ocf.ts';
 export { PROMOTES } from '../resources/promote.ts';
 export { RUNS_SCRIPTS } from '../resources/script.ts';
+export { RUNS_TIMERS } from '../resources/service.ts';
 export { ROUTES, SUPPORTS_LINK_GRACE } from '../resources/vip.ts';
 
 /** The guard resets the node whenever a lease of the group ends without an orderly stop. */

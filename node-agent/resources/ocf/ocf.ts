@@ -7,6 +7,7 @@ import {
   BaseResource,
   fail,
   failedProbe,
+  groupEnvironment,
   type Holding,
   type OperationTimes,
   type Outcome,
@@ -318,7 +319,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   act(action: Action): Promise<ActionResult> {
     const { id } = this;
     const subject = { id, agent: this.#agent, params: this.declared.params, stateDirectory: this.#stateDirectory };
-    const environment = { ...this.#environment?.(), ...action.environment };
+    const environment = { ...groupEnvironment(this.#context.scripts), ...this.#environment?.(), ...action.environment };
     return runAction(subject, { ...action, environment }, this.#context.keeper);
   }
 }

@@ -10,7 +10,7 @@ import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { scriptNames } from '../../../schemas/resources/index.ts';
 import { type Cgroup, run, SCRIPT_ENVIRONMENT } from '../../system/index.ts';
 import type { Created, Holding, Outcome, Probe, Resource, ResourceContext, Scripts, StopReason } from '../resource.ts';
-import { BaseResource, fail, failedProbe, type ResourceType } from '../resource.ts';
+import { BaseResource, fail, failedProbe, groupEnvironment, type ResourceType } from '../resource.ts';
 
 /** Empty after each boot. */
 const MARKS = '/run/holdfast/scripts';
@@ -114,9 +114,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     const what = `${when}: ${name}`;
     if ('problem' in found) return `${what}: ${found.problem}`;
     this.#cgroup.create();
-    const { group, node } = this.#scripts;
-    const variables = { HOLDFAST_GROUP: group(), HOLDFAST_NODE: node, HOLDFAST_REASON: reason };
-    const env = { ...SCRIPT_ENVIRONMENT, ...variables };
+    const env = { ...SCRIPT_ENVIRONMENT, ...groupEnvironment(this.#scripts), HOLDFAST_REASON: reason };
     const place = { cgroup: this.#cgroup.path, keeper: this.#keeper };
     const ended = await run(['/bin/sh', '-c', found.command], { env, ...place, timeoutMs, signal });
     if (ended.notStarted !== undefined) return `${what}: ${ended.notStarted}`;

@@ -2,9 +2,11 @@
 
 import { type Finding, findingMaker } from '../../../schemas/doctor.ts';
 import { shellWord } from '../../../schemas/phrases.ts';
+import { isTimer } from '../../../schemas/resources/unit-name.ts';
 import { type Systemd, textOf, type UnitState } from '../../system/index.ts';
 import { aptGet, type DiagnosedOf, type Diagnosis, type DiagnosisContext, NO_SYSTEMD } from '../diagnosis.ts';
 import { type Starters, serviceProblem, startersOf } from './state.ts';
+import { TimerUnit } from './timer-units.ts';
 
 export function diagnose(resources: readonly DiagnosedOf<'service'>[], { systemd }: DiagnosisContext): Diagnosis {
   return { units: async () => unitFindings(await Promise.all(resources.map((one) => readUnit(one, systemd)))) };
@@ -15,6 +17,11 @@ const NO_STARTERS: Starters = { activators: [], pullers: [] };
 async function readUnit(one: DiagnosedOf<'service'>, systemd: Systemd | undefined): Promise<UnitFacts> {
   if (systemd === undefined) return { wanted: one, state: { unreadable: NO_SYSTEMD }, ...NO_STARTERS };
   try {
+    if (isTimer(one.resource.unit)) {
+      const timer = new TimerUnit(one.resource, systemd, one.everywhere);
+      const state = await timer.read();
+      return { wanted: one, state, timerProblem: await timer.problem(state), ...NO_STARTERS };
+    }
     const state = await systemd.unit(one.resource.unit);
     return { wanted: one, state, ...(await startersOf(state, systemd)) };
   } catch (error) {
@@ -24,16 +31,17 @@ async function readUnit(one: DiagnosedOf<'service'>, systemd: Systemd | undefine
 
 export interface UnitFacts extends Starters {
   readonly wanted: DiagnosedOf<'service'>;
+  readonly timerProblem?: ReturnType<typeof serviceProblem>;
   readonly state: UnitState | { readonly unreadable: string };
 }
 
 const { ok, warning, error, unknown } = findingMaker('units');
 
 export function unitFindings(facts: readonly UnitFacts[]): Finding[] {
-  return facts.flatMap(({ wanted: { subject, resource, everywhere }, state, ...starters }) => {
+  return facts.flatMap(({ wanted: { subject, resource, everywhere }, state, timerProblem, ...starters }) => {
     const { unit } = resource;
     if ('unreadable' in state) return unknown(subject, `${unit} was not checked: ${state.unreadable}`);
-    const problem = serviceProblem(unit, state, starters, everywhere);
+    const problem = timerProblem ?? serviceProblem(unit, state, starters, everywhere);
     if (problem === undefined)
       return ok(
         subject,

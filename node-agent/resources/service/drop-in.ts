@@ -13,8 +13,9 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
+import { isTimer, sameNameService } from '../../../schemas/resources/unit-name.ts';
 import { Systemd, tolerating, type UnitState } from '../../system/index.ts';
 import { isDown } from './state.ts';
 
@@ -28,15 +29,36 @@ export const AGENT_UNIT = 'holdfast.service';
 /** Added to systemd's timeouts, so that the agent's timeout, which reports a reason, expires first. */
 const TIMEOUT_MARGIN_MS = 5_000;
 
-/** @param declared the times that the document gives; the others are the unit's own. */
-export function dropInText(declared: DeclaredTimes): string {
+export const HEADER =
+  '# Written by Holdfast, which starts, watches and stops this unit; gone when the cluster’s configuration no longer names it.';
+
+/** See timer-units.ts. */
+export const SENTINEL_TEMPLATE = 'holdfast-timer@.service';
+export const sentinelOf = (timer: string) => `holdfast-timer@${sameNameService(timer)}`;
+
+/** systemd reads this file at every start, so a new epoch needs no daemon-reload. */
+export const ENVIRONMENT_FILE = 'holdfast.env';
+const environmentFileOf = (unit: string, root = RUN_UNITS) => join(root, `${unit}.d`, ENVIRONMENT_FILE);
+
+export function writeEnvironment(unit: string, variables: Readonly<Record<string, string>>): void {
+  const lines = Object.entries(variables).map(([name, value]) => `${name}=${value}\n`);
+  writeIfChanged(environmentFileOf(unit), lines.join(''));
+}
+
+/**
+ * @param declared the times that the document gives; the others are the unit's own.
+ * @param dependency the line of the `[Unit]` section.
+ */
+export function dropInText(unit: string, declared: DeclaredTimes, dependency = `Before=${AGENT_UNIT}`): string {
   const limit = (name: string, ms: number | undefined) =>
     ms === undefined ? [] : [`${name}=${ms + TIMEOUT_MARGIN_MS}ms`];
   return [
-    '# Written by Holdfast, which starts, watches and stops this unit; gone when the cluster’s configuration no longer names it.',
+    HEADER,
     '[Unit]',
-    `Before=${AGENT_UNIT}`,
+    dependency,
     '[Service]',
+    // the path is a glob pattern
+    `EnvironmentFile=-${environmentFileOf(unit).replaceAll('\\', '\\\\')}`,
     'Restart=no',
     'RestartForceExitStatus=',
     ...limit('TimeoutStartSec', declared.startMs),
@@ -47,10 +69,14 @@ export function dropInText(declared: DeclaredTimes): string {
 
 /** @returns true if the file has changed, which requires a daemon-reload. */
 export function writeDropIn(unit: string, text: string, root = RUN_UNITS): boolean {
-  const directory = join(root, `${unit}.d`);
-  const path = join(directory, FILE);
+  return writeIfChanged(join(root, `${unit}.d`, FILE), text);
+}
+
+export const writeUnitFile = (unit: string, text: string) => writeIfChanged(join(RUN_UNITS, unit), text);
+
+function writeIfChanged(path: string, text: string): boolean {
   if (tolerating(['ENOENT'], () => readFileSync(path, 'utf8'), undefined) === text) return false;
-  mkdirSync(directory, { recursive: true });
+  mkdirSync(dirname(path), { recursive: true });
   writeFileSync(`${path}.new`, text, { mode: 0o644 });
   renameSync(`${path}.new`, path);
   return true;
@@ -75,14 +101,14 @@ export function hasDropIn(unit: string, root = RUN_UNITS): boolean {
 /** Units that have a drop-in of Holdfast's. */
 export function unitsWithDropIn(root = RUN_UNITS): string[] {
   return tolerating(['ENOENT'], () => readdirSync(root), [])
-    .filter((name) => name.endsWith('.service.d'))
+    .filter((name) => /\.(?:service|timer)\.d$/.test(name))
     .map((directory) => directory.slice(0, -'.d'.length))
     .filter((unit) => hasDropIn(unit, root));
 }
 
 export function removeDropIn(unit: string, root = RUN_UNITS): void {
   const directory = join(root, `${unit}.d`);
-  rmSync(join(directory, FILE), { force: true });
+  for (const path of [join(directory, FILE), environmentFileOf(unit, root)]) rmSync(path, { force: true });
   tolerating(['ENOTEMPTY', 'ENOENT'], () => rmdirSync(directory), undefined);
 }
 
@@ -105,4 +131,5 @@ export async function unmanageUnits(units: ReadonlySet<string>, systemd: Systemd
   const ours = unitsWithDropIn().filter((unit) => units.has(unit));
   for (const unit of ours) removeDropIn(unit);
   if (ours.length > 0) await systemd.reload();
+  for (const timer of ours.filter(isTimer)) await systemd.enqueue('StopUnit', sentinelOf(timer));
 }

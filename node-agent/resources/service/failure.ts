@@ -1,6 +1,7 @@
 /** Explains why a unit is down, quoting its output if possible. Pure. Source: systemd.service(5), systemd.exec(5). */
 import { constants } from 'node:os';
 import { shellWord } from '../../../schemas/phrases.ts';
+import { isTimer } from '../../../schemas/resources/unit-name.ts';
 import { logLine, type UnitState } from '../../system/index.ts';
 import type { Severity } from '../resource.ts';
 import { isDown } from './state.ts';
@@ -29,6 +30,7 @@ export function whyDown(
   const log = `journalctl -u ${shellWord(unit)}`;
   const withCause = (what: string) => soft(causeLine === undefined ? `${what}; ${log}` : `${causeLine} (${what})`);
   const ended = exitText(state);
+  if (isTimer(unit)) return soft(`the timer is ${state.active}; systemctl status ${shellWord(unit)}`);
   switch (state.result) {
     case 'success':
       if (starting && !state.conditions)

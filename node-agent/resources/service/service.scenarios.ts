@@ -1,4 +1,5 @@
 /** Run against a real systemd by test/lab/scenarios/resources/service.test.ts: `node service.scenarios.ts NAME`. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -24,9 +25,11 @@ import {
 } from '../testing/service.ts';
 import { ServiceResource } from './service.ts';
 import { slowReloadScenarios } from './slow-reload.scenarios.ts';
+import { timerScenarios } from './timer.scenarios.ts';
 import { unitFileScenarios } from './unit-files.scenarios.ts';
 
 export const scenarios: Readonly<Record<string, () => Promise<string | undefined>>> = {
+  ...timerScenarios,
   ...unitFileScenarios,
   ...slowReloadScenarios,
   'lifecycle: start and stop are idempotent, and no process is left': async () => {

@@ -23,10 +23,11 @@ import type {
   ResourceContext,
   StartBlocker,
 } from '../resource.ts';
-import { fail, failedProbe, failure, type ProbeOptions, probeError, timesWith } from '../resource.ts';
-import { dropInInForce, dropInText, hasDropIn, sharedSystemd, writeDropIn } from './drop-in.ts';
+import { fail, failedProbe, failure, groupEnvironment, type ProbeOptions, probeError, timesWith } from '../resource.ts';
+import { hasDropIn, sharedSystemd } from './drop-in.ts';
 import { type Failure, mayHaveLoggedCause, progressOf, whyDown, whyNotActive } from './failure.ts';
 import { causeLineOf, readUnitOutput } from './journal.ts';
+import { ManagedUnit } from './managed-unit.ts';
 import {
   incompleteStop,
   isDown,
@@ -35,11 +36,10 @@ import {
   isUp,
   persistsWithoutProcesses,
   probableStarter,
-  serviceProblem,
-  startersOf,
 } from './state.ts';
 import { ownsSession, runsOutside, UnitCgroups } from './unit-cgroups.ts';
 import { type JobTimeout, jobTimeoutOf, killAll, namesOf, UnitControl, withJobTimeout } from './unit-control.ts';
+import { UnitMonitor } from './unit-monitor.ts';
 
 /** If the document sets no timeouts, systemd limits a start and a stop (unit-control.ts). */
 const DEFAULT_TIMES: OperationTimes = {
@@ -71,6 +71,8 @@ export class ServiceResource implements Resource {
   readonly #declared: DeclaredTimes;
   readonly #context: ResourceContext;
   readonly #systemd: Systemd;
+  readonly #managed: ManagedUnit;
+  readonly #monitor: UnitMonitor;
   readonly #control: UnitControl;
   readonly #cgroups: UnitCgroups;
   readonly #timeouts: Readonly<Record<'start' | 'stop', JobTimeout>>;
@@ -88,7 +90,7 @@ export class ServiceResource implements Resource {
   private constructor(
     declaration: DeclarationOf<'service'>,
     context: ResourceContext,
-    systemd: Systemd,
+    managed: ManagedUnit,
     state: UnitState,
   ) {
     this.id = declaration.id;
@@ -96,11 +98,13 @@ export class ServiceResource implements Resource {
     this.#declared = declaration.times;
     this.times = timesWith(DEFAULT_TIMES, declaration.times);
     this.#context = context;
-    this.#systemd = systemd;
-    this.#control = new UnitControl(systemd, this.#unit);
+    this.#managed = managed;
+    this.#systemd = managed.systemd;
+    this.#control = new UnitControl(managed.systemd, this.#unit);
     const timeout = (what: 'start' | 'stop') => jobTimeoutOf(what, declaration.times, state);
     this.#timeouts = { start: timeout('start'), stop: timeout('stop') };
-    this.#cgroups = new UnitCgroups(this.#unit);
+    this.#cgroups = new UnitCgroups(managed.service);
+    this.#monitor = new UnitMonitor(managed, context, () => this.#cgroups.populated());
     this.#cgroups.update(state);
     this.#persists = persistsWithoutProcesses(state, this.#cgroups.populated());
     this.#mayPersist = persistsWithoutProcesses({ ...state, active: 'active' }, false);
@@ -113,43 +117,39 @@ export class ServiceResource implements Resource {
   static async create(
     declaration: DeclarationOf<'service'>,
     context: ResourceContext,
-    { systemd = sharedSystemd } = {},
+    options: { readonly systemd?: Systemd; readonly managed?: ManagedUnit } = {},
   ): Promise<ServiceResource | (Refused & { readonly resource?: ServiceResource })> {
-    const { unit } = declaration;
+    const { unit, times } = declaration;
+    const { systemd = sharedSystemd, managed = new ManagedUnit(unit, systemd, times, context.everywhere) } = options;
     if (context.cgroups === undefined || cgroupAt('/') === undefined)
       return { problem: `service ${unit}: no cgroup v2, so the guard could not kill it with all its children` };
     if (`${context.cgroups.root}/`.includes(`/${unit}/`))
       return { problem: `${unit} is the unit of this agent itself` };
     try {
-      const state = await systemd.unit(unit);
-      const resource = new ServiceResource(declaration, context, systemd, state);
-      const problem = await resource.#problem(state);
+      const state = await managed.read();
+      const resource = new ServiceResource(declaration, context, managed, state);
+      const problem = await managed.refusal(state);
       if (problem !== undefined) {
         if (context.isPreflight !== true) acceptedUnits.delete(unit);
         return state.load === 'not-found' && isDown(state.active) ? { problem, absent: true } : { problem, resource };
       }
       if (context.isPreflight === true) return resource; // mutant: preflight/probes
-      if (writeDropIn(unit, dropInText(resource.#declared)) || !resource.#inForce(state)) {
-        const reloaded = systemd.reload();
-        // a group without a lease must not delay the adoption of leases; a start verifies the drop-in
-        if (context.everywhere === true) reloaded.catch(() => undefined);
-        else await reloaded;
-      }
+      await managed.install(state);
       // only the settings are kept: the unit may have stopped by the time they are used
       acceptedUnits.set(unit, { ...state, active: 'inactive' });
       return resource;
     } catch (error) {
       // a refusal would stop the group where it runs; a start checks the unit again
-      const accepted = systemd.mayBeReloading(error) ? acceptedUnits.get(unit) : undefined;
+      const accepted = managed.systemd.mayBeReloading(error) ? acceptedUnits.get(unit) : undefined;
       if (accepted !== undefined && hasDropIn(unit))
-        return new ServiceResource(declaration, context, systemd, accepted);
+        return new ServiceResource(declaration, context, managed, accepted);
       return { problem: `service ${unit}: ${textOf(error)}` };
     }
   }
 
   /** The unit's cgroup. While it does not run: the one that systemd will give it. */
   async holdings(): Promise<readonly Holding[]> {
-    const state = await this.#systemd.unit(this.#unit);
+    const state = await this.#managed.read();
     return this.#cgroups.handToGuard(state).map((path) => ({ kind: 'cgroup', path }));
   }
 
@@ -164,7 +164,7 @@ export class ServiceResource implements Resource {
       if (!options.recurring || last?.state !== 'running' || !runs || !this.#systemd.mayBeReloading(error))
         return probeError(error);
       this.#context.log.warn(`${this.#unit}: still counts as running; systemd may be reloading: ${textOf(error)}`);
-      return { state: 'running', ...(last.life === undefined ? {} : { life: last.life }) };
+      return { state: 'running', ...definedFields({ life: last.life, warning: last.warning }) };
     }
   }
 
@@ -172,8 +172,14 @@ export class ServiceResource implements Resource {
     // a unit that fails by itself is down when its main process exits, not when its last helper does
     const isKnown = (now: Activity) => isSettled(now) || isEndingByItself(now);
     const known = recurring ? await this.#control.until(isKnown, signal) : undefined;
-    if (known !== undefined && isUp(known.active)) return { ...(await this.#probeCgroups()), ...instanceIdOf(known) };
-    const state = await this.#systemd.unit(this.#unit);
+    if (known !== undefined && isUp(known.active)) {
+      const health = await this.#monitor.probe(this.times.monitorMs, signal);
+      if (this.#monitor.hasDaemonExited) this.#persists = this.outside = false;
+      return health.state === 'running'
+        ? { ...health, ...(await this.#probeCgroups()), ...instanceIdOf(known) }
+        : health;
+    }
+    const state = await this.#managed.read();
     const { active, sub } = state;
     if (isUp(active)) {
       const probe = await this.#probeCgroups();
@@ -208,7 +214,7 @@ export class ServiceResource implements Resource {
   ): Promise<Outcome> {
     this.#lastProbe = undefined;
     const poll = async () => {
-      const state = await this.#systemd.unit(this.#unit);
+      const state = await this.#managed.read();
       this.progress = progressOf(what, state);
       return state;
     };
@@ -232,7 +238,7 @@ export class ServiceResource implements Resource {
   async #probeCgroups(): Promise<Probe> {
     this.outside = runsOutside(this.#cgroups.known);
     if (this.#cgroups.populatedOutsideSessions()) return { state: 'running' };
-    const state = await this.#systemd.unit(this.#unit);
+    const state = await this.#managed.read();
     const escaped = this.#cgroups.escaped(state);
     if (escaped === undefined) return { state: 'running' };
     if (!(await ownsSession(escaped.path, state.mainPid)))
@@ -246,7 +252,7 @@ export class ServiceResource implements Resource {
   }
 
   async blocker(): Promise<StartBlocker | undefined> {
-    const reason = await this.#problem(await this.#systemd.unit(this.#unit));
+    const reason = await this.#managed.refusal(await this.#managed.read());
     return reason === undefined ? undefined : { reason };
   }
 
@@ -258,19 +264,8 @@ export class ServiceResource implements Resource {
   async #start(signal: AbortSignal, cancelled: AbortSignal): Promise<Outcome> {
     const startedAt = performance.now();
     await this.#control.until(isSettled, signal);
-    let state = await this.#systemd.unit(this.#unit);
-    const problem = await this.#problem(state);
-    if (problem !== undefined) return fail(problem, 'hard');
-    if (writeDropIn(this.#unit, dropInText(this.#declared)) || !this.#inForce(state) || state.outdated) {
-      await Promise.race([this.#systemd.reload(), aborted(signal)]);
-      if (signal.aborted) return fail('the start was cancelled');
-      state = await this.#systemd.unit(this.#unit);
-      if (!this.#inForce(state))
-        return fail(
-          `systemd does not apply what Holdfast sets for ${this.#unit} (Restart=${state.restart}): another drop-in overrules it; systemctl cat ${this.#unit}`,
-          'hard',
-        );
-    }
+    let state = await this.#managed.configure(groupEnvironment(this.#context.scripts), signal);
+    if ('ok' in state) return state;
     if (isUp(state.active)) return this.#verifyGuarded(state);
     if (signal.aborted) return fail('the start was cancelled');
     const unguarded = this.#cgroups.unguarded(state);
@@ -280,10 +275,10 @@ export class ServiceResource implements Resource {
     this.#needsConfirmation = true;
     const { ended } = await this.#systemd.enqueue('StartUnit', this.#unit);
     const result = await Promise.race([ended, aborted(signal)]);
-    state = await this.#systemd.unit(this.#unit);
+    state = await this.#managed.read();
     if (result === 'lost') {
       await this.#control.until(isSettled, signal);
-      state = await this.#systemd.unit(this.#unit);
+      state = await this.#managed.read();
     }
     this.#needsConfirmation = state.job;
     // the caller stops the unit next, or the agent exits and leaves a recovering database to its successor
@@ -304,6 +299,7 @@ export class ServiceResource implements Resource {
   #verifyGuarded(state: UnitState): Outcome {
     const unguarded = this.#cgroups.unguarded(state);
     this.outside = runsOutside(this.#cgroups.known);
+    this.#monitor.follow(state);
     this.#lastProbe = { state: 'running', ...instanceIdOf(state) };
     if (unguarded === undefined) return { ok: true };
     return fail(
@@ -316,7 +312,7 @@ export class ServiceResource implements Resource {
   }
 
   async #stop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
-    const before = await this.#systemd.unit(this.#unit);
+    const before = await this.#managed.read();
     const cgroups = this.#cgroups.update(before);
     if (this.#persistsNow(before, cgroups)) await release?.();
     if (!isDown(before.active) || before.job) {
@@ -352,12 +348,13 @@ export class ServiceResource implements Resource {
   #persistsNow(state: UnitState, cgroups: readonly Cgroup[]): boolean {
     const populated = cgroups.some((cgroup) => cgroup.populated());
     // only while it is up: later the processes may be those of its stop commands
-    if (isUp(state.active)) this.#persists = persistsWithoutProcesses(state, populated);
+    if (isUp(state.active))
+      this.#persists = persistsWithoutProcesses(state, populated || this.#monitor.hasDaemonExited);
     return this.#persists;
   }
 
   async #verifyStopCommands(): Promise<Outcome> {
-    const behind = incompleteStop(this.#unit, await this.#systemd.unit(this.#unit));
+    const behind = incompleteStop(this.#unit, await this.#managed.read());
     return behind === undefined ? { ok: true } : fail(behind);
   }
 
@@ -369,7 +366,7 @@ export class ServiceResource implements Resource {
     this.#needsConfirmation ||= processes && runsOutside(this.#cgroups.known);
     try {
       for (const cgroup of this.#cgroups.known) cgroup.killNow();
-      const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
+      const state = await Promise.race([this.#managed.read(), aborted(signal)]);
       if (state === undefined) return fail(NO_REPLY);
       if (!processes && this.#persistsNow(state, this.#cgroups.update(state)))
         return await this.#runStopCommands(signal, release);
@@ -388,7 +385,7 @@ export class ServiceResource implements Resource {
 
   /** Kills the unit's start processes and runs its stop commands, which keep running if the signal fires first. */
   async #runStopCommands(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {
-    const state = await Promise.race([this.#systemd.unit(this.#unit), aborted(signal)]);
+    const state = await Promise.race([this.#managed.read(), aborted(signal)]);
     if (state === undefined) return fail(NO_REPLY);
     const cgroups = this.#cgroups.update(state);
     if (state.active !== 'deactivating') {
@@ -457,8 +454,9 @@ export class ServiceResource implements Resource {
   /** A main process may open a login session just after its start; the guard needs the new cgroup at once. */
   #watchLeaving(changed: (what: string) => void): () => void {
     const emptied = async () => {
-      if (this.#cgroups.escaped(await this.#systemd.unit(this.#unit)) !== undefined)
+      if (this.#cgroups.escaped(await this.#managed.read()) !== undefined)
         changed('its main process has left its control group');
+      else if (this.#monitor.expectsProcesses) changed('its last process has exited');
     };
     // if systemd does not reply, the next monitor detects the move
     const poll = () => void emptied().catch(() => undefined);
@@ -467,12 +465,8 @@ export class ServiceResource implements Resource {
     return cgroup !== undefined && existsSync(cgroup.path) ? cgroup.watchEmpty(poll) : () => undefined;
   }
 
-  async #problem(state: UnitState): Promise<string | undefined> {
-    const problem = serviceProblem(this.#unit, state, await startersOf(state, this.#systemd), this.#context.everywhere);
-    return problem?.refused === true ? `${problem.what}; ${problem.fix}` : undefined;
-  }
-
-  #inForce(state: UnitState): boolean {
-    return dropInInForce(this.#unit, this.#declared, state);
+  /** False if the unit would run in a cgroup that the guard does not hold. */
+  isGuarded(state: UnitState): boolean {
+    return this.#cgroups.unguarded(state) === undefined;
   }
 }

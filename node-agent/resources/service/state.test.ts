@@ -57,12 +57,12 @@ test('a unit in transition or with a pending job is not settled', () => {
 test('a drop-in is written only when it differs, and removal leaves other drop-ins alone', () => {
   const root = mkdtempSync(join(tmpdir(), 'holdfast-drop-in-'));
   try {
-    const text = dropInText({ stopMs: 1_000 });
+    const text = dropInText('a.service', { stopMs: 1_000 });
     assert.match(text, /TimeoutStopSec=6000ms\n$/);
     assert.ok(!text.includes('TimeoutStartSec'));
     assert.equal(writeDropIn('a.service', text, root), true);
     assert.equal(writeDropIn('a.service', text, root), false);
-    assert.equal(writeDropIn('a.service', dropInText({}), root), true);
+    assert.equal(writeDropIn('a.service', dropInText('a.service', {}), root), true);
     writeDropIn('b.service', text, root);
     writeDropIn('c.service', text, root);
     writeFileSync(join(root, 'c.service.d/override.conf'), '');

@@ -90,6 +90,8 @@ export function unitState(unit: string, differs: Partial<UnitState> = {}): UnitS
     files: [],
     invocation: '',
     dropIns: [],
+    source: '',
+    triggers: [],
     before: [],
     type: 'simple',
     restart: 'no',

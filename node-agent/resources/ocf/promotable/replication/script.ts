@@ -4,7 +4,7 @@ import { MAX_NODES, REPLICATION_PROBE_TIMEOUT_MS } from '../../../../../schemas/
 import { nameSchema } from '../../../../../schemas/names.ts';
 import { LINKS, PERSISTENCES, timelineSchema } from '../../../../../schemas/wire/replication.ts';
 import { type GroupCgroup, run, SCRIPT_ENVIRONMENT } from '../../../../system/index.ts';
-import type { Scripts } from '../../../resource.ts';
+import { groupEnvironment, type Scripts } from '../../../resource.ts';
 import { type Driver, fieldsOf, outputOf, PROBE_OUTPUT_BYTES, type Reading } from './driver.ts';
 
 const words = (text: string) => text.split(/[\s,]+/).filter((word) => word !== '');
@@ -34,7 +34,7 @@ export function script(name: string, scripts: Scripts | undefined, group: GroupC
   async function probe(): Promise<Reading> {
     const found = scripts?.find(name) ?? { problem: 'this agent has no scripts to run' };
     if ('problem' in found) throw new Error(`${name}: ${found.problem}`);
-    const env = { ...SCRIPT_ENVIRONMENT, HOLDFAST_GROUP: scripts?.group() ?? '', HOLDFAST_NODE: scripts?.node ?? '' };
+    const env = { ...SCRIPT_ENVIRONMENT, ...groupEnvironment(scripts) };
     const options = { env, timeoutMs: REPLICATION_PROBE_TIMEOUT_MS, stdoutLimit: PROBE_OUTPUT_BYTES };
     const answer = await group.operate(({ path }) =>
       run(['/bin/sh', '-c', found.command], { ...options, cgroup: path }),

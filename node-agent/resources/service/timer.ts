@@ -1,0 +1,115 @@
+/** A systemd timer and its job, the service that it triggers. Holdfast starts the timer, and guards and stops both. */
+import { shellWord } from '../../../schemas/phrases.ts';
+import type { DeclarationOf } from '../../../schemas/resources/index.ts';
+import { definedFields } from '../../../schemas/resources/kind.ts';
+import { textOf, type UnitState } from '../../system/index.ts';
+import type { Created, Outcome, Probe, ProbeOptions, Resource, ResourceContext } from '../resource.ts';
+import { BaseResource, fail, failedProbe, groupEnvironment } from '../resource.ts';
+import { sharedSystemd } from './drop-in.ts';
+import { whyDown } from './failure.ts';
+import { ServiceResource } from './service.ts';
+import { TimerUnit } from './timer-units.ts';
+
+export class TimerResource extends BaseResource<DeclarationOf<'service'>> implements Resource {
+  readonly #unit: TimerUnit;
+  readonly #context: ResourceContext;
+  readonly #timer: ServiceResource;
+  /** Absent until the timer is known to trigger the declared service. */
+  #job: ServiceResource | undefined;
+  /** Why the last finished run failed. */
+  #jobFailure: string | undefined;
+
+  private constructor(
+    declared: DeclarationOf<'service'>,
+    context: ResourceContext,
+    unit: TimerUnit,
+    timer: ServiceResource,
+  ) {
+    super(declared, timer.times);
+    this.#context = context;
+    this.#unit = unit;
+    this.#timer = timer;
+  }
+
+  static async create(declared: DeclarationOf<'service'>, context: ResourceContext): Promise<Created> {
+    const managed = new TimerUnit(declared, sharedSystemd, context.everywhere);
+    const timer = await ServiceResource.create(declared, context, { managed });
+    if (!('problem' in timer)) return new TimerResource(declared, context, managed, timer);
+    return timer.resource
+      ? { ...timer, resource: new TimerResource(declared, context, managed, timer.resource) }
+      : timer;
+  }
+
+  async #resolveJob(): Promise<ServiceResource | undefined> {
+    if (this.#job !== undefined || !this.#unit.triggersJob(await this.#unit.read())) return this.#job;
+    const managed = this.#unit.job;
+    const job = await ServiceResource.create({ ...this.declared, unit: managed.name }, this.#context, { managed });
+    if ('problem' in job && job.resource === undefined && job.absent !== true) throw new Error(job.problem);
+    this.#job ??= 'problem' in job ? job.resource : job;
+    return this.#job;
+  }
+
+  get progress(): string {
+    return this.#job?.progress || this.#timer.progress;
+  }
+
+  /** The guard kills in this order, so no run begins after the job was killed. */
+  async holdings() {
+    const job = await this.#resolveJob();
+    return [...(await this.#timer.holdings()), ...((await job?.holdings()) ?? [])];
+  }
+
+  protected async runProbe(options: ProbeOptions): Promise<Probe> {
+    const [job, timer] = await Promise.all([this.#resolveJob(), this.#timer.probe(options)]);
+    if (timer.state === 'stopped' && job !== undefined) {
+      const found = await job.probe(options);
+      // `isStarting`: under a lease, the timer still has to be started
+      return found.state === 'running' ? { ...found, isStarting: true } : found;
+    }
+    if (timer.state !== 'running' || !options.recurring) return timer;
+    try {
+      const [own, state] = await Promise.all([this.#unit.read(), this.#unit.job.read()]);
+      if (!this.#unit.triggersJob(own) || job?.isGuarded(state) === false)
+        return failedProbe(`the guard could not kill its job: Unit= or the job's Slice= has changed`);
+      this.#recordRun(state);
+    } catch (error) {
+      this.#context.log.warn(`${this.#unit.job.name} could not be probed: ${textOf(error)}`);
+    }
+    return { ...timer, ...definedFields({ warning: timer.warning ?? this.#jobFailure }) };
+  }
+
+  /** A failed run is only a warning: neither a restart of the timer nor a failover would repeat it. */
+  #recordRun(state: UnitState): void {
+    const { name } = this.#unit.job;
+    if (state.active === 'inactive') this.#jobFailure = undefined;
+    if (state.active !== 'failed') return;
+    const clear = `a successful run clears this, or: systemctl reset-failed ${shellWord(name)}`;
+    this.#jobFailure = `the last run of ${name} failed: ${whyDown(name, state).reason}; ${clear}`;
+  }
+
+  protected async runStart(signal: AbortSignal): Promise<Outcome> {
+    const blocker = await this.blocker();
+    if (blocker !== undefined || this.#job === undefined)
+      return fail(blocker?.reason ?? 'its job was installed during the start', 'hard');
+    const configured = await this.#unit.job.configure(groupEnvironment(this.#context.scripts), signal);
+    if ('ok' in configured) return configured;
+    // an interrupted run leaves the job failed
+    await sharedSystemd.resetFailed(this.#unit.job.name);
+    this.#jobFailure = undefined;
+    return this.#timer.start(signal);
+  }
+
+  protected async runStop(signal: AbortSignal): Promise<Outcome> {
+    const timer = await this.#timer.stop(signal);
+    return timer.ok ? ((await this.#resolveJob())?.stop(signal) ?? timer) : timer;
+  }
+
+  /** Kills the job at once, and again after the timer has stopped, which may have triggered it meanwhile. */
+  protected async runForceStop(signal: AbortSignal): Promise<Outcome> {
+    const [timer] = await Promise.all([this.#timer.forceStop(signal), this.#job?.forceStop(signal)]);
+    return timer.ok ? ((await this.#resolveJob())?.forceStop(signal) ?? timer) : timer;
+  }
+
+  readonly watch: Resource['watch'] = (changed, should) => this.#timer.watch(changed, should);
+  readonly blocker = () => this.#timer.blocker();
+}
