@@ -11,6 +11,8 @@ export interface ProbeDeps {
   readonly units: Pick<Systemd, 'activity' | 'origin' | 'watch'>;
   /** Resolves a script in the node's current policy. `problem`: the policy does not define it. */
   script(name: string): Promise<{ readonly command: string } | { readonly problem: string }>;
+  /** More variables for a script. */
+  readonly environment?: () => Readonly<Record<string, string>>;
   /** The parent cgroup of scripts. Undefined if cgroups are unavailable to this process. */
   readonly cgroup: GroupCgroup | undefined;
   readonly log: Log;

@@ -75,7 +75,8 @@ function runScript(condition: Extract<Condition, { kind: 'script' }>, deps: Prob
       );
     hanging.delete(found.command);
     return parent.operate(async (cgroup) => {
-      const options = { env: SCRIPT_ENVIRONMENT, cgroup: cgroup.path, timeoutMs, signal, outputLimit: 4_096 };
+      const env = { ...SCRIPT_ENVIRONMENT, ...deps.environment?.() };
+      const options = { env, cgroup: cgroup.path, timeoutMs, signal, outputLimit: 4_096 };
       const ended = await run(['/bin/sh', '-c', found.command], options);
       if (cgroup.populated() && !(await cgroup.kill())) hanging.set(found.command, cgroup);
       if (ended.notStarted !== undefined) return fail(`script ${name} was not run: ${ended.notStarted}`);

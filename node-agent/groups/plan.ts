@@ -43,7 +43,11 @@ export function keyOf(declared: ResourceDeclaration): string {
 /** The systemd units that these groups name. */
 export function unitsOf(groups: readonly NodeGroup[]): Set<string> {
   const resources = groups.flatMap((group) => group.resources);
-  return new Set(resources.flatMap((resource) => (resource.type === 'service' ? [resource.unit] : [])));
+  return new Set(
+    resources.flatMap((resource) =>
+      resource.type === 'service' ? [resource.unit, resource.triggers ?? []].flat() : [],
+    ),
+  );
 }
 
 const OCF_SOURCE = /:IPsrcaddr$/;

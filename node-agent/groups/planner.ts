@@ -4,6 +4,7 @@ import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { follow as followCondition, probeOnce } from '../conditions/index.ts';
+import { groupEnvironment } from '../resources/index.ts';
 import type { GroupsDeps } from './deps.ts';
 import type { PlannedCheck } from './health-check.ts';
 import type { GroupContext, GroupMachine } from './machine.ts';
@@ -14,7 +15,7 @@ import { type PreflightDeps, runPreflight } from './preflight.ts';
 const PREFLIGHT_GROUP = '.examined';
 
 export interface PlannerOptions
-  extends Pick<GroupsDeps, 'machine' | 'needs' | 'log' | 'lifetimeSeconds' | 'node' | 'instances'> {
+  extends Pick<GroupsDeps, 'machine' | 'needs' | 'log' | 'lifetimeSeconds' | 'epochOf' | 'node' | 'instances'> {
   readonly policy: ReturnType<GroupMachine['policy']>;
   /** The current configuration. */
   readonly config: () => NodeConfig | undefined;
@@ -33,14 +34,15 @@ export class Planner {
     const { machine, policy: keeper, log, needs } = this.#options;
     const { cgroups, probes, clock } = machine;
     const deps = { ...probes, clock, log, script: async (name: string) => keeper.script(name) };
-    const follow: PlannedCheck['follow'] = (check, onVerdict, onProbe) =>
-      followCondition(check, deps, onVerdict, onProbe);
     const { policy, problem } = await keeper.load(this.#groups());
     const config = this.#options.config();
     if (config !== undefined) needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
     for (const declared of groups) {
       const context = this.#contextOf(declared.name, declared.everywhere);
       const create = (one: ResourceDeclaration) => machine.create(one, context);
+      const environment = () => groupEnvironment(context.scripts);
+      const follow: PlannedCheck['follow'] = (check, onVerdict, onProbe) =>
+        followCondition(check, { ...deps, environment }, onVerdict, onProbe);
       plans.set(declared.name, await planGroup(declared, policy, problem, { cgroups, create, follow }));
     }
     return plans;
@@ -71,14 +73,15 @@ export class Planner {
   }
 
   #contextOf(group: string, everywhere = false): GroupContext {
-    const { lifetimeSeconds, policy, node, instances } = this.#options;
+    const { lifetimeSeconds, epochOf, policy, node, instances } = this.#options;
     const groups = () => this.#groups();
     const declared = () => groups().find(({ name }) => name === group);
     const label = () => declared()?.label ?? group;
+    const promoter = () => groups().find((one) => promotedBy(one).includes(label()));
     const promotion = instances && {
       instances,
       nameOf: (called: string) => groups().find((one) => (one.label ?? one.name) === called)?.name ?? called,
-      hasPromoter: () => groups().some((one) => promotedBy(one).includes(label())),
+      hasPromoter: () => promoter() !== undefined,
     };
     return {
       group,
@@ -91,6 +94,7 @@ export class Planner {
         find: (name) => policy.script(name),
         node,
         group: label,
+        epoch: () => epochOf(promoter()?.name ?? group),
       },
     };
   }

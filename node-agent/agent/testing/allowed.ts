@@ -216,7 +216,7 @@ function agentViolation(
   if (more !== undefined || !['meta-data', 'start', 'stop', 'monitor'].includes(action)) return `its arguments`;
   for (const [name, value] of Object.entries(env)) {
     if (/[\0\n\r]/.test(value)) return `a line end in ${name}`;
-    if (OCF_OWN.test(name)) continue;
+    if (OCF_OWN.test(name) || (name.startsWith('HOLDFAST_') && SCRIPT_ENVIRONMENT[name]?.test(value))) continue;
     const parameter = name.startsWith('OCF_RESKEY_') ? name.slice('OCF_RESKEY_'.length) : '';
     if (!Object.hasOwn(parameters, parameter) || parameters[parameter]?.(value) !== true)
       return `${name}=${JSON.stringify(value)}`;
@@ -229,6 +229,7 @@ const SCRIPT_ENVIRONMENT: Readonly<Record<string, RegExp>> = {
   LC_ALL: /^C\.UTF-8$/,
   HOME: /^\/\S*$/,
   HOLDFAST_GROUP: /^[a-z0-9._-]+$/,
+  HOLDFAST_EPOCH: /^\d+$/,
   HOLDFAST_NODE: /^alice$/,
   HOLDFAST_REASON: /^[a-z]+$/,
 };
