@@ -144,6 +144,23 @@ export const GROUP_FINDINGS = {
     summary: 'with a check that fails',
   }),
 
+  'resource-warning': entry({
+    rank: 85,
+    severity: 'warning',
+    find: ({ group: { owner, resources, everywhere }, service }) =>
+      service === 'served' &&
+      Object.entries<Pick<GroupStatus, 'resources'>>(everywhere?.nodes ?? { [owner ?? '']: { resources } }).flatMap(
+        ([node, run]) =>
+          run.resources.flatMap(({ id, warning }) => (warning === undefined ? [] : { node, resource: id, warning })),
+      ),
+    text: ({ node, resource, warning }, { runs }) => ({
+      predicate: `${runs}, but ${resource} has a warning on ${node}`,
+      cause: warning,
+      fix: { advice: `repair that on ${node}` },
+    }),
+    summary: 'with a resource warning',
+  }),
+
   starting: entry({
     rank: 90,
     severity: 'warning',

@@ -48,6 +48,8 @@ export const resourceReportSchema = z.object({
   id: nameSchema,
   state: z.enum(resourceStates),
   reason: text.optional(),
+  /** A problem of a running resource that a restart would not fix, such as a timer's failed job. */
+  warning: text.optional(),
   /** How long its last start took, on the node's own clock. */
   startMs: durationMs.optional(),
   /** How long its last stop from a healthy state took, even if that stop had to be forced. */

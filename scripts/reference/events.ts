@@ -72,7 +72,7 @@ const MEANINGS: Readonly<Record<EventKind, string>> = {
   'agent.state-not-writable': 'The state directory is full or read-only. Repair it, then clean up any failed groups.',
   'agent.events-dropped': "The event queue overflowed while the coordinator was unreachable. See the node's journal.",
   'resource.failed': 'A resource failed. See [resource errors](../troubleshoot.md#resource-errors).',
-  'resource.ignored': 'A resource failed with `onFail: ignore`, or runs without a lease while it is unmanaged.',
+  'resource.ignored': 'A resource failed with `onFail: ignore`, has a warning, or runs unmanaged without a lease.',
   'resource.held': 'A failed resource waits for an operator. Repair it, then run `holdfast group cleanup GROUP`.',
   'resource.recovered': 'The resource is healthy again, or an orphan has stopped.',
   'resource.restarting': 'The agent restarts the resource on the same node.',

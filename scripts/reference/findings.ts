@@ -13,6 +13,7 @@ const MEANINGS: Readonly<Record<FindingCode, string>> = {
   silent: "The node's reports are overdue, but the node is not lost yet.",
   unheard: 'The owner is not reporting and may still run the group.',
   degraded: 'The group is served but not fully healthy.',
+  'resource-warning': 'A running resource needs attention: its unit was enabled at boot, or its job failed.',
   check: 'A health check is failing but has not reached its failure threshold.',
   starting: "The group's start is delayed.",
   stopping: 'A resource is slow to stop.',

@@ -55,6 +55,8 @@ export class SimulatedResource implements Resource {
     const ended = this.#operate(5 + 30 * random.next(), signal);
     if (recurring && random.chance(troubles.dies)) referee.down(this.#group, this.id, name);
     if (!(await ended)) return { state: 'failed', severity: 'soft', reason: 'monitor' };
+    // a warning must change no decision
+    if (recurring && this.isUp && troubles.dies > 0) return { state: 'running', warning: 'its job failed' };
     return { state: this.isUp ? 'running' : 'stopped' };
   }
 

@@ -81,9 +81,11 @@ export function stopsOf({ resources }: RunState, epoch: number): NonNullable<Rel
 }
 
 function resourceReport(resource: RunResource): ResourceReport {
+  const state = resourceStateOf(resource.state);
   return {
     id: resource.id,
-    state: resourceStateOf(resource.state),
+    state,
+    ...(resource.warning === undefined || state !== 'running' ? {} : { warning: cut(resource.warning) }),
     ...(resource.reason === undefined ? {} : { reason: cut(resource.reason) }),
     ...(resource.startMs === undefined ? {} : { startMs: resource.startMs }),
     ...(resource.stopMs === undefined ? {} : { stopMs: resource.stopMs }),

@@ -105,6 +105,8 @@ export interface RunResource extends Declared {
   readonly blocked: { readonly by: string; readonly sinceMs: number } | undefined;
   /** An event has reported the current failure, so another will report the recovery. */
   readonly isReported: boolean;
+  /** The warning of the last successful monitor. */
+  readonly warning?: string | undefined;
   readonly reason: string | undefined;
   /** How long its last start took. */
   readonly startMs: number | undefined;
@@ -268,9 +270,17 @@ export function newRun(
 export function healthyNow(
   { times }: RunResource,
   nowMs: number,
-): Pick<RunResource, 'state' | 'failedProbes' | 'goodProbes' | 'isReported' | 'reason' | 'blocked'> {
+): Pick<RunResource, 'state' | 'failedProbes' | 'goodProbes' | 'isReported' | 'reason' | 'blocked' | 'warning'> {
   const state = { is: 'running', checkAtMs: nowMs + times.monitorIntervalMs } as const;
-  return { state, failedProbes: 0, goodProbes: 0, isReported: false, reason: undefined, blocked: undefined };
+  return {
+    state,
+    failedProbes: 0,
+    goodProbes: 0,
+    isReported: false,
+    reason: undefined,
+    blocked: undefined,
+    warning: undefined,
+  };
 }
 
 /** The counters of a resource, initially and after a cleanup. */
