@@ -324,7 +324,9 @@ export function violation(action: MachineAction, stateDir: string): string | und
     case 'write': {
       const { path } = action;
       if (path.includes('/../') || path.endsWith('/..')) return `it wrote ${path}`;
-      const unit = /^\/run\/systemd\/system\/([^/]+)\.d(?:\/zz-holdfast\.conf(?:\.new)?)?$/.exec(path)?.[1];
+      const unit = /^\/run\/systemd\/system\/([^/]+)\.d(?:\/(?:zz-holdfast\.conf|holdfast\.env)(?:\.new)?)?$/.exec(
+        path,
+      )?.[1];
       if (unit !== undefined) return isAllowedUnit(unit) ? undefined : `a drop-in of ${unit}`;
       const sound =
         path.startsWith(`${stateDir}/`) ||
