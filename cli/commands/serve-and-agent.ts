@@ -89,6 +89,7 @@ export const registerAgent: Register = (program, action) => {
     .option('--state-dir <dir>', 'where `holdfast join` put the identity', DEFAULT_STATE_DIR)
     .option(...RESET_OPTION, 'none')
     .option(...WATCHDOG_OPTION)
+    .option('--owns-listen <address:port>', 'serve GET /owns/GROUP for load balancers: 200 on the owner, 503 elsewhere')
     .description('Run the agent in the foreground, as the service unit does')
     .epilogue('Example: holdfast agent --state-dir /var/lib/holdfast')
     .action(

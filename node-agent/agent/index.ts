@@ -2,10 +2,12 @@
 
 import type { ResetChoice } from '../leases/index.ts';
 import { loadIdentity } from '../link/index.ts';
+import { ownsSocket } from '../state/index.ts';
 import { journalLog, type Log, notifyServiceManager } from '../system/index.ts';
 import { VERSION } from '../version.ts';
 import { AgentRunning, listenLocally } from './local-socket.ts';
 import { AgentLoop } from './loop.ts';
+import { serveOwnership, type TcpAddress } from './owns-server.ts';
 import { leaveToSystemd, reasonToHandOver } from './shutdown.ts';
 
 /** Exit code when another agent uses the state directory; the unit must not restart this one. */
@@ -18,7 +20,12 @@ export const EXIT_ALREADY_RUNNING = 75;
  * @returns the exit code: 0 on request, 70 the guard was lost (restart), 75 another agent uses the state directory.
  * @throws IdentityError when the node has not joined; StateFileError, GuardError when it must not or cannot run.
  */
-export async function runAgent(options: { stateDir: string; guardPath: string; reset: ResetChoice }): Promise<number> {
+export async function runAgent(options: {
+  stateDir: string;
+  guardPath: string;
+  reset: ResetChoice;
+  ownsListen?: TcpAddress | undefined;
+}): Promise<number> {
   const identity = await loadIdentity(options.stateDir);
   let loop: AgentLoop | undefined;
   const log = journalLog(identity, (group) => loop?.displayName(group) ?? group);
@@ -71,6 +78,10 @@ export async function runAgent(options: { stateDir: string; guardPath: string; r
   };
   process.once('SIGTERM', onSignal);
   process.once('SIGINT', onSignal);
+  const owns = (group: string) =>
+    ({ schema: 'holdfast/owns/v1', node: identity.node, group, ...running.ownership(group) }) as const;
+  using _ownsSocket = await serveOwnership({ path: ownsSocket(options.stateDir) }, owns, log);
+  using _ownsEndpoint = options.ownsListen && (await serveOwnership(options.ownsListen, owns, log));
   await notifySystemd({ state: 'ready', status: `node ${identity.node} of cluster ${identity.cluster}` }, log);
   const end = await loop.ended;
   socket.close();

@@ -8,6 +8,7 @@ export class LocalSnapshot {
   readonly #log: Log;
   #version: string | null = null;
   #saving: string | undefined;
+  #groups: readonly string[] = [];
 
   constructor(files: Pick<StateFile, 'snapshot' | 'saveSnapshot'>, log: Log) {
     this.#files = files;
@@ -19,14 +20,22 @@ export class LocalSnapshot {
     return this.#version;
   }
 
+  /** The names of all groups of the cluster, including those that may not run here. */
+  get groups(): readonly string[] {
+    return this.#groups;
+  }
+
   async load(): Promise<void> {
-    this.#version = (await this.#files.snapshot())?.version ?? null;
+    const snapshot = await this.#files.snapshot();
+    this.#version = snapshot?.version ?? null;
+    this.#groups = snapshot?.groups.map(({ name }) => name) ?? [];
   }
 
   /** Stores a new snapshot. The coordinator resends it until a report names its version. */
   async learn(snapshot: RecoverySnapshot): Promise<void> {
     if (this.#saving === snapshot.version) return;
     this.#saving = snapshot.version;
+    this.#groups = snapshot.groups.map(({ name }) => name);
     try {
       await this.#files.saveSnapshot(snapshot);
       this.#version = snapshot.version;

@@ -4,6 +4,7 @@
  */
 
 import { CLOCK_GRANULARITY_MS, MAX_TIMER_MS } from '../../schemas/limits.ts';
+import type { Ownership } from '../../schemas/ownership.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../schemas/wire/report.ts';
 import { type FenceVerdict, type ResourceEvent, unitsOf } from '../groups/index.ts';
@@ -146,6 +147,18 @@ export class AgentLoop {
   /** The local view, for `holdfast status` when the coordinator is unreachable. */
   status(): Record<string, unknown> {
     return localStatus(this.#parts, this.#keep, this.#options.identity.cluster, this.#clock.bootMs());
+  }
+
+  ownership(group: string): Ownership {
+    const { groups, snapshot, guardIsDead } = this.#parts;
+    const facts = {
+      keep: this.#keep,
+      configured: groups.configured,
+      clusterGroups: snapshot.groups,
+      readiness: (lease: string) => groups.get(lease)?.readiness,
+      isGuardLost: () => this.#ending?.code === EXIT_GUARD_LOST || guardIsDead(),
+    };
+    return this.#machine.decisions.ownershipOf(facts, group, this.#clock.bootMs());
   }
 
   /** Switches to the coordinator that a local administrator names. @returns the problem, if any. */

@@ -37,6 +37,7 @@ import {
 } from '../system/index.ts';
 import type { Moves } from './coordinator-switch.ts';
 import { Notifier, type NotifierOptions } from './notifier.ts';
+import { ownershipOf } from './ownership.ts';
 
 /** The agent's connection to the guard. */
 export type Guard = Pick<
@@ -48,8 +49,8 @@ export type Guard = Pick<
 
 export type { Link };
 
-/** The lease keeper's functions, which the simulator wraps to observe its decisions. */
-const decisions = { keep, compose, composeAsks } as const;
+/** The agent's pure decisions, which the simulator wraps. */
+const decisions = { keep, compose, composeAsks, ownershipOf } as const;
 export type Decisions = typeof decisions;
 
 export interface Machine {

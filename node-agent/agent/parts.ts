@@ -77,13 +77,14 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
   // only a watchdog guarantees a reset; without one the guard sweeps
   const wanted = (group: string) => (hello.reset.kind === 'watchdog' ? groups.leaseEnd(group) : 'sweep');
   const leaseEnds = new LeaseEnds({ guard, log, displayName, wanted, known: hello.resets });
+  const guardIsDead = machine.guardIsDead(hello.pid);
   const guardedLeases = new GuardedLeases({
     guard,
     cgroups,
     addresses,
     log,
     leaseEnds,
-    guardIsDead: machine.guardIsDead(hello.pid),
+    guardIsDead,
     onNotArmed: (why) => fencing.notArmed(why),
   });
   const fencing = new NodeFencing({
@@ -245,6 +246,7 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
       waiting: () => waitingForOwner(loop.keep(), clock.bootMs()),
     }),
     oldGuard,
+    guardIsDead,
     capabilities: capabilitiesWith(hello, oldGuard !== undefined),
   };
 }

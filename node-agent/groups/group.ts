@@ -17,6 +17,7 @@ import type { Missing, Part } from './blockers.ts';
 import type { Frozen } from './drbd-thaw.ts';
 import type { Waiting } from './fix-watcher.ts';
 import type { IdleProbes } from './idle-probe.ts';
+import { type Readiness, readinessOf } from './runner/readiness.ts';
 import { resourceStateOf } from './runner/report.ts';
 import {
   allStopped,
@@ -273,6 +274,10 @@ export class Group {
   /** True if the group is running, starting or being repaired. */
   get isUp(): boolean {
     return this.#state.want === 'up';
+  }
+
+  get readiness(): Readiness {
+    return readinessOf(this.#state);
   }
 
   /** True if the group is paused or on hold. */

@@ -137,6 +137,10 @@ export class Groups {
     return [...this.#groups.values()];
   }
 
+  get configured(): readonly NodeGroup[] {
+    return this.#config?.groups ?? [];
+  }
+
   /** The replicas of every group that may run here. */
   replicas(): DrbdReplica[] {
     return this.all().flatMap((group) => group.replicas);
@@ -166,7 +170,7 @@ export class Groups {
 
   /** Addresses, without prefix, that belong to groups and not to this node. */
   virtualAddresses(): ReadonlySet<string> {
-    const resources = (this.#config?.groups ?? []).flatMap((group) => group.resources);
+    const resources = this.configured.flatMap((group) => group.resources);
     return new Set(resources.flatMap((one) => (one.type === 'vip' ? [one.address.split('/')[0] ?? one.address] : [])));
   }
 
@@ -245,7 +249,7 @@ export class Groups {
 
   /** The running resources of each probed group that never had an owner. */
   found(): Found[] {
-    return (this.#config?.groups ?? []).flatMap(({ name }) => {
+    return this.configured.flatMap(({ name }) => {
       // nothing is known about a group until it is planned
       if (!this.refusals.isPlanned(name) || this.#deps.epochOf(name) !== undefined) return [];
       if (this.everywhere.has(name) || this.#tolerance(name) !== 'unowned') return [];

@@ -9,4 +9,5 @@ export { type GroupMachine, groupMachine } from './machine.ts';
 export { Needs } from './needs.ts';
 export { unitsOf } from './plan.ts';
 export { Preflights } from './preflight.ts';
+export type { Readiness } from './runner/readiness.ts';
 export type { ResourceEvent } from './runner/runner.ts';

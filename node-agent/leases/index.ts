@@ -6,7 +6,7 @@ export { endOfProcess, GuardedLeases } from './guarded-leases.ts';
 export { initialState, QUARANTINE_NOTE } from './initial-state.ts';
 export { hasEnded, isUnanswered, shouldAbstain, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
 export { advanceDrill, beginDrill, type Drill, findingsOf } from './keeper/drill.ts';
-export { guardFireInstant, livesOnPromises, onAdopted } from './keeper/expiry.ts';
+export { guardFireInstant, livesOnPromises, onAdopted, stopInstant } from './keeper/expiry.ts';
 export {
   askDue,
   attemptOf,

@@ -1,5 +1,6 @@
 /** Names of the files that a node keeps under its state directory. */
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import { join, resolve } from 'node:path';
 
 export const DEFAULT_STATE_DIR = '/var/lib/holdfast';
 
@@ -13,6 +14,13 @@ export function identityFiles(stateDir: string) {
     joiningKey: join(stateDir, 'node.key.joining'),
     policy: join(stateDir, 'policy.yaml'),
   };
+}
+
+/** The socket of `holdfast owns`. It is outside the state directory, which only root may enter. */
+export function ownsSocket(stateDir: string): string {
+  const path = resolve(stateDir);
+  const suffix = path === DEFAULT_STATE_DIR ? '' : `-${createHash('sha256').update(path).digest('hex').slice(0, 16)}`;
+  return `/run/holdfast/owns${suffix}.sock`;
 }
 
 export function resetFile(stateDir: string): string {
