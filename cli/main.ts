@@ -35,6 +35,12 @@ async function main(args: readonly string[]): Promise<number> {
 
 watchOutput({ isDaemon: ['agent', 'serve'].includes(process.argv[2] ?? '') });
 
+// Node exits with 1 after an uncaught exception and with 0 if main never settles; both are answers of `owns`
+if (process.argv.includes('owns')) {
+  process.exitCode = EXIT.internal;
+  process.on('uncaughtExceptionMonitor', () => process.once('exit', () => (process.exitCode = EXIT.internal)));
+}
+
 main(process.argv.slice(2)).then(
   (code) => {
     process.exitCode = code;

@@ -21,6 +21,7 @@ import { registerIncident } from './commands/incident.ts';
 import { registerJoin } from './commands/join.ts';
 import { registerLeave } from './commands/leave.ts';
 import { registerConfirmDead, registerNode } from './commands/node.ts';
+import { registerOwns } from './commands/owns.ts';
 import { registerPolicy } from './commands/policy.ts';
 import { registerRekey } from './commands/rekey.ts';
 import { registerAgent, registerServe } from './commands/serve-and-agent.ts';
@@ -47,6 +48,7 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
       registerStatus,
       registerWatch,
       registerWhy,
+      registerOwns,
       registerSimulate,
       registerDrill,
       registerEvents,
