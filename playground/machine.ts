@@ -90,7 +90,11 @@ export class Machine extends Host {
   crash(name: string): void {
     const { referee } = this.world;
     this.services.everywhere.delete(name);
-    for (const group of referee.groups) if (referee.isUp(group, name, this.name)) referee.down(group, name, this.name);
+    for (const group of referee.groups)
+      if (referee.isUp(group, name, this.name)) {
+        this.world.ownership.crashed(group, name, this.name);
+        referee.down(group, name, this.name);
+      }
     this.services.notify(name);
   }
 

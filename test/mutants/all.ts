@@ -17,6 +17,7 @@ import { guardOf, type Mutant } from './mutant.ts';
 import { NEEDED } from './needs.ts';
 import { UNLEASED } from './orphans.ts';
 import { HOSTS_OWN } from './own.ts';
+import { OWNS } from './owns.ts';
 import { PAUSED } from './paused.ts';
 import { PEER_MESSAGES } from './peers.ts';
 import { PREFLIGHT } from './preflight.ts';
@@ -56,6 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SLOT,
   ...BETWEEN_GROUPS,
   ...PROMOTION,
+  ...OWNS,
 ];
 
 export interface Exempt {

@@ -17,11 +17,17 @@ import type { Host } from './host.ts';
 /** The agent's lease keeper, wrapped to keep `agent.keep` current. */
 export function watchedKeeper(agent: Agent): Decisions {
   const { host, runs } = agent;
-  const { keep, compose, composeAsks } = host.world.product;
+  const { keep, compose, composeAsks, ownershipOf } = host.world.product;
   return {
+    // the referee asks by lease name; the lease of a removed group has no name in the document
+    ownershipOf: (facts, lease, nowMs) => {
+      const group = facts.configured.find(({ name }) => name === lease);
+      return ownershipOf(facts, group?.label ?? group?.name ?? '', nowMs);
+    },
     keep: (before, event, nowMs) => {
       const outcome = keep(before, event, nowMs);
       agent.keep = outcome.state;
+      if (outcome.state.leases !== before.leases) host.world.ownership.changed(agent);
       if (outcome.state.unanswered < before.unanswered) agent.lastReplyAt = host.world.now;
       if (event.type === 'ask' && outcome.state.abstentions !== before.abstentions)
         checkAbstention(agent, before, outcome.state);
@@ -54,6 +60,7 @@ export function watchedRunner(agent: Agent): typeof run {
     const outcome = run(before, event, nowMs);
     const { state, effects } = outcome;
     runs.set(state.group, state);
+    world.ownership.changed(agent);
     world.startOrder.check(name, agent.keep?.revision ?? 0, before, outcome);
     if (state.startsDeferred && !before.startsDeferred) world.count('starts deferred');
     for (const effect of effects) {

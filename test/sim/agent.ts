@@ -7,6 +7,7 @@ import { GuardError } from '../../node-agent/guard/index.ts';
 import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { CoordinatorLocation, Identity, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, ToolResult } from '../../node-agent/resources/ocf/promotable/calls.ts';
+import type { Ownership } from '../../schemas/ownership.ts';
 import { DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/capabilities.ts';
 import { nodeConfigSchema, type Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
@@ -142,6 +143,11 @@ export class Agent {
     this.process.act(() => void this.#loop?.switchTo(place));
   }
 
+  /** `holdfast owns`, for the group with this lease name. Undefined while the agent starts. */
+  ownership(lease: string): Ownership | undefined {
+    return this.#loop?.ownership(lease);
+  }
+
   fencePeer(resource: string): Promise<Pick<FenceVerdict, 'verdict'>> {
     return new Promise((resolve) => {
       const end = (verdict: Pick<FenceVerdict, 'verdict'> = { verdict: 'pending' }) => {
@@ -154,6 +160,7 @@ export class Agent {
   }
 
   guardLost(): void {
+    this.host.world.ownership.changed(this);
     this.ending = true;
     this.process.act(() => this.onGuardLost?.(new GuardError('lost', 'it is gone')));
   }

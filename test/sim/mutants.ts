@@ -2,6 +2,7 @@
  * Each mutant removes one safety check from the decision code or its shells, to show that the referee detects the loss.
  * Most wrap the product's functions and lie to them; the rest make the shells skip a step.
  */
+import type { OwnershipFacts } from '../../node-agent/agent/ownership.ts';
 import type { KeepEvent, KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { ClusterState, GroupRecord, Lease, Outcome } from '../../worker/decide/index.ts';
 import { leaseAvailability, timingOf } from '../../worker/decide/leases/lease.ts';
@@ -26,6 +27,11 @@ function lyingKeeper(lie: (state: KeepState, event: KeepEvent, nowMs: number) =>
 /** Falsifies the outcome of each decision. */
 function lyingCoordinator(lie: (before: ClusterState, outcome: Outcome, now: number) => Outcome): Product {
   return { ...PRODUCT, decide: (state, event, now) => lie(state, PRODUCT.decide(state, event, now), now) };
+}
+
+/** Falsifies the facts behind `holdfast owns`. */
+function lyingOwner(lie: (facts: OwnershipFacts) => Partial<OwnershipFacts>): Product {
+  return { ...PRODUCT, ownershipOf: (facts, ...rest) => PRODUCT.ownershipOf({ ...facts, ...lie(facts) }, ...rest) };
 }
 
 function withLeases(state: ClusterState, change: (lease: Lease, group: GroupRecord) => Lease): ClusterState {
@@ -248,6 +254,31 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
         return { ...outcome, effects: outcome.effects.filter(({ kind }) => kind !== 'pet') };
       },
     },
+  },
+  'owns-started': {
+    rule: 'owns',
+    about: 'a lease is enough for a yes',
+    product: lyingOwner(() => ({ readiness: () => 'running' })),
+  },
+  'owns-withdrawn': {
+    rule: 'owns',
+    about: 'the yes lasts while a group that its node has given up stops',
+    only: ['failing-checks', 'policy-forbids'],
+    product: lyingOwner(({ readiness }) => ({
+      readiness: (lease) => (readiness(lease) === 'stopping' ? 'running' : readiness(lease)),
+    })),
+  },
+  'owns-expiry': {
+    rule: 'owns',
+    about: 'the yes lasts until the expiry timer has run',
+    only: ['suspend', 'agent-pause'],
+    product: { ...PRODUCT, ownershipOf: (facts, group) => PRODUCT.ownershipOf(facts, group, 0) },
+  },
+  'owns-guard': {
+    rule: 'owns',
+    about: 'the yes outlives the guard',
+    only: ['hands-off', 'guard-lost'],
+    product: lyingOwner(() => ({ isGuardLost: () => false })),
   },
   'output-gate': {
     rule: 'C1, C2',

@@ -2,6 +2,7 @@
  * The decision code under test, normally the product's own. A mutant (mutants.ts) wraps part of it or removes a safety
  * check of the shells, to show that the simulator detects the loss.
  */
+import { ownershipOf } from '../../node-agent/agent/ownership.ts';
 import { compose, composeAsks, keep } from '../../node-agent/leases/keeper/keeper.ts';
 import { buildReply, decide, restart } from '../../worker/decide/index.ts';
 
@@ -22,10 +23,20 @@ export interface Product {
   readonly keep: typeof keep;
   readonly compose: typeof compose;
   readonly composeAsks: typeof composeAsks;
+  readonly ownershipOf: typeof ownershipOf;
   readonly decide: typeof decide;
   readonly restart: typeof restart;
   readonly buildReply: typeof buildReply;
   readonly without: ReadonlySet<ShellGuard>;
 }
 
-export const PRODUCT: Product = { keep, compose, composeAsks, decide, restart, buildReply, without: new Set() };
+export const PRODUCT: Product = {
+  keep,
+  compose,
+  composeAsks,
+  ownershipOf,
+  decide,
+  restart,
+  buildReply,
+  without: new Set(),
+};

@@ -19,6 +19,7 @@ export function comesUp({ host: { world, name: host, node, disk }, guard, keep }
   const armed = guard.groups.get(group)?.epoch;
   const incarnation = keep?.incarnation ?? '';
   world.startOrder.up(group, id);
+  world.ownership.started(group, id, host);
   world.referee.up(group, id, { epoch, host, node, incarnation, armed, onDisk: disk.epochOf(group) });
 }
 
@@ -53,7 +54,10 @@ export class SimulatedResource implements Resource {
     const { world, troubles, name } = this.#agent.host;
     const { random, referee } = world;
     const ended = this.#operate(5 + 30 * random.next(), signal);
-    if (recurring && random.chance(troubles.dies)) referee.down(this.#group, this.id, name);
+    if (recurring && random.chance(troubles.dies)) {
+      world.ownership.crashed(this.#group, this.id, name);
+      referee.down(this.#group, this.id, name);
+    }
     if (!(await ended)) return { state: 'failed', severity: 'soft', reason: 'monitor' };
     // a warning must change no decision
     if (recurring && this.isUp && troubles.dies > 0) return { state: 'running', warning: 'its job failed' };
@@ -68,8 +72,9 @@ export class SimulatedResource implements Resource {
   }
 
   protected async startAgain(signal: AbortSignal): Promise<Outcome> {
+    const check = () => this.#agent.host.world.ownership.inTransition(this.#agent, this.#group, this.id);
     this.#markUp();
-    return (await this.#operate(this.#duration(TIMES.startMs), signal)) ? { ok: true } : FAILED;
+    return (await this.#operate(this.#duration(TIMES.startMs), signal, check)) ? { ok: true } : FAILED;
   }
 
   stop(signal: AbortSignal): Promise<Outcome> {
@@ -82,6 +87,7 @@ export class SimulatedResource implements Resource {
 
   async #stop(ms: number, signal: AbortSignal): Promise<Outcome> {
     const { world, troubles } = this.#agent.host;
+    world.ownership.inTransition(this.#agent, this.#group, this.id);
     const hangs = this.#agent.guard.alive && this.isUp && world.random.chance(troubles.stopHangs);
     if (!(await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#markDown()))) return FAILED;
     return { ok: true };

@@ -26,6 +26,8 @@ const REACHED = [
   'handed over',
   'continuation on promises',
   'continuation alone',
+  'owns',
+  'owns on promises',
   'takeover after a continuation',
   'voters changed',
   'promise refused',
@@ -124,7 +126,13 @@ test('every operation of the API and every key of the document is covered, or ex
 });
 
 /** Mutants that are killed quickly, each with the seed to try first. `npm run sim -- --mutants` runs all. */
-for (const [name, first] of Object.entries({ 'promise-check': 4, 'all-voters': 28, 'asked-all-the-time': 1, pets: 1 }))
+for (const [name, first] of Object.entries({
+  'promise-check': 4,
+  'all-voters': 28,
+  'asked-all-the-time': 1,
+  pets: 1,
+  'owns-started': 1,
+}))
   test(`without ${name} a storm fails: ${MUTANTS[name]?.about}`, async () => {
     const mutant = MUTANTS[name];
     assert.ok(mutant);

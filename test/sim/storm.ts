@@ -197,6 +197,9 @@ export class Storm {
       const shown = coordinator.state?.durable.groups[group]?.shown;
       if (everywhere !== true && place?.resources.length !== resources.length)
         return `${group} is not up ${this.#quietMs / 1_000} s after the last fault (${JSON.stringify(place ?? 'nowhere')}, shown as ${shown}: ${reasonOf(this.cluster, group)})`;
+      const owner = [...this.cluster.hosts, ...this.cluster.clones].find(({ name }) => name === place?.host);
+      if (everywhere !== true && owner?.agent?.ownership(this.cluster.leaseOf(group))?.owns !== true)
+        return `${group} runs on ${place?.host}, which does not say that it owns it`;
       if (shown !== 'running')
         return `${group} runs on ${place?.host ?? 'every host'} but is shown as ${shown}: ${reasonOf(this.cluster, group)}`;
     }

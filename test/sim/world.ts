@@ -4,6 +4,7 @@
  * Hosts and the coordinator read only their own clocks. The referee alone uses true time.
  */
 import { runMicrotasks } from './microtasks.ts';
+import { OwnershipReferee } from './ownership.ts';
 import { PRODUCT, type Product } from './product.ts';
 import { Random } from './random.ts';
 import { Referee, Violation } from './referee.ts';
@@ -31,6 +32,7 @@ export class World {
   readonly product: Product;
   readonly referee: Referee;
   readonly startOrder = new StartOrder(this);
+  readonly ownership = new OwnershipReferee(this);
   readonly counts = new Map<string, number>();
   readonly #timeline: string[] | undefined;
   readonly #heap: Scheduled[] = [];
@@ -90,6 +92,7 @@ export class World {
   /** Completes the asynchronous work that an event has triggered before the next event runs. */
   #settle(): void {
     runMicrotasks();
+    this.ownership.check();
     if (this.#violation !== undefined) throw this.#violation;
   }
 

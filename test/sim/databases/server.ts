@@ -97,6 +97,7 @@ export class Server implements Member {
   }
 
   kill(): void {
+    if (this.promotedIn !== undefined) this.host.world.ownership.crashed(this.promotedIn, 'primary', this.host.name);
     if (this.#end('crashes')) this.database.ledger.crashed(this);
   }
 
