@@ -5,7 +5,10 @@ import { entriesOf, page, table } from './markdown.ts';
 /** The meaning is plain text that fits one line of the manual page. The details are Markdown. */
 const MEANINGS: Readonly<Record<keyof typeof EXIT, readonly [meaning: string, details: string]>> = {
   ok: ['Success', '`import` also exits with 0 if it could not convert everything.'],
-  refused: ['The action was refused, failed or was cancelled', 'Also used when `import --out` would overwrite a file.'],
+  refused: [
+    'The action was refused, failed or was cancelled',
+    'Also used when `import --out` would overwrite a file. For `owns`, the answer is no.',
+  ],
   planChanges: [
     'Differences found (only with --detailed-exitcode)',
     '`plan` found changes, or `import` is incomplete. With `import --compare`, placement differs.',
@@ -16,7 +19,10 @@ const MEANINGS: Readonly<Record<keyof typeof EXIT, readonly [meaning: string, de
     'Invalid document',
     'Also used when the input of `import` is malformed, unsupported or too large.',
   ],
-  unreachable: ['The coordinator is unreachable', 'Also used when the coordinator returns an internal error.'],
+  unreachable: [
+    'The coordinator is unreachable',
+    'Also used when the coordinator returns an internal error. For `owns`, the agent does not answer.',
+  ],
   internal: ['Internal error, or the agent lost its guard', 'An internal error is a bug. Please report it.'],
   unwritten: [
     'The output could not be written',
