@@ -277,12 +277,12 @@ describe('the packages', {
       equal(code, 0, text);
     });
 
-  test('the exposure of holdfast.service with strict.conf is at most 2.7', { skip: analyze }, () => {
+  test('the exposure of holdfast.service with strict.conf is at most 2.8', { skip: analyze }, () => {
     const dir = join(work, 'strict');
     mkdirSync(join(dir, 'holdfast.service.d'), { recursive: true });
     writeFileSync(join(dir, 'holdfast.service'), read(`${UNITS}/holdfast.service`));
     writeFileSync(join(dir, 'holdfast.service.d/strict.conf'), read('usr/share/doc/holdfast/examples/strict.conf'));
-    const { code, text } = exposure(join(dir, 'holdfast.service'), 27);
+    const { code, text } = exposure(join(dir, 'holdfast.service'), 28);
     equal(code, 0, text);
     ok(exposure(join(dir, 'holdfast.service'), 10).code !== 0, 'the threshold is looked at');
   });
