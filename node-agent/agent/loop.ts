@@ -155,7 +155,7 @@ export class AgentLoop {
       keep: this.#keep,
       configured: groups.configured,
       clusterGroups: snapshot.groups,
-      readiness: (lease: string) => groups.get(lease)?.readiness,
+      readiness: (lease: string) => (groups.get(lease) ?? groups.everywhere.get(lease)?.group)?.readiness,
       isGuardLost: () => this.#ending?.code === EXIT_GUARD_LOST || guardIsDead(),
     };
     return this.#machine.decisions.ownershipOf(facts, group, this.#clock.bootMs());

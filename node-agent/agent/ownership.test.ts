@@ -42,7 +42,7 @@ test('ownership is unknown without a guard, and before the first probe', () => {
 });
 
 test('a renamed group answers to its new name only', () => {
-  const renamed = facts({ configured: [{ ...db, label: 'orders' }], clusterGroups: ['orders'] });
+  const renamed = facts({ configured: [{ ...db, label: 'orders', resources: [] }], clusterGroups: ['orders'] });
   equal(ownershipOf(renamed, 'orders', 0).owns, true);
   equal(ownershipOf(renamed, 'db', 0).reason, 'unknown-group');
 });
@@ -51,4 +51,9 @@ test('a group of other nodes is a no; a misspelled group and an everywhere group
   deepEqual(ownershipOf(facts(), 'remote', 0), { owns: false, reason: 'no-lease' });
   deepEqual(ownershipOf(facts(), 'bd', 0), { owns: null, reason: 'unknown-group' });
   deepEqual(ownershipOf(facts(), 'postgres', 0), { owns: null, reason: 'everywhere', promotedBy: 'db' });
+});
+
+test('the yes of a primary ends when its instance begins to restart', () => {
+  const restarting = facts({ readiness: (name) => (name === 'postgres' ? 'not-started' : 'running') });
+  deepEqual(ownershipOf(restarting, 'db', 0), { owns: false, reason: 'not-started' });
 });

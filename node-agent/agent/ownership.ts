@@ -19,6 +19,7 @@ export interface OwnershipFacts {
 }
 
 const documentName = ({ name, label }: NodeGroup) => label ?? name;
+const isReady = (readiness: Readiness) => readiness === 'running' || readiness === 'degraded';
 
 /** @param name as in the document; a renamed group's lease has another name. @param nowMs CLOCK_BOOTTIME. */
 export function ownershipOf(facts: OwnershipFacts, name: string, nowMs: number): Ownership {
@@ -30,21 +31,31 @@ export function ownershipOf(facts: OwnershipFacts, name: string, nowMs: number):
     );
     return { owns: null, reason: 'everywhere', promotedBy: promoter && documentName(promoter) };
   }
-  if (group !== undefined) return leaseOwnership(facts, group.name, nowMs);
+  if (group !== undefined) return leaseOwnership(facts, group, nowMs);
   if (clusterGroups.includes(name)) return { owns: false, reason: 'no-lease' };
   // a no for a misspelled name would silently skip a job on every node
   return { owns: null, reason: 'unknown-group' };
 }
 
-function leaseOwnership({ keep, readiness, isGuardLost }: OwnershipFacts, name: string, nowMs: number): Ownership {
-  const lease = keep.leases[name];
+function leaseOwnership(facts: OwnershipFacts, group: NodeGroup, nowMs: number): Ownership {
+  const { keep, isGuardLost } = facts;
+  const lease = keep.leases[group.name];
   if (lease === undefined) return { owns: false, reason: 'no-lease' };
   if (lease.phase !== 'active') return { owns: false, reason: 'stopping' }; // mutant: owns/active
   // after a freeze, a request may be handled before the expiry timer
   const expiresInMs = stopInstant(keep, lease) - nowMs;
   if (expiresInMs <= 0) return { owns: false, reason: 'stopping' }; // mutant: owns/expiry
   if (isGuardLost()) return { owns: null, reason: 'guard-lost' }; // mutant: owns/guard
-  const reason = readiness(name) ?? 'not-started';
-  if (reason === 'running' || reason === 'degraded') return { owns: true, reason, epoch: lease.epoch, expiresInMs };
+  const reason = readinessWithInstances(facts, group);
+  if (isReady(reason)) return { owns: true, reason, epoch: lease.epoch, expiresInMs };
   return reason === 'probing' ? { owns: null, reason } : { owns: false, reason };
+}
+
+/** A rolling change may stop a promoted instance in place, which `promote` detects only after the demotion. */
+function readinessWithInstances({ configured, readiness }: OwnershipFacts, group: NodeGroup): Readiness {
+  const of = (one: NodeGroup | undefined) => (one && readiness(one.name)) ?? 'not-started';
+  const instances = group.resources
+    .filter((resource) => resource.type === 'promote')
+    .map((promote) => configured.find((one) => documentName(one) === promote.group));
+  return [group, ...instances].map(of).find((one) => !isReady(one)) ?? of(group);
 }

@@ -7,10 +7,11 @@ export type Readiness = 'running' | 'degraded' | 'probing' | 'not-started' | 'st
 
 /** Unlike the reported state, this treats a paused group like any other, and a resource under repair as not started. */
 export function readinessOf({ want, leased, resources }: RunState): Readiness {
-  if (want !== 'up') return leased ? 'stopping' : 'not-started';
+  if (want !== 'up' && leased) return 'stopping';
   const all = resources.map(resourceReadiness);
   if (all.includes('not-started')) return 'not-started'; // mutant: owns/started
-  if (all.includes('probing')) return 'probing';
+  // an orphan is probed again when it is adopted
+  if (want !== 'up' || all.includes('probing')) return 'probing';
   if (!all.includes('running')) return 'not-started';
   return all.includes('degraded') ? 'degraded' : 'running';
 }
