@@ -121,6 +121,10 @@ export const createWebhookSchema = z.strictObject({
       'Required for `pagerduty`: the integration key. Optional for `ntfy` and `alertmanager`: a token, or `user:password`.',
     )
     .optional(),
+  ifNotExists: z
+    .boolean()
+    .describe('Returns an existing webhook with this `url` and `key`, with `changed: false` and no secret.')
+    .optional(),
 });
 export type CreateWebhook = z.infer<typeof createWebhookSchema>;
 
@@ -165,6 +169,8 @@ export const webhookCreatedSchema = z.object({
   schema: z.literal('holdfast/webhook-created/v1'),
   webhook: webhookSchema,
   secret: z.string().nullable(),
+  /** False if `ifNotExists` found the webhook. Absent if it was created. */
+  changed: z.boolean().optional(),
 });
 export const webhookSecretSchema = z.object({
   schema: z.literal('holdfast/webhook-secret/v1'),

@@ -41,6 +41,8 @@ import { FORMATS, resolutionsFor } from './formats/index.ts';
 import { noticeOf, receives, testNotice } from './notice.ts';
 import { type Source, type Subscription, WebhookStore } from './store.ts';
 
+type Created = { webhook: Webhook; secret: string | null; changed?: false };
+
 /** Events read from the cluster at once. */
 const PAGE = 50;
 /** After a restore, this many of the newest events are sent, possibly for the second time. */
@@ -128,11 +130,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
 
   // The API.
 
-  async create(
-    cluster: string,
-    wanted: CreateWebhook,
-    origin: string,
-  ): Promise<Result<{ webhook: Webhook; secret: string | null }>> {
+  async create(cluster: string, wanted: CreateWebhook, origin: string): Promise<Result<Created>> {
     const invalid = this.#validate(wanted, origin);
     if (invalid !== null) return refuse('invalid-value', invalid);
     const { allowPrivate } = wanted;
@@ -142,9 +140,12 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
         'receivers on private addresses can only be reached by a self-hosted coordinator (`holdfast serve`)',
       );
     const tooMany = refuse('not-possible', `a cluster has at most ${MAX_WEBHOOKS} webhooks: remove one first`);
-    if (this.#store.webhooks().length >= MAX_WEBHOOKS) return tooMany;
+    if (this.#store.webhooks().length >= MAX_WEBHOOKS) return this.#existing(wanted) ?? tooMany;
     const followed = await this.#cluster(cluster).follow(true);
     if (!followed.ok) return followed;
+    // No await separates this check from the insert, so concurrent requests create one webhook.
+    const existing = this.#existing(wanted);
+    if (existing !== undefined) return existing;
     const id = `wh_${randomHex(8)}`;
     const secret = FORMATS[wanted.format].signed ? newSecret() : null;
     const { url, format, events, key = null } = wanted;
@@ -173,6 +174,28 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     await this.#cluster(cluster).follow(true);
     await this.#note(cluster, 'webhook.created', { id, host: new URL(url).host, format });
     return done({ webhook: this.#shown(added), secret });
+  }
+
+  /** For `ifNotExists`. Clients cannot compare webhooks themselves, because keys and some URLs are secret. */
+  #existing({ ifNotExists, url, key, format, events, allowPrivate }: CreateWebhook): Result<Created> | undefined {
+    if (ifNotExists !== true) return undefined;
+    const found = this.#store.webhooks().filter((one) => one.url === new URL(url).href && one.key === (key ?? null));
+    const same = found.find(
+      (one) =>
+        one.format === format &&
+        one.allowPrivate === allowPrivate &&
+        one.events.every((event) => events.includes(event)) &&
+        events.every((event) => one.events.includes(event)),
+    );
+    if (same !== undefined) return done({ webhook: this.#shown(same), secret: null, changed: false });
+    const [other] = found;
+    return (
+      other &&
+      refuse(
+        'not-possible',
+        `${other.id} has this URL with other settings; to replace it, first run \`holdfast webhook delete ${other.id}\``,
+      )
+    );
   }
 
   #validate({ url, allowPrivate, format, key }: CreateWebhook, origin: string): string | null {
