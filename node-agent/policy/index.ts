@@ -1,6 +1,6 @@
 /** The node's local configuration: the resources that it may run, and the target of its own notifications. */
 
-export { PolicyError } from './file.ts';
+export { PolicyError, parsePolicy } from './file.ts';
 export { mayFollowCoordinator, policyInForce } from './in-force.ts';
 export { PolicyKeeper } from './keeper.ts';
 export { type Notify, notifyPath, readNotify } from './notify-file.ts';
