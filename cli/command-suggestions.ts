@@ -13,7 +13,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
   events: 'log logs journal',
   doctor: 'check health diagnose',
   move: 'failover switchover migrate relocate mv switch takeover',
-  plan: 'validate lint',
+  validate: 'lint',
   'cluster list': 'clusters',
   'incident list': 'incidents',
   'node list': 'nodes members',

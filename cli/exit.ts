@@ -1,4 +1,5 @@
 /** Exit codes, and the error that ends a command with one. */
+import type { ProblemError } from '../schemas/api/problem.ts';
 
 export const EXIT = {
   ok: 0,
@@ -32,17 +33,25 @@ export class CliError extends Error {
   readonly next: string | undefined;
   /** Lines that belong to the message, such as the places in a document. */
   readonly lines: readonly string[];
+  /** The errors in a document, for `--json`. */
+  readonly errors: readonly ProblemError[] | undefined;
 
   constructor(
     exit: ExitCode,
     message: string,
-    options: { next?: string | undefined; lines?: readonly string[]; cause?: unknown } = {},
+    options: {
+      next?: string | undefined;
+      lines?: readonly string[];
+      errors?: readonly ProblemError[];
+      cause?: unknown;
+    } = {},
   ) {
     super(message, { cause: options.cause });
     this.name = 'CliError';
     this.exit = exit;
     this.next = options.next;
     this.lines = options.lines ?? [];
+    this.errors = options.errors;
   }
 }
 

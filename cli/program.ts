@@ -30,12 +30,14 @@ import { registerStatus } from './commands/status.ts';
 import { registerToken, registerWhoami } from './commands/token.ts';
 import { registerUnits } from './commands/units.ts';
 import { registerUpgrade } from './commands/upgrade.ts';
+import { registerValidate } from './commands/validate.ts';
 import { registerWatch } from './commands/watch.ts';
 import { registerWebhook } from './commands/webhook.ts';
 import { registerWhy } from './commands/why.ts';
 import { commandPath, defaultChild, readLine, registerCompletion } from './completion/index.ts';
 import { CliError, EXIT, errorText } from './exit.ts';
 import { type Io, readable } from './io.ts';
+import { finishJson } from './json-output.ts';
 import { agentOptionsPlace } from './machine/environment.ts';
 import { actionsWith, CliCommand, type Register } from './setting.ts';
 import { asTyped } from './typed-arguments.ts';
@@ -58,7 +60,7 @@ const FAMILIES: readonly (readonly [heading: string, registers: readonly Registe
     ],
   ],
   ['Act:', [registerGroup, registerConfirmDead, registerOperation]],
-  ['Configure:', [registerConfig, registerImport, registerWebhook]],
+  ['Configure:', [registerValidate, registerConfig, registerImport, registerWebhook]],
   [
     'Machines:',
     [
@@ -131,21 +133,26 @@ export async function run(args: readonly string[], terminal: Io): Promise<number
   const io = readable(terminal);
   const program = buildProgram(io);
   const words = helpOfDefault(program, withHelp(program, asTyped(args)));
+  let failure: CliError | undefined;
   try {
     await program.parseAsync([...words], { from: 'user' });
     return io.exit.code;
   } catch (error) {
     const place = words[0] === 'agent' ? agentOptionsPlace(io.env) : undefined;
     if (error instanceof CommanderError) {
-      const exit = usage(error, program, words, io);
-      if (exit === EXIT.usage && place !== undefined) io.note(place);
-      return exit;
+      failure = usage(error, program, words, io);
+      if (failure !== undefined && place !== undefined) io.note(place);
+      return failure?.exit ?? EXIT.ok;
     }
     if (error instanceof CliError) {
+      failure = error;
       io.note(errorText(error));
       return error.exit;
     }
+    failure = new CliError(EXIT.internal, String(error), { next: 'this is a bug in Holdfast, please report it' });
     throw error;
+  } finally {
+    if (program.opts().json === true) finishJson(io, failure);
   }
 }
 
@@ -157,18 +164,20 @@ function helpOfDefault(program: Command, words: readonly string[]): readonly str
   return [...commandPath(command).slice(1), '--help'];
 }
 
-function usage(error: CommanderError, program: Command, args: readonly string[], io: Io): number {
-  if (error.code === 'commander.helpDisplayed' || error.code === 'commander.version') return EXIT.ok;
-  // a family without a command, such as `holdfast node`, has shown its help
-  if (error.code === 'commander.help') return EXIT.usage;
+/** Completes commander's message on standard error. @returns undefined if help or the version was requested. */
+function usage(error: CommanderError, program: Command, args: readonly string[], io: Io): CliError | undefined {
+  if (error.code === 'commander.helpDisplayed' || error.code === 'commander.version') return undefined;
   const { command } = readLine(program, [...args, '']);
   const path = commandPath(command).join(' ');
+  const next = `${path} --help`;
+  // a family without a command, such as `holdfast node`, has shown its help
+  if (error.code === 'commander.help') return new CliError(EXIT.usage, `${path} needs a command`, { next });
   if (error.code === 'commander.unknownCommand') {
     const { word, meant = [], line } = misplaced(program, args) ?? {};
     io.note(redactSecrets(`Error: unknown command '${word}'`));
     if (line === undefined && meant.length > 0) io.note(`(Did you mean ${meant.join(', or ')}?)`);
-    io.note(redactSecrets(`Next: ${line ?? `${path} --help`}`));
-    return EXIT.usage;
+    io.note(redactSecrets(`Next: ${line ?? next}`));
+    return new CliError(EXIT.usage, `unknown command '${word}'`, { next: line ?? next });
   }
   if (error.code === 'commander.unknownOption' && !error.message.includes('Did you mean')) {
     const flag = /'(--[^'=]+)=/.exec(error.message)?.[1];
@@ -176,6 +185,6 @@ function usage(error: CommanderError, program: Command, args: readonly string[],
     const meant = flag === undefined ? undefined : nearest(flag, known);
     if (meant !== undefined) io.note(`(Did you mean ${meant}?)`);
   }
-  io.note(`Next: ${path} --help`);
-  return EXIT.usage;
+  io.note(`Next: ${next}`);
+  return new CliError(EXIT.usage, error.message.replace(/^error: /, ''), { next });
 }

@@ -6,6 +6,7 @@ import { Client } from './client/client.ts';
 import { type Connection, type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
 import { checkDirectory } from './input-file.ts';
 import type { Io } from './io.ts';
+import { deferJson, printJson } from './json-output.ts';
 import { refuseMisplacedSecrets } from './misplaced-secrets.ts';
 import { jsonText, table } from './text/format.ts';
 
@@ -30,6 +31,9 @@ export const NODE_HERE = [
   DEFAULT_STATE_DIR,
 ] as const;
 
+/** Commands that print one object a line with `--json`, each at once. */
+const STREAMS = ['events', 'watch'];
+
 /** @returns an adapter from a function of setting, arguments and options to a commander action. */
 export function actionsWith(io: Io) {
   return <Given extends unknown[]>(act: (setting: Setting, ...given: Given) => void | Promise<void>) =>
@@ -38,6 +42,7 @@ export function actionsWith(io: Io) {
       const command = words.pop() as Command;
       const options = command.optsWithGlobals<ConnectionOptions & { readonly json?: boolean }>();
       const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
+      if (json && !STREAMS.includes(command.name())) deferJson(io);
       // `join` creates the directory, and has its own error and exit code
       if (command.name() !== 'join') await checkDirectory('--state-dir', options.stateDir);
       await checkDirectory('--data', options.data);
@@ -71,13 +76,12 @@ export class CliCommand extends Command {
 /** Adds a command, or a family of commands, to the program. */
 export type Register = (program: CliCommand, action: ReturnType<typeof actionsWith>) => void;
 
-export function printJson(io: Io, value: unknown): void {
-  io.data(jsonText(value));
-}
+export { printJson };
 
 /** Prints a result: with `--json` the object, else the text. */
 export function print({ io, json }: Setting, value: unknown, text: string): void {
-  io.data(json ? jsonText(value) : text);
+  if (json) printJson(io, value);
+  else io.data(text);
 }
 
 export function printDone(setting: Setting, detail: string): void {

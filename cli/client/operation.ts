@@ -120,7 +120,7 @@ async function listOperations(setting: Setting): Promise<void> {
     one.startedAt,
     oneLine(one.progress),
   ]);
-  printTable(setting, sent, header, rows, 'no operation yet; move, stop, start, standby and drill make one');
+  printTable(setting, sent, header, rows, 'no operation yet; move, stop, start, drain and drill make one');
 }
 
 const stateText = (operation: Operation): string => (isUpcoming(operation) ? 'scheduled' : operation.state);
@@ -171,7 +171,7 @@ export const registerOperation: Register = (program, action) => {
     .description('Cancel an operation; completed steps are not undone')
     .epilogue(`
 A move: the group stays where it is, or follows normal placement. A stop: the group is meant to run again.
-A standby: the node may run groups again. A drill: it ends at once, and its group stays where it is.
+A drain: the node may run groups again. A drill: it ends at once, and its group stays where it is.
 A scheduled operation: it never begins. A start is ended by \`holdfast group stop\`.
 
 Example: holdfast op cancel op_5f0c2b7e91d3a648`)

@@ -4,15 +4,15 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Option } from 'commander';
 import { trialText } from '../../messages/operations.ts';
 import { refusalText } from '../../messages/refusals.ts';
-import { isServed } from '../../messages/takeover.ts';
+import { serviceOf } from '../../messages/takeover.ts';
 import { interrupts } from '../../messages/warnings.ts';
-import type { Plan, Trial } from '../../schemas/api/api.ts';
+import type { Plan, Status, Trial } from '../../schemas/api/api.ts';
 import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
 import { type Client, Refused } from '../client/client.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { momentText } from '../moment.ts';
-import { print, printJson, type Setting } from '../setting.ts';
+import { printJson, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 import { planText, problemLines } from '../text/plan.ts';
 import { unusableDocument, type Written } from './document-file.ts';
@@ -21,6 +21,7 @@ export function badDocument(document: Written, errors: NonNullable<Refused['prob
   const [risk] = errors.map(({ acceptRisk }) => acceptRisk);
   return new CliError(EXIT.badConfiguration, `${document.name} is refused; the configuration in force stays as it is`, {
     lines: problemLines(document, errors),
+    errors,
     next: risk && `correct it; or, to apply it anyway, add --accept-risk=${risk}`,
   });
 }
@@ -59,23 +60,41 @@ interface Applying extends Accepting {
   readonly command: string;
   /** The document is rolled back unless somebody confirms it within this time. */
   readonly confirmMs?: number | undefined;
+  /** How long to wait until the groups are served. Default: not at all. */
+  readonly waitMs?: number;
 }
 
-/** @returns the applied plan; undefined if nothing changes. */
+/** @throws {CliError} `timedOut` if an awaited group is not served in time. The document stays applied. */
 export async function applyDocument(
   setting: Setting,
   client: Client,
   document: Written,
+  options: Applying,
+): Promise<void> {
+  const { io, json } = setting;
+  const { waitMs = 0 } = options;
+  const { planned, result } = await planAndApply(setting, client, document, options);
+  let groups: Record<string, GroupOutcome> | undefined;
+  try {
+    if (waitMs > 0) groups = await awaitGroups(io, client, planned, waitMs);
+  } finally {
+    if (json) printJson(io, { ...result, groups });
+  }
+  if (groups !== undefined) reportGroups(io, groups, waitMs);
+}
+
+async function planAndApply(
+  setting: Setting,
+  client: Client,
+  document: Written,
   { yes, command, acceptRisk, confirmMs }: Applying,
-): Promise<Plan | undefined> {
+): Promise<{ planned: Plan; result: object }> {
   const { io, json } = setting;
   const { value: planned } = await planOf(client, document, { acceptRisk });
   io.note(planText(planned, io));
   if (planned.unconfirmed !== undefined) io.note(earlierTrialText(planned.unconfirmed, planned.changed, confirmMs));
-  if (!planned.changed) {
-    if (json) printJson(io, { ...planned, schema: 'holdfast/applied/v1', newRevision: planned.revision });
-    return undefined;
-  }
+  if (!planned.changed)
+    return { planned, result: { ...planned, schema: 'holdfast/applied/v1', newRevision: planned.revision } };
   if (!yes)
     await confirmInterruption(
       io,
@@ -89,14 +108,14 @@ export async function applyDocument(
       headers: { 'if-match': `"rev-${planned.revision}"` },
     }),
   );
-  print(setting, answer.sent, `applied: ${client.cluster} is at revision ${answer.value.newRevision}`);
+  if (!json) io.data(`applied: ${client.cluster} is at revision ${answer.value.newRevision}`);
   const { unconfirmed } = answer.value;
   if (unconfirmed !== undefined)
     io.note(
       `NOT CONFIRMED: the document of revision ${unconfirmed.backTo} returns at ${momentText(Date.parse(unconfirmed.until), io)}\n` +
         `to keep this one: holdfast config confirm ${unconfirmed.revision}`,
     );
-  return planned;
+  return { planned, result: answer.sent };
 }
 
 /** What this apply does to a document that waits for its confirmation. */
@@ -121,14 +140,30 @@ async function confirmInterruption(io: Io, planned: Plan, command: string): Prom
 
 const POLL_MS = 500;
 
+type GroupOutcome = ReturnType<typeof outcomeOf>;
+
+function outcomeOf(group: Status['groups'][string], awaited: boolean) {
+  const { state, owner, reason } = group;
+  return { state, owner, reason, service: serviceOf(group), awaited };
+}
+
+const isSettled = ({ service }: GroupOutcome) => service === 'served' || service === 'stopped';
+
+const pendingIn = (groups: Record<string, GroupOutcome>) =>
+  Object.entries(groups).flatMap(([name, group]) => (group.awaited && !isSettled(group) ? [name] : []));
+
+/** The groups that a plan changes. If it changes none, as in the retry of a failed job, all groups. */
+function awaitedGroups({ effects }: Plan, status: Status): string[] {
+  const changed = effects.filter(({ group, effect }) => group !== '*' && effect !== 'unchanged');
+  if (changed.length === 0) return Object.keys(status.groups);
+  return changed.filter(({ effect }) => effect !== 'removed').map(({ group }) => group);
+}
+
 /**
- * Waits until each changed group is served or deliberately stopped in two consecutive polls. Prints each refusal once.
- * @throws {CliError} `timedOut` if one is not served in time. The document stays applied.
+ * Waits until each awaited group is served or deliberately stopped in two consecutive polls. Prints each refusal once.
+ * @returns the last state of all groups, also after a timeout.
  */
-export async function followApplied(io: Io, client: Client, { effects }: Plan, waitMs: number): Promise<void> {
-  const touched = effects
-    .filter(({ effect }) => effect !== 'removed' && effect !== 'unchanged')
-    .map(({ group }) => group);
+async function awaitGroups(io: Io, client: Client, plan: Plan, waitMs: number): Promise<Record<string, GroupOutcome>> {
   const until = io.now() + waitMs;
   const reported = new Set<string>();
   const reportOnce = (line: string) => {
@@ -137,33 +172,43 @@ export async function followApplied(io: Io, client: Client, { effects }: Plan, w
   };
   for (let healthyPolls = 0; ; ) {
     const { value: status } = await client.call('getStatus');
+    const awaited = awaitedGroups(plan, status);
     const mayRun = (group: string, name: string) =>
       status.groups[group]?.candidates.some(({ node }) => node === name) === true;
     for (const [node, { refusals }] of Object.entries(status.nodes))
       for (const refusal of refusals)
         if (
-          touched.includes(refusal.group) ||
-          (refusal.ofNode === true && touched.some((group) => mayRun(group, node)))
+          awaited.includes(refusal.group) ||
+          (refusal.ofNode === true && awaited.some((group) => mayRun(group, node)))
         )
           reportOnce(`! ${node} ${oneLine(refusalText(refusal, []))}`);
-    const pending = touched.filter((group) => {
-      const state = status.groups[group]?.state;
-      return state !== undefined && !isServed(state) && state !== 'stopped';
-    });
+    const groups = Object.fromEntries(
+      Object.entries(status.groups).map(([name, group]) => [name, outcomeOf(group, awaited.includes(name))]),
+    );
+    const pending = pendingIn(groups);
     healthyPolls = pending.length === 0 ? healthyPolls + 1 : 0;
-    // other nodes may report a refusal after the group is served
-    if (healthyPolls > 1) return;
-    for (const group of pending) reportOnce(`${group}: ${status.groups[group]?.state}`);
     const leftMs = until - io.now();
-    if (leftMs <= 0 && pending.length === 0) return;
-    if (leftMs <= 0)
-      throw new CliError(
-        EXIT.timedOut,
-        `the document is in force, and after ${waitMs / 1_000} s not served: ${pending.join(', ')}`,
-        {
-          next: `holdfast why ${pending[0]}`,
-        },
-      );
+    // other nodes may report a refusal after the group is served
+    if (healthyPolls > 1 || leftMs <= 0) return groups;
+    for (const group of pending) reportOnce(`${group}: ${status.groups[group]?.state}`);
     await pause(Math.min(POLL_MS, leftMs));
   }
+}
+
+function reportGroups(io: Io, groups: Record<string, GroupOutcome>, waitMs: number): void {
+  for (const [name, group] of Object.entries(groups)) {
+    const {
+      state,
+      owner,
+      service,
+      reason = service === 'unheard' ? 'the owner’s reports are overdue' : undefined,
+    } = group;
+    const text = `${state}${owner === null ? '' : ` on ${owner}`}${reason === undefined ? '' : `: ${oneLine(reason)}`}`;
+    if (group.awaited) io.note(`${name}: ${text}`);
+    else if (service === 'down') io.note(`warning: ${name} is not served, and was not waited for: ${text}`);
+  }
+  const pending = pendingIn(groups);
+  if (pending.length === 0) return;
+  const message = `the document is in force, and after ${waitMs / 1_000} s not served: ${pending.join(', ')}`;
+  throw new CliError(EXIT.timedOut, message, { next: `holdfast why ${pending[0]}` });
 }

@@ -6,11 +6,12 @@ import { nameSchema } from '../../schemas/names.ts';
 import { someOf } from '../../schemas/phrases.ts';
 import { contextPath, coordinatorUrl, readContext, saveContext } from '../client/context.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { IF_EXISTS, type IfExists, tolerating } from '../idempotent.ts';
 import { isSamePort } from '../machine/endpoint.ts';
 import { askForName, CONFIRM, checkConfirmation } from '../options.ts';
 import { print, type Register, type Setting } from '../setting.ts';
 
-interface DeleteOptions {
+interface DeleteOptions extends IfExists {
   readonly confirm?: string;
   readonly acceptRisk?: string;
 }
@@ -36,9 +37,12 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
   const advice = { unreachable: `check the URL and the coordinator, and ${again}`, unknown: again };
   const request = { params: { cluster: name }, advice };
   const force = options.acceptRisk !== undefined;
-  const { value: found } = await client.call('deleteCluster', { ...request, query: { dryRun: true, force } });
+  const dryRun = client.call('deleteCluster', { ...request, query: { dryRun: true, force } });
+  const found = (await tolerating('cluster-unknown', options.ifExists, dryRun))?.value;
+  const unchanged = { schema: 'holdfast/cluster-deleted/v1', name, nodes: [], standbys: [], changed: false };
+  if (found === undefined) return print(setting, unchanged, `there is no cluster ${name}; nothing was changed`);
   if (found.schema === 'holdfast/cluster-deleted/v1') {
-    print(setting, { ...found, nodes: [], standbys: [] }, `cluster ${name} was deleted already, at ${found.deletedAt}`);
+    print(setting, { ...found, ...unchanged }, `cluster ${name} was deleted already, at ${found.deletedAt}`);
     return await removeFromContext(setting, client.base, name);
   }
   if (options.confirm === undefined)
@@ -47,7 +51,7 @@ async function deleteCluster(setting: Setting, name: string, options: DeleteOpti
   const { has, nodes, standbys } = found;
   print(
     setting,
-    { ...value, nodes, standbys },
+    { ...value, nodes, standbys, changed: true },
     `${has === 'copy' ? 'the copy of cluster' : 'cluster'} ${name} is deleted`,
   );
   await removeFromContext(setting, client.base, name);
@@ -76,6 +80,7 @@ export const registerDelete: Register = (cluster, action) => {
     .command('delete')
     .argument('<cluster>', 'its name')
     .option(...CONFIRM)
+    .option(...IF_EXISTS)
     .addOption(
       new Option('--accept-risk <risk>', 'all nodes are permanently off; refused while any reports').choices([
         'not-really-off',

@@ -19,6 +19,7 @@ import {
   withKnownTls,
 } from '../client/context.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { IF_NOT_EXISTS, type IfNotExists, tolerating } from '../idempotent.ts';
 import { byTls, type CoordinatorHere, DEFAULT_DATA_DIR, leadsTo, urlsOf } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
 import { print, printDone, printJson, printSecret, printTable, type Register, type Setting } from '../setting.ts';
@@ -27,24 +28,27 @@ import { registerBackup } from './cluster-backup.ts';
 import { registerDelete } from './cluster-delete.ts';
 import { makeJoinToken, urlForNodes } from './join-token.ts';
 
-interface CreateOptions {
+interface CreateOptions extends IfNotExists {
   readonly location?: (typeof LOCATIONS)[number];
   readonly nodes?: string;
 }
 
-async function create(given: Setting, name: string, { location, nodes }: CreateOptions): Promise<void> {
+async function create(given: Setting, name: string, { location, nodes, ifNotExists }: CreateOptions): Promise<void> {
   const names = nodeNames(nodes);
   const { io } = given;
   const setting = { ...given, options: { ...(await withLocalDefaults(given)), cluster: name } };
   const client = new Client(await connectionFrom(setting.options, io));
   warnIfPlain(client.base, io);
-  await client.call('createCluster', { body: { name, location } });
-  if (!setting.json) io.data(`cluster ${name} is created`);
+  const request = client.call('createCluster', { body: { name, location } });
+  const changed = (await tolerating('cluster-exists', ifNotExists, request)) !== undefined;
+  if (!setting.json) io.data(`cluster ${name} ${changed ? 'is created' : 'exists already'}`);
   const named = (await saveFirstContext(setting, client)) ? '' : ` --cluster ${name}`;
-  const answer = { schema: 'holdfast/cluster/v1', name, url: client.base.href };
-  if (names.length > 0) return await invite(setting, client, names, answer);
-  if (setting.json) printJson(io, answer);
-  io.note(`next, for each machine: holdfast${named} node token create --node NAME`);
+  const answer = { schema: 'holdfast/cluster/v1', name, url: client.base.href, changed };
+  const known = changed || names.length === 0 ? {} : (await client.call('getStatus')).value.nodes;
+  const unjoined = names.filter((node) => known[node]?.joined !== true || known[node].state === 'removed');
+  if (unjoined.length > 0) return await invite(setting, client, unjoined, answer);
+  if (setting.json) printJson(io, names.length === 0 ? answer : { ...answer, nodes: [] });
+  if (changed) io.note(`next, for each machine: holdfast${named} node token create --node NAME`);
 }
 
 function nodeNames(list: string | undefined): string[] {
@@ -173,6 +177,7 @@ export const registerCluster: Register = (program, action) => {
     )
     .option('--nodes <names>', 'also print the join command for each of these nodes: alice,bob')
     .option('--data <dir>', `data directory of the local coordinator (default: ${DEFAULT_DATA_DIR})`)
+    .option(...IF_NOT_EXISTS)
     .description('Create a cluster on the coordinator')
     .epilogue(`
 On the coordinator’s machine it finds the URL, the administrator’s token and the certificate’s fingerprint by itself. Elsewhere give --url and --token-file.

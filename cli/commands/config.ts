@@ -10,7 +10,7 @@ import { durationOption } from '../options.ts';
 import { print, printJson, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine, printable } from '../text/format.ts';
 import { planText } from '../text/plan.ts';
-import { type Accepting, applyDocument, badDocument, followApplied, planOf, riskOption } from './apply.ts';
+import { type Accepting, applyDocument, badDocument, planOf, riskOption } from './apply.ts';
 import { readDocument, type Written } from './document-file.ts';
 
 /** The cluster from the options, else from the document. */
@@ -59,8 +59,7 @@ async function apply(setting: Setting, file: string, options: ApplyOptions): Pro
   const document = await readDocument(setting, file);
   const client = await connectFor(setting, document);
   const command = `holdfast apply ${file}${confirmMs === undefined ? '' : ` --confirm ${formatDuration(confirmMs)}`} --yes`;
-  const applied = await applyDocument(setting, client, document, { ...options, command, confirmMs });
-  if (applied !== undefined && waitMs > 0) await followApplied(setting.io, client, applied, waitMs);
+  await applyDocument(setting, client, document, { ...options, command, confirmMs, waitMs });
 }
 
 async function get(setting: Setting): Promise<void> {
@@ -136,7 +135,11 @@ export const registerConfig: Register = (program, action) => {
     .option('--dry-run', 'only show the plan', false)
     .option('--yes', 'do not ask, even when groups restart, move or are removed', false)
     .description('Apply a document: shows the plan, and asks before it interrupts a service')
-    .option('--wait <duration>', 'how long to wait until all changed groups are served; prints refusals', '0s')
+    .option(
+      '--wait <duration>',
+      'how long to wait until the changed groups are served; if none changes, all groups',
+      '0s',
+    )
     .option('--confirm <duration>', 'roll back unless `holdfast config confirm` follows within this time')
     .addOption(riskOption())
     .epilogue(

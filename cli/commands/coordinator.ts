@@ -17,10 +17,11 @@ import {
 } from '../client/context.ts';
 import { askLocalAgent, switchLocalNode } from '../client/local.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { IF_EXISTS, type IfExists, printRemoved, tolerating } from '../idempotent.ts';
 import { DEFAULT_DATA_DIR, urlsOf } from '../machine/endpoint.ts';
 import { isLoopback } from '../machine/own-addresses.ts';
 import { durationOption } from '../options.ts';
-import { print, printDone, type Register, type Setting } from '../setting.ts';
+import { print, type Register, type Setting } from '../setting.ts';
 
 const POLL_MS = 1_000;
 /** An agent detects within this time that its coordinator has stopped. */
@@ -135,9 +136,9 @@ async function waitForNodes({ io }: Setting, client: Client, waitMs: number): Pr
   }
 }
 
-async function forgetStandby(setting: Setting, host: string): Promise<void> {
-  await setting.call('forgetStandby', { params: { standby: host } });
-  printDone(setting, `the standby at ${host} is no longer monitored`);
+async function forgetStandby(setting: Setting, host: string, { ifExists }: IfExists): Promise<void> {
+  const removed = await tolerating('not-found', ifExists, setting.call('forgetStandby', { params: { standby: host } }));
+  printRemoved(setting, removed, `standby at ${host}`, `the standby at ${host} is no longer monitored`);
 }
 
 async function printUrl(setting: Setting): Promise<void> {
@@ -184,6 +185,7 @@ Example: holdfast coordinator adopt "$(ssh root@spare holdfast coordinator url)"
   coordinator
     .command('forget-standby')
     .argument('<host>', 'as `holdfast status` names it')
+    .option(...IF_EXISTS)
     .description('Stop monitoring a standby coordinator that is permanently gone')
     .epilogue('Example: holdfast coordinator forget-standby spare')
     .action(action(forgetStandby));

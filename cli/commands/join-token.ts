@@ -45,7 +45,7 @@ export async function createToken(setting: Setting, { node, ttl, joinUrl }: Toke
   const isLong = made.takesLongForm === true;
   const ifLost = 'the token is lost; run the same command again for another';
   const token = isLong ? made.joinToken : made.token;
-  if (!(await printSecret(setting, token, { schema: 'holdfast/token/v1', ...made }, ifLost))) return;
+  if (!(await printSecret(setting, token, { schema: 'holdfast/token/v1', ...made, changed: true }, ifLost))) return;
   const how = isLong
     ? `, which has to reach ${url.origin}: \`holdfast join TOKEN\`, or with the token on standard input:\n  holdfast join -`
     : `, with the token on standard input:\n  holdfast join ${url.origin}${url.pathname}${client.cluster}${url.hash} --name ${made.node} --token-file -`;

@@ -30,7 +30,7 @@ import { startUnit, type UnitStart, unitsArePackaged } from '../machine/packaged
 import { append } from '../options.ts';
 import { printJson, type Register, type Setting } from '../setting.ts';
 import { invitationFrom } from './join-invitation.ts';
-import { ALLOW_FORMS } from './policy.ts';
+import { ALLOW_FORMS, extendPolicy } from './policy.ts';
 import { RESET_OPTION, WATCHDOG_OPTION } from './serve-and-agent.ts';
 
 interface JoinOptions {
@@ -85,31 +85,45 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
     },
   }).catch(fail);
   const { outcome } = result;
+  const { node: nodeFile, policy: path } = identityFiles(stateDir);
+  const notApplied: string[] = [];
+  const skip = (option: string, advice: string) => {
+    notApplied.push(option);
+    io.note(`${option} was not applied: ${advice}`);
+  };
+  const isPolicyNew = result.outcome === 'joined' && result.policy === 'written';
+  let isExtended = false;
+  try {
+    if (!isPolicyNew && options.allow.length > 0) isExtended = await extendPolicy(path, options.allow);
+  } catch (error) {
+    // the node has joined, so its agent is still started
+    if (!(error instanceof CliError)) throw error;
+    skip('--allow', `${error.message}; when that is repaired: ${allowCommand(options.allow, stateDir)}`);
+  }
   if (!setting.json)
     io.data(
       outcome === 'joined'
         ? `joined: this machine is node ${node} of cluster ${cluster}`
-        : `already joined: this machine is node ${node} of cluster ${cluster}; nothing was changed`,
+        : `already joined: this machine is node ${node} of cluster ${cluster}; ${isExtended ? `--allow was added to ${path}` : 'nothing was changed'}`,
     );
   if (await isCoordinatorLocal(client))
     io.note(`${io.paint('red', 'warning:')} ${placeWarnings({ node }).join()}\n  ${ANOTHER_PLACE}`);
-  const { node: nodeFile, policy: path } = identityFiles(stateDir);
   if (result.outcome === 'already-joined') {
     if (lan !== undefined && !sameLan(lan, result.identity.lan))
-      io.note(`--lan-address was not applied: to change it, edit \`lan\` in ${nodeFile} and restart the agent`);
+      skip('--lan-address', `to change it, edit \`lan\` in ${nodeFile} and restart the agent`);
     if (result.identity.url !== url.href)
       io.note(`it reaches the coordinator at ${result.identity.url}; holdfast node set-url URL --here changes that`);
     if (given !== undefined) io.note('the service token was not saved: holdfast node set-access does that');
-    if (options.reset !== undefined) io.note(`--reset was not applied: ${resetFile(stateDir)} says how to change it`);
+    if (options.reset !== undefined) skip('--reset', `${resetFile(stateDir)} says how to change it`);
   } else {
     if (reset.kind !== 'none')
       io.note(
         `${resetFile(stateDir)} says that this machine is reset (--reset=${reset.kind}) if the guard cannot fence a group`,
       );
     io.note(
-      result.policy === 'written'
+      isPolicyNew
         ? `${path} says what this node may be asked to run`
-        : `${path} already exists and is unchanged${notAllowed(options.allow, stateDir)}`,
+        : `${path} already exists${isExtended ? '; --allow was added to it' : ' and is unchanged'}`,
     );
     io.note(
       `its agent listens for the other nodes on UDP port ${lan?.port ?? PEER_PORT} of ${lan?.address ?? 'every address'}; let that through between the nodes`,
@@ -118,14 +132,10 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   const unit = unitsArePackaged(stateDir) ? await startUnit() : undefined;
   if (setting.json) {
     const agent = unit === undefined ? {} : { agent: unit.outcome };
-    printJson(io, { schema: 'holdfast/joined/v1', cluster, node, stateDir, outcome, ...agent });
+    const changed = outcome === 'joined' || isExtended;
+    printJson(io, { schema: 'holdfast/joined/v1', cluster, node, stateDir, outcome, changed, notApplied, ...agent });
   }
   io.note(whatNext(unit, stateDir, guardArguments(reset)));
-}
-
-/** Requested permissions that the existing policy does not have. */
-function notAllowed(allow: readonly string[], stateDir: string): string {
-  return allow.length === 0 ? '' : `; --allow was not applied: ${allowCommand(allow, stateDir)}`;
 }
 
 /** Whether the coordinator runs on this machine; false if it does not answer or is older. */
@@ -227,6 +237,8 @@ this machine can see arguments: where that matters, give the token on standard i
 Agents promise each other over the LAN not to start each other's groups, so that services keep running while the coordinator is unreachable. For that each
 listens on UDP port ${PEER_PORT} of every address, or where --lan-address says; a firewall has to let it through between the nodes, both ways.
 Only those promises need the port.
+
+The command can be repeated. --allow then adds to the existing policy, as \`holdfast policy allow\` does.
 
 A Cloudflare Access service token in CF_ACCESS_CLIENT_ID and CF_ACCESS_CLIENT_SECRET is saved for the agent.
 

@@ -25,11 +25,19 @@ function failIncomplete(error: unknown): never {
   });
 }
 
-async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptRisk?: string }): Promise<void> {
+async function leaveCluster(
+  setting: Setting,
+  { acceptRisk, ifJoined }: { readonly acceptRisk?: string; readonly ifJoined?: boolean },
+): Promise<void> {
   const { node } = identityFiles(DEFAULT_STATE_DIR);
   if (process.getuid?.() !== 0) throw new CliError(EXIT.notAllowed, 'leave runs as root');
-  if (!existsSync(node) && !existsSync(`${node}.left`))
-    throw new CliError(EXIT.refused, `this machine is not a node: there is no ${node}`);
+  const schema = 'holdfast/left/v1';
+  const changed = existsSync(node);
+  if (!changed && !existsSync(`${node}.left`)) {
+    const detail = `this machine is not a node: there is no ${node}`;
+    if (ifJoined !== true) throw new CliError(EXIT.refused, detail);
+    return print(setting, { schema, groups: [], addresses: [], changed }, detail);
+  }
   if (!systemdRuns()) throw new CliError(EXIT.refused, `leave needs systemd, with the agent as ${AGENT_UNIT}`);
   const { leave } = await import('../../node-agent/agent/leave.ts');
   const agent = { stop: () => systemctl('stop', AGENT_UNIT), start: () => systemctl('start', AGENT_UNIT) };
@@ -57,7 +65,7 @@ async function leaveCluster(setting: Setting, { acceptRisk }: { readonly acceptR
   await systemctl('disable', AGENT_UNIT).catch(failIncomplete);
   await systemctl('stop', GUARD_UNIT).catch(failIncomplete);
   const { groups, addresses } = left;
-  print(setting, { schema: 'holdfast/left/v1', groups, addresses }, leftText(left));
+  print(setting, { schema, groups, addresses, changed }, leftText(left));
   if (!setting.json)
     setting.io.note(
       'next: holdfast leave on every other node, then holdfast cluster delete (docs/operate.md#leave-a-cluster)',
@@ -94,6 +102,7 @@ export const registerLeave: Register = (program, action) => {
         TWICE_RISK,
       ]),
     )
+    .option('--if-joined', 'succeed without a change if this machine is not a node')
     .description('Remove this machine from its cluster and leave its resources running, for another cluster manager')
     .epilogue(`
 Run it on every node, as root, and then delete the cluster. Groups that run here must be paused for more than a day. They are reported to the

@@ -64,13 +64,20 @@ async function show(setting: Setting): Promise<void> {
 }
 
 async function allow(setting: Setting, options: readonly string[]): Promise<void> {
+  const { policy: path } = identityFiles(setting.stateDir);
+  const changed = await extendPolicy(path, options);
+  const done = changed ? `${path} allows it now; the agent reads it at once` : `${path} allows it already`;
+  print(setting, { schema: 'holdfast/policy-changed/v1', path, changed }, done);
+}
+
+/** Adds the values of `--allow` to a policy file. @returns whether the file has changed. @throws {CliError} */
+export async function extendPolicy(path: string, options: readonly string[]): Promise<boolean> {
   const wanted = options.map((option): Allowed => {
     const allowed = readAllowed(option);
     if ('problem' in allowed)
       throw new CliError(EXIT.usage, `${option}: ${allowed.problem}`, { next: `write ${ALLOW_FORMS}` });
     return allowed;
   });
-  const { policy: path } = identityFiles(setting.stateDir);
   const { text: before, fileError } = await inForce(path);
   const mode = await stat(path).then(
     (found) => found.mode & 0o777,
@@ -82,8 +89,7 @@ async function allow(setting: Setting, options: readonly string[]): Promise<void
   const text = await added(before ?? renderPolicy([]), wanted, path);
   const changed = text !== before || mode === undefined;
   if (changed) await write(path, text, mode ?? 0o644);
-  const done = changed ? `${path} allows it now; the agent reads it at once` : `${path} allows it already`;
-  print(setting, { schema: 'holdfast/policy-changed/v1', path, changed }, done);
+  return changed;
 }
 
 async function added(before: string, wanted: readonly Allowed[], path: string): Promise<string> {

@@ -9,6 +9,7 @@ import { readDocument } from './document-file.ts';
 
 interface SimulateOptions extends Accepting {
   readonly down: string[];
+  readonly drain: string[];
   readonly standby: string[];
   readonly move: Moved[];
   readonly stop: string[];
@@ -30,7 +31,8 @@ async function eachFailure(setting: Setting): Promise<void> {
 }
 
 async function simulate(setting: Setting, options: SimulateOptions): Promise<void> {
-  const { down, standby, move, stop, coordinatorDown, acceptRisk } = options;
+  const { down, move, stop, coordinatorDown, acceptRisk } = options;
+  const standby = [...options.drain, ...options.standby];
   const assumesNothing = [down, standby, move, stop].every(({ length }) => length === 0) && !coordinatorDown;
   if (assumesNothing && options.document === undefined) return await eachFailure(setting);
   const document = options.document === undefined ? undefined : await readDocument(setting, options.document);
@@ -66,7 +68,8 @@ export const registerSimulate: Register = (program, action) => {
   program
     .command('simulate')
     .option('--down <node>', 'this node loses power; may be given several times', append, [])
-    .option('--standby <node>', 'this node is drained; may be given several times', append, [])
+    .option('--drain <node>', 'this node is drained; may be given several times', append, [])
+    .option('--standby <node>', 'the same as --drain', append, [])
     .option('--move <group>', 'this group is moved; GROUP=NODE: to this node; may be given several times', moved, [])
     .option('--stop <group>', 'this group is stopped; may be given several times', append, [])
     .option('--coordinator-down', 'the coordinator fails and stays down, after the actions have taken effect', false)
@@ -78,7 +81,7 @@ export const registerSimulate: Register = (program, action) => {
         '\n\nExamples: holdfast simulate' +
         '\n          holdfast simulate --down alice' +
         '\n          holdfast simulate --move web=bob --stop db' +
-        '\n          holdfast simulate --document shop.yaml --standby bob',
+        '\n          holdfast simulate --document shop.yaml --drain bob',
     )
     .action(action(simulate));
 };

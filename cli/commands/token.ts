@@ -1,12 +1,15 @@
 /** Tokens of people and machines for the API of a cluster. */
+import { isDeepStrictEqual } from 'node:util';
 import { Option } from 'commander';
 
 import type { Me } from '../../schemas/api/access.ts';
 import { roles } from '../../schemas/api/roles.ts';
+import { CliError, EXIT } from '../exit.ts';
+import { IF_EXISTS, IF_NOT_EXISTS, type IfExists, type IfNotExists, printRemoved, tolerating } from '../idempotent.ts';
 import { durationOption } from '../options.ts';
-import { print, printDone, printSecret, printTable, type Register, type Setting } from '../setting.ts';
+import { print, printJson, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 
-interface CreateOptions {
+interface CreateOptions extends IfNotExists {
   readonly role: Me['role'];
   readonly groups?: string;
   readonly ttl: string;
@@ -18,11 +21,40 @@ async function create(setting: Setting, name: string, options: CreateOptions): P
   const ttlMs = durationOption(options.ttl, '--ttl');
   const groups = options.groups?.split(',').map((group) => group.trim());
   const body = { name, role: options.role, groups, ttlMs };
-  const { value, sent } = await setting.call('createToken', { body });
+  const created = await tolerating('token-exists', options.ifNotExists, setting.call('createToken', { body }));
+  if (created === undefined) return await printExisting(setting, name, options.role, groups);
+  const { value, sent } = created;
   const ifLost = `the token is lost: holdfast token revoke ${value.token.id}, and create another`;
-  if (!(await printSecret(setting, value.secret, sent, ifLost))) return;
+  if (!(await printSecret(setting, value.secret, { ...sent, changed: true }, ifLost))) return;
   setting.io.note(`the token of ${name} (${value.token.role}), shown this once, valid until ${value.token.expiresAt}`);
   setting.io.note('put it into a file that others cannot read, and use it by --token-file or HOLDFAST_TOKEN_FILE');
+}
+
+/** @throws {CliError} if the existing token has other permissions than the requested ones. */
+async function printExisting(
+  setting: Setting,
+  name: string,
+  role: Me['role'],
+  groups?: readonly string[],
+): Promise<void> {
+  const token = (await setting.call('listTokens')).value.tokens.find((one) => one.name === name);
+  if (token === undefined)
+    throw new CliError(EXIT.tryAgain, `the token ${name} has just expired or been revoked`, {
+      next: 'run the same command again',
+    });
+  if (token.role !== role || !isDeepStrictEqual(new Set(token.groups), new Set(groups)))
+    throw new CliError(
+      EXIT.refused,
+      `the token ${name} exists with other permissions: ${token.role}, for ${token.groups?.join(', ') ?? 'all groups'}`,
+      {
+        next: `holdfast token revoke ${name}, and run the same command again`,
+      },
+    );
+  if (setting.json)
+    printJson(setting.io, { schema: 'holdfast/access-token-created/v1', token, secret: null, changed: false });
+  setting.io.note(
+    `the token ${name} exists, valid until ${token.expiresAt}; nothing was changed, and its secret is not shown again`,
+  );
 }
 
 async function list(setting: Setting): Promise<void> {
@@ -32,9 +64,13 @@ async function list(setting: Setting): Promise<void> {
   printTable(setting, sent, header, rows, 'no token but the administrator’s; holdfast token create NAME creates one');
 }
 
-async function revoke(setting: Setting, which: string): Promise<void> {
-  await setting.call('revokeToken', { params: { token: which } });
-  printDone(setting, `${which} is revoked; it is refused from now on`);
+async function revoke(setting: Setting, which: string, { ifExists }: IfExists): Promise<void> {
+  const revoked = await tolerating(
+    'token-unknown',
+    ifExists,
+    setting.call('revokeToken', { params: { token: which } }),
+  );
+  printRemoved(setting, revoked, `token ${which}`, `${which} is revoked; it is refused from now on`);
 }
 
 /** What each role may do, as in docs/integrate.md#tokens. */
@@ -75,6 +111,7 @@ export const registerToken: Register = (program, action) => {
     )
     .option('--groups <list>', 'the only groups that it may act on, comma-separated; default: all')
     .option('--ttl <duration>', 'how long it is valid, a year at most', DEFAULT_TTL)
+    .option(...IF_NOT_EXISTS)
     .description('Create a token; it is printed once')
     .epilogue(`
 Example: holdfast token create ci --role operator --groups web,shop --ttl 30d > ci.token
@@ -88,6 +125,7 @@ Example: holdfast token create grafana`)
   token
     .command('revoke')
     .argument('<token>', 'its name or id')
+    .option(...IF_EXISTS)
     .description('Revoke a token at once')
     .epilogue('Example: holdfast token revoke ci')
     .action(action(revoke));

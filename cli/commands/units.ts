@@ -24,7 +24,7 @@ async function remove(setting: Setting): Promise<void> {
     units.length === 0
       ? 'no units are installed here'
       : `removed: ${units.join(', ')}; the data in /var/lib and the settings in /etc are kept`;
-  print(setting, { schema: 'holdfast/units-removed/v1', units }, done);
+  print(setting, { schema: 'holdfast/units-removed/v1', units, changed: units.length > 0 }, done);
 }
 
 export const registerUnits: Register = (program, action) => {

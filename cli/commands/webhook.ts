@@ -10,11 +10,12 @@ import {
 } from '../../schemas/api/webhook.ts';
 import { decoded, plainValue } from '../../schemas/text.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { IF_EXISTS, IF_NOT_EXISTS, type IfExists, type IfNotExists, printRemoved, tolerating } from '../idempotent.ts';
 import { MAX_SECRET_FILE_BYTES, readInput } from '../input-file.ts';
 import { print, printDone, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 
-interface CreateOptions {
+interface CreateOptions extends IfNotExists {
   readonly events?: string;
   readonly format: (typeof webhookFormats)[number];
   readonly allowPrivate?: boolean;
@@ -25,12 +26,17 @@ async function create(setting: Setting, url: string, options: CreateOptions): Pr
   const key = options.keyFile === undefined ? undefined : await keyFrom(setting, options.keyFile);
   const events = options.events?.split(',').map((event) => event.trim());
   const client = await setting.connect();
-  const body = { url, format: options.format, events, allowPrivate: options.allowPrivate, key };
+  const { format, allowPrivate, ifNotExists } = options;
+  const body = { url, format, events, allowPrivate, key, ifNotExists };
   const { value, sent } = await client.call('createWebhook', { body });
-  const { webhook, secret } = value;
+  const { webhook, secret, changed = true } = value;
+  if (!changed) {
+    print(setting, sent, webhook.id);
+    return setting.io.note(`this webhook exists, and is ${webhook.state}; nothing was changed`);
+  }
   const text = secret === null ? webhook.id : `${webhook.id}  ${secret}`;
   const ifLost = `the webhook was created, but its secret is lost; for another: holdfast webhook rotate-secret ${webhook.id}`;
-  if (!(await printSecret(setting, text, sent, ifLost))) return;
+  if (!(await printSecret(setting, text, { ...sent, changed }, ifLost))) return;
   if (secret !== null)
     setting.io.note('the secret is shown this once: give it to the receiver, which verifies each call with it');
   if (OWN_HOST.test(client.base.hostname))
@@ -67,9 +73,13 @@ async function list(setting: Setting): Promise<void> {
       );
 }
 
-async function remove(setting: Setting, id: string): Promise<void> {
-  await setting.call('deleteWebhook', { params: { webhook: id } });
-  printDone(setting, `${id} is removed, with its pending notices`);
+async function remove(setting: Setting, id: string, { ifExists }: IfExists): Promise<void> {
+  const removed = await tolerating(
+    'webhook-unknown',
+    ifExists,
+    setting.call('deleteWebhook', { params: { webhook: id } }),
+  );
+  printRemoved(setting, removed, `webhook ${id}`, `${id} is removed, with its pending notices`);
 }
 
 async function test(setting: Setting, id: string): Promise<void> {
@@ -130,6 +140,7 @@ export const registerWebhook: Register = (program, action) => {
       'holds the key for --format pagerduty, or a token for ntfy or alertmanager; - is standard input',
     )
     .option('--allow-private', 'allow a private address or plain http; self-hosted coordinators only')
+    .option(...IF_NOT_EXISTS)
     .description('Add a webhook; its signing secret is printed once')
     .epilogue(`
 The default of --events is: ${DEFAULT_WEBHOOK_EVENTS.join(' ')}
@@ -148,7 +159,11 @@ Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --e
     .description('List the cluster’s webhooks and their delivery state')
     .epilogue('Example: holdfast webhook list')
     .action(action(list));
-  const one = (name: string, description: string, act: (setting: Setting, id: string) => Promise<void>) =>
+  const one = (
+    name: string,
+    description: string,
+    act: (setting: Setting, id: string, options: IfExists) => Promise<void>,
+  ) =>
     webhook
       .command(name)
       .argument('<webhook>', 'its id')
@@ -166,5 +181,5 @@ Example: holdfast webhook create http://10.0.0.9:9000/alerts --allow-private --e
     .epilogue('Example: holdfast webhook replay wh_0123456789abcdef msg_0123456789abcdef01234567')
     .action(action(replay));
   one('rotate-secret', 'Create a new secret; the old one also signs for a day', rotate);
-  one('delete', 'Delete a webhook', remove);
+  one('delete', 'Delete a webhook', remove).option(...IF_EXISTS);
 };

@@ -1,0 +1,59 @@
+/** Standard output with `--json`. A command that fails after it has a result still prints only one object. */
+import { redactSecrets } from '../schemas/secrets.ts';
+import { Refused } from './client/client.ts';
+import { type CliError, EXIT } from './exit.ts';
+import type { Io } from './io.ts';
+import { jsonText } from './text/format.ts';
+
+const pending = new WeakMap<Io, { result?: unknown }>();
+
+/** Defers the result of `printJson` until `finishJson`. Not for commands that print a stream of objects. */
+export function deferJson(io: Io): void {
+  pending.set(io, {});
+}
+
+export function printJson(io: Io, value: unknown): void {
+  const deferred = pending.get(io);
+  if (deferred !== undefined && deferred.result === undefined) deferred.result = value;
+  else {
+    finishJson(io);
+    io.data(jsonText(value));
+  }
+}
+
+/** Prints the deferred result. An error is added to it, or else is printed as an object of its own. */
+export function finishJson(io: Io, error?: CliError): void {
+  const result = pending.get(io)?.result;
+  pending.delete(io);
+  if (error !== undefined)
+    io.data(jsonText({ ...(result ?? { schema: 'holdfast/error/v1' }), error: errorFields(error) }));
+  else if (result !== undefined) io.data(jsonText(result));
+}
+
+function errorFields(error: CliError) {
+  const { exit, message, lines, next, errors } = error;
+  const problem = error instanceof Refused ? error.problem : undefined;
+  return {
+    code: problem?.code ?? ERROR_CODES[exit] ?? 'failed',
+    exit,
+    message: redactSecrets(message),
+    details: lines.map((line) => redactSecrets(line)),
+    next: next === undefined ? undefined : redactSecrets(next),
+    errors: errors ?? problem?.errors,
+  };
+}
+
+/** For errors without a problem document of the coordinator. */
+const ERROR_CODES: Readonly<Partial<Record<CliError['exit'], string>>> = {
+  [EXIT.wouldBeDown]: 'would-be-down',
+  [EXIT.usage]: 'usage',
+  [EXIT.badConfiguration]: 'invalid-configuration',
+  [EXIT.unreachable]: 'unreachable',
+  [EXIT.internal]: 'internal',
+  [EXIT.tryAgain]: 'try-again',
+  [EXIT.notAllowed]: 'not-allowed',
+  [EXIT.notSetUp]: 'not-set-up',
+  [EXIT.unsafe]: 'unsafe',
+  [EXIT.outcomeUnknown]: 'outcome-unknown',
+  [EXIT.timedOut]: 'timed-out',
+};
