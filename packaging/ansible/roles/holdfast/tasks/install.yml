@@ -1,0 +1,29 @@
+---
+- name: Copy the package file
+  ansible.builtin.copy:
+    src: "{{ holdfast_deb }}"
+    dest: /var/cache/holdfast.deb
+    owner: root
+    group: root
+    mode: "0644"
+  register: holdfast_deb_result
+  when: holdfast_deb | length > 0
+
+# An upgrade restarts the agent, so it runs on one node at a time. In check mode a new file has not been copied.
+- name: Install the package
+  ansible.builtin.apt:
+    name: "{{ omit if holdfast_deb else holdfast_package }}"
+    deb: "{{ '/var/cache/holdfast.deb' if holdfast_deb else omit }}"
+  throttle: 1
+  when: not (ansible_check_mode and holdfast_deb_result is changed)
+
+- name: Write the policy
+  ansible.builtin.copy:
+    content: "# Managed by Ansible (holdfast_policy).\n{{ holdfast_policy | default({}) | to_nice_yaml(indent=2) }}"
+    dest: "{{ holdfast_state_dir }}/policy.yaml"
+    owner: root
+    group: root
+    mode: "0644"
+    validate: holdfast validate --policy %s
+  register: holdfast_policy_result
+  when: holdfast_policy | length > 0
