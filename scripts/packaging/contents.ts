@@ -73,6 +73,12 @@ export async function nodePackage(dist: string, release: Release): Promise<Packa
         path: `/usr/share/holdfast/${file}`,
         from: join(root, 'packaging/monitoring', file),
       })),
+      ...globSync('roles/**/*.yml', { cwd: join(root, 'packaging/ansible') })
+        .toSorted()
+        .map((file) => ({
+          path: `/usr/share/ansible/${file}`,
+          from: join(root, 'packaging/ansible', file),
+        })),
       ...manuals('/usr/share/doc/holdfast'),
       ...(await documents('holdfast', release, [NODE, ...IMPORTED_PACKAGES])),
     ],
