@@ -216,7 +216,15 @@ export const ROUTES = {
     summary: 'Drain a node, now or at a time',
     body: api.drainSchema,
   }),
-  readyNode: route('POST', `${NODE}/ready`, 'operator', { ...done, summary: 'End standby and maintenance of a node' }),
+  drainNodeAlias: route('POST', `${NODE}/drain`, 'operator', {
+    ...operation,
+    summary: 'Drain a node: an alias of `standby`',
+    body: api.drainSchema,
+  }),
+  readyNode: route('POST', `${NODE}/ready`, 'operator', {
+    ...done,
+    summary: 'End the drain and maintenance of a node',
+  }),
   maintainNode: route('POST', `${NODE}/maintenance`, 'operator', {
     ...done,
     summary: 'Leave a node’s groups unmanaged until the maintenance ends',

@@ -15,6 +15,8 @@ export const simulateSchema = z
     down: z.array(nameSchema).max(MAX_NODES).default([]),
     /** These nodes are drained. */
     standby: z.array(nameSchema).max(MAX_NODES).default([]),
+    /** An alias of `standby`. */
+    drain: z.array(nameSchema).max(MAX_NODES).optional(),
     /** These nodes enter maintenance. */
     maintenance: z.array(nameSchema).max(MAX_NODES).optional(),
     /** These nodes are removed, even if they run groups. */
@@ -31,8 +33,8 @@ export const simulateSchema = z
     acceptRisk: z.literal(UNABLE_RISK).optional(),
   })
   .refine(
-    ({ down, standby, maintenance = [], remove = [], coordinatorDown, move, stop, document }) =>
-      [down, standby, maintenance, remove, move, stop].some(({ length }) => length > 0) ||
+    ({ down, standby, drain = [], maintenance = [], remove = [], coordinatorDown, move, stop, document }) =>
+      [down, standby, drain, maintenance, remove, move, stop].some(({ length }) => length > 0) ||
       coordinatorDown ||
       document !== undefined,
     'say what to assume: down, standby, maintenance, remove, coordinatorDown, move, stop or document',

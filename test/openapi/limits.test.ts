@@ -38,6 +38,7 @@ const FIELDS: Values = {
   groups: ['web'],
   down: ['alice'],
   standby: ['bob'],
+  drain: ['bob'],
   stop: ['web'],
   move: [{ group: 'web', to: 'bob' }],
   document,

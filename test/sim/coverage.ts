@@ -51,7 +51,7 @@ const OPERATIONS: Readonly<
   'group-start': ['startGroup'],
   'group-restart': ['restartGroup'],
   cleanup: ['cleanUpGroup'],
-  'node-standby': ['drainNode'],
+  'node-standby': ['drainNode', 'drainNodeAlias'],
   'node-maintenance': ['maintainNode'],
   'node-ready': ['readyNode'],
   'slot-acquire': ['acquireSlot'],

@@ -49,7 +49,8 @@ export const config = {
   planConfiguration: (c, { query }) => planDocument(c, query.acceptRisk),
   listFailures: (c) => callCluster(c, (cluster) => cluster.failures()),
 
-  async simulate(c, { body: { document, acceptRisk, ...assumed } }) {
+  async simulate(c, { body: { document, acceptRisk, drain = [], ...given } }) {
+    const assumed = { ...given, standby: [...given.standby, ...drain] };
     const cluster = await clusterOf(c);
     if (document === undefined) return unwrap(await cluster.simulate(assumed, null, acceptRisk));
     const next = await parsedDocument(c, document);

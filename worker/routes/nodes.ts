@@ -8,9 +8,12 @@ import { problem, unwrap } from './problem.ts';
 
 const nodeOf = (c: RequestContext) => nameIn(c, 'node');
 
+const drainNode: NonNullable<Handlers['drainNode']> = (c, { body }) =>
+  startAt(c, { type: 'node-standby', node: nodeOf(c), order: orderOf(c, 'drain', body.reason) }, body.at);
+
 export const nodes = {
-  drainNode: (c, { body }) =>
-    startAt(c, { type: 'node-standby', node: nodeOf(c), order: orderOf(c, 'drain', body.reason) }, body.at),
+  drainNode,
+  drainNodeAlias: drainNode,
   readyNode: (c) => perform(c, { type: 'node-ready', node: nodeOf(c) }),
   maintainNode: (c, { body: { forMs = PAUSE_DEFAULT_MS, reason } }) =>
     perform(c, { type: 'node-maintenance', node: nodeOf(c), forMs, reason }),

@@ -95,6 +95,7 @@ async function operate(api: Api) {
   (await must(api.GET(`${C}/operations`, shop))).operations[0].kind satisfies string;
   (await may(api.POST(`${C}/groups/{group}/start`, web)))?.id satisfies string | undefined;
   (await may(api.POST(`${C}/nodes/{node}/standby`, bob)))?.id satisfies string | undefined;
+  (await may(api.POST(`${C}/nodes/{node}/drain`, bob)))?.id satisfies string | undefined;
   (await must(api.POST(`${C}/nodes/{node}/maintenance`, { ...bob, body }))).done satisfies true;
   (await must(api.POST(`${C}/nodes/{node}/ready`, bob))).done satisfies true;
   (await must(api.GET(`${C}/nodes/{node}/slot`, bob))).slot?.phase satisfies string | undefined;

@@ -49,6 +49,7 @@ const OF_RECEIVERS: Readonly<Record<string, string>> = {
 const OF_NODES: Readonly<Record<string, string>> = {
   token: 'created a join token for',
   standby: 'drained',
+  drain: 'drained',
   ready: 'made ready',
   maintenance: 'began maintenance of',
   'confirm-dead': 'declared dead:',
