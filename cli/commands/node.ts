@@ -7,6 +7,7 @@ import { formatDuration } from '../../schemas/duration.ts';
 import { followStarted } from '../client/operation.ts';
 import { SlotClient } from '../client/slot.ts';
 import { CliError, EXIT, orUndefined } from '../exit.ts';
+import { IF_EXISTS, type IfExists, printRemoved, tolerating } from '../idempotent.ts';
 import { AT_OPTION, atOption } from '../moment.ts';
 import { DEFAULT_WAIT, durationOption } from '../options.ts';
 import { REASON_OPTION, reasonOption } from '../reason.ts';
@@ -69,11 +70,12 @@ async function maintenance(setting: Setting, node: string, options: PauseOptions
 async function remove(
   setting: Setting,
   node: string,
-  options: ForecastOptions & { readonly force: boolean },
+  options: ForecastOptions & IfExists & { readonly force: boolean },
 ): Promise<void> {
   const act = () => setting.call('removeNode', { params: { node }, body: { force: options.force } });
-  await afterForecast(setting, { action: 'remove', node }, options, act);
-  printDone(setting, `${node} is removed; its key is no longer accepted`);
+  const request = afterForecast(setting, { action: 'remove', node }, options, act);
+  const removed = await tolerating('node-unknown', options.ifExists, request);
+  printRemoved(setting, removed, `node ${node}`, `${node} is removed; its key is no longer accepted`);
 }
 
 const RISK = 'not-really-off';
@@ -107,8 +109,8 @@ export const registerNode: Register = (program, action) => {
     .epilogue('Example: holdfast node list')
     .action(action(list));
   node
-    .command('standby')
-    .alias('drain')
+    .command('drain')
+    .alias('standby')
     .argument('<node>', 'its name')
     .option(...AT_OPTION)
     .option(...REASON_OPTION)
@@ -145,6 +147,7 @@ export const registerNode: Register = (program, action) => {
     .option('--force', 'even if it runs groups: they move when its leases expire', false)
     .option(...SAFE_OPTION)
     .option(...YES_OPTION)
+    .option(...IF_EXISTS)
     .description('Remove a node from the cluster permanently')
     .epilogue('Example: holdfast node remove carol')
     .action(action(remove));

@@ -128,7 +128,7 @@ function stateSteps({ nodes }: Draft, groups: readonly DraftGroup[]): Pick<Instr
       ? ['holdfast group resume --all']
       : each([...stopped, ...groupsThat(undefined)], 'group resume');
   const before = [
-    { why: 'These nodes were in standby', commands: each(nodesIn('standby'), 'node standby') },
+    { why: 'These nodes were in standby', commands: each(nodesIn('standby'), 'node drain') },
     {
       why: 'These nodes were in maintenance. In Holdfast, maintenance expires after 30 days at most',
       commands: each(nodesIn('maintenance'), 'node maintenance', asBefore),

@@ -69,16 +69,18 @@ interface Usage {
 function commandsOf(reference: string): Map<string, Usage> {
   const sections = reference.split(/^## /m).slice(1);
   return new Map(
-    sections.map((section) => {
+    sections.flatMap((section) => {
       const usage = /^Usage: .*/m.exec(section)?.[0] ?? '';
       const args = [...usage.matchAll(/ (<|\[(?!options\]|command\]))/g)].map(([, bracket]) => bracket === '<');
       const options = [...section.matchAll(/^ {2}(?:(-\w), )?(--[\w-]+)( <)?/gm)].flatMap(([, short, long, value]) =>
         [short, long].flatMap((flag) => (flag === undefined ? [] : [value === undefined ? flag : `${flag} <>`])),
       );
-      return [
-        section.slice(0, section.indexOf('\n')),
-        { args, maxArgs: usage.includes('...') ? Infinity : args.length, options },
-      ];
+      const name = section.slice(0, section.indexOf('\n'));
+      const alias = /^Usage: [\w -]+\|([\w-]+)/.exec(usage)?.[1];
+      const names = alias === undefined ? [name] : [name, name.replace(/\S+$/, alias)];
+      return names.map(
+        (one) => [one, { args, maxArgs: usage.includes('...') ? Infinity : args.length, options }] as const,
+      );
     }),
   );
 }

@@ -14,7 +14,7 @@ function eventOf(command: string, config: Config): CoordinatorEvent | undefined 
   const some = name === '--all' ? null : name;
   const events: Record<string, CoordinatorEvent> = {
     'apply cluster.yaml': { type: 'apply', config },
-    'node standby': { type: 'node-standby', node: name, operation: command },
+    'node drain': { type: 'node-standby', node: name, operation: command },
     'node maintenance': { type: 'node-maintenance', node: name, ...pause },
     'node ready': { type: 'node-ready', node: name },
     'group stop': { type: 'group-stop', group: name, operation: command },

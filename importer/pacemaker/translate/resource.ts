@@ -56,7 +56,7 @@ export function translationOf(part: Part, context: Context): Translation {
     return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
   if (isSensor(primitive)) return { is: 'dropped', findings: ofPairs(paramsOf(part), judgeSensorParameter) };
   if (type.startsWith('azure-events')) {
-    const what = 'scheduled events no longer drain a node: run `holdfast node standby` before planned maintenance';
+    const what = 'scheduled events no longer drain a node: run `holdfast node drain` before planned maintenance';
     return { is: 'dropped', findings: [findingOf(statement, ['differently', what])] };
   }
   const needless = standard === 'ocf' ? OBSOLETE.get(type) : undefined;

@@ -132,7 +132,7 @@ function choiceOf(node: string, down: readonly string[], drained: readonly strin
 }
 
 function commandFor(down: readonly string[], drained: readonly string[], isAway: boolean): string {
-  const flags = [...down.map((node) => `--down ${node}`), ...drained.map((node) => `--standby ${node}`)];
+  const flags = [...down.map((node) => `--down ${node}`), ...drained.map((node) => `--drain ${node}`)];
   return ['holdfast simulate', ...flags, ...(isAway ? ['--coordinator-down'] : [])].join(' ');
 }
 
