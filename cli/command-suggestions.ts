@@ -17,7 +17,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
   'cluster list': 'clusters',
   'incident list': 'incidents',
   'node list': 'nodes members',
-  'node standby': 'drain cordon evacuate offline',
+  'node drain': 'standby cordon evacuate offline',
   'node ready': 'unstandby uncordon undrain unmaintenance online',
   'group start': 'enable up',
   'group stop': 'disable down',

@@ -41,6 +41,7 @@ const LINES: Readonly<Record<string, readonly string[]>> = {
   ],
   'simulate --document': ['simulate --document FILE'],
   'doctor --document': ['doctor --name alice --state-dir DIR --document FILE'],
+  'validate <file>': ['validate FILE', 'validate --policy FILE'],
   'plan <file>': ['plan FILE'],
   'apply <file>': ['apply FILE'],
   'import <file>': ['import FILE'],

@@ -5,15 +5,16 @@ import { type CliError, EXIT } from './exit.ts';
 import type { Io } from './io.ts';
 import { jsonText } from './text/format.ts';
 
-const pending = new WeakMap<Io, { result?: unknown }>();
+/** By `io.exit`, which all copies of one command's `Io` share. */
+const pending = new WeakMap<Io['exit'], { result?: unknown }>();
 
 /** Defers the result of `printJson` until `finishJson`. Not for commands that print a stream of objects. */
 export function deferJson(io: Io): void {
-  pending.set(io, {});
+  pending.set(io.exit, {});
 }
 
 export function printJson(io: Io, value: unknown): void {
-  const deferred = pending.get(io);
+  const deferred = pending.get(io.exit);
   if (deferred !== undefined && deferred.result === undefined) deferred.result = value;
   else {
     finishJson(io);
@@ -23,8 +24,8 @@ export function printJson(io: Io, value: unknown): void {
 
 /** Prints the deferred result. An error is added to it, or else is printed as an object of its own. */
 export function finishJson(io: Io, error?: CliError): void {
-  const result = pending.get(io)?.result;
-  pending.delete(io);
+  const result = pending.get(io.exit)?.result;
+  pending.delete(io.exit);
   if (error !== undefined)
     io.data(jsonText({ ...(result ?? { schema: 'holdfast/error/v1' }), error: errorFields(error) }));
   else if (result !== undefined) io.data(jsonText(result));

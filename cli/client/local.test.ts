@@ -122,7 +122,9 @@ it('status --check shows the groups of this node while the coordinator is away',
 it('status --json labels the answer of the local agent', async () => {
   const env = { HOLDFAST_URL: 'http://127.0.0.1:1', HOLDFAST_CLUSTER: 'shop' };
   const { out } = await ran(['status', '--json', '--state-dir', stateDir], { env });
-  assert.deepEqual(JSON.parse(out), { ...known, source: 'local-agent' });
+  const { error, ...result } = JSON.parse(out);
+  assert.equal(error.code, 'unreachable');
+  assert.deepEqual(result, { ...known, source: 'local-agent' });
 });
 
 it('names the real reason if the coordinator was never asked', async () => {

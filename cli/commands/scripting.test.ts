@@ -103,6 +103,12 @@ test('a webhook is identified by its secret URL and key, also in concurrent requ
   for (const { id } of (await json('webhook list')).webhooks) await twice(`webhook delete ${id} --if-exists`);
 });
 
+test('removing a node can be repeated', async () => {
+  await json(await joinLine('dave'));
+  await twice('node remove dave --if-exists --safe');
+  equal((await json('node remove dave')).error.code, 'node-unknown');
+});
+
 test('forget-standby --if-exists accepts an unknown standby', async () => {
   partialDeepStrictEqual(await json('coordinator forget-standby spare --if-exists'), { exit: 0, changed: false });
 });
@@ -154,7 +160,13 @@ test('the retry of apply --wait fails while the group is down, also after an edi
   });
 });
 
-test('simulate takes --drain and --standby alike', async () => {
+test('commands and the API take drain and standby alike', async () => {
   for (const node of ['alice', 'bob']) await json(await joinLine(node));
   deepEqual((await json('simulate --drain alice --standby bob')).assumed.standby, ['alice', 'bob']);
+  const simulated = await coordinator.admin('POST', '/v1/clusters/shop/simulate', { drain: ['bob'] });
+  deepEqual(simulated.body.assumed.standby, ['bob']);
+  for (const word of ['drain', 'standby']) {
+    equal((await json(`node ${word} alice --wait 0s`)).kind, 'standby');
+    equal((await coordinator.admin('POST', `/v1/clusters/shop/nodes/bob/${word}`)).body.kind, 'standby');
+  }
 });
