@@ -40,6 +40,16 @@ const NODE_FILES = `
 -rwxr-xr-x /usr/lib/holdfast/holdfast-journal
 -rw-r--r-- /usr/lib/systemd/system/holdfast-guard.service
 -rw-r--r-- /usr/lib/systemd/system/holdfast.service
+-rw-r--r-- /usr/share/ansible/roles/holdfast/defaults/main.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/meta/main.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/apply.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/install.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/join.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/main.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/roll.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/roll_node.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/tasks/status.yml
+-rw-r--r-- /usr/share/ansible/roles/holdfast/vars/main.yml
 -rw-r--r-- /usr/share/bash-completion/completions/holdfast
 -rw-r--r-- /usr/share/doc/holdfast/README.md
 -rw-r--r-- /usr/share/doc/holdfast/changelog.gz

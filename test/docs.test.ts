@@ -65,7 +65,10 @@ test('every source that a document names is there', () => {
 
 test('every page and anchor that a message, unit or comment names exists', () => {
   const folders = '{bench,cli,importer,messages,node-agent,packaging,playground,schemas,scripts,test,worker}';
-  const files = globSync([`${folders}/**/*.{ts,tsx,c,h}`, 'packaging/*/*', 'wrangler.toml'], { cwd: root });
+  const files = globSync(
+    [`${folders}/**/*.{ts,tsx,c,h}`, 'packaging/!(ansible)/*', 'packaging/ansible/**/*.yml', 'wrangler.toml'],
+    { cwd: root },
+  );
   const missing = files.flatMap((file) =>
     [...readFileSync(join(root, file), 'utf8').matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
       .filter(([target]) => !leadsSomewhere('README.md', target))
