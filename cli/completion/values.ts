@@ -78,6 +78,8 @@ const BY_PLACE: Readonly<Record<string, Source>> = {
   'holdfast import --nodes': free,
   'holdfast import --node': free,
   'holdfast node token create --node': names('nodes'),
+  'holdfast node roll --nodes': names('nodes'),
+  'holdfast node roll <command>': free,
   'holdfast webhook create --events': fixed(
     ['*', 'everything'],
     ['group.*', 'all group events'],

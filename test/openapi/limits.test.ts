@@ -39,6 +39,8 @@ const FIELDS: Values = {
   down: ['alice'],
   standby: ['bob'],
   drain: ['bob'],
+  maintenance: ['bob'],
+  remove: ['bob'],
   stop: ['web'],
   move: [{ group: 'web', to: 'bob' }],
   document,
