@@ -119,6 +119,7 @@ export function richReason(reason: Reason, about: About): RichText {
     case 'standby':
       return 'is drained';
     case 'lost':
+      if (reason.assumed) return 'would be lost';
       return reason.lastSeen === null
         ? 'has not reported since the coordinator started'
         : `is lost, last seen ${reason.lastSeen}`;

@@ -65,7 +65,8 @@ export const reasonSchema = z.discriminatedUnion('rule', [
   z.object({ rule: z.literal('not-joined') }),
   z.object({ rule: z.literal('removed') }),
   z.object({ rule: z.literal('standby') }),
-  z.object({ rule: z.literal('lost'), lastSeen: at.nullable() }),
+  /** `assumed`: only in a simulation. */
+  z.object({ rule: z.literal('lost'), lastSeen: at.nullable(), assumed: z.literal(true).optional() }),
   z.object({ rule: z.literal('not-started') }),
   z.object({ rule: z.literal('unheard') }),
   z.object({ rule: z.literal('agent-ended'), since: at }),

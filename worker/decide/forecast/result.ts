@@ -42,8 +42,9 @@ type Interruption = Pick<SimulatedGroup, 'interruptedMs' | 'minInterruptedMs' | 
 export function simulationOf(ending: Ending): Simulation {
   const { whatIf, before, after, beganAt, endedAt } = ending;
   const shownBefore = presentStatus(before, beganAt).groups;
+  const assumed = { ...after, volatile: { ...after.volatile, assumedDown: whatIf.down } };
   const shownAfter =
-    ending.outage === undefined ? statusOf(after, endedAt).groups : withoutCoordinator(ending.outage, after);
+    ending.outage === undefined ? statusOf(assumed, endedAt).groups : withoutCoordinator(ending.outage, after);
   const groups: Simulation['groups'] = {};
   for (const name of new Set([...Object.keys(shownBefore), ...Object.keys(shownAfter)]))
     groups[name] = groupOf(ending, name, shownBefore[name], withBlockedCommits(ending, name, shownAfter[name]));

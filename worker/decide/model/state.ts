@@ -381,6 +381,8 @@ export interface Volatile {
   readonly startedAt: number;
   /** For reporting: the previous instance saw every lease renewed at this time or later. Absent: unknown. */
   readonly heldAt?: number | undefined;
+  /** Only for the wording of a forecast's result: the nodes whose failure is assumed. */
+  readonly assumedDown?: readonly string[];
   /** Counts the renewals of this instance, so that each gets an id of its own. */
   readonly renewalCount: number;
   /**

@@ -66,6 +66,8 @@ export function nodeViolations(state: ClusterState, group: GroupRecord, node: st
   else if (live?.ended === 'retired') against.push({ rule: 'agent-ended', since: iso(live.lastSeenAt) });
   else if (live === undefined && record.agentVersion === null) against.push({ rule: 'not-started' });
   else if (awaitsFirstReport(state, node, now)) against.push({ rule: 'unheard' });
+  else if (lost !== undefined && state.volatile.assumedDown?.includes(node))
+    against.push({ rule: 'lost', lastSeen: iso(lost.lastSeen ?? now), assumed: true });
   else if (lost !== undefined)
     against.push({ rule: 'lost', lastSeen: lost.lastSeen === null ? null : iso(lost.lastSeen) });
   if (record.mode === 'standby') against.push({ rule: 'standby' });

@@ -249,6 +249,7 @@ function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: 
 }
 
 function goneText(state: ClusterState, owner: string): string {
+  if (state.volatile.assumedDown?.includes(owner)) return `${owner} would be lost`;
   if (isDeclaredDead(state, owner)) return `${owner} was declared dead`;
   if (state.durable.nodes[owner]?.removed === true) return `${owner} was removed`;
   return state.volatile.nodes[owner]?.ended === 'retired' ? `the agent of ${owner} ended` : `${owner} is lost`;
