@@ -6,8 +6,7 @@
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, rename, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { homedir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
 import {
   IdentityError,
@@ -35,9 +34,11 @@ import {
 } from '../machine/endpoint.ts';
 import { variable } from '../machine/environment.ts';
 import { bare, isLoopback } from '../machine/own-addresses.ts';
+import { contextFile, currentContext, requireContext } from './named-contexts.ts';
 import { serviceTokenFor } from './service-token.ts';
 
 export interface ConnectionOptions {
+  readonly context?: string | undefined;
   readonly url?: string | undefined;
   readonly cluster?: string | undefined;
   readonly tokenFile?: string | undefined;
@@ -67,12 +68,9 @@ const savedSchema = z.strictObject({
 });
 type SavedContext = z.infer<typeof savedSchema>;
 
-export function contextPath(env: Io['env']): string {
-  const home = env.XDG_CONFIG_HOME || join(env.HOME || homedir(), '.config');
-  return join(home, 'holdfast', 'context.json');
-}
+export const contextPath = (env: Io['env']): string => contextFile(env, currentContext(env));
 
-/** @returns the saved context; an empty one if nothing was saved. */
+/** @returns the saved context; an empty one if the default context was never saved. */
 export async function readContext(env: Io['env']): Promise<SavedContext> {
   const path = contextPath(env);
   const next = 'remove the file, then run `holdfast context set`';
@@ -80,7 +78,10 @@ export async function readContext(env: Io['env']): Promise<SavedContext> {
     readInput(path, { maxBytes: MAX_SMALL_FILE_BYTES, exit: EXIT.notSetUp, next }),
     ({ cause }) => errnoOf(cause) === 'ENOENT' || errnoOf(cause) === 'ENOTDIR',
   );
-  if (bytes === undefined) return {};
+  if (bytes === undefined) {
+    await requireContext(env, currentContext(env));
+    return {};
+  }
   const parsed = savedSchema.safeParse(parseJson(bytes.toString()));
   if (parsed.success) return parsed.data;
   throw new CliError(EXIT.notSetUp, `${path} is not a saved context`, { next });
