@@ -72,7 +72,7 @@ const families: Readonly<Record<string, Readonly<Record<'show' | 'showX' | 'remo
   cluster: { show: 'cluster list', showX: 'cluster list', removeX: 'cluster delete X', createX: 'cluster create X' },
   token: { show: 'token list', showX: 'token list', removeX: 'token revoke X', createX: 'token create X' },
   audit: { show: 'audit list', showX: 'audit list', removeX: '--help', createX: '--help' },
-  context: { show: 'context show', showX: 'context show', removeX: '--help', createX: 'context set' },
+  context: { show: 'context list', showX: 'context show X', removeX: 'context delete X', createX: 'context set X' },
 };
 for (const [family, { show, showX, removeX, createX }] of Object.entries(families))
   test(`holdfast ${family}: synonyms of show, remove and create lead to its subcommands`, async () => {
@@ -134,7 +134,7 @@ test('a command of several families has several suggestions', async () => {
   const removed = await ran(['delete', 'ci']);
   match(
     removed.err,
-    /\(Did you mean webhook delete, or node remove, or units remove, or cluster delete, or token revoke\?\)\nNext: holdfast --help/,
+    /\(Did you mean webhook delete, or node remove, or units remove, or cluster delete, or token revoke, or context delete\?\)\nNext: holdfast --help/,
   );
 });
 

@@ -30,7 +30,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
   'webhook deliveries': 'log logs',
   'audit list': 'log logs',
   'policy allow': 'create add new make register permit',
-  'context set': 'create add new make register save use',
+  'context set': 'create add new make register save',
 };
 
 /** Verbs that display something. Each family has some of the first three. */

@@ -4,7 +4,7 @@ import { isGeneratedToken, redactSecrets } from '../schemas/secrets.ts';
 import { CliError, EXIT } from './exit.ts';
 import type { Io } from './io.ts';
 
-const VARIABLES = ['HOLDFAST_URL', 'HOLDFAST_CLUSTER', 'HOLDFAST_TOKEN_FILE'];
+const VARIABLES = ['HOLDFAST_CONTEXT', 'HOLDFAST_URL', 'HOLDFAST_CLUSTER', 'HOLDFAST_TOKEN_FILE'];
 /** These may be or contain secrets: a join token, a webhook's URL, a script's command, the line to complete. */
 const VERBATIM = ['join <token|url>', 'create <url>', '<what>', 'roll <command>', '<words>'];
 /** Elsewhere a URL is a mistake, and may be a webhook's credential. */

@@ -87,6 +87,7 @@ export function buildProgram(io: Io): Command {
     .version(VERSION, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'explain a command')
     .helpCommand(false)
+    .option('--context <context>', 'a saved context (HOLDFAST_CONTEXT)')
     .option('--url <url>', 'the coordinator (HOLDFAST_URL)')
     .option('--cluster <name>', 'the cluster (HOLDFAST_CLUSTER)')
     .option('--token-file <file>', 'file with the token; - is standard input (HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE)')

@@ -4,6 +4,7 @@ import { Command } from 'commander';
 import { DEFAULT_STATE_DIR } from '../node-agent/state/index.ts';
 import { Client } from './client/client.ts';
 import { type Connection, type ConnectionOptions, connectionFrom, readingConnectionFrom } from './client/context.ts';
+import { ioWithContext } from './client/named-contexts.ts';
 import { checkDirectory } from './input-file.ts';
 import type { Io } from './io.ts';
 import { deferJson, printJson } from './json-output.ts';
@@ -35,12 +36,13 @@ export const NODE_HERE = [
 const STREAMS = ['events', 'watch'];
 
 /** @returns an adapter from a function of setting, arguments and options to a commander action. */
-export function actionsWith(io: Io) {
+export function actionsWith(terminal: Io) {
   return <Given extends unknown[]>(act: (setting: Setting, ...given: Given) => void | Promise<void>) =>
     async (...words: unknown[]): Promise<void> => {
       // commander passes the command itself last
       const command = words.pop() as Command;
       const options = command.optsWithGlobals<ConnectionOptions & { readonly json?: boolean }>();
+      const io = ioWithContext(terminal, options.context);
       const { json = false, stateDir = DEFAULT_STATE_DIR } = options;
       if (json && !STREAMS.includes(command.name())) deferJson(io);
       // `join` creates the directory, and has its own error and exit code

@@ -73,7 +73,7 @@ function connection({ given }: Line): ConnectionOptions {
   const [url, cluster, tokenFile, stateDir] = ['--url', '--cluster', '--token-file', '--state-dir'].map((one) =>
     given.get(one),
   );
-  return { url, cluster, tokenFile, stateDir };
+  return { url, cluster, tokenFile, stateDir, context: given.get('--context') };
 }
 
 /** The format that the scripts read: the kind, then `VALUE<tab>DESCRIPTION` for each suggestion. */

@@ -5,6 +5,7 @@ import { onText } from '../../messages/place.ts';
 import { aborted } from '../../node-agent/system/index.ts';
 import { Client } from '../client/client.ts';
 import { type ConnectionOptions, readingConnectionFrom } from '../client/context.ts';
+import { contextNames, withContext } from '../client/named-contexts.ts';
 import type { Io } from '../io.ts';
 import type { NameKind, Suggestion } from './values.ts';
 
@@ -23,7 +24,8 @@ export async function namesOf(kind: NameKind, options: ConnectionOptions, io: Io
 const suggest = (value: string, description: string): Suggestion => ({ value, description });
 
 async function fetchNames(kind: NameKind, options: ConnectionOptions, io: Io, signal: AbortSignal) {
-  const silent = { env: io.env, note() {}, async *stdinBytes() {} };
+  if (kind === 'contexts') return (await contextNames(io.env)).map((name) => suggest(name, 'saved context'));
+  const silent = { env: withContext(io.env, options.context), note() {}, async *stdinBytes() {} };
   const client = new Client(await readingConnectionFrom(options, silent));
   switch (kind) {
     case 'clusters': {

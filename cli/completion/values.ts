@@ -3,12 +3,13 @@ import type { Argument, Command, Option } from 'commander';
 import { TYPE_OPTIONS } from '../../node-agent/policy/index.ts';
 import { commandPath, flagOf, lineage } from './line.ts';
 
-/** Names that only the coordinator knows. */
+/** Names that the coordinator knows, and saved contexts. */
 export type NameKind =
   | 'groups'
   | 'nodes'
   | 'operations'
   | 'clusters'
+  | 'contexts'
   | 'webhooks'
   | 'incidents'
   | 'tokens'
@@ -39,6 +40,7 @@ const free: Source = { kind: 'free' };
 /** By placeholder in the help: `<group>` is the name of a group. */
 const BY_PLACEHOLDER: Readonly<Record<string, Source>> = {
   cluster: names('clusters'),
+  context: names('contexts'),
   group: names('groups'),
   node: names('nodes'),
   id: names('operations'),
