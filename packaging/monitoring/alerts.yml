@@ -21,6 +21,18 @@ groups:
             with holdfast: the page of targets in Prometheus says which.
           runbook_url: /usr/share/doc/holdfast/docs/coordinator.md#during-an-outage
 
+      - alert: HoldfastClusterUnknown
+        expr: holdfast_cluster_up == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.cluster }}: the coordinator has no current status of this cluster"
+          description: >-
+            No other alert can fire for it, and it may be unable to fail over. holdfast status --all shows the cause.
+          runbook_url: >-
+            http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance }}/#/{{ $labels.cluster }}
+
       - alert: HoldfastGroupNotServed
         # No `for`, so a failed scrape neither resolves nor delays the alert. A moving or starting group gets 5 minutes.
         expr: >-
@@ -129,12 +141,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: the token {{ $labels.token }}, which Prometheus uses, expires in {{ humanizeDuration $value }}"
+          summary: "{{ or $labels.cluster `all clusters` }}: the token {{ $labels.token }}, which Prometheus uses, expires in {{ humanizeDuration $value }}"
           description: >-
             Then the coordinator looks as if it were down. holdfast token revoke {{ $labels.token }}, holdfast token
-            create {{ $labels.token }}, and write the new one to the credentials_file of the job.
+            create {{ $labels.token }}, and write the new one to the credentials_file of the job.{{ if not
+            $labels.cluster }} Add --overview to both commands.{{ end }}
           runbook_url: >-
-            http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance }}/#/{{ $labels.cluster }}/alerts
+            http{{ if match ":443$" $labels.instance }}s{{ end }}://{{ $labels.instance
+            }}/#/{{ with $labels.cluster }}{{ . }}/access{{ end }}
 
       - alert: HoldfastWarning
         # the excluded kinds have a rule above, are transient, or were requested by an operator

@@ -9,7 +9,6 @@ import { withFindings } from '../../messages/findings/index.ts';
 import type { Failures, Operation, Simulation, Status, Why } from '../../schemas/api/api.ts';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Incident, IncidentStory } from '../../schemas/api/incident.ts';
-import type { Webhook } from '../../schemas/api/webhook.ts';
 import type { Amounts } from '../../schemas/cloudflare.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { ClusterEvent } from '../../schemas/events.ts';
@@ -38,12 +37,13 @@ import { Documents, type ReadDocument } from './documents.ts';
 import { randomHex } from './encoding.ts';
 import { Engine, type EngineDeps } from './engine.ts';
 import { Follower, type Following } from './follower.ts';
-import { Incidents, type Outcome, type PastOutage } from './incident-records.ts';
+import { Incidents, type Outcome } from './incident-records.ts';
 import type { Ended } from './incident-spans.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { LongPolls } from './long-polls.ts';
 import { People } from './people.ts';
 import type { AcceptedRisk } from './preflights.ts';
+import { type MetricsData, type Publication, Publisher } from './publisher.ts';
 import { answerRead } from './reads.ts';
 import { type RecordedEvent, Records } from './records.ts';
 import { type Adopted, adopt } from './recovery-snapshots.ts';
@@ -55,8 +55,11 @@ import { ClusterStorage, hasWebhooks, type NotOpen } from './storage.ts';
 import { MeteredStandbys, meterCalls, metered, reporterOf, type UsageEnv } from './usage/cluster-usage.ts';
 import type { Reporter } from './usage/reporter.ts';
 
+export const REGISTRY_NAME = 'registry';
+
 /** What the runtime binds to the object (worker/env.ts). */
 export interface ClusterEnv extends Following, UsageEnv {
+  readonly REGISTRY: { getByName(name: string): { publish(publication: Publication): Promise<void> } };
   /** The identity of the coordinator's machine, in the form in which agents report theirs. */
   readonly MACHINE?: string | null;
 }
@@ -97,6 +100,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   readonly #machine = this.env.MACHINE ?? undefined;
   /** Counts what the object uses; only on Cloudflare. */
   readonly #usage: Reporter | undefined;
+  readonly #publisher: Publisher | undefined;
 
   static {
     meterCalls(Cluster.prototype, (cluster) => cluster.#usage);
@@ -140,9 +144,23 @@ export class Cluster extends DurableObject<ClusterEnv> {
       write: (pages) => this.#takeCopy(database, pages),
       standbys: this.#standbys,
     });
+    this.#publisher = this.#usage && this.#newPublisher(this.#usage);
     const parts = { engine, time: this.#time, people: this.#people, standbys: this.#standbys };
     this.#lifecycle = new Lifecycle(ctx, env, { ...parts, database: counted, usage: this.#usage });
     ctx.waitUntil(ctx.blockConcurrencyWhile(() => this.#load()).then(() => this.#lifecycle.resume()));
+  }
+
+  #newPublisher({ meter, time }: Reporter): Publisher {
+    return new Publisher({
+      time,
+      status: () => this.#status(),
+      metrics: (status) => this.#metrics(status),
+      send: (publication) => {
+        meter.request();
+        meter.wrote(1);
+        return meter.during(this.env.REGISTRY.getByName(REGISTRY_NAME).publish(publication));
+      },
+    });
   }
 
   async #load(): Promise<void> {
@@ -200,6 +218,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
         save: (change) => {
           this.#storage.save(change);
           this.#commits.measure();
+          this.#publisher?.committed(change.tick && change.effects.every(({ kind }) => kind !== 'event'));
         },
       },
       wake: (node) => this.#agents.wake(node),
@@ -263,10 +282,14 @@ export class Cluster extends DurableObject<ClusterEnv> {
   }
 
   async status(): Promise<Result<Status>> {
+    if (this.#cluster.kind === 'open') this.#cluster.engine.watched();
+    return await this.#status();
+  }
+
+  async #status(): Promise<Result<Status>> {
     const usage = await this.#usage?.usage();
     const opened = this.#engine();
     if (!opened.ok) return opened;
-    opened.value.watched();
     const { state } = opened.value;
     const status = statusOf(state, now(), this.#incidents.openSince());
     const { disabled } = this.#follower;
@@ -388,16 +411,19 @@ export class Cluster extends DurableObject<ClusterEnv> {
     return this.#withEngine(() => done(this.#incidents.newest(now())));
   }
 
-  /** All that the metrics need, in one billed call. `past` has each group's most recent outage that has ended. */
-  async metrics(): Promise<Result<{ status: Status; newestEvent: number; past: PastOutage[]; webhooks: Webhook[] }>> {
+  /** All that the metrics need, in one billed call. */
+  async metrics(): Promise<Result<MetricsData>> {
     const status = await this.status();
-    if (!status.ok) return status;
-    return done({
-      status: status.value,
+    return status.ok ? done(await this.#metrics(status.value)) : status;
+  }
+
+  async #metrics(status: Status): Promise<MetricsData> {
+    return {
+      status,
       newestEvent: this.#records.newestEvent(),
       past: this.#incidents.newestOfGroups(now()),
-      webhooks: await this.#follower.webhooksOf(status.value.cluster),
-    });
+      webhooks: await this.#follower.webhooksOf(status.cluster),
+    };
   }
 
   /** Meters what another object has used on behalf of this cluster. */

@@ -1,5 +1,6 @@
 /** The registry of cluster names. It is checked before a cluster's object is addressed. */
 import type { Tombstone } from '../../schemas/wire/session.ts';
+import { REGISTRY_NAME } from '../cluster/index.ts';
 import type { Registry } from './object.ts';
 
 export { Registry } from './object.ts';
@@ -8,8 +9,6 @@ export { Registry } from './object.ts';
 export interface RegistryEnv {
   readonly REGISTRY: DurableObjectNamespace<Registry>;
 }
-
-const REGISTRY_NAME = 'registry';
 
 /** This isolate's cache. If another isolate deletes a cached cluster, its object responds with `cluster-unknown`. */
 const registered = new Set<string>();

@@ -67,16 +67,55 @@ export interface Seen {
   readonly newestEvent: number;
   readonly past: readonly { readonly group: string; readonly endedAt: string; readonly outageMs: number }[];
   readonly webhooks: readonly Pick<Webhook, 'id' | 'state' | 'last' | 'pending' | 'dropped'>[];
+  /** The time since the status was evaluated. Default: 0. */
+  readonly ageMs?: number;
   /** The token that reads the metrics. */
   readonly caller: { readonly name: string; readonly expiresAt: string | null } | undefined;
 }
 
+export const METRICS_HEADERS = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
+
 export const metricsText = (seen: Seen): string => metricsOf(seen).map(metricText).join('');
 
+/** A cluster without data has only `holdfast_cluster_up`, so that no expired value appears healthy. */
+export function overviewMetricsText(
+  clusters: readonly { readonly name: string; readonly data: Omit<Seen, 'caller'> | undefined }[],
+  caller: Seen['caller'],
+): string {
+  const all = clusters.flatMap(({ name, data }) =>
+    data === undefined ? upMetric(name, false) : metricsOf({ ...data, caller: undefined }),
+  );
+  // the format requires all series of a metric to be adjacent
+  const families = Map.groupBy([...all, tokenMetric({}, caller)], ({ name }) => name);
+  return [...families]
+    .map(([name, parts]) =>
+      metricText({ name, help: parts[0]?.help ?? '', samples: parts.flatMap(({ samples }) => samples) }),
+    )
+    .join('');
+}
+
+const upMetric = (cluster: string, isUp: boolean) =>
+  metric(
+    'holdfast_cluster_up',
+    'Whether the status of a cluster is known; if not, it has no other series.',
+    [{ labels: { cluster }, shown: isUp }],
+    (is) => is,
+  );
+
+const tokenMetric = (labels: Labels, caller: Seen['caller']) =>
+  metric(
+    'holdfast_token_end_timestamp_seconds',
+    'When the scraping token expires; absent if it never does.',
+    caller === undefined ? [] : [{ labels: { ...labels, token: caller.name }, shown: caller }],
+    ({ expiresAt }) => (expiresAt === null ? null : Date.parse(expiresAt) / 1_000),
+  );
+
 /** Every metric, including those without series. */
-export function metricsOf({ status, newestEvent, past, webhooks, caller }: Seen): Metric[] {
+export function metricsOf({ status, newestEvent, past, webhooks, caller, ageMs = 0 }: Seen): Metric[] {
   const { cluster } = status;
   const verdict = verdictOf(status);
+  // a hibernating cluster publishes nothing while its outage lasts
+  const furtherOutageMs = verdict.level === 'DOWN' ? ageMs : 0;
   // Two notes may share kind and subject, and Prometheus rejects duplicate series.
   const notes = Map.groupBy(verdict.notes, ({ kind, subject }) => `${kind}\n${subject}`);
   const groups = Object.entries(status.groups).map(([group, shown]) => ({ labels: { cluster, group }, shown }));
@@ -115,6 +154,8 @@ export function metricsOf({ status, newestEvent, past, webhooks, caller }: Seen)
       : [{ labels: { cluster, kind: first.kind, subject: first.subject }, shown: 1 + more.length }],
   );
   return [
+    upMetric(cluster, true),
+    metric('holdfast_status_age_seconds', 'The time since these values were evaluated.', whole, () => ageMs / 1_000),
     metric(
       'holdfast_status_level',
       'The first word of holdfast status: 0 is OK, 1 DEGRADED, 2 DOWN.',
@@ -138,7 +179,8 @@ export function metricsOf({ status, newestEvent, past, webhooks, caller }: Seen)
       'holdfast_group_unserved_seconds',
       'The length of a group’s current outage; 0 if there is none.',
       groups,
-      ({ unservedSince: since }) => (since === undefined ? 0 : secondsBetween(since, status.at)),
+      ({ unservedSince: since }) =>
+        since === undefined ? 0 : secondsBetween(since, status.at) + furtherOutageMs / 1_000,
     ),
     metric(
       'holdfast_group_last_outage_seconds',
@@ -219,20 +261,15 @@ export function metricsOf({ status, newestEvent, past, webhooks, caller }: Seen)
       nodes,
       (node) => node.maintenance !== undefined,
     ),
-    metric('holdfast_node_silence_seconds', 'The time since a node’s last report.', nodes, ({ lastSeenMs }) =>
-      lastSeenMs === null ? null : lastSeenMs / 1_000,
+    metric('holdfast_node_silence_seconds', 'The time since a node’s last report.', nodes, ({ lastSeenMs, state }) =>
+      lastSeenMs === null ? null : (lastSeenMs + (state === 'lost' ? ageMs : 0)) / 1_000,
     ),
     metric('holdfast_cloudflare_used', 'The usage of all clusters since 00:00 UTC.', usage, ({ used }) => used),
     metric('holdfast_cloudflare_forecast', 'The expected usage by 00:00 UTC.', usage, ({ forecast }) => forecast),
     metric('holdfast_cloudflare_limit', 'The daily quota; absent on the paid plan.', usage, ({ limit }) => limit),
     metric('holdfast_config_revision', 'The current revision.', whole, ({ revision }) => revision),
     metric('holdfast_events_total', 'Events since the cluster was created.', whole, () => newestEvent),
-    metric(
-      'holdfast_token_end_timestamp_seconds',
-      'When the scraping token expires; absent if it never does.',
-      caller === undefined ? [] : [{ labels: { cluster, token: caller.name }, shown: caller }],
-      ({ expiresAt }) => (expiresAt === null ? null : Date.parse(expiresAt) / 1_000),
-    ),
+    tokenMetric({ cluster }, caller),
     metric('holdfast_webhook_active', 'Whether a webhook is enabled.', hooks, ({ state }) => state === 'active'),
     metric(
       'holdfast_webhook_last_attempt_ok',

@@ -7,7 +7,7 @@ import openapi from '../openapi.json';
 import { callCluster, clusterOf, type Handlers, isOnCloudflare, nameIn } from './context.ts';
 import { eventStream, wantsStream } from './event-stream.ts';
 import { longPoll } from './long-poll.ts';
-import { metricsText } from './metrics-text.ts';
+import { METRICS_HEADERS, metricsText } from './metrics-text.ts';
 
 export const status = {
   getStatus: async (c) =>
@@ -26,7 +26,7 @@ export const status = {
   async getMetrics(c) {
     const facts = await callCluster(c, (cluster) => cluster.metrics());
     const text = metricsText({ ...facts, caller: c.var.caller });
-    return c.body(text, 200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' });
+    return c.body(text, 200, METRICS_HEADERS);
   },
 
   async getVersions(c) {
