@@ -31,7 +31,7 @@ export const SLOW: Tier = {
     'test/openapi/*.test.ts',
     'test/sim/{backoff,day,forecast,healthy,model}.test.ts',
     'test/import/{corpus,placement}.test.ts',
-    'test/{deploy,monitoring}.test.ts',
+    'test/{deploy,monitoring,overview}.test.ts',
     'test/situations/{incidents,situations}.test.ts',
     'node-agent/resources/{mount/mount,vip/vip}.test.ts',
     'worker/webhooks/{alertmanager,deferred}.test.ts',

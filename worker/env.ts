@@ -4,6 +4,7 @@ import type { Webhooks, WebhooksEnv } from './webhooks/index.ts';
 
 /** The Worker's bindings: from wrangler.toml on Cloudflare, from worker/config.capnp if self-hosted. */
 export interface Env extends ClusterEnv, RegistryEnv, WebhooksEnv {
+  readonly REGISTRY: RegistryEnv['REGISTRY'];
   readonly WEBHOOKS: DurableObjectNamespace<Webhooks>;
   /** Only on Cloudflare (offload.ts). */
   readonly OFFLOAD?: DurableObjectNamespace;

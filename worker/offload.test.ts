@@ -51,11 +51,13 @@ after(() => Promise.all([free.close(), paid.close()]));
 await free.admin('POST', '/v1/test/clock', { offsetMs: DAY_MS - (Date.now() % DAY_MS) });
 await Promise.all([free, paid].map((coordinator) => coordinator.createCluster('shop', document)));
 
-/** Without the reports to the ledger, which depend on time. */
+/** Without the reports to the ledger and the registry, which depend on time. */
 async function callsOf(act: () => Promise<unknown>, coordinator = free): Promise<string[]> {
   await coordinator.admin('GET', '/calls');
   await act();
-  return (await coordinator.admin('GET', '/calls')).body.filter((call) => call !== 'cluster>USAGE');
+  return (await coordinator.admin('GET', '/calls')).body.filter(
+    (call) => call !== 'cluster>USAGE' && call !== 'cluster>REGISTRY',
+  );
 }
 
 test('every route that takes a document or a large body is offloaded', () => {

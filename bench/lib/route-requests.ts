@@ -23,6 +23,7 @@ const BODIES: Partial<Record<RouteId, unknown>> = {
   maintainNode: REASON,
   confirmNodeDead: { acceptRisk: 'not-really-off' },
   setNodeUrl: { url: 'https://ha.example.org' },
+  createOverviewToken: { name: 'ann' },
   replayWebhook: { id: 'msg_1' },
   'POST /status': 'cluster=shop&token=secret',
 };

@@ -9,7 +9,11 @@ import { IF_EXISTS, IF_NOT_EXISTS, type IfExists, type IfNotExists, printRemoved
 import { durationOption } from '../options.ts';
 import { print, printJson, printSecret, printTable, type Register, type Setting } from '../setting.ts';
 
-interface CreateOptions extends IfNotExists {
+interface Scope {
+  readonly overview?: true;
+}
+
+interface CreateOptions extends Scope, IfNotExists {
   readonly role: Me['role'];
   readonly groups?: string;
   readonly ttl: string;
@@ -21,10 +25,13 @@ async function create(setting: Setting, name: string, options: CreateOptions): P
   const ttlMs = durationOption(options.ttl, '--ttl');
   const groups = options.groups?.split(',').map((group) => group.trim());
   const body = { name, role: options.role, groups, ttlMs };
-  const created = await tolerating('token-exists', options.ifNotExists, setting.call('createToken', { body }));
-  if (created === undefined) return await printExisting(setting, name, options.role, groups);
+  const request = options.overview
+    ? setting.call('createOverviewToken', { body: { name, ttlMs } })
+    : setting.call('createToken', { body });
+  const created = await tolerating('token-exists', options.ifNotExists, request);
+  if (created === undefined) return await printExisting(setting, name, options, groups);
   const { value, sent } = created;
-  const ifLost = `the token is lost: holdfast token revoke ${value.token.id}, and create another`;
+  const ifLost = `the token is lost: holdfast token revoke ${value.token.id}${options.overview ? ' --overview' : ''}, and create another`;
   if (!(await printSecret(setting, value.secret, { ...sent, changed: true }, ifLost))) return;
   setting.io.note(`the token of ${name} (${value.token.role}), shown this once, valid until ${value.token.expiresAt}`);
   setting.io.note('put it into a file that others cannot read, and use it by --token-file or HOLDFAST_TOKEN_FILE');
@@ -34,10 +41,12 @@ async function create(setting: Setting, name: string, options: CreateOptions): P
 async function printExisting(
   setting: Setting,
   name: string,
-  role: Me['role'],
+  { role, overview }: CreateOptions,
   groups?: readonly string[],
 ): Promise<void> {
-  const token = (await setting.call('listTokens')).value.tokens.find((one) => one.name === name);
+  const token = (await setting.call(overview ? 'listOverviewTokens' : 'listTokens')).value.tokens.find(
+    (one) => one.name === name,
+  );
   if (token === undefined)
     throw new CliError(EXIT.tryAgain, `the token ${name} has just expired or been revoked`, {
       next: 'run the same command again',
@@ -57,18 +66,24 @@ async function printExisting(
   );
 }
 
-async function list(setting: Setting): Promise<void> {
-  const { value, sent } = await setting.call('listTokens');
+async function list(setting: Setting, { overview }: Scope): Promise<void> {
+  const { value, sent } = await setting.call(overview ? 'listOverviewTokens' : 'listTokens');
   const header = ['TOKEN', 'NAME', 'ROLE', 'GROUPS', 'UNTIL'];
   const rows = value.tokens.map((one) => [one.id, one.name, one.role, one.groups?.join(',') ?? 'all', one.expiresAt]);
-  printTable(setting, sent, header, rows, 'no token but the administrator’s; holdfast token create NAME creates one');
+  printTable(
+    setting,
+    sent,
+    header,
+    rows,
+    `no token but the administrator’s; holdfast token create NAME${overview ? ' --overview' : ''} creates one`,
+  );
 }
 
-async function revoke(setting: Setting, which: string, { ifExists }: IfExists): Promise<void> {
+async function revoke(setting: Setting, which: string, { ifExists, overview }: IfExists & Scope): Promise<void> {
   const revoked = await tolerating(
     'token-unknown',
     ifExists,
-    setting.call('revokeToken', { params: { token: which } }),
+    setting.call(overview ? 'revokeOverviewToken' : 'revokeToken', { params: { token: which } }),
   );
   printRemoved(setting, revoked, `token ${which}`, `${which} is revoked; it is refused from now on`);
 }
@@ -110,6 +125,12 @@ export const registerToken: Register = (program, action) => {
         .default('viewer'),
     )
     .option('--groups <list>', 'the only groups that it may act on, comma-separated; default: all')
+    .addOption(
+      new Option('--overview', 'a token that reads only `status --all` and the metrics of all clusters').conflicts([
+        'role',
+        'groups',
+      ]),
+    )
     .option('--ttl <duration>', 'how long it is valid, a year at most', DEFAULT_TTL)
     .option(...IF_NOT_EXISTS)
     .description('Create a token; it is printed once')
@@ -119,6 +140,7 @@ Example: holdfast token create grafana`)
     .action(action(create));
   token
     .command('list')
+    .option('--overview', 'list the overview tokens instead')
     .description('List the cluster’s tokens, without their secrets')
     .epilogue('Example: holdfast token list')
     .action(action(list));
@@ -126,6 +148,7 @@ Example: holdfast token create grafana`)
     .command('revoke')
     .argument('<token>', 'its name or id')
     .option(...IF_EXISTS)
+    .option('--overview', 'revoke an overview token')
     .description('Revoke a token at once')
     .epilogue('Example: holdfast token revoke ci')
     .action(action(revoke));

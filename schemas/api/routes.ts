@@ -13,6 +13,7 @@ import { anyAuditChainPageSchema, auditChainPageSchema } from './audit-chain.ts'
 import { backupSchema, deletionResponseSchema, MAX_BACKUP_BYTES, restoredSchema } from './backup.ts';
 import { COPIED_PARTS, copyPageSchema, takenPagesSchema } from './copy.ts';
 import { incidentListSchema, incidentStorySchema } from './incident.ts';
+import { createOverviewTokenSchema, overviewSchema } from './overview.ts';
 import { type Route, route } from './route.ts';
 import * as slot from './slot.ts';
 import { versionsSchema } from './versions.ts';
@@ -62,6 +63,30 @@ export const ROUTES = {
     query: { confirm: text, dryRun: flag, force: flag },
     response: deletionResponseSchema,
     problems: ['not-possible'],
+  }),
+  getOverview: route('GET', '/v1/status', 'viewer', {
+    summary: 'Get the verdict of every cluster, worst first',
+    response: overviewSchema,
+  }),
+  getOverviewMetrics: route('GET', '/v1/metrics', 'viewer', {
+    summary: 'Get the Prometheus metrics of every cluster',
+    offloaded: true,
+  }),
+  listOverviewTokens: route('GET', '/v1/tokens', 'admin', {
+    summary: 'List the overview tokens',
+    response: access.accessTokenListSchema,
+  }),
+  createOverviewToken: route('POST', '/v1/tokens', 'admin', {
+    summary: 'Create a token that reads only the verdicts and metrics of every cluster',
+    body: createOverviewTokenSchema,
+    status: 201,
+    response: access.accessTokenCreatedSchema,
+    responseHeaders: ['location'],
+    problems: ['token-exists', 'not-possible'],
+  }),
+  revokeOverviewToken: route('DELETE', '/v1/tokens/:token', 'admin', {
+    summary: 'Revoke an overview token, by name or id',
+    response: api.doneSchema,
   }),
   // Backups and copies contain keys and secrets, which would outlive a revoked token. Their paths are therefore not
   // below the cluster, and only the administrator's token is valid for them.

@@ -9,6 +9,7 @@ import { SAMPLE } from './metrics-sample.ts';
 /** The summaries in alerts.yml are templates, which are not readable as documentation. */
 const FIRES_WHEN: Readonly<Record<string, string>> = {
   HoldfastCoordinatorDown: 'The scrape fails, or no job name begins with `holdfast`.',
+  HoldfastClusterUnknown: 'A cluster is UNKNOWN in `holdfast status --all`.',
   HoldfastGroupNotServed: 'A group has been down for 1 minute, or 5 minutes if it is starting, stopping or moving.',
   HoldfastGroupNeverServed: 'A group has never run, or its owner is not reporting.',
   HoldfastGroupKeepsFailing: 'A group has recovered from three outages within an hour.',
@@ -60,7 +61,8 @@ To scrape the metrics and load the alert rules, see [Prometheus](../integrate.md
 
 ## Metrics
 
-Every metric also has the label \`cluster\`. Metrics whose names end in \`_total\` are counters, and all others are gauges.
+Every metric also has the label \`cluster\`, except the expiry of an overview token.
+Metrics whose names end in \`_total\` are counters, and all others are gauges.
 Boolean values are 1 for true and 0 for false. Only a coordinator on Cloudflare exports the Cloudflare metrics.
 
 ${table(['Metric', 'Labels', 'Meaning'], metrics.map(metricRow))}

@@ -37,6 +37,7 @@ an operation, which you can follow at the URL in the \`Location\` header.
 ## Coordinator routes
 
 Except for public routes, these require the administrator's token. A cluster's own tokens are not valid here.
+The routes for \`viewer\` also accept an [overview token](../operate.md#several-clusters).
 
 ${routeTable(coordinatorRoutes)}
 

@@ -23,6 +23,7 @@ const DEADLINE_MS = 60_000;
 /** With every scrape another outage of `web` is over; `new` has never run. */
 function worse(metrics: string, scrapes: number): string {
   return metrics
+    .replaceAll(/^(holdfast_cluster_up\{.*\}) 1$/gm, '$1 0')
     .replaceAll(/^(holdfast_group_served\{.*)"web"\} 1$/gm, '$1"web"} 0\n$1"new"} 0')
     .replaceAll(/^(holdfast_group_unserved_seconds\{.*)"web"\} 0$/gm, '$1"web"} 400\n$1"new"} 0')
     .replaceAll(/^(holdfast_webhook_active\{.*\}) 1$/gm, '$1 0')
@@ -36,11 +37,11 @@ function worse(metrics: string, scrapes: number): string {
 
 export class Prometheus {
   readonly #process: ChildProcess;
-  readonly #target: Server;
+  readonly #target: Server | undefined;
   readonly #folder: string;
   readonly #url: string;
 
-  private constructor(process: ChildProcess, target: Server, folder: string, url: string) {
+  private constructor(process: ChildProcess, target: Server | undefined, folder: string, url: string) {
     this.#process = process;
     this.#target = target;
     this.#folder = folder;
@@ -56,17 +57,23 @@ export class Prometheus {
       response.end(isThere ? worse(metrics, ++scrapes) : '');
     });
     const address = await listening(target);
+    const jobs = ['shop', 'removed'].map((cluster) => ({
+      job_name: `holdfast-${cluster}`,
+      metrics_path: `/v1/clusters/${cluster}/metrics`,
+      static_configs: [{ targets: [address] }],
+    }));
+    return await Prometheus.scraping(jobs, target);
+  }
+
+  /** @param target is closed together with Prometheus. */
+  static async scraping(jobs: readonly object[], target?: Server): Promise<Prometheus> {
     const folder = mkdtempSync(join(tmpdir(), 'holdfast-prometheus-'));
     const rules = readFileSync(join(repoRoot, 'packaging/monitoring/alerts.yml'), 'utf8');
     writeFileSync(join(folder, 'alerts.yml'), rules.replaceAll(/^ +for: .*\n/gm, ''));
     const config = {
       global: { scrape_interval: '1s', evaluation_interval: '1s' },
       rule_files: ['alerts.yml'],
-      scrape_configs: ['shop', 'removed'].map((cluster) => ({
-        job_name: `holdfast-${cluster}`,
-        metrics_path: `/v1/clusters/${cluster}/metrics`,
-        static_configs: [{ targets: [address] }],
-      })),
+      scrape_configs: jobs,
     };
     // JSON is YAML
     writeFileSync(join(folder, 'prometheus.yml'), JSON.stringify(config));
@@ -106,8 +113,8 @@ export class Prometheus {
     const ended = this.#process.exitCode === null ? once(this.#process, 'exit') : undefined;
     this.#process.kill();
     await ended;
-    this.#target.closeAllConnections();
-    await new Promise((closed) => this.#target.close(closed));
+    this.#target?.closeAllConnections();
+    await this.#target?.[Symbol.asyncDispose]();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }

@@ -1,4 +1,4 @@
-/** The API tokens of one cluster. */
+/** The API tokens of one cluster, or the registry's overview tokens. */
 import { type AccessToken, type CreateAccessToken, MAX_ACCESS_TOKENS } from '../../schemas/api/access.ts';
 import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
 import { iso } from '../decide/index.ts';
@@ -25,7 +25,7 @@ export class AccessTokens {
     if (tokens.some((token) => token.name === name))
       return refuse('token-exists', `there is a token ${name}: give this one another name, or revoke that one`);
     if (tokens.length >= MAX_ACCESS_TOKENS)
-      return refuse('not-possible', `a cluster has at most ${MAX_ACCESS_TOKENS} tokens: revoke one first`);
+      return refuse('not-possible', `there can be at most ${MAX_ACCESS_TOKENS} tokens: revoke one first`);
     const token = {
       id,
       name,

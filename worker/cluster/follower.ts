@@ -52,6 +52,7 @@ export class Follower {
   }
 
   async webhooksOf(cluster: string): Promise<Webhook[]> {
+    if (this.#cluster === null) return [];
     this.#meter?.request();
     return await this.#env.WEBHOOKS.getByName(cluster).list();
   }

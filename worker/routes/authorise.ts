@@ -4,6 +4,7 @@ import { type Role, roleReaches } from '../../schemas/api/roles.ts';
 import { isClusterScoped, type Route } from '../../schemas/api/route.ts';
 import { sha256Hex } from '../../schemas/wire/session.ts';
 import { isSameHash, readSecret } from '../cluster/index.ts';
+import { registryOf } from '../registry/index.ts';
 import { type Caller, clusterOf, nameIn, type RequestContext } from './context.ts';
 import { problem, unwrap } from './problem.ts';
 
@@ -48,7 +49,15 @@ export async function reauthenticate(c: RequestContext): Promise<void> {
 export async function authenticate(c: RequestContext, route: Route): Promise<Caller> {
   const token = bearerToken(c);
   if (token === undefined) throw problem('unauthorized', 'send a token: authorization: Bearer TOKEN');
-  return await holderOf(c, token, isClusterScoped(route));
+  const isOverview = !isClusterScoped(route) && route.access === 'viewer';
+  const presented = isOverview ? readSecret('hfa1', token) : null;
+  if (presented === null) return await holderOf(c, token, isClusterScoped(route));
+  const holder = await registryOf(c.env).holderOf(presented);
+  if (holder !== null) return holder;
+  throw problem(
+    'unauthorized',
+    'the token is for one cluster, revoked or expired; this needs the administrator’s token, or one from `holdfast token create NAME --overview`',
+  );
 }
 
 /** @param isScoped the cluster's own tokens are accepted. @throws {ProblemException} if the token is invalid. */

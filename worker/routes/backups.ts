@@ -1,7 +1,7 @@
 /** Backup, restore and adoption of a cluster. */
 import { MAX_BACKUP_BYTES } from '../../schemas/api/backup.ts';
-import { randomHex } from '../cluster/index.ts';
-import { register } from '../registry/index.ts';
+import { randomHex, realTime } from '../cluster/index.ts';
+import { register, registryOf } from '../registry/index.ts';
 import { auditIfRejected, auditLineOf } from './audit.ts';
 import { acrossInstances, confirmedBy } from './clusters.ts';
 import { parsedDocument } from './config.ts';
@@ -36,11 +36,14 @@ export const backups = {
     const id = randomHex(8);
     const request = { id, cluster, dryRun, confirmed, origin: originOf(c), line: auditLineOf(c) };
     const restore = async () => {
+      const startedAt = realTime.now();
       const result = await acrossInstances(clusterStub(c, cluster).lifecycle.restore(body, request), async () => {
         const value = await clusterStub(c, cluster).lifecycle.restored(id);
         return value === null ? null : { value };
       });
-      if (!dryRun) await register(c.env, cluster);
+      if (dryRun) return result;
+      await register(c.env, cluster);
+      await registryOf(c.env).withdraw(cluster, startedAt);
       return result;
     };
     return await (dryRun ? restore() : auditIfRejected(c, cluster, restore()));

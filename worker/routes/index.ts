@@ -16,6 +16,7 @@ import { health } from './health.ts';
 import { nodes } from './nodes.ts';
 import { offload } from './offload.ts';
 import { operations } from './operations.ts';
+import { overview } from './overview.ts';
 import { problem } from './problem.ts';
 import { queryOf, rejectUnknownParameters } from './query.ts';
 import { count } from './rate.ts';
@@ -40,6 +41,7 @@ const handlers: Required<Handlers> = {
   ...backups,
   ...config,
   ...status,
+  ...overview,
   ...groups,
   ...nodes,
   ...operations,

@@ -173,6 +173,8 @@ test(`${REQUESTS} requests over every operation: every response is documented, a
     for (const { url, init } of fc.sample(requests(found), { numRuns: each, seed: SEED + index })) {
       // a name `..` leads to the cluster itself, which is another operation
       if (/^\/v1\/clusters\/[^/]+\/$/.test(new URL(url).pathname)) continue;
+      // a cluster named `..` leads to the operation for all clusters
+      if (pattern.includes(':cluster') && /^\/v1\/(status|metrics|tokens)\b/.test(new URL(url).pathname)) continue;
       const response = await fetch(url, init);
       const text = await response.text();
       const what = `${init.method} ${url} ${JSON.stringify(init.headers)} ${String(init.body).slice(0, 300)} -> ${response.status} ${text.slice(0, 300)}`;

@@ -123,6 +123,11 @@ async function administer(api: Api, baseUrl: string) {
   (await must(api.POST(`${C}/tokens`, { ...shop, body: { name: 'tom', role: 'viewer' } }))).secret satisfies string;
   (await must(api.GET(`${C}/tokens`, shop))).tokens[0].expiresAt satisfies string;
   await must(api.DELETE(`${C}/tokens/{token}`, { params: { path: { ...path, token: 'tom' } } }));
+  (await must(api.POST('/v1/tokens', { body: { name: 'tom' } }))).secret satisfies string;
+  (await must(api.GET('/v1/tokens'))).tokens[0].expiresAt satisfies string;
+  await must(api.DELETE('/v1/tokens/{token}', { params: { path: { token: 'tom' } } }));
+  (await must(api.GET('/v1/status'))).clusters[0].level satisfies string;
+  (await must(api.GET('/v1/metrics', { parseAs: 'text' }))).length satisfies number;
   (await must(api.GET(`${C}/me`, shop))).role satisfies string;
   (await must(api.GET(`${C}/audit`, { params: { path, query: { limit: 5 } } }))).entries[0].who satisfies string;
   (await must(api.GET(`${C}/audit/chain`, shop))).lines[0].hash satisfies string | null;
