@@ -10,7 +10,7 @@ import { NOTHING } from '../../schemas/cloudflare.ts';
 import { usageOf } from '../../worker/cluster/usage/forecast.ts';
 import { browserUnavailable, Chromium, DESK, PHONE, type Window } from './browser.ts';
 
-const PAGES = ['', '/groups/web', '/incidents', '/what-if?down=bob', '/config', '/alerts'];
+const PAGES = ['', '/groups/web', '/incidents', '/what-if?down=bob', '/config', '/alerts', '/access'];
 
 describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
   let shop: Playground;
@@ -43,7 +43,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await logIn(shop.token);
     await heading('Everything is served');
     await page.getByText(/^If any one node fails, or the coordinator, everything/).waitFor();
-    await page.getByRole('row', { name: /^alice web goes to bob, out for/ }).waitFor();
+    await page.getByRole('row', { name: /^alice web would go to bob, out for/ }).waitFor();
   });
 
   test('shows a failover while it happens, and why it happened', async () => {
@@ -67,7 +67,7 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     await press('bob');
     await press('Drain it …');
     const dialog = page.getByRole('dialog', { name: 'Drain bob?' });
-    await dialog.getByText(/^web goes to alice, out for/).waitFor();
+    await dialog.getByText(/^web would go to alice, out for/).waitFor();
     await dialog.getByText('holdfast node drain bob').waitFor();
     await press('Drain bob');
     await shop.runs({ web: 'alice', db: 'carol' });

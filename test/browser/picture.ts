@@ -19,7 +19,7 @@ try {
   await page.getByRole('button', { name: 'Log in' }).click();
   const web = page.getByRole('row').filter({ hasText: 'web' });
   await web.getByRole('cell').first().getByText('is next').waitFor();
-  await page.getByText('goes to alice').first().waitFor();
+  await page.getByText('would go to alice').first().waitFor();
   await mkdir(join(repoRoot, 'docs/images'), { recursive: true });
   await page.screenshot({ path: join(repoRoot, 'docs/images/dashboard.png'), fullPage: true });
 } finally {

@@ -76,10 +76,11 @@ describe('users’ text', { skip: browserUnavailable() ?? false }, () => {
   test('a shell reads a field as one word of the command that is shown', async () => {
     const page = await logIn('/#/shop/alerts');
     const dialog = page.getByRole('dialog');
-    for (const [name, field] of [
-      [/token …/, 'Name'],
-      [/receiver …/, 'URL'],
+    for (const [tab, name, field] of [
+      ['Access', /token …/, 'Name'],
+      ['Alerts', /receiver …/, 'URL'],
     ] as const) {
+      await page.getByRole('link', { name: tab }).click();
       await page.getByRole('button', { name }).click();
       await dialog.getByLabel(field, { exact: true }).fill(TEXT);
       const command = await dialog.locator('code', { hasText: 'BEGIN' }).textContent();

@@ -4,7 +4,7 @@
  */
 import { signal } from '@preact/signals';
 
-const pages = ['now', 'groups', 'incidents', 'what-if', 'config', 'alerts'] as const;
+const pages = ['now', 'groups', 'incidents', 'what-if', 'config', 'alerts', 'access'] as const;
 export type PageName = (typeof pages)[number];
 
 export interface Place {

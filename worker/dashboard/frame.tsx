@@ -2,7 +2,8 @@
 import type { ComponentChildren } from 'preact';
 import { isExposed } from '../../messages/takeover.ts';
 import { hrefOf, type PageName } from './address.ts';
-import { type Silence, silence } from './coordinator/live.ts';
+import { isLive, type Silence, silence } from './coordinator/live.ts';
+import { OVERVIEW, tokenOf } from './coordinator/session.ts';
 import { Time } from './parts/elements.tsx';
 import { names, shortSpan, span } from './text/format.ts';
 import type { View } from './view.ts';
@@ -13,6 +14,7 @@ const TABS: readonly (readonly [PageName, string])[] = [
   ['what-if', 'What if'],
   ['config', 'Config'],
   ['alerts', 'Alerts'],
+  ['access', 'Access'],
 ];
 
 interface Props {
@@ -35,6 +37,11 @@ export function Frame({ cluster, page, view, children }: Props) {
           <span class="sr">Holdfast, cluster </span>
           {cluster}
         </a>
+        {tokenOf(OVERVIEW) === undefined ? null : (
+          <a class="overview" href="#/">
+            All clusters
+          </a>
+        )}
         <nav aria-label="Pages">
           {TABS.map(([name, text]) => (
             <a key={name} href={hrefOf(cluster, name)} aria-current={isIn(page, name) ? 'page' : undefined}>
@@ -49,7 +56,7 @@ export function Frame({ cluster, page, view, children }: Props) {
             ''
           ) : (
             <>
-              live, <Time at={view.status.at} />
+              {isLive.value ? 'live,' : 'as of'} <Time at={view.status.at} />
             </>
           )}
         </span>

@@ -1,12 +1,14 @@
 /** The entry point: renders the page that the URL names, or the login form if there is no token. */
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { Access } from './access/index.tsx';
 import { Dialogs } from './actions/dialog.tsx';
 import { followAddress, type Place, place } from './address.ts';
 import { Alerts } from './alerts/index.tsx';
+import { Clusters } from './clusters/index.tsx';
 import { Config } from './config/index.tsx';
 import { follow, view } from './coordinator/live.ts';
-import { tokenOf } from './coordinator/session.ts';
+import { OVERVIEW, tokenOf } from './coordinator/session.ts';
 import { Frame } from './frame.tsx';
 import { Group } from './group/index.tsx';
 import { Incidents } from './incidents/index.tsx';
@@ -17,7 +19,8 @@ import { WhatIf } from './what-if/index.tsx';
 
 function App() {
   const { cluster } = place.value;
-  if (cluster === undefined || tokenOf(cluster) === undefined) return <LogIn cluster={cluster} />;
+  if (tokenOf(cluster ?? OVERVIEW) === undefined) return <LogIn key={cluster} cluster={cluster} />;
+  if (cluster === undefined) return <Clusters />;
   return <Pages key={cluster} cluster={cluster} />;
 }
 
@@ -46,6 +49,8 @@ function Page({ view: shown, place: { page, subject, query } }: { view: View; pl
       return <Config view={shown} />;
     case 'alerts':
       return <Alerts view={shown} />;
+    case 'access':
+      return <Access view={shown} />;
     default:
       return page satisfies never;
   }

@@ -1,4 +1,4 @@
-/** The page for webhooks, tokens and the audit log. Most of it needs the admin role. */
+/** The page for webhooks. It needs the admin role. */
 
 import { useState } from 'preact/hooks';
 import type { Webhook } from '../../../schemas/api/webhook.ts';
@@ -6,9 +6,7 @@ import { may } from '../actions/question.tsx';
 import { useResponse } from '../coordinator/call.ts';
 import { Verdict } from '../parts/elements.tsx';
 import type { View } from '../view.ts';
-import { Audit } from './audit.tsx';
 import { hostOf, isFailing, Receivers } from './receivers.tsx';
-import { ThisTab, Tokens } from './tokens.tsx';
 
 export function Alerts({ view }: { view: View }) {
   const { cluster, at } = view.status;
@@ -20,24 +18,14 @@ export function Alerts({ view }: { view: View }) {
   const again = () => change(changes + 1);
   if (!isAdmin)
     return (
-      <>
-        <Verdict tone="off" colour="soft" title="Alerts and tokens are for administrators">
-          Receivers, tokens and the audit log need a token with the admin role.
-        </Verdict>
-        <ThisTab view={view} />
-      </>
+      <Verdict tone="off" colour="soft" title="Alerts are for administrators">
+        Receivers need a token with the admin role.
+      </Verdict>
     );
   return (
     <>
       <Headline webhooks={value?.webhooks} problem={problem} />
       <Receivers view={view} webhooks={value?.webhooks ?? []} onChange={again} />
-      <div class="two">
-        <Audit view={view} version={changes} />
-        <div class="column">
-          <Tokens view={view} version={changes} onChange={again} />
-          <ThisTab view={view} />
-        </div>
-      </div>
     </>
   );
 }

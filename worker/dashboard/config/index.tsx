@@ -99,6 +99,7 @@ export function Config({ view }: { view: View }) {
       {shown === undefined || !('plan' in shown) ? null : (
         <Planned
           plan={shown.plan}
+          document={text}
           isAllowed={may(view.me, 'admin')}
           isBusy={isBusy}
           status={view.status}

@@ -5,11 +5,13 @@ import { withCodeSpans } from '../../../messages/spans.ts';
 import { interrupts } from '../../../messages/warnings.ts';
 import type { Plan, Problem, ProblemError } from '../../../schemas/api/api.ts';
 import { Button, Card, Entry, Icon, Rich } from '../parts/elements.tsx';
+import { diffLines } from '../text/diff.ts';
 import { localTimesIn, names, sentence } from '../text/format.ts';
 import type { View } from '../view.ts';
 
 interface Props {
   readonly plan: Plan;
+  readonly document: string;
   /** True if the token may apply a document. */
   readonly isAllowed: boolean;
   readonly isBusy: boolean;
@@ -18,7 +20,7 @@ interface Props {
   readonly onDiscard: () => void;
 }
 
-export function Planned({ plan, isAllowed, isBusy, status, onApply, onDiscard }: Props) {
+export function Planned({ plan, document, isAllowed, isBusy, status, onApply, onDiscard }: Props) {
   const breaks = interruptions(plan);
   const changed = plan.effects.filter(({ effect }) => effect !== 'unchanged');
   const same = plan.effects.length - changed.length;
@@ -59,22 +61,19 @@ export function Planned({ plan, isAllowed, isBusy, status, onApply, onDiscard }:
         <Button onClick={onDiscard}>Discard</Button>
         {plan.changed && !isAllowed ? <span class="soft">Only an administrator may apply it.</span> : null}
       </div>
-      {plan.diff === '' ? null : <Difference diff={plan.diff} />}
+      {plan.diff === '' ? null : <Difference diff={plan.diff} document={document} />}
     </Card>
   );
 }
 
-const KINDS: Readonly<Record<string, string>> = { '+': 'added', '-': 'gone' };
-
-function Difference({ diff }: { diff: string }) {
-  const lines = diff.split('\n').filter((line) => !/^(===|---|\+\+\+|@@|\\)/.test(line));
+function Difference({ diff, document }: { diff: string; document: string }) {
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, and keyboard users must be able to focus it
     <section class="diff" tabIndex={0} aria-label="Lines that change">
       <pre>
-        {lines.map((line, index) => (
-          <span key={index} class={KINDS[line.charAt(0)]}>
-            {line || ' '}
+        {diffLines(diff, document).map(({ kind, text }, index) => (
+          <span key={index} class={kind}>
+            {text || ' '}
           </span>
         ))}
       </pre>

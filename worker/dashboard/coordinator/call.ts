@@ -5,7 +5,7 @@ import { cloudflareErrorText } from '../../../messages/cloudflare-errors.ts';
 import type { Problem } from '../../../schemas/api/problem.ts';
 import { cloudflareErrorIn } from '../../../schemas/cloudflare-errors.ts';
 import { parseJson } from '../../../schemas/json.ts';
-import { logOut, rejectedIn, tokenOf } from './session.ts';
+import { dropToken, OVERVIEW, tokenOf } from './session.ts';
 
 /** The coordinator refused, or did not answer (`problem` is undefined then). */
 export class CallError extends Error {
@@ -45,7 +45,8 @@ export async function call<T>(cluster: string, path: string, options: Call = {})
 export async function send(cluster: string, path: string, options: Call): Promise<Response> {
   const { body, method = body === undefined ? 'GET' : 'POST', headers = {}, signal } = options;
   const token = options.token ?? tokenOf(cluster);
-  const url = new URL(`v1/clusters/${encodeURIComponent(cluster)}${path}`, document.baseURI);
+  const base = cluster === OVERVIEW ? 'v1' : `v1/clusters/${encodeURIComponent(cluster)}`;
+  const url = new URL(`${base}${path}`, document.baseURI);
   const type = typeof body === 'string' ? 'application/yaml' : 'application/json';
   const request: RequestInit = {
     method,
@@ -78,10 +79,7 @@ export async function send(cluster: string, path: string, options: Call): Promis
     throw new CallError(`The coordinator does not answer: ${cloudflareErrorText(cloudflare)}.`);
   const problem = parseJson(text) as Problem | undefined;
   // The token expired or was revoked while the page was open.
-  if (response.status === 401 && options.token === undefined && token !== undefined) {
-    rejectedIn.value = cluster;
-    logOut(cluster);
-  }
+  if (response.status === 401 && options.token === undefined && token !== undefined) dropToken(cluster, token);
   throw new CallError(problem?.detail ?? `The coordinator answers ${response.status}.`, problem);
 }
 

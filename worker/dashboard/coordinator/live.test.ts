@@ -34,6 +34,20 @@ test('a page that stays open on a deleted cluster backs off to minutes', async (
   ok(requests > 0 && requests <= 60, `${requests} requests`);
 });
 
+test('“live” ends within 5 s of the last answer, also while a request hangs', async (t) => {
+  let hangs = false;
+  const answer = { groups: {}, nodes: {}, operations: [], incidents: [] };
+  const advance = await openPage(t, () => (hangs ? new Response(new ReadableStream()) : Response.json(answer)));
+  const { isLive, silence } = await import('./live.ts');
+  await advance(30);
+  ok(isLive.value);
+  hangs = true;
+  await advance(5);
+  ok(!isLive.value);
+  await advance(10);
+  ok(silence.value !== undefined);
+});
+
 test('the short streams of the free plan do not reset the backoff', async (t) => {
   const status = { groups: {}, nodes: { alice: { silent: true } }, usage: { plan: 'free' } };
   const start = (stream: ReadableStreamDefaultController) => {

@@ -24,6 +24,11 @@ export interface Silence {
 /** Set while the view is stale. */
 export const silence = signal<Silence | undefined>(undefined);
 
+/** True for {@link LIVE_MS} after each answer. */
+export const isLive = signal(false);
+
+/** Below 5 s, even if the browser delays the timer by a second. */
+const LIVE_MS = 4_000;
 const IDLE_MS = 2_000;
 /** A poll costs two requests. At the normal interval, one open page would use most of Cloudflare’s free daily quota. */
 const FREE_PLAN_MS = 15_000;
@@ -42,6 +47,7 @@ export function follow(cluster: string): () => void {
   const ended = new AbortController();
   const { signal: end } = ended;
   let timer: ReturnType<typeof setTimeout> | undefined;
+  let liveTimer: typeof timer;
   let answeredAt = performance.now();
   let known: { activity: readonly [readonly Operation[], readonly Incident[]]; me: Me } | undefined;
   let wokenAt = answeredAt;
@@ -60,6 +66,11 @@ export function follow(cluster: string): () => void {
     const begun = performance.now();
     const isOutdated = hasEvents || view.value?.operations.some(isAtWork) === true;
     hasEvents = false;
+    // a lost connection fails only at the request's timeout
+    const overdue = setTimeout(() => {
+      if (!end.aborted)
+        silence.value = { lastedMs: performance.now() - answeredAt, reason: 'The coordinator does not answer.' };
+    }, STALE_MS);
     try {
       const [status, activity, me] = await Promise.all([
         call<Status>(cluster, '/status'),
@@ -71,6 +82,11 @@ export function follow(cluster: string): () => void {
       answeredAt = performance.now();
       failingSince = undefined;
       silence.value = undefined;
+      isLive.value = true;
+      clearTimeout(liveTimer);
+      liveTimer = setTimeout(() => {
+        isLive.value = false;
+      }, LIVE_MS);
       const [operations, incidents] = activity;
       view.value = { status, operations, incidents, me, failures: failuresFor(cluster, status) };
     } catch (error) {
@@ -80,6 +96,7 @@ export function follow(cluster: string): () => void {
       const lastedMs = performance.now() - answeredAt;
       if (lastedMs > STALE_MS || view.value === undefined) silence.value = { lastedMs, reason: errorText(error) };
     } finally {
+      clearTimeout(overdue);
       isPolling = false;
       const intervalMs = Math.max(
         pollInterval(view.value, performance.now() - wokenAt),
@@ -105,6 +122,7 @@ export function follow(cluster: string): () => void {
   return () => {
     ended.abort();
     clearTimeout(timer);
+    clearTimeout(liveTimer);
     view.value = undefined;
     silence.value = undefined;
   };

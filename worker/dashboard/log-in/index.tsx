@@ -2,9 +2,10 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import type { Me } from '../../../schemas/api/access.ts';
+import type { Overview } from '../../../schemas/api/overview.ts';
 import { hrefOf } from '../address.ts';
 import { CallError, call, errorText } from '../coordinator/call.ts';
-import { logIn, rejectedIn } from '../coordinator/session.ts';
+import { EVERY_CLUSTER, logIn, OVERVIEW, rejectedIn } from '../coordinator/session.ts';
 import { Mark } from '../frame.tsx';
 import { Command } from '../parts/elements.tsx';
 import { readLogIn } from '../text/log-in.ts';
@@ -13,7 +14,7 @@ const LOGGED_OUT = 'You were logged out: the token was revoked or has expired, o
 
 /** @param cluster the cluster in the URL. */
 export function LogIn({ cluster }: { cluster: string | undefined }) {
-  const wasRejected = cluster !== undefined && rejectedIn.value === cluster;
+  const wasRejected = rejectedIn.value === (cluster ?? OVERVIEW);
   const [state, setState] = useState<{ isSent?: boolean; problem?: string }>(
     wasRejected ? { problem: LOGGED_OUT } : {},
   );
@@ -21,12 +22,11 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
   useEffect(() => scrollTo(0, 0), []);
   const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
     event.preventDefault();
-    const { cluster: name, token, problem } = readLogIn(new FormData(event.currentTarget));
+    const { cluster: name, token, problem } = readLogIn(new FormData(event.currentTarget), { isClusterOptional: true });
     if (problem !== undefined) return setState({ problem });
     setState({ isSent: true });
     try {
-      await call<Me>(name, '/me', { token });
-      logIn(name, token);
+      logIn((await isAdministrator(name, token)) ? EVERY_CLUSTER : name, token);
       if (name !== cluster) location.hash = hrefOf(name);
     } catch (error) {
       setState({ problem: problemText(error, name) });
@@ -48,7 +48,7 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
             autocomplete="username"
             autocapitalize="off"
             spellcheck={false}
-            required
+            placeholder="leave empty for all clusters"
           />
         </label>
         <label>
@@ -84,8 +84,16 @@ export function LogIn({ cluster }: { cluster: string | undefined }) {
   );
 }
 
+/** @throws {CallError} if the token is not valid. */
+async function isAdministrator(cluster: string, token: string): Promise<boolean> {
+  if (cluster === OVERVIEW) return (await call<Overview>(cluster, '/status', { token })).role === 'admin';
+  return (await call<Me>(cluster, '/me', { token })).name === 'administrator';
+}
+
 function problemText(error: unknown, cluster: string): string {
   if (error instanceof CallError && error.problem?.status === 401)
-    return `This token is not valid for cluster ${cluster}: unknown, expired or revoked.`;
+    return cluster === OVERVIEW
+      ? 'This token is not valid for all clusters. If it is a cluster’s token, enter the name of that cluster.'
+      : `This token is not valid for cluster ${cluster}: unknown, expired or revoked.`;
   return errorText(error);
 }

@@ -67,7 +67,7 @@ export function NextFailure({ view }: { view: View }) {
                 </span>
               ))}
             >
-              <span class="soft">nothing is interrupted</span>
+              <span class="soft">nothing would be interrupted</span>
             </Row>
           )}
         </tbody>
@@ -91,7 +91,7 @@ export function ImpactLines({ impact, reason, status }: ImpactProps) {
     <>
       {isDownThen(impact) ? <b class="bad">{text}</b> : text}
       {out === undefined ? null : <span class="soft">, {out}</span>}
-      {reason === undefined ? null : <small class="line">{localTimesIn(status, reason)}</small>}
+      {reason === undefined ? null : <small class="line">In that case: {localTimesIn(status, reason)}</small>}
     </>
   );
 }

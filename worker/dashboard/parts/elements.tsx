@@ -77,7 +77,7 @@ const MARKS: Readonly<Record<Tone, string>> = { ok: '✓', warn: '!', bad: '✕'
 
 /** The heading of a page: a whole sentence, and what it means for the reader. */
 export function Verdict({ tone, colour = tone, title, children }: VerdictProps) {
-  const { cluster } = place.value;
+  const { cluster = 'Holdfast' } = place.value;
   useEffect(() => {
     document.title = `${MARKS[tone]} ${title} · ${cluster}`.trim();
   }, [tone, title, cluster]);

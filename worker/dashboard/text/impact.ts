@@ -21,16 +21,16 @@ export function impactText({ how, to, ...gap }: Impact): readonly [text: string,
     case 'down':
       return ['would not be served', undefined];
     case 'stays':
-      return ['stays as it is', undefined];
+      return ['would stay as it is', undefined];
     case 'stops':
-      return ['stops', undefined];
+      return ['would stop', undefined];
     case 'restarts':
-      return ['restarts', outText(gap)];
+      return ['would restart', outText(gap)];
     case 'moves':
     case 'fails-over':
-      return [`goes to ${to ?? 'another node'}`, outText(gap)];
+      return [`would go to ${to ?? 'another node'}`, outText(gap)];
     case 'starts':
-      return [`starts on ${to ?? 'another node'}`, undefined];
+      return [`would start on ${to ?? 'another node'}`, undefined];
     default:
       return how satisfies never;
   }

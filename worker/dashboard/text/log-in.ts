@@ -7,13 +7,17 @@ import { plainValue } from '../../../schemas/text.ts';
  * Removes what pasting adds: blanks, quotes and invisible characters.
  * @returns without a `problem`, values that are safe in a path, a header and a cookie.
  */
-export function readLogIn(form: { get(name: string): unknown }): { cluster: string; token: string; problem?: string } {
+export function readLogIn(
+  form: { get(name: string): unknown },
+  { isClusterOptional = false } = {},
+): { cluster: string; token: string; problem?: string } {
   const field = (name: string) => plainValue(String(form.get(name) ?? ''));
   const [cluster, token] = [field('cluster'), field('token')];
   // the name becomes part of a URL, which proxies log
   if (redactSecrets(cluster) !== cluster)
     return { cluster: '', token, problem: 'The Cluster field contains a token. Enter the name of the cluster.' };
-  if (!namePattern.test(cluster) || cluster === RESERVED_NAME || cluster.length > MAX_NAME_LENGTH)
+  const isName = namePattern.test(cluster) && cluster !== RESERVED_NAME && cluster.length <= MAX_NAME_LENGTH;
+  if (!isName && !(isClusterOptional && cluster === ''))
     return {
       cluster: '',
       token,

@@ -98,7 +98,7 @@ export function WhatIf({ view, query }: { view: View; query: URLSearchParams }) 
                   <th scope="row">
                     <Icon shape="ok" tone="soft" /> {hit.length === 0 ? 'every group' : 'all others'}
                   </th>
-                  <td class="soft">stay as they are</td>
+                  <td class="soft">would stay in place</td>
                 </tr>
               )}
             </tbody>

@@ -118,6 +118,6 @@ export const ThisTab = ({ view: { me, status } }: { view: View }) => (
       You are <b>{me.name}</b>, who {MAY[me.role]}
       {me.groups === null ? '' : ` (${names(me.groups)})`}. The token {expiryText(me.expiresAt, status.at)}.
     </p>
-    <Button onClick={() => logOut(status.cluster)}>Log out</Button>
+    <Button onClick={logOut}>Log out</Button>
   </Card>
 );
