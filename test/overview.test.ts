@@ -17,7 +17,7 @@ import { Prometheus } from './coordinator/prometheus.ts';
 import { filledPath } from './coordinator/served.ts';
 import { until } from './lab/tools/until.ts';
 
-/** Counts the calls of objects. With `/fault/unpublished`, publications are lost; `/fault/dead` also breaks `shop`. */
+/** Counts object calls and the registry's rows. With `/fault/unpublished`, publications are lost; `/fault/dead` also breaks `shop`. */
 const main = `
 import worker, * as product from './index.js';
 export * from './index.js';
@@ -25,7 +25,16 @@ let fault = '';
 const calls = [];
 const counting = (env) => ({ ...env, ...Object.fromEntries(['CLUSTER', 'REGISTRY', 'WEBHOOKS'].map((binding) =>
   [binding, { getByName: (...args) => (calls.push(binding), env[binding].getByName(...args)) }])) });
-export class Registry extends product.Registry { async publish(one) { if (fault === '') await super.publish(one); } }
+let rows = 0;
+export class Registry extends product.Registry {
+  constructor(ctx, env) {
+    super(ctx, env);
+    const { sql } = ctx.storage;
+    const exec = sql.exec.bind(sql);
+    sql.exec = (...args) => { const cursor = exec(...args); rows += cursor.rowsWritten; return cursor; };
+  }
+  async publish(one) { if (fault === '') await super.publish(one); }
+}
 export class Offload extends product.Offload { constructor(ctx, env) { super(ctx, counting(env)); } }
 export class Cluster extends product.Cluster {
   async status() {
@@ -38,6 +47,7 @@ export class Cluster extends product.Cluster {
 export default {
   fetch(request, env, ctx) {
     const [, first, second = ''] = new URL(request.url).pathname.split('/');
+    if (first === 'rows') return Response.json(rows);
     if (first === 'fault') return Response.json(fault = second);
     return first === 'calls' ? Response.json(calls.splice(0)) : worker.fetch(request, counting(env), ctx);
   },
@@ -109,6 +119,18 @@ test('on Cloudflare, polling calls only the registry, also with more clusters th
   await verdicts();
   equal((await metrics()).match(/^holdfast_cluster_up.* 1$/gm)?.length, names.length);
   deepEqual((await coordinator.admin('GET', '/calls')).body, ['REGISTRY', 'REGISTRY']);
+});
+
+test('a publication writes one row, and a poll none', async (t) => {
+  const { coordinator, shows, metrics } = await start(t, FREE);
+  const rows = async () => (await coordinator.admin('GET', '/rows')).body;
+  await coordinator.createCluster('shop');
+  await shows('shop OK');
+  const before = await rows();
+  await coordinator.apply('shop', documentOf('shop', ['alice']));
+  await shows('shop DOWN');
+  await metrics();
+  equal(await rows(), before + 1);
 });
 
 test('a cluster that has never published is UNKNOWN until its object starts', async (t) => {
