@@ -32,6 +32,8 @@ interface Takeover {
   /** False: any node will do, because of an outage or a node that recovers. */
   readonly isExact: boolean;
   readonly until: number;
+  /** The boot ids of all hosts before the owner died. */
+  readonly boots: readonly Host['bootId'][];
 }
 
 /** True if a node is about to become a better successor: it is in quarantine, or its replica is resynchronising. */
@@ -180,7 +182,14 @@ export class Calm {
       const hasRivals =
         owner.server !== undefined && owner.server === cluster.database?.primary && cluster.database.servers.length > 2;
       const isExact = outageMs === 0 && !isRecovering(cluster) && !hasRivals;
-      this.#expect({ owner, named, hasOutage: outageMs > 0, isExact, until: world.now + withinMs });
+      this.#expect({
+        owner,
+        named,
+        hasOutage: outageMs > 0,
+        isExact,
+        until: world.now + withinMs,
+        boots: cluster.hosts.map(({ bootId }) => bootId),
+      });
     });
   }
 
@@ -191,7 +200,7 @@ export class Calm {
   #expect(takeover: Takeover): void {
     const { cluster } = this.#faults;
     const { world } = cluster;
-    const { owner, named, hasOutage, isExact, until } = takeover;
+    const { owner, named, hasOutage, isExact, until, boots } = takeover;
     if (world.quiet) return;
     const groups = statusNow(cluster)?.groups ?? {};
     for (const [name, node] of named) {
@@ -206,8 +215,15 @@ export class Calm {
       const isBlocked =
         reasons.some((reason) => reason.rule === 'refuses' && reason.code === 'companion-down') &&
         isInstanceBlocked(cluster, node ?? '');
+      // or another group's `fence: always` has reset the successor in the outage, which cost its replica
+      const wasReset =
+        cluster.hosts.some((one) => one.node === node && !boots.includes(one.bootId)) &&
+        reasons.some((reason) => reason.rule === 'refuses' && reason.code === 'not-promotable');
       const isExcused =
-        hasOutage && world.now > until && (isTaken || isBlocked) && !candidates.some(({ eligible }) => eligible);
+        hasOutage &&
+        world.now > until &&
+        (isTaken || isBlocked || wasReset) &&
+        !candidates.some(({ eligible }) => eligible);
       if (host !== undefined || isExcused) named.delete(name);
       else if (world.now > until)
         throw world.violated(
