@@ -83,7 +83,7 @@ async function reboot(setting: Setting, given: readonly string[], options: SlotO
 }
 
 const TASK_OPTION = [
-  '--task <name>',
+  '--task <task>',
   'names the work; tools that may run at the same time need different names',
   DEFAULT_TASK,
 ] as const;

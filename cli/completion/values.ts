@@ -56,6 +56,7 @@ const BY_PLACEHOLDER: Readonly<Record<string, Source>> = {
   when: free,
   time: free,
   text: free,
+  task: free,
   'address:port': free,
 };
 
