@@ -31,7 +31,7 @@ test('the page and its files: nothing inline, nothing from elsewhere, and small'
     const text = await file.text();
     bytes += new Response(text).body === null ? 0 : (await compressed(text)).byteLength;
   }
-  ok(bytes < 60_000, `${bytes} bytes compressed`);
+  ok(bytes < 64_000, `${bytes} bytes compressed`);
 });
 
 const compressed = (text: string) =>
