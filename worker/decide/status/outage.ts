@@ -189,6 +189,7 @@ function absence(state: ClusterState, group: string, node: string, now: number):
   if (record.agentVersion === null) return 'has not started';
   if (lostSince(state, node, now) !== undefined) return 'is lost';
   if (liveNode(state, node)?.leaving === true) return 'is shutting down';
+  if (record.slot?.hostsCoordinator === true) return 'has the maintenance slot';
   return isRefusedBy(state, node, group) ? 'refuses it' : 'votes in a moment';
 }
 
