@@ -12,24 +12,31 @@ export interface Evidence {
   /** `unknown`: the script has no such action, or it timed out or gave another exit code than 0 to 3. */
   readonly status: 'running' | 'stopped' | 'unknown';
   readonly hasStatusPassed: boolean;
-  /** When the unit's cgroup was last seen populated. */
-  readonly processes: 'never' | 'at-start' | 'at-monitor' | 'now';
+  /** When the unit's cgroup was last seen populated. `long-lived`: later than a helper would run. */
+  readonly processes: 'never' | 'at-start' | 'at-monitor' | 'long-lived' | 'now';
   /** The script uses a daemon launcher, such as start-stop-daemon. */
   readonly usesLauncher: boolean;
 }
 
 export function daemonHealth({ status, hasStatusPassed, processes, usesLauncher }: Evidence) {
-  if (hasStatusPassed) return status === 'stopped' ? 'dead' : status === 'running' ? 'healthy' : 'unconfirmed';
+  // many scripts only print their status, and always exit with 0
+  if (status === 'running')
+    return processes === 'long-lived' || (processes === 'at-monitor' && usesLauncher) ? 'unconfirmed' : 'healthy';
+  if (hasStatusPassed) return status === 'stopped' ? 'dead' : 'unconfirmed';
   if (processes === 'now') return 'healthy';
   if ([status === 'stopped', processes !== 'never', usesLauncher].filter(Boolean).length >= 2) return 'dead';
-  return status === 'stopped' || processes === 'at-monitor' ? 'unconfirmed' : 'healthy';
+  return status === 'stopped' || processes === 'at-monitor' || processes === 'long-lived' ? 'unconfirmed' : 'healthy';
 }
 
 /** With a `# pidfile:` header the unit has no RemainAfterExit=, and systemd monitors the daemon itself. */
 export const isInitScript = ({ source, remainAfterExit }: UnitState) =>
   remainAfterExit && /^\/etc\/(?:rc\.d\/)?init\.d\//.test(source);
 
-const STATUS_ACTION = /^[^#\n]*\bstatus["']?\s*[|)]|init-d-script/m;
+/** A label of `case`. A script without one may treat any argument as `start`. */
+const STATUS_LABEL = /(?:^|;;|\bin\s)[ \t]*\(?(?:[\w"'-]+[ \t]*\|[ \t]*)*["']?status["']?[ \t]*[|)]/m;
+export const hasStatusAction = (script: string) => STATUS_LABEL.test(script) || script.includes('init-d-script');
+
+const MAX_HELPER_MS = 60_000;
 const LAUNCHER = /^[^#\n]*\b(?:start-stop-daemon|start_daemon)\b/m;
 
 /** One activation of an init script's unit. */
@@ -37,6 +44,7 @@ export class InitScript {
   readonly activeSince: string | undefined;
   readonly #path: string;
   readonly #populated: () => boolean;
+  readonly #firstSeenMs = performance.now();
   #processes: Evidence['processes'];
   #hasStatusPassed = false;
   /** `status` has passed with an empty cgroup, so only the `stop` action can undo the start. */
@@ -61,7 +69,7 @@ export class InitScript {
     // without this, Debian's init-functions pass the action on to systemctl
     const env = { ...SCRIPT_ENVIRONMENT, ...groupEnvironment(scripts), SYSTEMCTL_SKIP_REDIRECT: '1' };
     const wasPopulated = this.#populated();
-    const ended = STATUS_ACTION.test(text)
+    const ended = hasStatusAction(text)
       ? await cgroups
           ?.group(group)
           .operate(({ path }) => run([this.#path, 'status'], { env, cgroup: path, timeoutMs, signal }))
@@ -70,7 +78,8 @@ export class InitScript {
     const status = code === 0 ? 'running' : code <= 3 ? 'stopped' : 'unknown';
     this.#hasStatusPassed ||= status === 'running';
     this.#runsOutside ||= status === 'running' && !wasPopulated;
-    if (wasPopulated) this.#processes = 'at-monitor';
+    if (wasPopulated)
+      this.#processes = performance.now() - this.#firstSeenMs > MAX_HELPER_MS ? 'long-lived' : 'at-monitor';
     const processes = this.#populated() ? 'now' : this.#processes;
     const health = daemonHealth({
       status,
