@@ -55,6 +55,7 @@ test('no error of owns exits with 0 or 1', async () => {
     ['db', '--timeout=0s'],
     ['db', '--timeout=soon'],
     ['db', '--cluster=shop'],
+    ['db', '--context=shop'],
   ])
     equal((await ran(['owns', ...args, ...NO_NODE])).exit, EXIT.usage, args.join(' '));
   const { exit, out } = await ran(['owns', 'db', '--timeout=200ms', ...NO_NODE]);

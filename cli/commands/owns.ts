@@ -73,10 +73,10 @@ const isTransient = ({ reason }: OwnsResponse) => reason === 'probing' || reason
 async function owns(setting: Setting, group: string, options: { timeout: string; quiet?: true }): Promise<void> {
   if (!nameSchema.safeParse(group).success)
     throw new CliError(EXIT.usage, `“${group}” is not a group name`, { next: LIST_GROUPS });
-  const { url, cluster, tokenFile } = setting.options;
-  if ((url ?? cluster ?? tokenFile) !== undefined)
+  const { context, url, cluster, tokenFile } = setting.options;
+  if ((context ?? url ?? cluster ?? tokenFile) !== undefined)
     throw new CliError(EXIT.usage, '`holdfast owns` asks only the local agent', {
-      next: 'omit --url, --cluster and --token-file; --state-dir selects an agent',
+      next: 'omit --context, --url, --cluster and --token-file; --state-dir selects an agent',
     });
   const timeoutMs = durationOption(options.timeout, '--timeout');
   if (timeoutMs === 0) throw new CliError(EXIT.usage, '--timeout: must be longer than 0', { next: 'try --timeout 1s' });
