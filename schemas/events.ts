@@ -53,6 +53,8 @@ const clusterEventKinds = [
   'group.stop-requested',
   'group.start-requested',
   'group.move-requested',
+  'resource.warning',
+  'resource.warning-cleared',
   'operation.finished',
   'invariant.broken',
   'webhook.created',

@@ -91,5 +91,7 @@ export const NODE_EVENTS = {
   'node.accepts/needs': info('meets the needs of its groups again'),
   'node.accepts/lease': info((p: { leaseMs: number }) => `can keep leases of ${p.leaseMs} ms again`),
   'node.accepts/orphan-stopped': info((p: { group: string }) => `nothing of ${p.group} is left there`),
+  'resource.warning': warning((p: { reason: string }) => p.reason),
+  'resource.warning-cleared': info('has no warning on this node any more'),
   'resource.stop-failed/orphan': error(orphanText),
 } satisfies Catalogue;

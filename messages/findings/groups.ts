@@ -159,6 +159,7 @@ export const GROUP_FINDINGS = {
       fix: { advice: `repair that on ${node}` },
     }),
     summary: 'with a resource warning',
+    alertAfterMs: { 'resource.warning': 60_000 },
   }),
 
   starting: entry({

@@ -69,6 +69,8 @@ export const DEFAULT_WEBHOOK_EVENTS = [
   'agent.watchdog-taken',
   'resource.failed',
   'resource.stop-failed',
+  'resource.warning',
+  'resource.warning-cleared',
   'webhook.disabled',
 ] as const satisfies readonly EventKind[];
 

@@ -38,6 +38,7 @@ import { identify, isOutOfOrder } from './reconcile/identity.ts';
 import { failOverForNeeds } from './reconcile/needs-failover.ts';
 import { orderBehindRelease } from './reconcile/operator-orders.ts';
 import { releaseOrder } from './reconcile/release.ts';
+import { onResourceWarnings } from './reconcile/resource-warnings.ts';
 import { explainWait } from './status/group-state.ts';
 import { onLeaseLost } from './status/served.ts';
 
@@ -92,6 +93,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
     // the second report with this revision: the node has applied the configuration by now
     if (known?.revision === report.revision) state = onUnchangedGroups(state, report);
     run(onConditions(state, report, now));
+    run(onResourceWarnings(state, report, now));
     run(checkLeaseTiming(state, report.node, now));
     state = clearRepairedFailures(state, report);
   }

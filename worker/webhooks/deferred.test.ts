@@ -103,6 +103,21 @@ test('a node loses power: one notice for all its groups, and later that it does 
   deepEqual([...cluster.alarms], ['incident/inc_9']);
 });
 
+test('a resource warning that lasts alerts once, and its end resolves the alarm', async () => {
+  const cluster = new Followed();
+  async function report(warning: string | undefined, forMs: number): Promise<void> {
+    cluster.agents.get('alice')?.groupReports.set('db', { resources: [{ id: 'ip', state: 'running', warning }] });
+    await cluster.advance(forMs);
+  }
+  await report('transient', 10_000);
+  await report(undefined, 10_000);
+  await report('its job failed', 3 * MINUTE_MS);
+  matchAll(cluster.sent, 'shop: db/ip has a warning on alice: its job failed');
+  equal(cluster.alarms.size, 1);
+  await report(undefined, 10_000);
+  deepEqual([cluster.sent.length, cluster.alarms.size], [2, 0]);
+});
+
 test('a reboot causes only a failover notice', async () => {
   const cluster = new Followed();
   cluster.kill('alice');

@@ -1,7 +1,7 @@
 /** Handles probe results: the first probe, monitors, and probes after a change. Pure, as runner.ts. */
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
-import { MAX_REASON, orphanText, recovered, resourceEvent } from './events.ts';
+import { orphanText, recovered, resourceEvent } from './events.ts';
 import { FREE_REPAIRS, failed, failedByBlocker, within } from './failure.ts';
 import { forceOrphan, tolerate, unsureOf } from './orphan.ts';
 import {
@@ -95,8 +95,6 @@ function onHealthy(
   if (was !== undefined && goodProbes < resource.policy.rise)
     return { state: set(state, resource.key, { state: nextCheck(resource, nowMs, was), goodProbes }), effects: [] };
   const effects = resource.isReported ? [recovered(resource.id)] : [];
-  if (warning !== undefined && warning !== resource.warning)
-    effects.push(resourceEvent('resource.ignored', 'warning', resource.id, warning.slice(0, MAX_REASON)));
   const healthy = set(state, resource.key, { ...healthyNow(resource, nowMs), reason: note, warning });
   if (surplus === undefined || whyUnmanaged(state) !== undefined) return { state: healthy, effects };
   // a surplus is no failure of the resource, however often it comes back

@@ -229,6 +229,8 @@ export interface NodeRecord extends Facts<'record'> {
   readonly refusals: readonly Refusal[];
   /** Resources that groups would run without on this node (conditions.ts). Absent: it has reported none. */
   readonly lacks?: readonly Refusal[];
+  /** Warnings of running resources whose event was emitted (reconcile/resource-warnings.ts). Absent: none. */
+  readonly warnings?: readonly Refusal[];
   /** Groups whose needs this node does not meet, once the event was emitted (reconcile/conditions.ts). */
   readonly unmet?: readonly string[];
   /** An event was emitted because the node cannot sustain the configured lease timing (leases/short.ts). */

@@ -12,6 +12,7 @@ const ENDING: readonly string[] = [
   'node.removed',
   'node.accepts',
   'slot.released',
+  'resource.warning-cleared',
   'copy.current',
   'agent.watchdog-free',
 ];
@@ -50,6 +51,8 @@ export function subjectOf(notice: Notice | Resolution): string {
   // All refusals of a node share one alarm, which is resolved when none is left.
   if (['node.refuses', 'node.accepts', 'agent.state-not-writable'].includes(kind)) return `refuses/${node}`;
   if (kind.startsWith('slot.')) return `slot/${node}`;
+  // A rename clears the warning under the old name, and raises it under the new one.
+  if (kind.startsWith('resource.warning')) return `warning/${group}/${resource}/${node}`;
   if (kind.startsWith('copy.')) return `copy/${lease}/${resource}/${node}`;
   if (kind.startsWith('agent.watchdog-')) return `watchdog/${node}`;
   if (lease !== undefined) return `group/${lease}`;
@@ -61,7 +64,8 @@ export const concernsAlarm = ({ kind, severity }: Pick<Notice, 'kind' | 'severit
   severity !== 'info' || endsAlarm(kind);
 
 /** True for the alarms that only a report of their node resolves, except the alarm about the node itself. */
-export const awaitsNodeReport = (notice: Notice): boolean => /^(refuses|copy|watchdog)\//.test(subjectOf(notice));
+export const awaitsNodeReport = (notice: Notice): boolean =>
+  /^(refuses|copy|warning|watchdog)\//.test(subjectOf(notice));
 
 /** Resolves the open alarms of a removed node. @param earlier notices about that node, oldest first. */
 export function resolutionsFor(removal: Notice, earlier: readonly Notice[]): Resolution[] {

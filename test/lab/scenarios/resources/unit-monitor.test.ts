@@ -78,9 +78,10 @@ test('the monitor of units', { skip: labUnavailable() ?? false, timeout: 300_000
     await alice.mustExec(['systemctl', 'enable', 'app']);
     await waitFor('the finding', hasWarning);
     match((await cluster.product.cli(['status'])).stdout, /systemctl disable app/);
-    await cluster.event('resource.ignored', { resource: 'app' });
+    await cluster.event('resource.warning', { resource: 'app' });
     await alice.mustExec(['systemctl', 'disable', 'app']);
     await waitFor('no finding', async () => !(await hasWarning()));
+    await cluster.event('resource.warning-cleared', { resource: 'app' });
   });
 
   await t.test('units, OCF agents, hooks and checks get the current epoch', async () => {
