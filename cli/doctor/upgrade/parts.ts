@@ -48,6 +48,7 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.PROMOTES]: '`promotable` and `promote`',
   [can.PROBES_REPLICATION]: 'probes of a database’s replication',
   [can.RUNS_SCRIPTS]: '`onStart` and `onStop`',
+  [can.RUNS_TIMERS]: 'systemd timers',
   [can.ROUTES]: 'routes and rules of an address',
   [can.SHORT_LEASES]: '`lease: lan`',
   [can.RESTARTS]: '`group restart`',

@@ -1,7 +1,6 @@
 /** A systemd timer and its job, the service that it triggers. Holdfast starts the timer, and guards and stops both. */
 import { shellWord } from '../../../schemas/phrases.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
-import { definedFields } from '../../../schemas/resources/kind.ts';
 import { textOf, type UnitState } from '../../system/index.ts';
 import type { Created, Outcome, Probe, ProbeOptions, Resource, ResourceContext } from '../resource.ts';
 import { BaseResource, fail, failedProbe, groupEnvironment } from '../resource.ts';
@@ -67,24 +66,30 @@ export class TimerResource extends BaseResource<DeclarationOf<'service'>> implem
       return found.state === 'running' ? { ...found, isStarting: true } : found;
     }
     if (timer.state !== 'running' || !options.recurring) return timer;
+    const warnings = [timer.warning];
     try {
       const [own, state] = await Promise.all([this.#unit.read(), this.#unit.job.read()]);
       if (!this.#unit.triggersJob(own) || job?.isGuarded(state) === false)
         return failedProbe(`the guard could not kill its job: Unit= or the job's Slice= has changed`);
-      this.#recordRun(state);
+      this.#recordRun(state.active, state);
+      if (own.sub === 'elapsed' && state.exit.pid === 0)
+        warnings.push(`${this.#unit.name} has not run its job, and has no next run; give it an OnCalendar= schedule`);
     } catch (error) {
       this.#context.log.warn(`${this.#unit.job.name} could not be probed: ${textOf(error)}`);
     }
-    return { ...timer, ...definedFields({ warning: timer.warning ?? this.#jobFailure }) };
+    const warning = [...warnings, this.#jobFailure].filter((one) => one !== undefined).join('; ');
+    return warning === '' ? timer : { ...timer, warning };
   }
 
   /** A failed run is only a warning: neither a restart of the timer nor a failover would repeat it. */
-  #recordRun(state: UnitState): void {
+  #recordRun(active: string, state?: UnitState): void {
     const { name } = this.#unit.job;
-    if (state.active === 'inactive') this.#jobFailure = undefined;
-    if (state.active !== 'failed') return;
+    if (active === 'inactive') this.#jobFailure = undefined;
+    // a signal has no cause, and must not replace one that a monitor has read
+    if (active !== 'failed' || (state === undefined && this.#jobFailure !== undefined)) return;
+    const cause = state === undefined ? `see journalctl -u ${shellWord(name)}` : whyDown(name, state).reason;
     const clear = `a successful run clears this, or: systemctl reset-failed ${shellWord(name)}`;
-    this.#jobFailure = `the last run of ${name} failed: ${whyDown(name, state).reason}; ${clear}`;
+    this.#jobFailure = `the last run of ${name} failed: ${cause}; ${clear}`;
   }
 
   protected async runStart(signal: AbortSignal): Promise<Outcome> {
@@ -110,6 +115,17 @@ export class TimerResource extends BaseResource<DeclarationOf<'service'>> implem
     return timer.ok ? ((await this.#resolveJob())?.forceStop(signal) ?? timer) : timer;
   }
 
-  readonly watch: Resource['watch'] = (changed, should) => this.#timer.watch(changed, should);
+  /** Also watches the job: an overdue timer begins the next run at once, so no monitor would see the result. */
+  readonly watch: Resource['watch'] = (changed, should) => {
+    const unwatchTimer = this.#timer.watch(changed, should);
+    const unwatchJob = sharedSystemd.watch(this.#unit.job.name, (event) => {
+      if (event !== 'lost') this.#recordRun(event.active);
+    });
+    return () => {
+      unwatchTimer();
+      unwatchJob();
+    };
+  };
+
   readonly blocker = () => this.#timer.blocker();
 }
