@@ -53,6 +53,7 @@ const UNANSWERED =
 const MANAGER = { path: '/org/freedesktop/systemd1', interface: 'org.freedesktop.systemd1.Manager' } as const;
 const UNIT = 'org.freedesktop.systemd1.Unit';
 const JOB = 'org.freedesktop.systemd1.Job';
+const TIMER = 'org.freedesktop.systemd1.Timer';
 const SERVICE = 'org.freedesktop.systemd1.Service';
 
 /** Settings that keep the agent's own service alive. */
@@ -124,6 +125,14 @@ export class Systemd {
    */
   async unit(name: string, service = name): Promise<UnitState> {
     return stateOf(...(await this.#ofService(name, service)));
+  }
+
+  /** True for a stopped calendar timer that has kept the time of its last start, because a loaded unit refers to it. */
+  async hasStaleSchedule(timer: string): Promise<boolean> {
+    const unit = await this.#properties(objectPath(timer), UNIT);
+    if (unit.get('ActiveState') !== 'inactive' || Number(unit.get('InactiveExitTimestamp')) === 0) return false;
+    const calendar = (await this.#properties(objectPath(timer), TIMER)).get('TimersCalendar');
+    return Array.isArray(calendar) && calendar.length > 0;
   }
 
   /** Reads only the unit's runtime state. */

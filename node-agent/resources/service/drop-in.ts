@@ -45,9 +45,12 @@ export function writeEnvironment(unit: string, variables: Readonly<Record<string
   writeIfChanged(environmentFileOf(unit), lines.join(''));
 }
 
+/** While this file exists, systemd skips the runs of a timer's job. */
+export const skipFileOf = (job: string) => join(RUN_UNITS, `${job}.d`, 'holdfast.skip');
+
 /**
  * @param declared the times that the document gives; the others are the unit's own.
- * @param dependency the line of the `[Unit]` section.
+ * @param dependency the lines of the `[Unit]` section.
  */
 export function dropInText(unit: string, declared: DeclaredTimes, dependency = `Before=${AGENT_UNIT}`): string {
   const limit = (name: string, ms: number | undefined) =>

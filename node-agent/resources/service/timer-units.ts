@@ -6,7 +6,7 @@ import { shellWord } from '../../../schemas/phrases.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { sameNameService } from '../../../schemas/resources/unit-name.ts';
 import { cgroupAt, controlGroupOf, type Systemd, type UnitState } from '../../system/index.ts';
-import { AGENT_UNIT, dropInText, HEADER, SENTINEL_TEMPLATE, sentinelOf, writeUnitFile } from './drop-in.ts';
+import { AGENT_UNIT, dropInText, HEADER, SENTINEL_TEMPLATE, sentinelOf, skipFileOf, writeUnitFile } from './drop-in.ts';
 import { ManagedUnit } from './managed-unit.ts';
 import { isUp } from './state.ts';
 
@@ -102,12 +102,13 @@ class JobUnit extends ManagedUnit {
   }
 
   /**
-   * The condition skips a run that was queued before the fencing. There is no `Before=`: a oneshot unit is activating
-   * for its whole run, and a restarting agent would wait for it.
+   * The first condition skips a run that was queued before the fencing. There is no `Before=`: a oneshot unit is
+   * activating for its whole run, and a restarting agent would wait for it.
    */
   protected override dropIn(): string {
     const sentinel = cgroupAt(controlGroupOf(SLICE, sentinelOf(this.#timer)));
-    return dropInText(this.name, this.times, `ConditionPathExists=${sentinel?.path}`);
+    const conditions = `ConditionPathExists=${sentinel?.path}\nConditionPathExists=!${skipFileOf(this.name)}`;
+    return dropInText(this.name, this.times, conditions);
   }
 
   /** The timer installs both drop-ins with one reload. */

@@ -47,18 +47,17 @@ async function eventually(condition: () => boolean | Promise<boolean>): Promise<
 export const timerScenarios: Record<string, () => Promise<void>> = {
   async 'a timer that returns to a node does not repeat a run that was due meanwhile'() {
     const due = Math.ceil(Date.now() / 1_000) + 8;
-    const { timer, unit, job } = await startTimer(
-      `Type=oneshot\n${SLEEP}`,
-      `OnCalendar=@${due}\nOnCalendar=2100-01-01`,
-    );
-    // the interrupted job stays loaded as failed, which must not keep the timer's timestamps
-    systemctl('start', '--no-block', job);
-    await reaches(job, 'activating', true);
+    const { timer, unit, job } = await startTimer(SLEEP, `OnCalendar=@${due}\nOnCalendar=2100-01-01`);
+    // a reference keeps the stopped timer loaded, with its timestamps
+    systemctl('start', install(`${SLEEP}\n[Unit]\nAfter=${unit}`));
     assert.deepEqual(await timer.stop(signal()), { ok: true });
     await eventually(() => Date.now() > due * 1_000);
     assert.deepEqual(await timer.start(signal()), { ok: true });
     await eventually(() => property(job, 'MainPID') !== '0' || /2100/.test(property(unit, 'NextElapseUSecRealtime')));
-    assert.equal(property(job, 'MainPID'), '0');
+    assert.equal(property(job, 'ExecMainPID'), '0');
+    systemctl('start', job);
+    await reaches(job, 'active');
+    assert.deepEqual(await timer.stop(signal()), { ok: true });
   },
 
   async 'a failed run is reported although the timer begins the next at once'() {

@@ -1,10 +1,11 @@
 /** A systemd timer and its job, the service that it triggers. Holdfast starts the timer, and guards and stops both. */
+import { rmSync, writeFileSync } from 'node:fs';
 import { shellWord } from '../../../schemas/phrases.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { textOf, type UnitState } from '../../system/index.ts';
 import type { Created, Outcome, Probe, ProbeOptions, Resource, ResourceContext } from '../resource.ts';
 import { BaseResource, fail, failedProbe, groupEnvironment } from '../resource.ts';
-import { sharedSystemd } from './drop-in.ts';
+import { sharedSystemd, skipFileOf } from './drop-in.ts';
 import { whyDown } from './failure.ts';
 import { ServiceResource } from './service.ts';
 import { TimerUnit } from './timer-units.ts';
@@ -60,6 +61,8 @@ export class TimerResource extends BaseResource<DeclarationOf<'service'>> implem
 
   protected async runProbe(options: ProbeOptions): Promise<Probe> {
     const [job, timer] = await Promise.all([this.#resolveJob(), this.#timer.probe(options)]);
+    // an agent may have died during #resetSchedule
+    if (job !== undefined) rmSync(skipFileOf(this.#unit.job.name), { force: true });
     if (timer.state === 'stopped' && job !== undefined) {
       const found = await job.probe(options);
       // `isStarting`: under a lease, the timer still has to be started
@@ -101,7 +104,27 @@ export class TimerResource extends BaseResource<DeclarationOf<'service'>> implem
     // an interrupted run leaves the job failed
     await sharedSystemd.resetFailed(this.#unit.job.name);
     this.#jobFailure = undefined;
-    return this.#timer.start(signal);
+    const reset = await this.#resetSchedule(signal);
+    return reset.ok ? this.#timer.start(signal) : reset;
+  }
+
+  /**
+   * Despite Persistent=no, systemd schedules a timer that has stayed loaded from its previous start, and so would repeat
+   * a run of another owner. A start and stop with the job skipped renews that time. Source: systemd pull request 36143.
+   */
+  async #resetSchedule(signal: AbortSignal): Promise<Outcome> {
+    const { name, job } = this.#unit;
+    if (this.#context.everywhere === true || !(await sharedSystemd.hasStaleSchedule(name))) return { ok: true };
+    writeFileSync(skipFileOf(job.name), '');
+    try {
+      const started = await this.#timer.start(signal);
+      const outcome = started.ok ? await this.#timer.stop(signal) : started;
+      const run = await sharedSystemd.activity(job.name);
+      if (run.job && run.active === 'inactive') await sharedSystemd.cancelJob(job.name);
+      return outcome;
+    } finally {
+      rmSync(skipFileOf(job.name), { force: true });
+    }
   }
 
   protected async runStop(signal: AbortSignal): Promise<Outcome> {
