@@ -22,11 +22,31 @@ export function printJson(io: Io, value: unknown): void {
   }
 }
 
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** For a wait that follows a change: if an error or a signal ends the wait, the change's result is still printed. */
+export async function preservingResult<T>(io: Io, result: object, wait: Promise<T>): Promise<T> {
+  const flush = (signal: NodeJS.Signals) => {
+    io.data(jsonText(result));
+    process.kill(process.pid, signal);
+  };
+  for (const signal of SIGNALS) process.once(signal, flush);
+  try {
+    return await wait;
+  } catch (error) {
+    printJson(io, result);
+    throw error;
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, flush);
+  }
+}
+
 /** Prints the deferred result. An error is added to it, or else is printed as an object of its own. */
 export function finishJson(io: Io, error?: CliError): void {
   const result = pending.get(io.exit)?.result;
   pending.delete(io.exit);
-  if (error !== undefined)
+  // holdfast/local-status/v1 may have an `error` of its own
+  if (error !== undefined && !Object.hasOwn(result ?? {}, 'error'))
     io.data(jsonText({ ...(result ?? { schema: 'holdfast/error/v1' }), error: errorFields(error) }));
   else if (result !== undefined) io.data(jsonText(result));
 }

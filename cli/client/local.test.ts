@@ -28,6 +28,7 @@ const known = {
   ],
 };
 
+let response: object = known;
 let stateDir: string;
 let agent: Server;
 before(async () => {
@@ -35,7 +36,7 @@ before(async () => {
   agent = createServer((socket) => {
     socket.on('data', (question) => {
       assert.equal(String(question), '{"query":"status"}\n');
-      socket.end(`${JSON.stringify(known)}\n`);
+      socket.end(`${JSON.stringify(response)}\n`);
     });
   });
   await new Promise<void>((resolve) => agent.listen(join(stateDir, 'agent.sock'), resolve));
@@ -188,4 +189,15 @@ it('shows groups that run without their voters, and groups that wait for a lost 
   assert.match(text, /^web .* abstaining: alice was the last owner$/m);
   const ended = localText({ ...known, groups: [{ ...web, phase: null, promisedTo: null, abstainsFrom: null }] });
   assert.match(ended, /^web does not run here, .*: it stays down until the coordinator is back$/m);
+});
+
+it('status --json keeps the `error` of an agent that is starting', async (t) => {
+  response = { error: 'the agent is starting' };
+  const stub = await stubCoordinator(() => ({ cut: true }));
+  t.after(async () => {
+    response = known;
+    await stub.close();
+  });
+  const { exit, out } = await ran(['status', '--json', '--state-dir', stateDir], stub);
+  assert.deepEqual([exit, JSON.parse(out).error], [69, 'the agent is starting']);
 });

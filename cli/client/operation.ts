@@ -54,7 +54,10 @@ async function follow(setting: Setting, first: ApiResponse<Operation>, waitMs: n
     if (line !== shown) io.note(line);
     shown = line;
     const left = until - io.now();
-    if (left <= 0) throw stillRunning(operation, waitMs);
+    if (left <= 0) {
+      if (setting.json) printOperation(setting, sent, line);
+      throw stillRunning(operation, waitMs);
+    }
     ({ value: operation, sent } = await poll(setting, operation, left));
   }
   if (operation.drill !== undefined) return printDrill(setting, operation, operation.drill, sent);

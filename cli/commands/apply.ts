@@ -11,6 +11,7 @@ import { UNABLE_RISK } from '../../schemas/api/warnings.ts';
 import { type Client, Refused } from '../client/client.ts';
 import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
+import { preservingResult } from '../json-output.ts';
 import { momentText } from '../moment.ts';
 import { printJson, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
@@ -73,14 +74,18 @@ export async function applyDocument(
 ): Promise<void> {
   const { io, json } = setting;
   const { waitMs = 0 } = options;
-  const { planned, result } = await planAndApply(setting, client, document, options);
-  let groups: Record<string, GroupOutcome> | undefined;
-  try {
-    if (waitMs > 0) groups = await awaitGroups(io, client, planned, waitMs);
-  } finally {
-    if (json) printJson(io, { ...result, groups });
-  }
-  if (groups !== undefined) reportGroups(io, groups, waitMs);
+  const applied = await planAndApply(setting, client, document, options);
+  if (waitMs === 0) return json ? printJson(io, applied.result) : undefined;
+  const wait = awaitGroups(io, client, applied, waitMs);
+  const groups = await (json ? preservingResult(io, applied.result, wait) : wait);
+  if (json) printJson(io, { ...applied.result, groups });
+  reportGroups(io, groups, waitMs);
+}
+
+interface Applied {
+  readonly planned: Plan;
+  /** For `--json`. */
+  readonly result: { readonly schema: string; readonly newRevision: number };
 }
 
 async function planAndApply(
@@ -88,7 +93,7 @@ async function planAndApply(
   client: Client,
   document: Written,
   { yes, command, acceptRisk, confirmMs }: Applying,
-): Promise<{ planned: Plan; result: object }> {
+): Promise<Applied> {
   const { io, json } = setting;
   const { value: planned } = await planOf(client, document, { acceptRisk });
   io.note(planText(planned, io));
@@ -115,7 +120,7 @@ async function planAndApply(
       `NOT CONFIRMED: the document of revision ${unconfirmed.backTo} returns at ${momentText(Date.parse(unconfirmed.until), io)}\n` +
         `to keep this one: holdfast config confirm ${unconfirmed.revision}`,
     );
-  return { planned, result: answer.sent };
+  return { planned, result: { ...answer.value, ...answer.sent } };
 }
 
 /** What this apply does to a document that waits for its confirmation. */
@@ -163,7 +168,12 @@ function awaitedGroups({ effects }: Plan, status: Status): string[] {
  * Waits until each awaited group is served or deliberately stopped in two consecutive polls. Prints each refusal once.
  * @returns the last state of all groups, also after a timeout.
  */
-async function awaitGroups(io: Io, client: Client, plan: Plan, waitMs: number): Promise<Record<string, GroupOutcome>> {
+async function awaitGroups(
+  io: Io,
+  client: Client,
+  { planned, result }: Applied,
+  waitMs: number,
+): Promise<Record<string, GroupOutcome>> {
   const until = io.now() + waitMs;
   const reported = new Set<string>();
   const reportOnce = (line: string) => {
@@ -172,7 +182,14 @@ async function awaitGroups(io: Io, client: Client, plan: Plan, waitMs: number): 
   };
   for (let healthyPolls = 0; ; ) {
     const { value: status } = await client.call('getStatus');
-    const awaited = awaitedGroups(plan, status);
+    // after the rollback of `--confirm`, the groups of the old document are served
+    if (status.revision > result.newRevision)
+      throw new CliError(
+        EXIT.refused,
+        `revision ${result.newRevision} was rolled back or replaced during the wait; revision ${status.revision} is in force`,
+        { next: 'holdfast config history' },
+      );
+    const awaited = awaitedGroups(planned, status);
     const mayRun = (group: string, name: string) =>
       status.groups[group]?.candidates.some(({ node }) => node === name) === true;
     for (const [node, { refusals }] of Object.entries(status.nodes))

@@ -82,3 +82,11 @@ test('invalid and conflicting names are rejected, and so is a new context withou
   ])
     equal((await run(line)).exit, EXIT.usage, line);
 });
+
+test('context set --json reports whether the context or its service token has changed', async (t) => {
+  const { run } = await start(t);
+  const access = { CF_ACCESS_CLIENT_ID: 'id.access', CF_ACCESS_CLIENT_SECRET: 'secret' };
+  const line = `context set staging --url ${coordinator.origin} --cluster wiki --json`;
+  for (const env of [{}, access])
+    for (const changed of [true, false]) equal(JSON.parse((await run(line, env)).out).changed, changed);
+});

@@ -2,7 +2,8 @@
 
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { saveServiceTokens } from '../../node-agent/link/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { readServiceTokens, saveServiceTokens } from '../../node-agent/link/index.ts';
 import { contextOf, contextPath, readContext, saveContext, warnIfPlain, withKnownTls } from '../client/context.ts';
 import {
   CONNECTION_VARIABLES,
@@ -18,6 +19,7 @@ import {
 } from '../client/named-contexts.ts';
 import { serviceTokenFor } from '../client/service-token.ts';
 import { CliError, EXIT } from '../exit.ts';
+import { IF_EXISTS, type IfExists } from '../idempotent.ts';
 import { variable } from '../machine/environment.ts';
 import { print, printDone, printJson, printTable, type Register, type Setting } from '../setting.ts';
 
@@ -38,17 +40,25 @@ async function set(setting: Setting, given: string | undefined): Promise<void> {
   const isNew = name !== DEFAULT_CONTEXT && !(await contextNames(io.env)).includes(name);
   if (isNew && changes.url === undefined)
     throw new CliError(EXIT.usage, `the new context ${name} needs a coordinator`, { next: 'add --url URL' });
+  const before = isNew ? {} : await readContext(io.env);
+  let isTokenNew = false;
   if (changes.url !== undefined) {
     const url = await withKnownTls(new URL(changes.url), options, isNew ? ioWithContext(io, DEFAULT_CONTEXT) : io);
     changes.url = url.href;
     warnIfPlain(url, io);
     const serviceTokens = serviceTokenFor(url, io.env);
     if (serviceTokens !== undefined) {
-      const file = await saveServiceTokens(dirname(contextPath(io.env)), serviceTokens);
+      const directory = dirname(contextPath(io.env));
+      const saved = await readServiceTokens(directory);
+      isTokenNew = !isDeepStrictEqual(saved[url.origin], serviceTokens[url.origin]);
+      const file = await saveServiceTokens(directory, serviceTokens);
       io.note(`saved the Cloudflare Access service token for ${url.origin} in ${file}`);
     }
   }
-  const path = await saveContext(io.env, { ...(isNew ? {} : await readContext(io.env)), ...changes });
+  const after = { ...before, ...changes };
+  const path = await saveContext(io.env, after);
+  const changed = isTokenNew || !isDeepStrictEqual(before, after);
+  if (setting.json) printJson(io, { schema: 'holdfast/context/v1', ...after, changed });
   io.note(`saved in ${path}${changes.url === undefined ? '' : `: the coordinator is ${changes.url}`}`);
   if (isNew) io.note(`to use it: --context ${name}, or holdfast context use ${name}`);
 }
@@ -92,7 +102,7 @@ async function use(setting: Setting, name: string): Promise<void> {
 }
 
 /** The selection stays, so that later commands fail instead of acting on another cluster. */
-async function remove(setting: Setting, name: string, { ifExists }: { readonly ifExists?: true }): Promise<void> {
+async function remove(setting: Setting, name: string, { ifExists }: IfExists): Promise<void> {
   const { env, note } = ioFor(setting, name);
   if (!ifExists) await requireContext(env, name);
   const changed = (await contextNames(env)).includes(name);
@@ -134,7 +144,7 @@ Example: holdfast context set --url https://ha.example.org --cluster shop --toke
   context
     .command('delete')
     .argument('<context>', 'its name')
-    .option('--if-exists', 'succeed if there is no such context')
+    .option(...IF_EXISTS)
     .description('Delete a saved context')
     .epilogue('Example: holdfast context delete staging')
     .action(action(remove));

@@ -1,8 +1,12 @@
 /** What scripts rely on, against a real coordinator: JSON errors, repeatable commands, `validate` and `apply --wait`. */
 import { deepEqual, doesNotMatch, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { json as readJson } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { ADMIN_TOKEN, type Coordinator, startCoordinator } from '../../test/coordinator/harness.ts';
 import { ran, stubCoordinator } from '../testing/terminal.ts';
@@ -19,10 +23,8 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-function holdfast(line: string, stdin = '') {
-  const env = { HOLDFAST_URL: coordinator.origin, HOLDFAST_TOKEN: ADMIN_TOKEN, HOLDFAST_CLUSTER: 'shop' };
-  return ran(line.split(' '), { env, stdin });
-}
+const connection = () => ({ HOLDFAST_URL: coordinator.origin, HOLDFAST_TOKEN: ADMIN_TOKEN, HOLDFAST_CLUSTER: 'shop' });
+const holdfast = (line: string, stdin = '') => ran(line.split(' '), { env: connection(), stdin });
 
 /** Fails unless standard output is exactly one object. */
 async function json(line: string, stdin = '') {
@@ -58,6 +60,9 @@ for (const [line, exit, code] of [
   ['cluster create shop', 1, 'cluster-exists'],
   ['cluster delete none', 1, 'cluster-unknown'],
   ['confirm-dead alice', 107, 'unsafe'],
+  ['owns', 64, 'usage'],
+  ['status --all web', 64, 'usage'],
+  ['status --all --context none', 78, 'not-set-up'],
   ['validate -', 65, 'invalid-configuration'],
 ] as const)
   test(`${line} --json prints the error ${code}, and keeps exit code and standard error`, async () => {
@@ -65,6 +70,16 @@ for (const [line, exit, code] of [
     equal(out, '');
     partialDeepStrictEqual(await json(line), { exit, err, schema: 'holdfast/error/v1', error: { code, exit } });
   });
+
+test('owns --json prints an error, and no answer, if no agent runs', async () => {
+  const { exit, owns, error } = await json(`owns web --quiet --timeout 10ms --state-dir ${folder}`);
+  deepEqual([exit, owns, error.code], [69, undefined, 'unreachable']);
+});
+
+test('a --json after `--` belongs to the command of node roll', async () => {
+  partialDeepStrictEqual(await holdfast('node roll -- echo -h --json'), { exit: 64, out: '' });
+  equal((await json('node roll --json -- echo')).error.code, 'usage');
+});
 
 test('a JSON error does not repeat a misplaced secret', async () => {
   const { secret } = await json('token create misplaced');
@@ -87,6 +102,8 @@ test('creating and revoking a token can be repeated, but not with other permissi
   const [first, second] = await twice(create);
   deepEqual([second.token, second.secret], [first.token, null]);
   for (const other of ['--role admin', '--groups web']) equal((await json(`${create} ${other}`)).exit, 1);
+  await twice('token create ci --overview --if-not-exists');
+  await twice('token revoke ci --overview --if-exists');
   await twice('token revoke ci --if-exists');
 });
 
@@ -158,6 +175,37 @@ test('the retry of apply --wait fails while the group is down, also after an edi
     exit: 0,
     groups: { web: { service: 'stopped' } },
   });
+});
+
+/** Starts the executable, and returns when it waits for a group that no node runs. */
+async function waitingApply() {
+  await json('group start web --wait 0s');
+  const args = [join(import.meta.dirname, '../main.ts'), ...'apply - --json --wait 60s'.split(' ')];
+  const child = spawn(process.execPath, args, { env: { ...connection(), XDG_CONFIG_HOME: folder } });
+  child.stdin.end(DOCUMENT);
+  const ended = Promise.all([once(child, 'exit'), readJson(child.stdout)]);
+  for await (const line of createInterface(child.stderr)) if (line.startsWith('web: ')) break;
+  return { child, ended };
+}
+
+test('apply --wait --json prints its result if a signal ends the wait', async () => {
+  const { child, ended } = await waitingApply();
+  child.kill('SIGTERM');
+  partialDeepStrictEqual(await ended, [[null, 'SIGTERM'], { schema: 'holdfast/applied/v1' }]);
+});
+
+test('an operation that outlasts --wait is printed with the error', async (t) => {
+  const operation = { ...(await json('group stop web')), state: 'running' };
+  const stub = await stubCoordinator(() => ({ body: operation }));
+  t.after(stub.close);
+  const { out } = await ran(['group', 'stop', 'web', '--wait', '1ms', '--json'], stub);
+  partialDeepStrictEqual(JSON.parse(out), { id: operation.id, error: { code: 'timed-out' } });
+});
+
+test('apply --wait fails if its document is replaced during the wait', async () => {
+  const { ended } = await waitingApply();
+  await json('apply - --yes', 'cluster: shop\nnodes: [alice, bob]\ngroups: {}\n');
+  partialDeepStrictEqual(await ended, [[1, null], { schema: 'holdfast/applied/v1', error: { code: 'failed' } }]);
 });
 
 test('commands and the API take drain and standby alike', async () => {
