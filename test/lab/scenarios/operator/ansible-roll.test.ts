@@ -2,7 +2,7 @@
  * The Ansible role patches and reboots a cluster, by the playbook of docs/automate.md.
  * Covers: packaging/ansible docs/automate.md cli/commands/node-slot
  */
-import { deepEqual, equal } from 'node:assert/strict';
+import { deepEqual, equal, match } from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { Lab, labUnavailable, until } from '../../index.ts';
@@ -16,7 +16,7 @@ const HANDLER = `  handlers:
     - name: patched
       ansible.builtin.shell: echo {{ inventory_hostname }} $(curl -s -m 5 http://192.0.2.10/) >> /root/patched
       delegate_to: localhost
-      become: false
+      vars: { ansible_become: false }
 `;
 
 test('the Ansible role rolls a cluster', { skip: labUnavailable() ?? false, timeout: 600_000 }, async (t) => {
@@ -41,7 +41,8 @@ test('the Ansible role rolls a cluster', { skip: labUnavailable() ?? false, time
   const { owner, epoch } = (await status()).groups.web;
   const standby = owner === 'alice' ? 'bob' : 'alice';
 
-  await t.test('--check drains nothing', async () => {
+  await t.test('neither --check nor a host with the name of another node drains anything', async () => {
+    match((await play(2, 'roll.yml', '--limit=bob', '-e', 'holdfast_node=alice')).log, /This machine is node bob/);
     await play(0, 'roll.yml', '--check');
     equal((await sh(admin, 'holdfast events')).includes('slot.'), false);
   });
@@ -50,7 +51,7 @@ test('the Ansible role rolls a cluster', { skip: labUnavailable() ?? false, time
     await sh(lab.host(standby), 'touch broken');
     await play(2, 'roll.yml');
     const { groups, slot } = await status();
-    deepEqual([slot.node, groups.web.state, groups.web.epoch], [standby, 'running', epoch]);
+    deepEqual([slot.node, slot.task, groups.web.state, groups.web.epoch], [standby, 'ansible', 'running', epoch]);
     await sh(lab.host(standby), 'rm broken');
   });
 
@@ -65,6 +66,13 @@ test('the Ansible role rolls a cluster', { skip: labUnavailable() ?? false, time
     equal(await admin.readFile('/root/patched'), `${standby} ${owner}\n${owner} ${standby}\n`);
     const { nodes, slot } = await status();
     deepEqual([slot, nodes.alice.state, nodes.bob.state], [undefined, 'ready', 'ready']);
+  });
+
+  await t.test('the play stops if an operator cancels the slot', async () => {
+    const cancel = 'holdfast node ready {{ holdfast_node }}';
+    const task = { 'ansible.builtin.command': cancel, delegate_to: 'localhost', vars: { ansible_become: false } };
+    await admin.writeFile('/root/patch.yml', JSON.stringify([task]));
+    match((await play(2, 'roll.yml', '-e', 'holdfast_roll_reboot=false')).log, /lost the maintenance slot/);
   });
 
   await t.test('nothing changes if no node needs it', async () => {

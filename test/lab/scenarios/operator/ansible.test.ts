@@ -45,4 +45,22 @@ test('the Ansible role', { skip: labUnavailable() ?? false, timeout: 900_000 }, 
     deepEqual((await play(0, 'site.yml', '--limit=bob', '--check', '-e', empty)).changed, [1]);
     equal((await status()).revision, 1);
   });
+
+  await t.test('does not write the policy on a node of another cluster', async () => {
+    const other = JSON.stringify({ holdfast_cluster: 'blog', holdfast_policy: { allow: {} } });
+    deepEqual((await play(2, 'site.yml', '--limit=bob', '-e', other)).changed, [0]);
+  });
+
+  await t.test('sends a mapping as JSON, to the coordinator of holdfast_context', async () => {
+    await sh(admin, 'holdfast context set staging --url http://127.0.0.1:8443; holdfast context use staging');
+    const document = { cluster: 'shop', nodes: NODES, groups: {} };
+    const variables = { holdfast_context: 'default', holdfast_document: document, holdfast_apply_interrupt: true };
+    await play(0, 'site.yml', '--limit=bob', '-e', JSON.stringify(variables));
+    deepEqual(JSON.parse(await sh(admin, 'holdfast config get --context default')), document);
+  });
+
+  await t.test('reads holdfast_admin_become from the group of the nodes', async () => {
+    await admin.writeFile('/etc/ansible/group_vars/shop.yml', 'holdfast_admin_become: true\n');
+    match((await play(2, 'site.yml', '--limit=bob')).log, /<localhost> EXEC .*\/bin\/false /);
+  });
 });

@@ -6,7 +6,7 @@ import { type Host, installNginx, type Lab, type LabOptions, repoRoot } from '..
 import { offerPackages } from '../../product/packaged-node.ts';
 
 export const NODES = ['alice', 'bob'];
-const PACKAGES = ['ansible-core', 'ansible-lint', 'python3-apt', 'openssh-server', 'openssh-client'];
+const PACKAGES = ['ansible-core', 'ansible-lint', 'python3-apt', 'openssh-server', 'openssh-client', 'sudo'];
 export const ANSIBLE_LAB: LabOptions = { hosts: ['admin', ...NODES], init: 'systemd', packages: PACKAGES };
 const TOKEN_FILE = '/var/lib/holdfast-coordinator/admin.token';
 const DOCUMENT = `cluster: shop # password-in-document
@@ -32,7 +32,14 @@ export async function prepareAnsible(lab: Lab) {
   for (const host of NODES.map((name) => lab.host(name))) {
     await offerPackages(host, lab.dir, ['holdfast']);
     await installNginx(host);
-    await host.writeFile('/root/.ssh/authorized_keys', await admin.readFile('/root/.ssh/id_ed25519.pub'));
+    await sh(host, "useradd --create-home --password '*' deploy");
+    await host.writeFile(
+      '/etc/sudoers',
+      'deploy ALL=(ALL) NOPASSWD: ALL\nDefaults secure_path=/usr/sbin:/usr/bin\n',
+      0o440,
+    );
+    for (const home of ['/root', '/home/deploy'])
+      await host.writeFile(`${home}/.ssh/authorized_keys`, await admin.readFile('/root/.ssh/id_ed25519.pub'));
     await host.writeFile('/etc/ssh/sshd_config', 'Subsystem sftp internal-sftp\n');
     await sh(host, 'id sshd || useradd --system sshd; ssh-keygen -A');
     await host.onBoot(async () => {
@@ -40,9 +47,14 @@ export async function prepareAnsible(lab: Lab) {
       await sh(host, 'mkdir -p /run/sshd; /usr/sbin/sshd; ! systemctl is-enabled holdfast || systemctl start holdfast');
     });
   }
+  // as on a workstation, sudo fails on the admin host; Ansible would skip it from root to root
+  await admin.writeFile(
+    '/etc/ansible/host_vars/localhost.yml',
+    'ansible_become_exe: /bin/false\nansible_become_user: nobody\n',
+  );
   const variables =
-    'holdfast_deb=/root/holdfast_quick.deb\nansible_user=root\nansible_python_interpreter=/usr/bin/python3';
-  await admin.writeFile('/etc/ansible/hosts', `[shop]\n${NODES.join('\n')}\n[shop:vars]\n${variables}\n`);
+    'holdfast_deb=/root/holdfast_quick.deb\nansible_user=deploy\nansible_become=true\nansible_python_interpreter=/usr/bin/python3';
+  await admin.writeFile('/etc/ansible/hosts', `[shop]\n${NODES.join('\n')}\n[all:vars]\n${variables}\n`);
   for (const [name, text] of Object.entries({ 'site.yml': SITE, 'roll.yml': ROLL, 'shop.yaml': DOCUMENT }))
     await admin.writeFile(`/root/${name}`, text);
   const token = (await admin.readFile(TOKEN_FILE)).trim();

@@ -5,6 +5,7 @@ holdfast_node: "{{ inventory_hostname_short | lower }}"
 
 holdfast_admin_host: localhost
 holdfast_admin_become: false
+holdfast_context: ""
 holdfast_url: ""
 holdfast_token_file: ""
 

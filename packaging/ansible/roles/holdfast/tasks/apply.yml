@@ -5,13 +5,13 @@
     stdin: "{{ holdfast_document_text }}"
     stdin_add_newline: false
   vars:
+    ansible_become: "{{ holdfast_delegated_become }}"
     holdfast_apply_args: "{{ ['apply', '--wait', holdfast_apply_wait] + (['--yes'] if holdfast_apply_interrupt | bool else []) }}"
     # Check mode has not written new policies, so the preflight may fail although the real run would pass it.
     holdfast_new_policies: "{{ ansible_play_hosts | map('extract', hostvars, 'holdfast_policy_result') | select('changed') | list }}"
     holdfast_plan_args: "{{ ['plan'] + (['--accept-risk=may-not-start'] if holdfast_new_policies else []) }}"
     holdfast_check_args: "{{ holdfast_plan_args if holdfast_cluster_exists else ['validate'] }}"
   delegate_to: "{{ holdfast_admin_host }}"
-  become: "{{ holdfast_admin_become }}"
   run_once: true
   check_mode: false
   register: holdfast_apply_result

@@ -1,31 +1,4 @@
 ---
-- name: Probe the node's identity
-  ansible.builtin.stat:
-    path: "{{ holdfast_state_dir }}/node.json"
-  register: holdfast_identity
-
-- name: Read the node's identity
-  ansible.builtin.slurp:
-    src: "{{ holdfast_state_dir }}/node.json"
-  register: holdfast_identity_file
-  when: holdfast_identity.stat.exists
-
-# An empty cluster must not take the place of one that the coordinator has lost.
-- name: Check that a joined node belongs to this cluster
-  ansible.builtin.assert:
-    that:
-      - holdfast_joined.cluster == holdfast_cluster
-      - holdfast_joined.node == holdfast_node
-      - holdfast_cluster_exists
-    fail_msg: >-
-      This machine is node {{ holdfast_joined.node }} of cluster {{ holdfast_joined.cluster }} at {{ holdfast_joined.url }}.
-      Correct holdfast_node, holdfast_cluster or holdfast_url; if the coordinator has lost the cluster, restore it.
-    quiet: true
-  vars:
-    holdfast_joined: "{{ holdfast_identity_file.content | b64decode | from_json }}"
-  any_errors_fatal: true
-  when: holdfast_identity.stat.exists
-
 - name: Probe whether the node has left a cluster
   ansible.builtin.stat:
     path: "{{ holdfast_state_dir }}/node.json.left"
@@ -41,7 +14,8 @@
   ansible.builtin.command:
     argv: "{{ holdfast_cli + ['cluster', 'create', holdfast_cluster, '--if-not-exists'] }}"
   delegate_to: "{{ holdfast_admin_host }}"
-  become: "{{ holdfast_admin_become }}"
+  vars:
+    ansible_become: "{{ holdfast_delegated_become }}"
   run_once: true
   register: holdfast_create_result
   changed_when: holdfast_create_result.rc == 0 and (holdfast_create_result.stdout | from_json).changed
@@ -64,7 +38,8 @@
           {{ holdfast_cli + ['node', 'token', 'create', '--node', holdfast_node]
              + (['--join-url', holdfast_join_url] if holdfast_join_url else []) }}
       delegate_to: "{{ holdfast_admin_host }}"
-      become: "{{ holdfast_admin_become }}"
+      vars:
+        ansible_become: "{{ holdfast_delegated_become }}"
       register: holdfast_token_result
       changed_when: true
       no_log: true

@@ -1,5 +1,5 @@
 ---
-- name: Read the cluster's status
+- name: Read the cluster's status and check each node's identity
   ansible.builtin.import_tasks: status.yml
 
 - name: Install the package and the policy

@@ -1,10 +1,11 @@
 ---
-- name: Read the cluster's status
+- name: Read the cluster's status and check each node's identity
   ansible.builtin.import_tasks: status.yml
 
 - name: Check the request before any node is drained
   ansible.builtin.assert:
     that:
+      - holdfast_identity.stat.exists
       - holdfast_status.nodes[holdfast_node].joined | default(false)
       - holdfast_roll_tasks is file or (not holdfast_roll_tasks and holdfast_roll_reboot | bool)
     fail_msg: >-
@@ -22,7 +23,7 @@
       rank: "{{ [not holdfast_resumes, holdfast_status.groups.values() | selectattr('owner', 'eq', holdfast_node) | list | length] }}"
     holdfast_roll_hosts: "{{ ansible_play_batch }}"
   vars:
-    holdfast_resumes: "{{ holdfast_status.slot.node | default('') == holdfast_node and holdfast_status.slot.task == 'manual' }}"
+    holdfast_resumes: "{{ holdfast_status.slot.node | default('') == holdfast_node and holdfast_status.slot.task == holdfast_slot_task }}"
 
 - name: Roll one node at a time
   ansible.builtin.include_tasks: roll_node.yml

@@ -10,10 +10,11 @@
     - name: Acquire the maintenance slot and drain the node
       ansible.builtin.command:
         argv: >-
-          {{ holdfast_cli + ['node', 'slot', 'acquire', holdfast_node, '--reason', 'Ansible', '--wait', holdfast_roll_timeout ~ 's']
+          {{ holdfast_cli + ['node', 'slot', 'acquire', '--reason', 'Ansible'] + holdfast_slot_args
              + (['--reboot'] if holdfast_roll_reboot | bool else []) }}
       delegate_to: "{{ holdfast_admin_host }}"
-      become: "{{ holdfast_admin_become }}"
+      vars:
+        ansible_become: "{{ holdfast_delegated_become }}"
       register: holdfast_slot_result
       changed_when: holdfast_slot_result.rc == 0 and (holdfast_slot_result.stdout | from_json).changed
       when: not ansible_check_mode
@@ -32,9 +33,15 @@
 
     - name: Release the slot when the node is healthy
       ansible.builtin.command:
-        argv: "{{ holdfast_cli + ['node', 'slot', 'release', holdfast_node, '--wait', holdfast_roll_timeout ~ 's'] }}"
+        argv: "{{ holdfast_cli + ['node', 'slot', 'release'] + holdfast_slot_args }}"
       delegate_to: "{{ holdfast_admin_host }}"
-      become: "{{ holdfast_admin_become }}"
+      vars:
+        ansible_become: "{{ holdfast_delegated_become }}"
       register: holdfast_slot_result
       changed_when: holdfast_slot_result.rc == 0 and (holdfast_slot_result.stdout | from_json).changed
       when: not ansible_check_mode
+
+    - name: Stop if the slot was cancelled
+      ansible.builtin.fail:
+        msg: "{{ holdfast_node }} lost the maintenance slot during the work, so its health was not checked. See holdfast events."
+      when: not ansible_check_mode and holdfast_slot_result is not changed

@@ -1,10 +1,10 @@
 ---
-- name: Share each host's names with the play
+- name: Share each host's settings with the play
   ansible.builtin.set_fact:
     holdfast_member:
-      host: "{{ inventory_hostname }}"
       node: "{{ holdfast_node }}"
       cluster: "{{ holdfast_cluster }}"
+      admin_become: "{{ holdfast_admin_become | bool }}"
 
 - name: Check the names of the cluster and its nodes
   ansible.builtin.assert:
@@ -21,7 +21,8 @@
   ansible.builtin.command:
     argv: "{{ holdfast_cli + ['status'] }}"
   delegate_to: "{{ holdfast_admin_host }}"
-  become: "{{ holdfast_admin_become }}"
+  vars:
+    ansible_become: "{{ holdfast_delegated_become }}"
   run_once: true
   check_mode: false
   register: holdfast_status_result
@@ -29,3 +30,30 @@
   failed_when:
     - holdfast_status_result.rc != 0
     - (holdfast_status_result.stdout | default('{}', true) | from_json).error.code | default('') != 'cluster-unknown'
+
+- name: Probe the node's identity
+  ansible.builtin.stat:
+    path: "{{ holdfast_state_dir }}/node.json"
+  register: holdfast_identity
+
+- name: Read the node's identity
+  ansible.builtin.slurp:
+    src: "{{ holdfast_state_dir }}/node.json"
+  register: holdfast_identity_file
+  when: holdfast_identity.stat.exists
+
+# An empty cluster must not take the place of one that the coordinator has lost.
+- name: Check that a joined node belongs to this cluster
+  ansible.builtin.assert:
+    that:
+      - holdfast_joined.cluster == holdfast_cluster
+      - holdfast_joined.node == holdfast_node
+      - holdfast_cluster_exists
+    fail_msg: >-
+      This machine is node {{ holdfast_joined.node }} of cluster {{ holdfast_joined.cluster }} at {{ holdfast_joined.url }}.
+      Correct holdfast_node, holdfast_cluster, holdfast_context or holdfast_url; if the coordinator has lost the cluster, restore it.
+    quiet: true
+  vars:
+    holdfast_joined: "{{ holdfast_identity_file.content | b64decode | from_json }}"
+  any_errors_fatal: true
+  when: holdfast_identity.stat.exists
