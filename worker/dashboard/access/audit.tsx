@@ -53,6 +53,9 @@ const OF_NODES: Readonly<Record<string, string>> = {
   ready: 'made ready',
   maintenance: 'began maintenance of',
   'confirm-dead': 'declared dead:',
+  slot: 'acquired the maintenance slot for',
+  'slot/release': 'ended the maintenance work on',
+  'slot/last': 'cleared the maintenance result of',
 };
 
 /** Newest first, with consecutive identical actions of one user merged. @param entries oldest first. */
@@ -75,7 +78,8 @@ function auditLines(entries: readonly AuditEntry[]) {
 function doneText({ what, after }: AuditEntry): string {
   const [method, url = ''] = what.split(' ');
   const [path = ''] = url.split('?');
-  const [kind, name = '', verb = ''] = path.split('/').slice(4).map(decodeURIComponent);
+  const [kind, name = '', ...rest] = path.split('/').slice(4).map(decodeURIComponent);
+  const verb = rest.join('/');
   switch (kind) {
     case 'config':
       if (name === 'confirm') return 'confirmed the configuration';
@@ -83,7 +87,7 @@ function doneText({ what, after }: AuditEntry): string {
     case 'groups':
       return `${OF_GROUPS[verb] ?? verb} ${name}`;
     case 'nodes':
-      return method === 'DELETE' ? `removed ${name}` : `${OF_NODES[verb] ?? verb} ${name}`;
+      return method === 'DELETE' && verb === '' ? `removed ${name}` : `${OF_NODES[verb] ?? verb} ${name}`;
     case 'operations':
       return 'cancelled an operation';
     case 'tokens':

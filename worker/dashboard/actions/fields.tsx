@@ -4,6 +4,7 @@ import { groupsTakenDown } from '../../../messages/takeover.ts';
 import type { Simulation } from '../../../schemas/api/api.ts';
 import { shellWord } from '../../../schemas/phrases.ts';
 import { useResponse } from '../coordinator/call.ts';
+import { forecastKey } from '../coordinator/live.ts';
 import { Icon } from '../parts/elements.tsx';
 import type { Form } from '../parts/form-dialog.tsx';
 import { localTimesIn } from '../text/format.ts';
@@ -68,8 +69,8 @@ interface OutcomeProps {
 
 /** The simulated effect of an action on each group. */
 export function Outcome({ view: { status }, assumed, nothing, node }: OutcomeProps) {
-  const { value, problem } = useResponse<Simulation>(status.cluster, '/simulate', 0, assumed);
-  if (value === undefined)
+  const { value, problem } = useResponse<Simulation>(status.cluster, '/simulate', forecastKey(status), assumed);
+  if (value === undefined || problem !== undefined)
     return (
       <>
         <p class="soft">{problem === undefined ? 'Simulating …' : `The effect is unknown: ${problem}`}</p>
@@ -96,7 +97,9 @@ export function Outcome({ view: { status }, assumed, nothing, node }: OutcomePro
         })}
       </ul>
       <Warnings simulation={value} status={status} />
-      {down.length === 0 ? null : <Consent text={`Continue although ${down.join(', ')} would not be served`} />}
+      {down.length === 0 ? null : (
+        <Consent key={down.join()} text={`Continue although ${down.join(', ')} would not be served`} />
+      )}
     </>
   );
 }

@@ -175,6 +175,16 @@ async function listen(cluster: string, end: AbortSignal, wake: () => void, refre
   }
 }
 
+/** Changes whenever a forecast for the previous status may be wrong. */
+export function forecastKey(status: Status): string {
+  const placement = Object.entries(status.groups).map(([name, { state, owner, paused, candidates, outage }]) => {
+    const able = candidates.filter(({ eligible }) => eligible).map(({ node }) => node);
+    return [name, state, owner, paused?.until, outage, ...able];
+  });
+  const nodes = Object.entries(status.nodes).map(([name, node]) => [name, node.state, node.maintenance?.until]);
+  return JSON.stringify([status.cluster, status.revision, placement, nodes]);
+}
+
 /** The cached failure forecast, with keys for the cluster state (`for`) and the placement that it belongs to. */
 let forecast: { readonly for: string; readonly places: string; readonly failures: Failures | undefined } | undefined;
 
@@ -185,12 +195,7 @@ let forecast: { readonly for: string; readonly places: string; readonly failures
 function failuresFor(cluster: string, status: Status): Failures | undefined {
   const groups = Object.entries(status.groups);
   if (groups.length === 0 || groups.some(([, group]) => serviceOf(group) === 'changing')) return undefined;
-  const placement = groups.map(([name, { state, owner, paused, candidates, outage }]) => {
-    const able = candidates.filter(({ eligible }) => eligible).map(({ node }) => node);
-    return [name, state, owner, paused?.until, outage, ...able];
-  });
-  const nodes = Object.entries(status.nodes).map(([name, node]) => [name, node.state, node.maintenance?.until]);
-  const key = JSON.stringify([cluster, status.revision, placement, nodes]);
+  const key = forecastKey(status);
   if (forecast?.for === key) return forecast.failures;
   const places = JSON.stringify([
     cluster,

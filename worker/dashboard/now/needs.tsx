@@ -74,6 +74,13 @@ const BUTTONS = {
 function Remedy({ view, need: { note } }: { view: View; need: Need }) {
   const { groups, nodes } = view.status;
   const { subject, command = '', on, advice } = note;
+  if (note.kind === 'slot') return null;
+  if (note.kind === 'slot-overdue')
+    return (
+      <Ask view={view} question={{ kind: 'ready', node: subject }}>
+        Free the slot …
+      </Ask>
+    );
   if (note.kind === 'lost')
     return isWaitedFor(view, subject) ? (
       <Ask view={view} question={{ kind: 'confirm-dead', node: subject }}>

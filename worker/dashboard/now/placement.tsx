@@ -125,10 +125,10 @@ function NodeState({ view, name, node }: { view: View; name: string; node: Node 
         <Icon shape="warn" /> silent{lastSeenMs === null ? '' : ` ${shortSpan(lastSeenMs)}`}
       </small>
     );
-  if (maintenance !== undefined)
+  if (maintenance !== undefined || view.status.slot?.node === name)
     return (
       <small>
-        <Icon shape="pause" tone="warn" /> in maintenance
+        <Icon shape="pause" tone="warn" /> {maintenance === undefined ? 'has the maintenance slot' : 'in maintenance'}
       </small>
     );
   if (state !== 'standby') return <small>answers</small>;

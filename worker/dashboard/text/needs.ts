@@ -5,6 +5,7 @@
 
 import { together } from '../../../messages/findings/index.ts';
 import type { Style } from '../../../messages/note.ts';
+import { orderText } from '../../../messages/order.ts';
 import { isViolation, quotedIn } from '../../../messages/reasons.ts';
 import { bold, type RichText, rich } from '../../../messages/spans.ts';
 import { isFailoverSuspended, runsOnPromises, serviceOf, successor } from '../../../messages/takeover.ts';
@@ -98,7 +99,13 @@ function textOf(status: Status, { code, subject, render }: Note, subjects: reado
     return { title, lines: [`“${maintenance.reason}”. Its groups do not fail over.`] };
   }
   const { title, detail } = render(subjects, PAGE);
-  return { title: local(title), lines: detail === '' ? [] : [local(detail)] };
+  const lines = detail === '' ? [] : [local(detail)];
+  if (status.slot && (code === 'slot' || code === 'slot-overdue')) {
+    const time = (at: string) => clock(at, status.at);
+    lines.push(`Due back by ${time(status.slot.dueAt)} from the ${orderText(status.slot.order, time)}`);
+    if (code === 'slot-overdue') lines.push(`Repair ${subject} and repeat the work, or free the slot.`);
+  }
+  return { title: local(title), lines };
 }
 
 /** An incident belongs to a node's present silence if it opened at most this long before the last report. */
@@ -115,9 +122,14 @@ function lostText(
     last !== undefined && Date.parse(status.at) - Date.parse(last.openedAt) <= (lastSeenMs ?? 0) + INCIDENT_MARGIN_MS;
   const having = (code: Note['code']) => consequences.flatMap((one) => (one.code === code ? one.subject : []));
   const [alone, exposed, there] = [having('no-takeover'), having('outage'), having('degraded')];
+  const { slot } = status;
+  const ifOff =
+    slot?.node === node && slot.reboot === 'begun' && !slot.overdue
+      ? 'A reboot is planned.'
+      : 'Check the machine: its power, its network, its agent.';
   const advice =
     there.length === 0
-      ? 'Check the machine: its power, its network, its agent.'
+      ? ifOff
       : `${names(there)} ${there.length === 1 ? 'keeps' : 'keep'} running there, as the node’s peers still reach it. Check its connection to the coordinator.`;
   const lines = [
     ...(isNew ? [`${storyText(last)}, out for ${span(last.outageMs ?? 0)} at most.`] : []),
