@@ -150,7 +150,7 @@ export function onRelease(
   const forced = release.forced === true ? { forced: true } : {};
   const failed = failure === undefined ? {} : { failed: true };
   const stops = release.stops === undefined ? {} : { stops: release.stops };
-  const ordered = order && { releaseOrder: order };
+  const ordered = order && { releasedFor: order };
   const over: Lease = { ...lease, released: true, suspectSince: null, ...forced, ...failed, ...stops, ...ordered };
   const halt = haltAfter(group, report.node, release, now);
   const next = { ...withPlannedStops(state, group, release), failures, halt, run: null, lease: over };

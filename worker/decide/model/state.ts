@@ -93,7 +93,7 @@ export interface Lease {
   /** The owner released the lease because the group failed there. */
   readonly failed?: boolean;
   /** The order for which the owner released the lease. */
-  readonly releaseOrder?: Order;
+  readonly releasedFor?: Order;
   /** How long the resources took to stop before the release. Absent: not reported. */
   readonly stops?: readonly ResourceDuration[];
   /** T_C has passed, and the expiry event was emitted. A renewal resets this. */

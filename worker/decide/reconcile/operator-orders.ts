@@ -32,7 +32,7 @@ export function orderBehindRelease(state: ClusterState, name: string, now: numbe
     const group = state.durable.groups[cause];
     if (group === undefined) continue;
     const { lease } = group;
-    const left = lease?.released === false ? drainOrderOf(state.durable.nodes[lease.owner]) : lease?.releaseOrder;
+    const left = lease?.released === false ? drainOrderOf(state.durable.nodes[lease.owner]) : lease?.releasedFor;
     // a past stop does not explain why a group preempts another
     const order = stopOrderOf(group) ?? moveOrderOf(state, group) ?? (left?.action === 'stop' ? undefined : left);
     if (order !== undefined) return order;
@@ -44,5 +44,5 @@ export function orderBehindRelease(state: ClusterState, name: string, now: numbe
 
 /** The order that led to a grant: a move to that node, or the order for which the last owner released the group. */
 export function orderBehindGrant(state: ClusterState, group: GroupRecord, node: string): Order | undefined {
-  return (group.target?.node === node ? moveOrderOf(state, group) : undefined) ?? group.lease?.releaseOrder;
+  return (group.target?.node === node ? moveOrderOf(state, group) : undefined) ?? group.lease?.releasedFor;
 }
