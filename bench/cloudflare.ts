@@ -10,6 +10,7 @@ import { startPlayground } from '../playground/index.ts';
 import { type Amounts, amountsOf, DAY_MS, FREE_A_DAY, MEASURES, monthlyUsd } from '../schemas/cloudflare.ts';
 import { LEASE_PROFILES, type LeaseProfile } from '../schemas/limits.ts';
 import { Day, type DayOptions } from '../test/sim/day.ts';
+import { HEARTBEAT_MS } from '../worker/cluster/publisher.ts';
 import { benchOptions, wanted } from './lib/options.ts';
 
 const MINUTE_MS = 60_000;
@@ -61,8 +62,11 @@ async function quietTime(kind: Kind, ms: number): Promise<Amounts> {
 }
 
 function planLine(name: string, used: Amounts): void {
-  const free = Math.floor(Math.min(...MEASURES.map((measure) => FREE_A_DAY[measure] / used[measure])));
-  const prices = [1, 10, 100].map((n) => `$${monthlyUsd(amountsOf((measure) => n * used[measure])).toFixed(2)}`);
+  // the simulation has no registry
+  const heartbeats = DAY_MS / HEARTBEAT_MS;
+  const total = { ...used, rowsWritten: used.rowsWritten + heartbeats, requests: used.requests + heartbeats };
+  const free = Math.floor(Math.min(...MEASURES.map((measure) => FREE_A_DAY[measure] / total[measure])));
+  const prices = [1, 10, 100].map((n) => `$${monthlyUsd(amountsOf((measure) => n * total[measure])).toFixed(2)}`);
   line([name, ...figures(used), free, ...prices]);
 }
 

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { DAY_MS, ESTIMATES, FREE_A_DAY, LOGS, MESSAGES_PER_REQUEST, OBJECT_GB } from '../../schemas/cloudflare.ts';
 import { BACKSTOP_ALARM_MS, customTiming, LEASE_PROFILES, SCHEDULE_GRACE_MS } from '../../schemas/limits.ts';
+import { HEARTBEAT_MS } from '../../worker/cluster/publisher.ts';
 import { sleepAlarmMs } from '../../worker/cluster/sleep.ts';
 import { Day, type DayOptions } from './day.ts';
 
@@ -31,6 +32,11 @@ test('nodes whose round trips are far apart share one row, and fit the free plan
   const used = await (await settled({ tripsMs: [20, 90, 200] })).pass(2 * MINUTE_MS);
   assertNear(used.rowsWritten, DAY_MS / usual.renewMs + DAY_MS / BACKSTOP_ALARM_MS, 0.02);
   ok(used.rowsWritten < FREE_A_DAY.rowsWritten);
+});
+
+test('three `wan` clusters fit the free plan, including the heartbeats for the overview', async () => {
+  const { rowsWritten } = await (await settled({ timing: wan })).pass(20 * MINUTE_MS);
+  ok(3 * (rowsWritten + DAY_MS / HEARTBEAT_MS) < FREE_A_DAY.rowsWritten, `${rowsWritten} rows`);
 });
 
 test('a node that is too far to wait for gets a row of its own, and keeps its place', async () => {
