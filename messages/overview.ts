@@ -1,4 +1,5 @@
 /** Texts for the overview of all clusters. */
+import type { Status } from '../schemas/api/api.ts';
 import type { ClusterVerdict } from '../schemas/api/overview.ts';
 import { count } from '../schemas/phrases.ts';
 import { fewNames } from './findings/entry.ts';
@@ -6,12 +7,18 @@ import { fewNames } from './findings/entry.ts';
 const CAUSES = {
   unpublished: 'it has published no verdict yet',
   expired: 'its last verdict has expired',
+  starting: 'no node has reported since the coordinator started',
   standby: 'this coordinator is a standby, and has only a copy',
   unavailable: 'the coordinator cannot read its status',
 };
-export type UnknownCause = keyof typeof CAUSES;
 
-export function unknownVerdict(name: string, cause: UnknownCause, at: string | null = null): ClusterVerdict {
+/** True if the status only repeats what was stored before the coordinator started, which may be days old. */
+export function awaitsFirstReports({ nodes }: Status): boolean {
+  const expected = Object.values(nodes).filter(({ state }) => state !== 'lost' && state !== 'removed');
+  return expected.length > 0 && expected.every(({ lastSeenMs }) => lastSeenMs === null);
+}
+
+export function unknownVerdict(name: string, cause: keyof typeof CAUSES, at: string | null = null): ClusterVerdict {
   const next = cause === 'standby' ? '' : ` -> holdfast status --cluster ${name}`;
   return { name, level: 'UNKNOWN', summary: `${CAUSES[cause]}${next}`, at, cause };
 }

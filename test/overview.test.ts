@@ -110,6 +110,18 @@ for (const plan of [undefined, 'paid'] as const)
     await prometheus.answer(`holdfast_group_unserved_seconds > ${(await unserved()) + 2}`);
   });
 
+test('a cluster that failed during a coordinator outage is not OK in the first answer afterwards', async (t) => {
+  const shop = await startPlayground({ document: documentOf('shop', ['alice']) });
+  t.after(() => shop.close());
+  const { shows, verdicts } = clientOf(shop.url, shop.token);
+  await shows('shop OK');
+  await shop.coordinator.powerOff();
+  shop.machines.alice?.powerOff();
+  await shop.coordinator.powerOn();
+  match(await verdicts(), /^shop (starting|DOWN)$/);
+  await shows('shop DOWN');
+});
+
 test('on Cloudflare, polling calls only the registry, also with more clusters than subrequests', async (t) => {
   const { coordinator, shows, verdicts, metrics } = await start(t, FREE);
   const names = Array.from({ length: 51 }, (_, index) => `c${10 + index}`);

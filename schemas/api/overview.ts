@@ -13,7 +13,7 @@ const clusterVerdictSchema = z.object({
   summary: z.string(),
   /** When the cluster was evaluated; null if it never was. */
   at: z.iso.datetime().nullable(),
-  /** Why the level is UNKNOWN: `unpublished`, `expired`, `standby` or `unavailable`. */
+  /** Why the level is UNKNOWN: `unpublished`, `expired`, `starting`, `standby` or `unavailable`. */
   cause: z.string().optional(),
 });
 export type ClusterVerdict = z.infer<typeof clusterVerdictSchema>;

@@ -3,7 +3,7 @@
  * in a folder for each commit; `HOLDFAST_RELEASED_DATA` overrides the path. It has webhooks with pending notifications,
  * so a coordinator may open it only in its own network namespace.
  */
-import { deepEqual, equal, ok, partialDeepStrictEqual } from 'node:assert/strict';
+import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -59,7 +59,7 @@ async function assertServed(folder: string, dir: string, ...backup: readonly str
     ['unshare', ...IN_NAMESPACE, ...program, join(dir, 'coordinator'), join(dir, 'responses.json'), ...backup],
     { deadlineMs: 120_000 },
   );
-  const { status, events, incidents, webhooks } = jsonOf(dir, 'responses.json');
+  const { status, events, incidents, webhooks, overview } = jsonOf(dir, 'responses.json');
   const before: Status = jsonOf(folder, 'status.json');
   deepEqual(storedPartOf(status), storedPartOf(before));
   for (const [name, { paused }] of Object.entries(before.groups))
@@ -72,6 +72,8 @@ async function assertServed(folder: string, dir: string, ...backup: readonly str
   );
   partialDeepStrictEqual(incidents, jsonOf(folder, 'incidents.json'));
   equal(webhooks.webhooks.length, 1);
+  const [{ name, level, cause = level }] = overview.clusters;
+  match(`${name} ${cause}`, /^lab (starting|DEGRADED|DOWN)$/);
 }
 
 for (const release of RELEASES) {

@@ -31,9 +31,9 @@ const isListening = () =>
   );
 await until(isListening, { deadlineMs: 60_000, what: 'the coordinator to listen' });
 const token = (await readFile(join(data, 'admin.token'), 'utf8')).trim();
+const env = { HOLDFAST_URL: origin, HOLDFAST_TOKEN: token };
 
 if (backup !== undefined) {
-  const env = { HOLDFAST_URL: origin, HOLDFAST_TOKEN: token };
   const { exit, err } = await ran(['cluster', 'restore', backup, '--wait', '0s'], { env });
   equal(exit, 0, err);
 }
@@ -45,5 +45,7 @@ for (const path of ['status', 'events?after=0', 'incidents', 'webhooks']) {
   equal(response.status, 200, `${path}: ${text}`);
   responses[path.replace(/\?.*/, '')] = JSON.parse(text);
 }
+const overview = await ran(['status', '--all', '--json'], { env });
+responses.overview = JSON.parse(overview.out);
 await writeFile(responsesFile, JSON.stringify(responses));
 process.exit(0);

@@ -84,6 +84,17 @@ test('a cluster whose nodes are all lost publishes once, without an expiry', asy
   );
 });
 
+test('a restarted object publishes no OK until a node has reported', async (t) => {
+  const { cluster, publisher, run } = start(t);
+  cluster.status = withNodes({ lastSeenMs: null });
+  publisher.committed();
+  await run(2, false);
+  deepEqual(cluster.sent, []);
+  cluster.status = healthy;
+  await run(10);
+  equal(cluster.sent.at(-1)?.level, 'OK');
+});
+
 test('a failed publication is retried three times, and then only with renewals', async (t) => {
   const { cluster, publisher, run } = start(t);
   cluster.registryFails = true;

@@ -2,6 +2,7 @@
  * On Cloudflare, publishes a cluster's verdict and metrics to the registry, so that the overview of all clusters calls
  * no cluster's object (docs/internals/coordinator.md#overview). It runs only after a commit, and has no periodic timer.
  */
+import { awaitsFirstReports } from '../../messages/overview.ts';
 import { LEVELS, type Level, verdictOf } from '../../messages/verdict.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
@@ -83,7 +84,7 @@ export class Publisher {
     this.#evaluatedAt = this.#deps.time.now();
     try {
       const status = await this.#deps.status();
-      if (status.ok) await this.#publishIfDue(status.value);
+      if (status.ok && !awaitsFirstReports(status.value)) await this.#publishIfDue(status.value);
       this.#failures = 0;
     } catch (error) {
       console.warn('the verdict cannot be published:', error instanceof Error ? error.message : error);

@@ -2,7 +2,7 @@
  * Verdicts and metrics of all clusters. On Cloudflare they come from the registry (worker/cluster/publisher.ts).
  * Self-hosted objects never sleep, so they are queried directly.
  */
-import { unknownVerdict } from '../../messages/overview.ts';
+import { awaitsFirstReports, unknownVerdict } from '../../messages/overview.ts';
 import { verdictOf } from '../../messages/verdict.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import { type ClusterVerdict, overviewLevels } from '../../schemas/api/overview.ts';
@@ -49,6 +49,7 @@ async function queryClusters(c: RequestContext, withMetrics: boolean): Promise<E
       return { verdict: unknownVerdict(name, result?.problem.code === 'standby' ? 'standby' : 'unavailable') };
     const { value } = result;
     const status = 'status' in value ? value.status : value;
+    if (awaitsFirstReports(status)) return { verdict: unknownVerdict(name, 'starting') };
     const { level, text: summary } = verdictOf(status);
     return { verdict: { name, level, summary, at: status.at }, ...('status' in value && { data: value }) };
   });
