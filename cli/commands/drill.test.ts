@@ -137,3 +137,10 @@ test('an older coordinator does not know --at', async (t) => {
   t.after(stub.close);
   match((await ran(['move', 'web', '--at', '+1h'], { env: stub.env })).err, /older than this command/);
 });
+
+test('the second release does not know --reason, and puts the key before its message', async (t) => {
+  const detail = 'reason: unknown key reason (known: to, acceptRisk, at)';
+  const stub = await stubCoordinator(() => ({ status: 422, body: problem('invalid-value', 422, detail) }));
+  t.after(stub.close);
+  match((await ran(['move', 'web', '--reason', 'test'], { env: stub.env })).err, /older than this command/);
+});

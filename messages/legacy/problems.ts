@@ -8,7 +8,7 @@ export function unknownPathOf({ code, detail, unknownPath }: Problem): string | 
 /** True if the coordinator does not know a query parameter or body key of the request. */
 export function hasUnknownName({ code, detail, unknownName }: Problem): boolean {
   if (unknownName !== undefined) return true;
-  return code === 'invalid-value' && /^(unknown (key|query parameter)|Unrecognized key)/.test(detail);
+  return code === 'invalid-value' && /^(\w+: )?(unknown (key|query parameter)|Unrecognized key)/.test(detail);
 }
 
 /** The warning that a scheduled operation could not start now. */
