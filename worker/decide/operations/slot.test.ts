@@ -171,6 +171,7 @@ test('other work may take over a slot only after a failure, and then the earlier
   equal(slotOf(cluster)?.overdue, true);
   deepEqual(acquire(cluster, 'bob', { task: REBOOT_TASK, id: 'second' }), ['taken']);
   deepEqual(acquire(cluster, 'bob', { task: 'other', id: 'second' }), []);
+  deepEqual(acquire(cluster, 'bob', { task: 'third', id: 'third' }), ['taken']);
   equal(release(cluster, 'bob').refused?.code, 'not-possible');
   cluster.handle({ type: 'node-ready', node: 'bob' });
   deepEqual([slotOf(cluster), modeOf(cluster, 'bob')], [undefined, 'ready']);

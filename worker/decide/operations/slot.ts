@@ -175,13 +175,12 @@ function drainFailure(state: ClusterState, { name, slot }: Holder, now: number):
   });
   if (lost !== undefined) return { code: 'not-reporting', node: lost };
   const groups = groupsFor(state, name);
-  // a group may wait for another to start or stop
-  const isStalled = Object.values(state.durable.groups).every(
-    ({ shown, since }) =>
-      !['starting', 'stopping', 'moving'].includes(shown) && now - Math.max(since, slot.since) >= SLOT_UNSERVED_MS,
-  );
-  const blocked = groups.find((group) => isStalled && lacksStandbys(state, group.name, [name], now));
+  const isSettled = ({ shown, since }: GroupRecord) =>
+    !['starting', 'stopping', 'moving'].includes(shown) && now - Math.max(since, slot.since) >= SLOT_UNSERVED_MS;
+  const blocked = groups.find((group) => isSettled(group) && lacksStandbys(state, group.name, [name], now));
   if (blocked !== undefined) return { code: 'needs-replica', group: blocked.name, node: name };
+  // a group may wait for another to start or stop
+  const isStalled = Object.values(state.durable.groups).every(isSettled);
   const hasFailed = ({ shown, failures }: GroupRecord) =>
     shown === 'failed' || Object.values(failures).some(({ at }) => at >= slot.since);
   const down = groups.find((group) => isDown(group) && (isStalled || hasFailed(group)));

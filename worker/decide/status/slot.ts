@@ -53,17 +53,18 @@ export interface SlotRequest extends Pick<Slot, 'task' | 'hostsCoordinator'> {
 }
 
 /** True if a request for the same node may take the slot over. */
-function mayReplace({ task, phase, isOverdue, cancelled }: Slot, request: SlotRequest): boolean {
+function mayReplace({ task, phase, dueAt, cancelled }: Slot, request: SlotRequest, now: number): boolean {
   if (request.isAttended === true && phase !== 'failed' && cancelled === undefined) return false;
+  const hasFailed = phase === 'failed' || (now >= dueAt && phase !== 'held');
   // an operator may repair failed work, but cron must not reboot a half-updated node
-  return task === request.task || (isOverdue && phase !== 'held' && request.task !== REBOOT_TASK);
+  return task === request.task || (hasFailed && request.task !== REBOOT_TASK);
 }
 
 /** Why the node cannot acquire the slot for this task, apart from the forecast of its drain (forecast/slot.ts). */
 export function acquisitionBlockers(state: ClusterState, request: SlotRequest, now: number): SlotBlocker[] {
   const { node, hostsCoordinator } = request;
   const holder = slotHolder(state);
-  const isRepeat = holder?.name === node && mayReplace(holder.slot, request);
+  const isRepeat = holder?.name === node && mayReplace(holder.slot, request, now);
   // mutant: slot/one-holder
   if (holder !== undefined && !isRepeat) return [{ code: 'taken', node: holder.name, phase: holder.slot.phase }];
   return departureBlockers(state, node, hostsCoordinator, now);
