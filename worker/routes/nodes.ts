@@ -20,7 +20,7 @@ export const nodes = {
   confirmNodeDead: (c) => perform(c, { type: 'confirm-dead', node: nodeOf(c) }),
   removeNode: (c, { query, body }) =>
     perform(c, { type: 'node-remove', node: nodeOf(c), force: query.force || body.force === true }),
-  getSlot: (c, { query }) => callCluster(c, ({ slots }) => slots.view(nodeOf(c), query)),
+  getSlot: (c, { query: { task, attends } }) => callCluster(c, ({ slots }) => slots.view(nodeOf(c), { task, attends })),
   acquireSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.acquire(nodeOf(c), body, orderOf(c, 'drain').by)),
   releaseSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.release(nodeOf(c), body)),
   clearSlotResult: (c) => perform(c, { type: 'slot-clear-result', node: nodeOf(c) }),

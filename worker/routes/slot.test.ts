@@ -30,5 +30,7 @@ test('a node’s key acquires the slot only for its own reboot, and cannot end a
   await acquired(() => admin('nodes/alice/slot', { id: 'other' }));
   equal((await alice.signedPost('slot', { ...request, body: { id: 'again' } })).body.code, 'slot-unavailable');
   equal((await alice.signedPost('slot', { route: 'releaseSlot', body: { id: 'other' } })).body.code, 'forbidden');
+  const attended = await coordinator.admin('GET', '/v1/clusters/slots/nodes/alice/slot?task=manual&attends=other');
+  equal(attended.body.blockers[0].code, 'taken', 'not even the same task takes over an attended slot');
   equal((await alice.signedPost('slot', { route: 'readyNode' })).body.code, 'malformed-body');
 });
