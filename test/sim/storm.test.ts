@@ -128,7 +128,7 @@ test('every operation of the API and every key of the document is covered, or ex
 /** Mutants that are killed quickly, each with the seed to try first. `npm run sim -- --mutants` runs all. */
 for (const [name, first] of Object.entries({
   'promise-check': 4,
-  'all-voters': 28,
+  'all-voters': 58,
   'asked-all-the-time': 1,
   pets: 1,
   'owns-started': 1,
