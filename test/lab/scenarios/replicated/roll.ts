@@ -8,8 +8,8 @@ import { copy, create, createForPgsqlms, prepare, rowsIn, SYNCHRONOUS, start, st
 import { eventually, holdfast, hostsOf, move, replicatedTest, runningOwner, withDefaultLease } from './replicated.ts';
 
 const deadlineMs = 400_000;
-/** Two planned moves differ by this much: a standby reconnects every 5 s (`wal_retrieve_retry_interval`). */
-const SPREAD_MS = 5_000;
+/** Two planned moves differ by up to a standby’s reconnect interval (5 s) plus the monitor interval (2 s). */
+const SPREAD_MS = 7_000;
 
 export const PATCH = 'echo patched >>/srv/patches && reboot';
 
