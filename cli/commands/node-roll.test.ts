@@ -67,7 +67,7 @@ describe('routine work on nodes', () => {
     equal((await shop.status()).slot, undefined);
   });
 
-  test('a roll stops at a failed command, continues there, and begins anew once it is complete', async () => {
+  test('a roll stops at a failed command and resumes at that node; a completed roll starts over', async () => {
     const command = ['--', 'sh', '-c', `cd ${dir}; echo "$0" >>log; test ! -e "$0.fails"`, '{node}'];
     writeFileSync(join(dir, `${owner}.fails`), '');
     equal((await node(['roll', '--yes', ...command])).exit, 1);
