@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Option } from 'commander';
 import { trialText } from '../../messages/operations.ts';
+import { awaitsFirstReports } from '../../messages/overview.ts';
 import { refusalText } from '../../messages/refusals.ts';
 import { serviceOf } from '../../messages/takeover.ts';
 import { interrupts } from '../../messages/warnings.ts';
@@ -13,6 +14,7 @@ import { CliError, EXIT } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { preservingResult } from '../json-output.ts';
 import { momentText } from '../moment.ts';
+import { askToContinue } from '../options.ts';
 import { printJson, type Setting } from '../setting.ts';
 import { oneLine } from '../text/format.ts';
 import { planText, problemLines } from '../text/plan.ts';
@@ -139,17 +141,20 @@ async function confirmInterruption(io: Io, planned: Plan, command: string): Prom
     throw new CliError(EXIT.refused, `${question} Nothing was changed, because there is no terminal to confirm on`, {
       next: command,
     });
-  const answer = await io.ask(`${question} Apply? [y/N] `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.refused, 'Nothing was changed');
+  await askToContinue(io, `${question} Apply?`);
 }
 
 const POLL_MS = 500;
 
 type GroupOutcome = ReturnType<typeof outcomeOf>;
 
-function outcomeOf(group: Status['groups'][string], awaited: boolean) {
+function outcomeOf(status: Status, group: Status['groups'][string], awaited: boolean) {
   const { state, owner, reason } = group;
-  return { state, owner, reason, service: serviceOf(group), awaited };
+  const node = status.nodes[owner ?? ''];
+  // after a coordinator start, the state is the stored one until the owner reports
+  const isStale = node === undefined ? awaitsFirstReports(status) : node.lastSeenMs === null && node.state !== 'lost';
+  const service = serviceOf(group);
+  return { state, owner, reason, service: service === 'served' && isStale ? 'unheard' : service, awaited };
 }
 
 const isSettled = ({ service }: GroupOutcome) => service === 'served' || service === 'stopped';
@@ -200,7 +205,7 @@ async function awaitGroups(
         )
           reportOnce(`! ${node} ${oneLine(refusalText(refusal, []))}`);
     const groups = Object.fromEntries(
-      Object.entries(status.groups).map(([name, group]) => [name, outcomeOf(group, awaited.includes(name))]),
+      Object.entries(status.groups).map(([name, group]) => [name, outcomeOf(status, group, awaited.includes(name))]),
     );
     const pending = pendingIn(groups);
     healthyPolls = pending.length === 0 ? healthyPolls + 1 : 0;

@@ -18,6 +18,7 @@ import {
   warnIfPlain,
   withKnownTls,
 } from '../client/context.ts';
+import { CONNECTION_VARIABLES } from '../client/named-contexts.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { IF_NOT_EXISTS, type IfNotExists, tolerating } from '../idempotent.ts';
 import { byTls, type CoordinatorHere, DEFAULT_DATA_DIR, leadsTo, urlsOf } from '../machine/endpoint.ts';
@@ -133,9 +134,7 @@ async function saveFirstContext({ io, options }: Setting, { base, cluster }: Cli
     );
     return false;
   }
-  const other = ['HOLDFAST_URL', 'HOLDFAST_CLUSTER', 'HOLDFAST_TOKEN', 'HOLDFAST_TOKEN_FILE'].filter(
-    (key) => io.env[key],
-  );
+  const other = CONNECTION_VARIABLES.filter((key) => io.env[key]);
   if (other.length > 0) io.note(`warning: ${other.join(' and ')} in the environment will override the context`);
   return other.length === 0;
 }

@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { json as readJson } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import { ADMIN_TOKEN, type Coordinator, startCoordinator } from '../../test/coordinator/harness.ts';
+import { startPlayground } from '../../playground/index.ts';
+import { ADMIN_TOKEN, type Coordinator, PATIENT_MS, startCoordinator } from '../../test/coordinator/harness.ts';
 import { ran, stubCoordinator } from '../testing/terminal.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'holdfast-scripting-'));
@@ -175,6 +176,28 @@ test('the retry of apply --wait fails while the group is down, also after an edi
     exit: 0,
     groups: { web: { service: 'stopped' } },
   });
+});
+
+test('apply --wait fails if the owner has died during a coordinator outage', async (t) => {
+  const document = `${DOCUMENT.replace(', bob', '')}lease: wan\n`;
+  const shop = await startPlayground({ document });
+  t.after(() => shop.close());
+  await shop.runs({ web: 'alice' });
+  await shop.coordinator.powerOff();
+  shop.machines.alice?.powerOff();
+  await shop.coordinator.powerOn();
+  const env = { HOLDFAST_URL: shop.url, HOLDFAST_TOKEN: shop.token };
+  const { exit, err } = await ran(['apply', '-', '--wait', '1s'], { env, stdin: document });
+  equal(exit, 124, err);
+});
+
+test('Ctrl-D at the question of apply is a refusal', async () => {
+  await coordinator.createCluster('blog', DOCUMENT.replace('shop', 'blog'));
+  await coordinator.joinOwner('blog', 'alice', PATIENT_MS);
+  const stdin = 'cluster: blog\nnodes: [alice, bob]\ngroups: {}\n';
+  const answer = new DOMException('Aborted with Ctrl+D', 'AbortError');
+  equal((await ran(['apply', '-', '--cluster', 'blog'], { env: connection(), stdin, answer })).exit, 1);
+  equal((await json('status --cluster blog')).revision, 1);
 });
 
 /** Starts the executable, and returns when it waits for a group that no node runs. */

@@ -15,7 +15,7 @@ export interface Machine {
   readonly env?: Readonly<Record<string, string>>;
   readonly stdin?: string | Uint8Array | (() => Iterable<Uint8Array>);
   /** What the operator answers; without it nobody can be asked. */
-  readonly answer?: string;
+  readonly answer?: string | Error;
   readonly terminal?: boolean;
   readonly interrupted?: AbortSignal;
 }
@@ -48,6 +48,7 @@ export async function ran(args: readonly string[], machine: Machine = {}): Promi
     },
     ask: async (question) => {
       err += question;
+      if (machine.answer instanceof Error) throw machine.answer;
       return machine.answer ?? '';
     },
     now: Date.now,
