@@ -23,6 +23,8 @@ const BODIES: Partial<Record<RouteId, unknown>> = {
   maintainNode: REASON,
   confirmNodeDead: { acceptRisk: 'not-really-off' },
   setNodeUrl: { url: 'https://ha.example.org' },
+  acquireSlot: { id: 'bench' },
+  releaseSlot: { id: 'bench' },
   createOverviewToken: { name: 'ann' },
   replayWebhook: { id: 'msg_1' },
   'POST /status': 'cluster=shop&token=secret',
@@ -98,6 +100,7 @@ export async function* requestsOfEveryRoute(
   }
   yield await signed('agentWait', 'wait', {});
   yield await signed('agentRead', 'read', { path: 'status' });
+  yield await signed('agentSlot', 'slot', { route: 'getSlot' });
   yield await signed('agentRekey', 'rekey', {});
   yield ['agentSocket', async () => ({ status: await node.upgrade() })];
   yield call('planConfiguration', document);
@@ -143,7 +146,12 @@ async function pagesOf(coordinator: Server, part: string, cursor?: string): Prom
   return body.whole ? [body] : [body, ...(await pagesOf(coordinator, part, body.next))];
 }
 
-async function request({ origin, token }: Server, method: string, path: string, body?: unknown): Promise<Answer> {
+export async function request(
+  { origin, token }: Server,
+  method: string,
+  path: string,
+  body?: unknown,
+): Promise<Answer> {
   const headers = { authorization: `Bearer ${token}`, 'if-match': '*', cookie: `holdfast-shop=${token}` };
   const text = typeof body === 'string' ? body : JSON.stringify(body);
   return await readAnswer(await fetch(origin + path, { method, headers, body: text, redirect: 'manual' }));
