@@ -77,7 +77,7 @@ async function measureCold(): Promise<void> {
   try {
     const nodes = await createClusters(server);
     const query = () => statusOfAll(server);
-    await measure('restarted, before any report', /^c\d+ +UNKNOWN .*no node has/gm, query, () => server.away(0));
+    await measure('restarted, before any report', /^c\d+ +UNKNOWN .*started/gm, query, () => server.away(0));
     await measure('restarted, after the first reports', VERDICT, query, async () => {
       await server.away(0);
       await Promise.all(nodes.map(report));

@@ -7,15 +7,17 @@ import { fewNames } from './findings/entry.ts';
 const CAUSES = {
   unpublished: 'it has published no verdict yet',
   expired: 'its last verdict has expired',
-  starting: 'no node has reported since the coordinator started',
+  starting: 'the coordinator has just started, and awaits the nodes’ reports',
   standby: 'this coordinator is a standby, and has only a copy',
   unavailable: 'the coordinator cannot read its status',
 };
 
-/** True if the status only repeats what was stored before the coordinator started, which may be days old. */
-export function awaitsFirstReports({ nodes }: Status): boolean {
+/** True if the status repeats what was stored before the coordinator started, which may be days old. */
+export function awaitsFirstReports({ nodes, groups }: Status): boolean {
   const expected = Object.values(nodes).filter(({ state }) => state !== 'lost' && state !== 'removed');
-  return expected.length > 0 && expected.every(({ lastSeenMs }) => lastSeenMs === null);
+  const awaited = expected.filter(({ lastSeenMs }) => lastSeenMs === null);
+  const owners = Object.values(groups).map(({ owner }) => nodes[owner ?? '']);
+  return awaited.some((node) => awaited.length === expected.length || owners.includes(node));
 }
 
 export function unknownVerdict(name: string, cause: keyof typeof CAUSES, at: string | null = null): ClusterVerdict {

@@ -122,6 +122,21 @@ test('a cluster that failed during a coordinator outage is not OK in the first a
   await shows('shop DOWN');
 });
 
+test('after a restart, the report of a standby does not confirm the stored state of the owner', async (t) => {
+  const shop = await startPlayground({ document: `${documentOf('shop', ['alice', 'bob'])}lease: wan\n` });
+  t.after(() => shop.close());
+  const { shows, verdicts } = clientOf(shop.url, shop.token);
+  await shop.runs({ web: 'alice' });
+  await shows('shop OK');
+  await shop.coordinator.powerOff();
+  shop.machines.alice?.powerOff();
+  await shop.coordinator.powerOn();
+  const hasReported = async () => (await shop.status()).nodes.bob?.lastSeenMs !== null;
+  await until(hasReported, { deadlineMs: 60_000, what: 'the report of bob' });
+  match(await verdicts(), /^shop (starting|DEGRADED|DOWN)$/);
+  await shows('shop DEGRADED');
+});
+
 test('on Cloudflare, polling calls only the registry, also with more clusters than subrequests', async (t) => {
   const { coordinator, shows, verdicts, metrics } = await start(t, FREE);
   const names = Array.from({ length: 51 }, (_, index) => `c${10 + index}`);

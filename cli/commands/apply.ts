@@ -150,9 +150,7 @@ type GroupOutcome = ReturnType<typeof outcomeOf>;
 
 function outcomeOf(status: Status, group: Status['groups'][string], awaited: boolean) {
   const { state, owner, reason } = group;
-  const node = status.nodes[owner ?? ''];
-  // after a coordinator start, the state is the stored one until the owner reports
-  const isStale = node === undefined ? awaitsFirstReports(status) : node.lastSeenMs === null && node.state !== 'lost';
+  const isStale = awaitsFirstReports(status);
   const service = serviceOf(group);
   return { state, owner, reason, service: service === 'served' && isStale ? 'unheard' : service, awaited };
 }
