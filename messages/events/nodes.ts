@@ -70,6 +70,7 @@ export const NODE_EVENTS = {
       ? 'is healthy, and has returned the maintenance slot'
       : `the maintenance slot is free: ${p.cancelled}`,
   ),
+  'slot.released/drained': info('has returned the maintenance slot, but stays drained, so nothing was started on it'),
   'slot.overdue': error(
     (p: { node: string; progress: string }) =>
       `no other node gets the maintenance slot until ${p.node} returns it, or \`holdfast node ready ${p.node}\` frees it; ${p.progress}`,

@@ -19,7 +19,8 @@ import { withBarred } from './node-actions.ts';
  * @returns the data to store before the coordinator starts.
  */
 export function restoredFrom(backup: ClusterState, present: Durable | null, takenAt: number, now: number): Durable {
-  const merged = present === null ? backup : withLeasesOf(withMembersOf(backup, present), present, now);
+  const merged =
+    present === null ? backup : withLeasesOf(withSlotOf(withMembersOf(backup, present), present), present, now);
   const { durable } = withWriterLost(merged);
   const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
   const restored: Restored = {
@@ -57,6 +58,18 @@ function withMembersOf(backup: ClusterState, present: Durable): ClusterState {
     else if (node.declaredDead !== null) state = withNode(state, { ...saved, declaredDead: node.declaredDead });
   }
   return state;
+}
+
+/** The maintenance slot and its drain are never rolled back, because the work on the node continues. */
+function withSlotOf(backup: ClusterState, present: Durable): ClusterState {
+  const nodes = Object.values(present.nodes);
+  // data that was itself just restored may be older than the backup
+  if (present.restored !== null && nodes.every(({ slot }) => slot === undefined)) return backup;
+  return Object.values(backup.durable.nodes).reduce((state, saved) => {
+    const { slot, mode = saved.mode, drainOrder } = present.nodes[saved.name] ?? {};
+    if (slot === undefined && saved.slot === undefined) return state;
+    return withNode(state, { ...saved, slot, mode, ...(drainOrder && { drainOrder }) });
+  }, backup);
 }
 
 /**

@@ -6,8 +6,10 @@ import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import { slotBlockers } from '../forecast/slot.ts';
 import { iso } from '../model/records.ts';
+import type { ClusterState } from '../model/state.ts';
 import { type ClusterWithAgents, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase } from '../testing/database.ts';
+import { restoredFrom } from './backup.ts';
 
 const PHASE_MS = SLOT_STEADY_MS + 2 * SOON_MS;
 
@@ -216,6 +218,39 @@ test('draining a holder whose instance is unhealthy does not free the slot', () 
   cluster.standby('bob');
   cluster.runFor(PHASE_MS);
   equal(slotOf(cluster)?.phase, 'failed');
+});
+
+test('a node that stays drained is not reported as healthy, and does not count as a successor', (t) => {
+  const cluster = shop({ proxy: { everywhere: true, on: ['alice', 'bob'] } });
+  hold(cluster, 'bob');
+  release(cluster, 'bob');
+  cluster.standby('bob');
+  const { mock } = t.mock.method(cluster, 'handle');
+  reboot(cluster, 'bob');
+  const effects = mock.calls.flatMap(({ result }) => result?.effects ?? []);
+  ok(effects.some((effect) => effect.kind === 'event' && effect.event.code === 'slot.released/drained'));
+  deepEqual(acquire(cluster, 'alice'), ['would-be-unserved']);
+});
+
+function restore(cluster: ClusterWithAgents, backup: ClusterState): void {
+  const durable = restoredFrom(backup, cluster.state.durable, cluster.now - 1, cluster.now);
+  cluster.state = { ...cluster.state, durable };
+  cluster.restart();
+  cluster.runFor(TAKEOVERS_MS);
+}
+
+test('a restore neither ends the present slot nor revives that of the backup', () => {
+  const cluster = shop();
+  hold(cluster, 'bob');
+  const backup = cluster.state;
+  cluster.handle({ type: 'node-ready', node: 'bob' });
+  hold(cluster, 'carol');
+  restore(cluster, backup);
+  deepEqual([slotOf(cluster)?.node, modeOf(cluster, 'carol'), modeOf(cluster, 'bob')], ['carol', 'standby', 'ready']);
+  deepEqual(acquire(cluster, 'alice'), ['taken']);
+  cluster.handle({ type: 'node-ready', node: 'carol' });
+  restore(cluster, backup);
+  equal(slotOf(cluster), undefined);
 });
 
 function synchronous(): ClusterWithDatabase {

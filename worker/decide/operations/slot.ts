@@ -110,9 +110,12 @@ export function freeSlot(state: ClusterState, node: string, now: number, reason?
   if (holder?.name !== node) return { state, effects: [] };
   const { slot, ...record } = holder;
   const { id, task, cancelled = reason } = slot;
+  const staysDrained = cancelled === undefined && record.mode === 'standby';
   return {
     state: withNode(state, { ...record, lastSlot: { id, task, at: iso(now), cancelled } }),
-    effects: [event(now, 'slot.released', { node, cancelled })],
+    effects: [
+      staysDrained ? event(now, 'slot.released/drained', { node }) : event(now, 'slot.released', { node, cancelled }),
+    ],
   };
 }
 
