@@ -97,7 +97,10 @@ export class SlotClient {
   async returned(id: string): Promise<void> {
     await this.until(async () => {
       const view = await this.view();
-      return isCompleted(view, id) || slotProgressText(this.#own(view, id));
+      if (isCompleted(view, id)) return true;
+      const slot = this.#own(view, id);
+      if (slot.phase !== 'failed') return slotProgressText(slot);
+      throw this.#error(EXIT.refused, 'has not proven healthy; it stays drained, and keeps the maintenance slot');
     });
   }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { type Playground, startPlayground } from '../../playground/index.ts';
 import { until } from '../../test/lab/tools/until.ts';
-import { type Machine, ran } from '../testing/terminal.ts';
+import { type Machine, ran, stubCoordinator } from '../testing/terminal.ts';
 import { isSshToNode } from './node-roll.ts';
 
 const document =
@@ -23,6 +23,16 @@ test('only an ssh session on the node itself ends with the node’s reboot', () 
   deepEqual(
     lines.map((line) => isSshToNode(line.split(' '))),
     [true, true, true, false, false],
+  );
+});
+
+test('ready --wait changes nothing if the coordinator is too old for the wait', async (t) => {
+  const old = await stubCoordinator(() => undefined);
+  t.after(old.close);
+  equal((await ran(['node', 'ready', 'bob', '--wait'], { env: old.env })).exit, 1);
+  deepEqual(
+    old.asked.filter(({ method }) => method !== 'GET'),
+    [],
   );
 });
 
@@ -95,6 +105,20 @@ describe('routine work on nodes', () => {
     equal(exit, 0, err);
   });
 
+  test('ready is refused while a roll’s command runs, and accepted once the roll is interrupted', async (t) => {
+    const interrupt = new AbortController();
+    t.after(() => interrupt.abort());
+    const command = ['sh', '-c', `touch ${dir}/working; exec sleep 600`, '{node}'];
+    const rolling = node(['roll', '--yes', '--', ...command], { interrupted: interrupt.signal });
+    await until(() => existsSync(join(dir, 'working')), { deadlineMs: 60_000, what: 'the command to run' });
+    equal((await node(['ready', standby])).exit, 1);
+    equal((await node(['ready', owner])).exit, 0);
+    equal((await shop.status()).slot?.phase, 'held');
+    interrupt.abort();
+    equal((await rolling).exit, 1);
+    equal((await node(['ready', standby])).exit, 0);
+  });
+
   test('an ssh that never connects is a failure', async () => {
     writeFileSync(join(dir, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 });
     equal((await node(['roll', '--yes', '--reboot', '--wait', '20s', '--', 'ssh', '{node}'])).exit, 1);
@@ -117,6 +141,21 @@ describe('routine work on nodes', () => {
     deepEqual(changes, [true, false, true, false]);
   });
 
+  test('slot release fails if the slot was cancelled during the work', async () => {
+    equal((await node(['slot', 'acquire', standby])).exit, 0);
+    equal((await node(['ready', standby])).exit, 0);
+    equal((await node(['slot', 'release', standby])).exit, 1);
+    equal((await node(['slot', 'release', standby, '--task', 'other'])).exit, 0);
+  });
+
+  test('the wait for a node’s return ends when its slot fails', async () => {
+    equal((await node(['slot', 'acquire', standby, '--reboot'])).exit, 0);
+    const releasing = node(['slot', 'release', standby, '--wait', '60s']);
+    const { slot } = await shop.until(({ slot }) => slot?.phase === 'returning', 'the release');
+    await shop.call('POST', `nodes/${standby}/slot/release`, { id: slot?.id, result: 'failed' });
+    equal((await releasing).exit, 1);
+  });
+
   test('with the standby off, ready says so, and the owner does not leave unnoticed', async () => {
     shop.machines[standby]?.powerOff();
     await shop.until(({ nodes }) => nodes[standby]?.state === 'lost', 'the standby to be lost');
@@ -133,12 +172,6 @@ describe('routine work on nodes', () => {
     const scripted = await node(['drain', owner]);
     equal(scripted.exit, 0);
     match(scripted.err, /web will not be served/);
-    shop.machines[standby]?.powerOn();
-  });
-
-  test('maintenance of an owner that has just died would keep its group down', async () => {
-    shop.machines[owner]?.powerOff();
-    await shop.until(({ nodes }) => (nodes[owner]?.lastSeenMs ?? 0) > 7_000, 'the owner to be silent');
     equal((await node(['maintenance', owner, '--reason', 'fan', '--safe'])).exit, 3);
   });
 });

@@ -12,6 +12,7 @@ import { runInForeground, SIGNALLED } from '../machine/foreground.ts';
 import { durationOption } from '../options.ts';
 import { REASON_OPTION, reasonOption } from '../reason.ts';
 import { type CliCommand, print, type Register, type Setting } from '../setting.ts';
+import { oneLine } from '../text/format.ts';
 
 export interface SlotOptions {
   readonly wait: string;
@@ -108,7 +109,11 @@ async function release(
   { wait, task }: Pick<TaskOptions, 'wait' | 'task'>,
 ): Promise<void> {
   const slot = new SlotClient(await setting.connect(), setting.io, node, durationOption(wait, '--wait'));
-  const { slot: held } = await slot.view();
+  const { slot: held, last } = await slot.view();
+  if (held?.node !== node && last?.task === task && last.cancelled !== undefined)
+    throw new CliError(EXIT.refused, `${node} lost the maintenance slot at ${last.at}: ${oneLine(last.cancelled)}`, {
+      next: 'check its health with `holdfast status`',
+    });
   if (held?.node !== node) return printResult(setting, false, `${node} does not have the maintenance slot`);
   if (held.task !== task)
     throw new CliError(EXIT.refused, `${node} has the maintenance slot for another task, ${held.task}`, {

@@ -43,11 +43,11 @@ async function drain(setting: Setting, node: string, options: DrainOptions): Pro
 
 async function ready(setting: Setting, node: string, { wait }: { readonly wait?: string }): Promise<void> {
   const waitMs = wait === undefined ? 0 : durationOption(wait, '--wait');
+  const slot = waitMs > 0 ? new SlotClient(await setting.connect(), setting.io, node, waitMs) : undefined;
+  // a coordinator that is too old for the wait refuses this before anything has changed
+  await slot?.view();
   await setting.call('readyNode', { params: { node } });
-  if (waitMs > 0) {
-    const slot = new SlotClient(await setting.connect(), setting.io, node, waitMs);
-    await slot.until(async () => blockersText((await slot.view()).unready) || true);
-  }
+  await slot?.until(async () => blockersText((await slot.view()).unready) || true);
   const shown = (await orUndefined(setting.call('getStatus')))?.value.nodes[node];
   const reports = shown && shown.state !== 'lost' && shown.silent !== true && shown.note === undefined;
   const detail =

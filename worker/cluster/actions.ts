@@ -8,6 +8,7 @@ import type { Engine } from './engine.ts';
 import type { LongPolls } from './long-polls.ts';
 import type { Records } from './records.ts';
 import { done, type Result, refuse, type With } from './result.ts';
+import { isBeingRolled } from './slots.ts';
 
 /** An event that starts an operation, without the operation's id. */
 export type Action =
@@ -43,6 +44,11 @@ export class Actions extends RpcTarget {
   /** Performs an action that completes at once. */
   perform(action: InstantAction): Promise<Result<null>> {
     return this.#withEngine((engine) => {
+      if (action.type === 'node-ready' && isBeingRolled(engine, action.node))
+        return refuse(
+          'not-possible',
+          `\`holdfast node roll\` is working on ${action.node}; wait for it, or interrupt it and retry in half a minute`,
+        );
       const { refused } = engine.perform(action);
       if (refused !== undefined) return { ok: false, problem: refused };
       if (action.type === 'node-remove') this.#agents.removed(action.node);

@@ -10,18 +10,26 @@ import {
   type SlotView,
 } from '../../schemas/api/slot.ts';
 import { SLOT_ATTENDED_MS } from '../../schemas/limits.ts';
-import { type CoordinatorEvent, iso, slotViewOf, withJoinedNode } from '../decide/index.ts';
+import { type CoordinatorEvent, iso, shownSlot, slotViewOf, withJoinedNode } from '../decide/index.ts';
 import { now } from './clock.ts';
 import { jsonIn } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import { done, mapResult, type Result, refuse, type With } from './result.ts';
 import type { Simulations } from './simulations.ts';
 
+/** When the holder's command last polled each engine. */
+const attendedAt = new WeakMap<Engine, number>();
+const isRecent = (at = 0) => Math.abs(now() - at) < SLOT_ATTENDED_MS;
+
+/** True if a roll's command may still take the node down. Killing it is no remedy: its remote part would continue. */
+export function isBeingRolled(engine: Engine, node: string): boolean {
+  const slot = isRecent(attendedAt.get(engine)) ? shownSlot(engine.state, now()) : undefined;
+  return slot?.node === node && (slot.phase === 'held' || (slot.phase === 'returning' && slot.reboot === 'pending'));
+}
+
 export class Slots extends RpcTarget {
   readonly #withEngine: With<Engine>;
   readonly #simulations: Simulations;
-  /** When the holder's command last polled. It may have polled the previous instance of this object. */
-  #attendedAt = now();
 
   constructor(withEngine: With<Engine>, simulations: Simulations) {
     super();
@@ -36,9 +44,9 @@ export class Slots extends RpcTarget {
   ): Promise<Result<SlotView>> {
     return this.#withEngine(async (engine) => {
       const view = viewOf(engine, node);
-      if (view.ok && attends !== undefined && attends === view.value.slot?.id) this.#attendedAt = now();
+      if (view.ok && attends !== undefined && attends === view.value.slot?.id) attendedAt.set(engine, now());
       if (!view.ok || task === undefined) return view;
-      const forecast = await this.#forecast(node, task);
+      const forecast = await this.#forecast(engine, node, task);
       return mapResult(forecast, ({ forecastBlockers }) => ({
         ...view.value,
         blockers: shownBlockers(forecastBlockers),
@@ -48,18 +56,19 @@ export class Slots extends RpcTarget {
 
   acquire(node: string, { reason, ...request }: AcquireSlot, by: Order['by']): Promise<Result<SlotView>> {
     return this.#withEngine(async (engine) => {
-      const forecast = await this.#forecast(node, request.task);
+      const forecast = await this.#forecast(engine, node, request.task);
       if (!forecast.ok) return forecast;
       const { basis, ...facts } = forecast.value;
       if (basis !== engine.state.durable) return refuse('slot-unavailable', 'the cluster changed during the forecast');
       const order = { action: 'drain', subject: node, by, reason, at: iso(now()) } as const;
-      if (facts.forecastBlockers.length === 0) this.#attendedAt = 0;
+      if (facts.forecastBlockers.length === 0) attendedAt.set(engine, 0);
       return perform(engine, { type: 'slot-acquire', node, ...request, ...facts, order });
     });
   }
 
-  #forecast(node: string, task: string) {
-    return this.#simulations.slot(node, task, Math.abs(now() - this.#attendedAt) < SLOT_ATTENDED_MS);
+  #forecast(engine: Engine, node: string, task: string) {
+    // the command may have polled the previous instance of this object
+    return this.#simulations.slot(node, task, isRecent(attendedAt.get(engine) ?? engine.state.volatile.startedAt));
   }
 
   release(node: string, request: ReleaseSlot): Promise<Result<SlotView>> {

@@ -32,4 +32,4 @@ export { isNewerProof } from './operations/recall.ts';
 export { onTrial } from './operations/trial.ts';
 export { buildReply, emptyReply, newestRenewals } from './reply.ts';
 export { coordinatorPlace, withPlace } from './status/coordinator-place.ts';
-export { slotViewOf } from './status/slot.ts';
+export { shownSlot, slotViewOf } from './status/slot.ts';

@@ -1,10 +1,12 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
+import { groupsTakenDown } from '../../../messages/takeover.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
-import { NO_ASSUMPTIONS } from '../forecast/assume.ts';
+import { NO_ASSUMPTIONS, type WhatIf } from '../forecast/assume.ts';
 import { beginForecast } from '../forecast/forecast.ts';
+import { isSilent } from '../leases/liveness.ts';
 import type { TestCluster } from '../testing/cluster.ts';
-import { ClusterWithAgents, ruled, SOON_MS } from '../testing/cluster-with-agents.ts';
+import { ClusterWithAgents, ruled, SOON_MS, settled } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase } from '../testing/database.ts';
 import { acquisitionBlockers, readinessBlockers } from './slot.ts';
 
@@ -13,12 +15,23 @@ const blockers = ({ state, now }: TestCluster, node: string) =>
 const unready = ({ state, now }: TestCluster, node: string) =>
   readinessBlockers(state, node, now).map(({ code }) => code);
 
-function downAfterDrain({ state, now }: TestCluster, node: string) {
-  const begun = beginForecast(state, { ...NO_ASSUMPTIONS, standby: [node] }, now);
+function forecast({ state, now }: TestCluster, whatIf: Partial<WhatIf>) {
+  const begun = beginForecast(state, { ...NO_ASSUMPTIONS, ...whatIf }, now);
   if ('refused' in begun) throw new Error(begun.refused.detail);
   begun.forecast.advance(Number.POSITIVE_INFINITY);
-  return begun.forecast.result().down;
+  return begun.forecast.result();
 }
+
+const downAfterDrain = (cluster: TestCluster, node: string) => forecast(cluster, { standby: [node] }).down;
+
+test('maintenance of an owner that has just died would keep its group down', () => {
+  const cluster = settled({ web: {} });
+  const takenDown = () => groupsTakenDown(forecast(cluster, { maintenance: ['alice'] }), 'alice');
+  deepEqual(takenDown(), []);
+  cluster.kill('alice');
+  cluster.runFor(3_000);
+  deepEqual([isSilent(cluster.state, 'alice', cluster.now), takenDown()], [true, ['web']]);
+});
 
 test('neither a synchronous primary nor its last standby may leave', () => {
   const cluster = new ClusterWithDatabase({ persistence: 'crash' });
