@@ -14,7 +14,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
   '/(tokens|webhooks|standbys)\\b': 'no lease and no decision depends on them',
   '/(keys/rotate|node-url)$': 'they change the wire, which is not simulated',
   '^(POST|DELETE) /v1/clusters(/:cluster)?$': 'a seed is the life of one cluster',
-  '^groups\\.resources\\.(mount|service\\.|vip\\.)': 'the laboratory tests the behaviour of resource types',
+  '^groups\\.resources\\.(mount|service\\.acceptRisk|vip\\.)': 'the laboratory tests the behaviour of resource types',
   '^groups\\.resources\\.ocf\\.(replicationScript|acceptRisk)': 'they need a real agent, as in the laboratory',
   '^groups\\.resources\\.timeouts\\.(promote|demote)': 'the simulated agents have the times of their meta-data',
   '\\.(check|needs)\\.(status|contains|host)$': 'they only define how an HTTP response is read',

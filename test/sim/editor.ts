@@ -172,11 +172,12 @@ export class EditedKind implements ClusterKind {
   }
 }
 
-/** Alternates volumes and services, so that resources need their predecessors; the last two are addresses. */
+/** A service and a timer, each on a volume, so that resources need their predecessors; the last two are addresses. */
 function stacked(id: string): WrittenResource {
   const index = LOOSE.indexOf(id);
   if (index >= LOOSE.length - 2) return vip(id);
-  return index % 2 === 0 ? { ocf: { agent: PLAIN_AGENT, params: { state: id } }, id } : { service: id, id };
+  if (index % 2 === 0) return { ocf: { agent: PLAIN_AGENT, params: { state: id } }, id };
+  return { service: index === 1 ? id : { unit: `${id}.timer`, triggers: 'job' }, id };
 }
 
 function vip(id: string): WrittenResource {

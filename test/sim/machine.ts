@@ -161,7 +161,7 @@ function policyOf({ refuses }: Host): Policy {
       lists: {
         vip: allowed.map(entry),
         drbd: [entry(DRBD_RESOURCE)],
-        service: LOOSE.map((id) => entry(`${id}.service`)),
+        service: LOOSE.flatMap((id) => [entry(`${id}.service`), entry(`${id}.timer`)]),
       },
       agents: new Map(agents.map((name) => [name, { line: 1, params }])),
       scripts: new Map(SCRIPTS.map((name) => [name, entry(`/usr/local/bin/${name}`)])),
