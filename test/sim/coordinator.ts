@@ -271,7 +271,10 @@ export class Coordinator {
     this.crash();
     const { database } = this.disk;
     const plan = planRestore(database, 'storm', pages);
+    const holder = this.#storedSlotHolder();
     if (plan.ok) writeBackup(database, pages, plan.value, this.wall());
+    if (holder !== undefined && this.#storedSlotHolder() !== holder)
+      throw this.#world.violated(`a restore has taken the maintenance slot from ${holder}`);
     this.#world.note('operator', () => `restores a backup: ${plan.ok ? 'done' : plan.problem.detail}`);
     if (plan.ok) {
       this.awaitsRestore = false;
@@ -280,6 +283,11 @@ export class Coordinator {
     }
     this.begin();
     return plan.ok;
+  }
+
+  #storedSlotHolder(): string | undefined {
+    const opened = this.disk.rows.open();
+    return opened.kind === 'open' ? Object.values(opened.durable.nodes).find(({ slot }) => slot)?.name : undefined;
   }
 
   /** `holdfast coordinator adopt` on an empty disk, a standby's snapshot or a cluster. @returns true on success. */
