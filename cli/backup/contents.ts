@@ -38,7 +38,7 @@ const REPLACES: Readonly<Record<RestoreResult['replaces'], string>> = {
   nothing: 'the coordinator has no cluster of this name. The coordinator that wrote the backup must stay stopped',
   empty: 'it replaces a cluster of this name that has no nodes and no document',
   unreadable: 'it replaces data of a newer release, which this coordinator cannot read',
-  same: 'document, stops, pauses and drains revert to the backup, but a group that was started or moved since keeps running; leases, members, keys and tokens stay as they are now',
+  same: 'document, stops, pauses and drains revert to the backup, but a group that was started or moved since keeps running; leases, the maintenance slot, members, keys and tokens stay as they are now',
 };
 
 function exceedsText({ rows, spare: remaining }: NonNullable<RestoreResult['exceedsFreePlan']>): string {

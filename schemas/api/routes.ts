@@ -249,6 +249,7 @@ export const ROUTES = {
   readyNode: route('POST', `${NODE}/ready`, 'operator', {
     ...done,
     summary: 'End the drain and maintenance of a node',
+    problems: ['not-possible'],
   }),
   maintainNode: route('POST', `${NODE}/maintenance`, 'operator', {
     ...done,
@@ -257,7 +258,7 @@ export const ROUTES = {
   }),
   getSlot: route('GET', `${NODE}/slot`, 'viewer', {
     summary:
-      'Get the maintenance slot and a node’s readiness; `task` adds why it cannot acquire the slot; polling with the slot’s id in `attends` prevents a takeover',
+      'Get the maintenance slot and a node’s readiness; `task` adds why it cannot acquire the slot; an operator who polls with the slot’s id in `attends` prevents a takeover',
     query: { task: text, attends: text },
     response: slot.slotViewSchema,
   }),

@@ -1,7 +1,9 @@
+import { ROUTES } from '../../schemas/api/routes.ts';
 import { JOIN_TOKEN_DEFAULT_TTL_MS, PAUSE_DEFAULT_MS } from '../../schemas/limits.ts';
 import { nameSchema } from '../../schemas/names.ts';
 import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { iso } from '../cluster/index.ts';
+import { permit } from './authorise.ts';
 import { callCluster, clusterOf, type Handlers, nameIn, originOf, type RequestContext, webhooksOf } from './context.ts';
 import { orderOf, perform, startAt } from './operations.ts';
 import { problem, unwrap } from './problem.ts';
@@ -20,11 +22,17 @@ export const nodes = {
   confirmNodeDead: (c) => perform(c, { type: 'confirm-dead', node: nodeOf(c) }),
   removeNode: (c, { query, body }) =>
     perform(c, { type: 'node-remove', node: nodeOf(c), force: query.force || body.force === true }),
-  getSlot: (c, { query: { task, attends } }) => callCluster(c, ({ slots }) => slots.view(nodeOf(c), { task, attends })),
   acquireSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.acquire(nodeOf(c), body, orderOf(c, 'drain').by)),
   releaseSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.release(nodeOf(c), body)),
   clearSlotResult: (c) => perform(c, { type: 'slot-clear-result', node: nodeOf(c) }),
   getNodeUrl: urlProgress,
+
+  getSlot(c, { query: { task, attends } }) {
+    const caller = c.get('caller');
+    // attending blocks other operators
+    if (attends !== undefined && caller !== undefined) permit(c, ROUTES.getSlot, 'operator', caller);
+    return callCluster(c, ({ slots }) => slots.view(nodeOf(c), { task, attends }));
+  },
 
   async listNodes(c) {
     const status = await callCluster(c, (cluster) => cluster.status());

@@ -32,5 +32,9 @@ test('a node’s key acquires the slot only for its own reboot, and cannot end a
   equal((await alice.signedPost('slot', { route: 'releaseSlot', body: { id: 'other' } })).body.code, 'forbidden');
   const attended = await coordinator.admin('GET', '/v1/clusters/slots/nodes/alice/slot?task=manual&attends=other');
   equal(attended.body.blockers[0].code, 'taken', 'not even the same task takes over an attended slot');
+  const viewer = { authorization: `Bearer ${(await admin('tokens', { name: 'wall', role: 'viewer' })).body.secret}` };
+  const poll = (query: string) =>
+    coordinator.admin('GET', `/v1/clusters/slots/nodes/alice/slot${query}`, undefined, viewer);
+  deepEqual([(await poll('')).status, (await poll('?attends=other')).status], [200, 403]);
   equal((await alice.signedPost('slot', { route: 'readyNode' })).body.code, 'malformed-body');
 });
