@@ -193,6 +193,14 @@ export class VmCluster {
     await this.product.apply(file);
   }
 
+  /** An ssh command with default timeouts that reaches each machine by its name. */
+  async sshCommand(): Promise<string[]> {
+    const file = join(this.#rack.dir, 'ssh_config');
+    const hosts = this.machines.map(({ sshConfig }) => sshConfig).join('');
+    await writeFile(file, `StrictHostKeyChecking no\nUserKnownHostsFile /dev/null\n${hosts}`);
+    return [this.#rack.tools.path('ssh'), '-F', file];
+  }
+
   machine(name: string): Machine {
     return this.#rack.machine(name);
   }

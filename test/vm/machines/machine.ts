@@ -83,6 +83,11 @@ export class Machine {
     return `${networks[link].ipv4}${this.number}`;
   }
 
+  /** Its entry in an ssh_config(5). */
+  get sshConfig(): string {
+    return `Host ${this.name}\nHostName ${this.address('lan')}\nIdentityFile ${this.#options.image.sshKey}\n`;
+  }
+
   /** Powers the machine on, and waits until it accepts commands. */
   async start(): Promise<void> {
     this.switchOn();
