@@ -55,7 +55,15 @@ test('each step that `upgrade` names is gone when it is done', { skip, timeout: 
   await stepsAre('carol', 'alice');
   deepEqual((await plan()).waiting.find(({ ability }) => ability === 'checks')?.nodes, ['alice', 'carol']);
   for (const name of ['carol', 'alice']) await product.upgrade(product.agent(cluster.host(name)), binary);
-  await until(async () => (await plan()).upToDate, { deadlineMs: 30_000, what: 'every part to be current' });
+  const isUpToDate = async () => {
+    const { parts, upToDate } = await plan();
+    deepEqual(
+      parts.filter(({ state }) => state !== 'current'),
+      [],
+    );
+    return upToDate;
+  };
+  await until(isUpToDate, { deadlineMs: 30_000, what: 'every part to be current' });
   match((await cli('doctor', '--cluster-only')).stdout, /\nversions\n +ok +all parts: are /);
   equal(await cluster.settled('running'), 'alice');
 });
