@@ -171,6 +171,8 @@ export type Probe =
       readonly startedBy?: string;
       /** It is still starting; `start` waits for it. */
       readonly isStarting?: true;
+      /** A stop is under way, such as one that has outlived the previous agent. Only a first probe reports it. */
+      readonly isStopping?: true;
       /** Describes an unwanted extra, such as a duplicate address. `repair` removes it without disruption. */
       readonly surplus?: string;
     }

@@ -14,6 +14,14 @@ export const OWNS: readonly Mutant[] = [
     check: ['node-agent/groups/runner/readiness.test.ts', 'a group is ready only after its last start'],
   },
   {
+    name: 'owns/stopping',
+    rule: 'owns',
+    guard: 'a resource that is stopping is not adopted',
+    edit: force(false),
+    why: 'a restarted agent says yes while the stop of its predecessor takes the resource down',
+    check: ['node-agent/groups/runner/runner.test.ts', 'and is still stopping is stopped and started again'],
+  },
+  {
     name: 'owns/active',
     rule: 'owns',
     guard: 'a yes needs an active lease',

@@ -99,6 +99,8 @@ export class Host {
   /** The files below /run, by their names. */
   readonly runtime = new Map<string, string>();
   readonly processes = new ProcessTable();
+  /** The stops that are under way, by resource. They may outlive the agent that began them. */
+  readonly stops = new Map<string, { readonly agent: Agent; readonly operation: Operation }>();
   readonly #operations = new Set<Operation>();
   #deferred: (() => void)[] = [];
   /** The watchdog of each guard since the boot. */

@@ -2,12 +2,13 @@
 
 import type { GroupContext } from '../../node-agent/groups/machine.ts';
 import type { Holding, Outcome, Probe, Resource } from '../../node-agent/resources/index.ts';
-import { timesWith } from '../../node-agent/resources/resource.ts';
+import { failedProbe, timesWith } from '../../node-agent/resources/resource.ts';
 import type { OperationTimes } from '../../schemas/limits.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Agent } from './agent.ts';
 import { MOVING } from './clusters.ts';
 import { holdingOf } from './guard.ts';
+import type { Operation } from './host.ts';
 
 /** Longer than some leases, so that a lease may expire during any action. */
 const TIMES = { startMs: 3_000, stopMs: 2_500, monitorMs: 1_000, monitorIntervalMs: 10_000 };
@@ -42,6 +43,16 @@ export class SimulatedResource implements Resource {
     return world.referee.isUp(this.#group, this.id, name);
   }
 
+  get #key(): string {
+    return MOVING.includes(this.id) ? this.id : `${this.#group}/${this.id}`;
+  }
+
+  /** A stop that has outlived the previous agent. */
+  get #orphanedStop(): Operation | undefined {
+    const stop = this.#agent.host.stops.get(this.#key);
+    return stop?.agent === this.#agent ? undefined : stop?.operation;
+  }
+
   holdings(): Promise<readonly Holding[]> {
     return Promise.resolve([holdingOf(this.id)]);
   }
@@ -53,12 +64,15 @@ export class SimulatedResource implements Resource {
   async probe({ recurring, signal }: { readonly recurring: boolean; readonly signal: AbortSignal }): Promise<Probe> {
     const { world, troubles, name } = this.#agent.host;
     const { random, referee } = world;
+    const wasStopping = this.#orphanedStop !== undefined;
     const ended = this.#operate(5 + 30 * random.next(), signal);
     if (recurring && random.chance(troubles.dies)) {
       world.ownership.crashed(this.#group, this.id, name);
       referee.down(this.#group, this.id, name);
     }
     if (!(await ended)) return { state: 'failed', severity: 'soft', reason: 'monitor' };
+    if (wasStopping)
+      return this.isUp && !recurring ? { state: 'running', isStopping: true } : failedProbe('its stop still runs');
     // a warning must change no decision
     if (recurring && this.isUp && troubles.dies > 0) return { state: 'running', warning: 'its job failed' };
     return { state: this.isUp ? 'running' : 'stopped' };
@@ -89,8 +103,10 @@ export class SimulatedResource implements Resource {
     const { world, troubles } = this.#agent.host;
     world.ownership.inTransition(this.#agent, this.#group, this.id);
     const hangs = this.#agent.guard.alive && this.isUp && world.random.chance(troubles.stopHangs);
-    if (!(await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#markDown()))) return FAILED;
-    return { ok: true };
+    // as systemd merges two stop jobs
+    this.#orphanedStop?.kill();
+    const isDone = await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#markDown(), 'stop');
+    return isDone ? { ok: true } : FAILED;
   }
 
   /** Mostly quick, sometimes beyond the time-out. */
@@ -100,13 +116,15 @@ export class SimulatedResource implements Resource {
   }
 
   /** @param done applies the action's effect, even if the agent has died. @returns whether the action completed. */
-  #operate(ms: number, signal: AbortSignal, done = () => {}): Promise<boolean> {
+  #operate(ms: number, signal: AbortSignal, done = () => {}, action?: 'stop'): Promise<boolean> {
     const { host, process } = this.#agent;
     return new Promise((resolve) => {
       const operation = host.operate(this.#group, ms, (ended) => {
+        if (host.stops.get(this.#key)?.operation === operation) host.stops.delete(this.#key);
         if (ended === 'done') done();
         process.act(() => resolve(ended === 'done'));
       });
+      if (action === 'stop') host.stops.set(this.#key, { agent: this.#agent, operation });
       if (signal.aborted) operation.abort();
       else signal.addEventListener('abort', () => operation.abort(), { once: true });
     });

@@ -204,4 +204,8 @@ export const FAILED: readonly FailedSeed[] = [
     edited: true,
     only: ['edits'],
   },
+  {
+    bug: 'a restarted agent adopted a resource that its predecessor had begun to stop, and `owns` said yes',
+    seed: 251,
+  },
 ];

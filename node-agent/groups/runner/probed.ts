@@ -1,7 +1,7 @@
 /** Handles probe results: the first probe, monitors, and probes after a change. Pure, as runner.ts. */
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
-import { orphanText, recovered, resourceEvent } from './events.ts';
+import { type Failure, orphanText, recovered, resourceEvent } from './events.ts';
 import { FREE_REPAIRS, failed, failedByBlocker, within } from './failure.ts';
 import { forceOrphan, tolerate, unsureOf } from './orphan.ts';
 import {
@@ -50,11 +50,10 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
     return forceOrphan(state, resource, nowMs);
   if (state.want !== 'up' && !state.leased && state.tolerance !== undefined)
     return tolerate(state, resource, state.tolerance, unsureOf(probe));
-  if (probe.state === 'failed') {
-    const unmanaged = whyUnmanaged(state);
-    if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, probe, nowMs);
-    return { state: set(state, key, { state: { is: 'broken' }, reason: probe.reason }), effects: [] };
-  }
+  if (probe.state === 'failed') return onFoundBroken(state, resource, probe, nowMs);
+  // mutant: owns/stopping
+  if (state.want === 'up' && probe.isStopping === true)
+    return onFoundBroken(state, resource, { severity: 'soft', reason: 'its stop still runs' }, nowMs);
   // `start` waits for a resource that is starting, as if this agent had started it
   if (state.want === 'up' && probe.isStarting === true && whyUnmanaged(state) === undefined)
     return start(state, resource, nowMs);
@@ -81,6 +80,13 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
     state: set(state, key, { state: { is: 'broken' } }),
     effects: [resourceEvent('resource.stopped-without-lease', 'warning', id, detail)],
   };
+}
+
+/** The resource must be stopped before it can start. That counts as no failure. */
+function onFoundBroken(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
+  const unmanaged = whyUnmanaged(state);
+  if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, failure, nowMs);
+  return { state: set(state, resource.key, { state: { is: 'broken' }, reason: failure.reason }), effects: [] };
 }
 
 /** A successful monitor; `rise` of them in a row make the resource healthy again. */

@@ -269,6 +269,15 @@ describe('a resource that is already running', () => {
     deepEqual(track.started('a'), ['start b']);
   });
 
+  test('and is still stopping is stopped and started again', () => {
+    const track = new Track('a', 'b');
+    track.want('up');
+    track.probed('b', { state: 'stopped' });
+    deepEqual(track.probed('a', { state: 'running', isStopping: true }), ['stop a']);
+    deepEqual(track.stopped('a'), ['start a']);
+    deepEqual(track.started('a'), ['start b']);
+  });
+
   test('without a lease is stopped by force, all at once: another node may already run it', () => {
     const track = new Track('a', 'b');
     deepEqual(track.tick(), ['probe a', 'probe b']);

@@ -37,6 +37,7 @@ export interface OcfOptions {
 const DEFAULT_TIMES: OperationTimes = OPERATION_TIMES.ocf;
 /** How long processes may still run after a successful stop; then they are killed. */
 const ORPHAN_GRACE_MS = 2_000;
+const STILL_STOPPING = failedProbe('its stop still runs');
 /** How long to wait for the agent's stop if the resource was only processes and those were killed. */
 const FORCED_CLEANUP_MS = 400;
 const sharedMetadata = new MetadataCache();
@@ -150,6 +151,9 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
 
   protected async runProbe({ recurring, signal }: ProbeOptions): Promise<Probe> {
     const intervalMs = recurring ? this.times.monitorIntervalMs : 0;
+    // a stop that an earlier agent process began; read first, since it may end right after the monitor's check
+    const stops = this.#group.stops(this.id);
+    const wasStopping = stops.populated();
     const ended = await this.#group.operate((cgroup) =>
       this.act({ action: 'monitor', cgroup, timeoutMs: this.times.monitorMs, signal, intervalMs }),
     );
@@ -166,8 +170,8 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
       const reason = `its monitor says that it does not run, but it has processes: ${this.#cgroup.processNames().join(', ')}`;
       return failedProbe(reason);
     }
-    // a stop that an earlier agent process began
-    if (result.state === 'stopped' && this.#group.stops(this.id).populated()) return failedProbe('its stop still runs');
+    if (result.state === 'running' && wasStopping) return recurring ? STILL_STOPPING : { ...result, isStopping: true };
+    if (result.state === 'stopped' && stops.populated()) return STILL_STOPPING;
     if (result.state === 'stopped' && !recurring) this.#footprint = 'nothing';
     return result;
   }
@@ -254,9 +258,12 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
   /** @returns why the resource does not count as gone; undefined: it is gone. */
   async #leftAfterStop(signal: AbortSignal): Promise<string | undefined> {
     // runs in the stop cgroup, which a guard that is still fencing the group does not kill
-    const monitor = (cgroup: Cgroup) =>
-      this.act({ action: 'monitor', cgroup, timeoutMs: this.times.monitorMs, signal });
-    const ended = await this.#group.stops(this.id).operate(monitor);
+    const ended = await this.#group.stops(this.id).operate(async (cgroup) => {
+      const result = await this.act({ action: 'monitor', cgroup, timeoutMs: this.times.monitorMs, signal });
+      // later probes would mistake an orphan of this monitor for a stop
+      await cgroup.kill();
+      return result;
+    });
     if (!('code' in ended)) return ended.reason;
     const mayBeOutside = this.#footprint === 'outside' || this.#footprint === 'unknown';
     const found = monitorAfterStop(ended, mayBeOutside);

@@ -55,7 +55,9 @@ case "$1" in
     while [ -e "$it.before" ]; do sleep 0.02; done
     [ -e "$it.lies" ] || rm -f "$it"
     while [ -e "$it.after" ]; do sleep 0.02; done;;
-  monitor) [ ! -e "$it.missing" ] || exit 5; [ -e "$it" ] || exit 7;;
+  monitor)
+    if [ -e "$it.forks" ]; then setsid sleep 60 >/dev/null 2>&1 & fi
+    [ ! -e "$it.missing" ] || exit 5; [ -e "$it" ] || exit 7;;
 esac`,
   { mode: 0o755 },
 );
@@ -92,6 +94,32 @@ test('a new agent process waits for a stop that its predecessor began', async ()
   assert.deepEqual(await next.forceStop(signal()), { ok: true });
   assert.deepEqual(await unfinished, { ok: true });
   assert.deepEqual(await probe(next), { state: 'stopped' });
+});
+
+test('a new agent process detects a stop that has had no effect yet', async () => {
+  const before = await outside('early');
+  await before.start(signal());
+  writeFileSync(`${it('early')}.before`, '');
+  const unfinished = before.stop(signal());
+  await until('the stop to begin', () => existsSync(`${it('early')}.stops`));
+  const next = await outside('early');
+  const first = await next.probe({ recurring: false, signal: signal() });
+  const monitored = await next.probe({ recurring: true, signal: signal() });
+  rmSync(`${it('early')}.before`);
+  assert.deepEqual(await unfinished, { ok: true });
+  assert.deepEqual([first, monitored.state], [{ state: 'running', isStopping: true }, 'failed']);
+  await next.start(signal());
+  assert.deepEqual(await probe(next), { state: 'running' });
+});
+
+test('an orphan of the monitor after a stop is not mistaken for that stop', async () => {
+  const resource = await outside('forks');
+  await resource.start(signal());
+  writeFileSync(`${it('forks')}.forks`, '');
+  assert.deepEqual(await resource.stop(signal()), { ok: true });
+  rmSync(`${it('forks')}.forks`);
+  await resource.start(signal());
+  assert.deepEqual(await probe(resource), { state: 'running' });
 });
 
 test('a resource without processes counts as stopped only if its monitor confirms it', async () => {

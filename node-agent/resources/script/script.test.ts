@@ -77,6 +77,21 @@ test('scripts of a group', { skip: noCgroups() }, async (t) => {
     equal(takeLog().length, 2);
   });
 
+  await t.test('do not count as started for the next agent once onStop has begun', async () => {
+    const declared = { onStop: 'hangs' };
+    const resource = await make(declared);
+    await resource.start(signal());
+    const crash = new AbortController();
+    const stopped = resource.stop(crash.signal);
+    await until('onStop to run', () => existsSync(join(dir, 'pid')));
+    crash.abort();
+    await stopped;
+    const next = await make(declared);
+    const found = await stateOf(next);
+    await next.forceStop(signal());
+    equal(found, 'failed');
+  });
+
   await t.test('a failed start quotes the last output line, and onStop still runs', async () => {
     const resource = await make({ onStart: 'fails', onStop: 'down' });
     equal(reasonOf(await resource.start(signal())), 'onStart: fails ended with 3: no route');

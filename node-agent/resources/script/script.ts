@@ -21,7 +21,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
   readonly #scripts: Scripts;
   readonly #cgroup: Cgroup;
   readonly #keeper: string;
-  /** `begun`: `onStart` may have done some of its work. `done`: it has succeeded. */
+  /** `begun`: `onStart` may have done some of its work. `done`: it has succeeded, and no stop has begun since. */
   readonly #marks: { readonly begun: string; readonly done: string };
   /** Its last stop was part of a restart in place. */
   #restarts = false;
@@ -58,7 +58,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
 
   protected async runProbe(): Promise<Probe> {
     if (existsSync(this.#marks.done)) return { state: 'running' };
-    if (existsSync(this.#marks.begun)) return failedProbe('onStart did not complete');
+    if (existsSync(this.#marks.begun)) return failedProbe('onStart or onStop did not complete');
     return { state: 'stopped' };
   }
 
@@ -79,6 +79,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     const { onStop } = this.declared;
     this.#restarts = reason === 'restart';
     const hasRun = existsSync(this.#marks.begun);
+    rmSync(this.#marks.done, { force: true });
     const problem = hasRun && onStop && (await this.#run('onStop', onStop, reason, this.times.stopMs, signal));
     if (signal.aborted) return fail('onStop was cancelled');
     const ended = await this.#end();

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { declare } from '../../../schemas/resources/index.ts';
 import { cgroupAt, Systemd } from '../../system/index.ts';
 import { isAlive, until } from '../../system/testing/system.ts';
@@ -191,6 +191,23 @@ export const scenarios: Readonly<Record<string, () => Promise<string | undefined
     assert.deepEqual(await resource.stop(signal()), { ok: true });
     assert.deepEqual(await resource.start(signal()), { ok: true });
     assert.deepEqual(await resource.forceStop(signal()), { ok: true });
+    return undefined;
+  },
+
+  'the first probe detects a stop that is under way; a restart is none': async () => {
+    const gate = `/run/gate-${process.pid}`;
+    const unit = install(`ExecStart=/bin/sleep 1000\nExecStop=/bin/sh -c 'while test -e ${gate}; do sleep 0.1; done'`);
+    const resource = await service(unit);
+    for (const job of ['restart', 'stop']) {
+      assert.deepEqual(await resource.start(signal()), { ok: true });
+      writeFileSync(gate, '');
+      systemctl(job, '--no-block', unit);
+      await until('the stop to begin', () => property(unit, 'ActiveState') === 'deactivating');
+      const found = await probe(await service(unit), false);
+      rmSync(gate);
+      assert.equal(found.state === 'running' && found.isStopping, job === 'stop' || undefined, job);
+    }
+    assert.deepEqual(await resource.stop(signal()), { ok: true });
     return undefined;
   },
 

@@ -181,16 +181,17 @@ export class ServiceResource implements Resource {
     }
     const state = await this.#managed.read();
     const { active, sub } = state;
+    const stopping = !recurring && (await this.#control.isStopping(state)) ? { isStopping: true as const } : {};
     if (isUp(active)) {
       const probe = await this.#probeCgroups();
       const startedBy = recurring ? undefined : await probableStarter(this.#unit, state, this.#systemd);
-      return { ...probe, ...instanceIdOf(state), ...definedFields({ startedBy }) };
+      return { ...probe, ...stopping, ...instanceIdOf(state), ...definedFields({ startedBy }) };
     }
     if (recurring && isEndingByItself(state)) return { state: 'failed', ...(await this.#whyDown(state)), ended: true };
     // a unit between two states counts as running: without a lease it has to be stopped
     if (!isDown(active)) {
       if (active === 'activating') return { state: 'running', note: `systemd: ${active} (${sub})`, isStarting: true };
-      if (!recurring) return { state: 'running', note: `systemd: ${active} (${sub})` };
+      if (!recurring) return { state: 'running', note: `systemd: ${active} (${sub})`, ...stopping };
       return failedProbe(`it is stuck in state ${active} (${sub})`);
     }
     const left = this.#cgroups.update(state).filter((cgroup) => cgroup.populated());

@@ -4,7 +4,7 @@ import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
 import { type Activity, aborted, anySignal, type Cgroup, type Systemd, type UnitState } from '../../system/index.ts';
 import { AGENT_UNIT } from './drop-in.ts';
-import { isDown, isUp } from './state.ts';
+import { isDown, isEndingByItself, isUp } from './state.ts';
 
 const KILL_AGAIN_MS = 50;
 
@@ -31,6 +31,11 @@ export class UnitControl {
     } finally {
       unwatch();
     }
+  }
+
+  /** True if a stop is queued or under way, and is not part of a restart. */
+  async isStopping(state: Pick<Activity, 'active' | 'job'>): Promise<boolean> {
+    return state.job ? this.#systemd.hasStopJob(this.#unit) : isEndingByItself(state);
   }
 
   /**
