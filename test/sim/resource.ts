@@ -71,8 +71,7 @@ export class SimulatedResource implements Resource {
       referee.down(this.#group, this.id, name);
     }
     if (!(await ended)) return { state: 'failed', severity: 'soft', reason: 'monitor' };
-    if (wasStopping)
-      return this.isUp && !recurring ? { state: 'running', isStopping: true } : failedProbe('its stop still runs');
+    if (wasStopping) return this.isUp ? { state: 'running', isStopping: true } : failedProbe('its stop still runs');
     // a warning must change no decision
     if (recurring && this.isUp && troubles.dies > 0) return { state: 'running', warning: 'its job failed' };
     return { state: this.isUp ? 'running' : 'stopped' };

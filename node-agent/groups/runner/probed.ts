@@ -1,7 +1,7 @@
 /** Handles probe results: the first probe, monitors, and probes after a change. Pure, as runner.ts. */
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { Probe } from '../../resources/index.ts';
-import { type Failure, orphanText, recovered, resourceEvent } from './events.ts';
+import { orphanText, recovered, resourceEvent } from './events.ts';
 import { FREE_REPAIRS, failed, failedByBlocker, within } from './failure.ts';
 import { forceOrphan, tolerate, unsureOf } from './orphan.ts';
 import {
@@ -50,10 +50,12 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
     return forceOrphan(state, resource, nowMs);
   if (state.want !== 'up' && !state.leased && state.tolerance !== undefined)
     return tolerate(state, resource, state.tolerance, unsureOf(probe));
-  if (probe.state === 'failed') return onFoundBroken(state, resource, probe, nowMs);
-  // mutant: owns/stopping
-  if (state.want === 'up' && probe.isStopping === true)
-    return onFoundBroken(state, resource, { severity: 'soft', reason: 'its stop still runs' }, nowMs);
+  if (probe.state === 'failed') {
+    const unmanaged = whyUnmanaged(state);
+    if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, probe, nowMs);
+    return { state: set(state, key, { state: { is: 'broken' }, reason: probe.reason }), effects: [] };
+  }
+  if (state.want === 'up' && probe.isStopping === true) return onFoundStopping(state, resource, nowMs); // mutant: owns/stopping
   // `start` waits for a resource that is starting, as if this agent had started it
   if (state.want === 'up' && probe.isStarting === true && whyUnmanaged(state) === undefined)
     return start(state, resource, nowMs);
@@ -82,11 +84,11 @@ function onFound(state: RunState, resource: RunResource, probe: Probe, nowMs: nu
   };
 }
 
-/** The resource must be stopped before it can start. That counts as no failure. */
-function onFoundBroken(state: RunState, resource: RunResource, failure: Failure, nowMs: number): RunOutcome {
-  const unmanaged = whyUnmanaged(state);
-  if (unmanaged !== undefined) return leaveAlone(state, resource, unmanaged, failure, nowMs);
-  return { state: set(state, resource.key, { state: { is: 'broken' }, reason: failure.reason }), effects: [] };
+/** Completes the stop, which counts as no failure. An unmanaged group repeats the first probe instead. */
+function onFoundStopping(state: RunState, resource: RunResource, nowMs: number): RunOutcome {
+  const next =
+    whyUnmanaged(state) === undefined ? ({ is: 'broken' } as const) : nextCheck(resource, nowMs, 'unstarted');
+  return { state: set(state, resource.key, { state: next, reason: 'its stop has not completed' }), effects: [] };
 }
 
 /** A successful monitor; `rise` of them in a row make the resource healthy again. */

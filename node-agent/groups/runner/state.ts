@@ -17,7 +17,7 @@ export type LeftAlone =
   | 'held'
   /** The group is paused. */
   | 'paused'
-  /** The resource was down when the group was paused or put on hold; an operator may start it meanwhile. */
+  /** The resource was down or stopping when the group was paused or put on hold; an operator may start it meanwhile. */
   | 'unstarted';
 
 export type ResourceState =

@@ -37,7 +37,6 @@ export interface OcfOptions {
 const DEFAULT_TIMES: OperationTimes = OPERATION_TIMES.ocf;
 /** How long processes may still run after a successful stop; then they are killed. */
 const ORPHAN_GRACE_MS = 2_000;
-const STILL_STOPPING = failedProbe('its stop still runs');
 /** How long to wait for the agent's stop if the resource was only processes and those were killed. */
 const FORCED_CLEANUP_MS = 400;
 const sharedMetadata = new MetadataCache();
@@ -170,8 +169,8 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
       const reason = `its monitor says that it does not run, but it has processes: ${this.#cgroup.processNames().join(', ')}`;
       return failedProbe(reason);
     }
-    if (result.state === 'running' && wasStopping) return recurring ? STILL_STOPPING : { ...result, isStopping: true };
-    if (result.state === 'stopped' && stops.populated()) return STILL_STOPPING;
+    if (result.state === 'running' && wasStopping) return { ...result, isStopping: true };
+    if (result.state === 'stopped' && stops.populated()) return failedProbe('its stop still runs');
     if (result.state === 'stopped' && !recurring) this.#footprint = 'nothing';
     return result;
   }

@@ -104,10 +104,9 @@ test('a new agent process detects a stop that has had no effect yet', async () =
   await until('the stop to begin', () => existsSync(`${it('early')}.stops`));
   const next = await outside('early');
   const first = await next.probe({ recurring: false, signal: signal() });
-  const monitored = await next.probe({ recurring: true, signal: signal() });
   rmSync(`${it('early')}.before`);
   assert.deepEqual(await unfinished, { ok: true });
-  assert.deepEqual([first, monitored.state], [{ state: 'running', isStopping: true }, 'failed']);
+  assert.deepEqual(first, { state: 'running', isStopping: true });
   await next.start(signal());
   assert.deepEqual(await probe(next), { state: 'running' });
 });

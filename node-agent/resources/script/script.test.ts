@@ -19,6 +19,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
   down: `echo "down $HOLDFAST_GROUP $HOLDFAST_NODE $HOLDFAST_REASON" >> ${logFile}`,
   fails: `echo "tried" >> ${logFile}; echo "no route" >&2; exit 3`,
   hangs: `echo $$ > ${dir}/pid; sleep 600`,
+  alone: `if grep -qs sleep /proc/$(cat ${dir}/pid)/cmdline; then echo concurrent >> ${logFile}; fi`,
   daemon: `sleep 600 & echo $! > ${dir}/pid`,
 };
 
@@ -77,19 +78,16 @@ test('scripts of a group', { skip: noCgroups() }, async (t) => {
     equal(takeLog().length, 2);
   });
 
-  await t.test('do not count as started for the next agent once onStop has begun', async () => {
-    const declared = { onStop: 'hangs' };
-    const resource = await make(declared);
+  await t.test('the next agent detects an unfinished onStop, and kills it before it runs its own', async () => {
+    const resource = await make({ onStop: 'hangs' });
     await resource.start(signal());
-    const crash = new AbortController();
-    const stopped = resource.stop(crash.signal);
-    await until('onStop to run', () => existsSync(join(dir, 'pid')));
-    crash.abort();
-    await stopped;
-    const next = await make(declared);
-    const found = await stateOf(next);
-    await next.forceStop(signal());
-    equal(found, 'failed');
+    const unfinished = resource.stop(signal());
+    await until('onStop to run', () => existsSync(join(dir, 'pid')) && readFileSync(join(dir, 'pid')).length > 0);
+    const next = await make({ onStop: 'alone' });
+    deepEqual(await next.probe({ recurring: false, signal: signal() }), { state: 'running', isStopping: true });
+    await Promise.all([next.stop(signal()), unfinished]);
+    deepEqual(takeLog(), []);
+    equal(await stateOf(next), 'stopped');
   });
 
   await t.test('a failed start quotes the last output line, and onStop still runs', async () => {

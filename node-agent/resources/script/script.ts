@@ -3,12 +3,12 @@
  * survives an agent restart, but not a reboot. All their processes, including those they leave running, are in a cgroup
  * that the guard kills when the lease ends.
  */
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatDuration } from '../../../schemas/duration.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { scriptNames } from '../../../schemas/resources/index.ts';
-import { type Cgroup, run, SCRIPT_ENVIRONMENT } from '../../system/index.ts';
+import { Cgroup, run, SCRIPT_ENVIRONMENT } from '../../system/index.ts';
 import type { Created, Holding, Outcome, Probe, Resource, ResourceContext, Scripts, StopReason } from '../resource.ts';
 import { BaseResource, fail, failedProbe, groupEnvironment, type ResourceType } from '../resource.ts';
 
@@ -20,9 +20,11 @@ const MAX_QUOTED = 200;
 export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implements Resource {
   readonly #scripts: Scripts;
   readonly #cgroup: Cgroup;
+  /** Separates `onStop` from the daemons of `onStart`, so that an interrupted run can be killed before it is repeated. */
+  readonly #stopCgroup: Cgroup;
   readonly #keeper: string;
-  /** `begun`: `onStart` may have done some of its work. `done`: it has succeeded, and no stop has begun since. */
-  readonly #marks: { readonly begun: string; readonly done: string };
+  /** `begun`: `onStart` may have done some of its work. `done`: it has succeeded. `stopping` replaces `done`. */
+  readonly #marks: Readonly<Record<'begun' | 'done' | 'stopping', string>>;
   /** Its last stop was part of a restart in place. */
   #restarts = false;
 
@@ -34,8 +36,9 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     super(declaration);
     this.#scripts = scripts;
     this.#cgroup = cgroup;
+    this.#stopCgroup = new Cgroup(join(cgroup.path, 'stop'));
     this.#keeper = keeper;
-    this.#marks = { begun: `${mark}.begun`, done: `${mark}.done` };
+    this.#marks = { begun: `${mark}.begun`, done: `${mark}.done`, stopping: `${mark}.stopping` };
   }
 
   /** @param marks where the marks are, for tests. */
@@ -58,8 +61,9 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
 
   protected async runProbe(): Promise<Probe> {
     if (existsSync(this.#marks.done)) return { state: 'running' };
-    if (existsSync(this.#marks.begun)) return failedProbe('onStart or onStop did not complete');
-    return { state: 'stopped' };
+    if (!existsSync(this.#marks.begun)) return { state: 'stopped' };
+    if (existsSync(this.#marks.stopping)) return { state: 'running', isStopping: true };
+    return failedProbe('onStart did not complete');
   }
 
   protected async runStart(signal: AbortSignal): Promise<Outcome> {
@@ -79,7 +83,8 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     const { onStop } = this.declared;
     this.#restarts = reason === 'restart';
     const hasRun = existsSync(this.#marks.begun);
-    rmSync(this.#marks.done, { force: true });
+    if (existsSync(this.#marks.done)) renameSync(this.#marks.done, this.#marks.stopping);
+    else await this.#stopCgroup.kill();
     const problem = hasRun && onStop && (await this.#run('onStop', onStop, reason, this.times.stopMs, signal));
     if (signal.aborted) return fail('onStop was cancelled');
     const ended = await this.#end();
@@ -95,7 +100,7 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
   async #end(): Promise<Outcome> {
     if (this.#cgroup.populated() && !(await this.#cgroup.kill()))
       return fail(`${this.#cgroup.processNames().join(', ')} does not end after SIGKILL`);
-    for (const mark of [this.#marks.done, this.#marks.begun]) rmSync(mark, { force: true });
+    for (const mark of [this.#marks.done, this.#marks.begun, this.#marks.stopping]) rmSync(mark, { force: true });
     return { ok: true };
   }
 
@@ -114,9 +119,10 @@ export class ScriptResource extends BaseResource<DeclarationOf<'script'>> implem
     const found = this.#scripts.find(name);
     const what = `${when}: ${name}`;
     if ('problem' in found) return `${what}: ${found.problem}`;
-    this.#cgroup.create();
+    const cgroup = when === 'onStop' ? this.#stopCgroup : this.#cgroup;
+    cgroup.create();
     const env = { ...SCRIPT_ENVIRONMENT, ...groupEnvironment(this.#scripts), HOLDFAST_REASON: reason };
-    const place = { cgroup: this.#cgroup.path, keeper: this.#keeper };
+    const place = { cgroup: cgroup.path, keeper: this.#keeper };
     const ended = await run(['/bin/sh', '-c', found.command], { env, ...place, timeoutMs, signal });
     if (ended.notStarted !== undefined) return `${what}: ${ended.notStarted}`;
     if (ended.code === 0) return undefined;

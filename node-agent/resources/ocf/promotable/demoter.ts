@@ -17,9 +17,15 @@ import type { Parts } from './transitions.ts';
 export class Demoter {
   readonly #parts: Parts;
   #phase: 'acting' | 'probing' | 'catching-up' | undefined;
+  /** The previous agent died during a demote, which may still take effect. False again once the role changes. */
+  isInterrupted: boolean;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.isInterrupted = this.isUnderWay;
+    parts.memory.watch(() => {
+      this.isInterrupted &&= this.#isPromoted;
+    });
   }
 
   get #isPromoted(): boolean {

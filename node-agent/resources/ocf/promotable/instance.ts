@@ -116,6 +116,10 @@ export class Instance {
     return this.#parts.memory.now.leased !== null;
   }
 
+  get isDemoteInterrupted(): boolean {
+    return this.#demoter.isInterrupted;
+  }
+
   /** It runs without a process that the guard could kill. */
   get isOutside(): boolean {
     return !this.#parts.agent().isHarmless && !this.processes.exist;

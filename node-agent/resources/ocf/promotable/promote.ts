@@ -77,7 +77,7 @@ export class PromoteResource implements Resource {
       // probes recur only under a lease, so this adopts an instance that is already promoted
       if (recurring) instance.processes.moveToLease(this.#cgroup);
       this.outside = instance.isOutside;
-      return { state: 'running' };
+      return { state: 'running', ...(instance.isDemoteInterrupted && { isStopping: true }) };
     }
     if (!recurring && !this.#cgroup.populated()) return { state: 'stopped' };
     const reason = instance?.role === 'unpromoted' ? 'is not promoted any more' : 'does not run any more';

@@ -1,8 +1,8 @@
 /**
  * The agent is killed during a stop, and restarts within its lease.
- * Covers: node-agent/groups/runner/probed node-agent/resources/ocf/ocf node-agent/resources/script/script
+ * Covers: node-agent/groups/runner/probed node-agent/resources/ocf node-agent/resources/script/script
  */
-import { deepEqual, equal } from 'node:assert/strict';
+import { deepEqual, equal, ok } from 'node:assert/strict';
 import { until } from '../../index.ts';
 import { clusterTest, runningOnAlice } from '../steps.ts';
 
@@ -55,5 +55,46 @@ for (const [stop, group] of Object.entries(GROUPS))
       await runningOnAlice(cluster);
       await alice.mustExec(['test', '-e', stop === 'onStop' ? `${UP}.script` : UP]);
       equal((await cluster.status()).groups.web?.epoch, 1, 'under the same lease');
+      const failures = (await cluster.events()).filter(({ kind }) => kind === 'resource.failed');
+      ok(failures.length <= 1, `only the monitor has failed: ${JSON.stringify(failures)}`);
     },
   );
+
+const PROMOTABLE = `#!/bin/sh
+if [ $1 = demote ]; then echo demoting >>${LOG}; while [ -e ${GATE} ]; do sleep 0.1; done; fi
+exec /usr/lib/ocf/resource.d/heartbeat/Stateful "$@"
+`;
+
+clusterTest(
+  'after an agent restart during a demote, owns says no until an instance has been promoted again',
+  { hosts, services: [], document: null, allow: ['ocf=lab:gated', 'ocf=lab:gated-role'], timeoutMs: 180_000 },
+  async (cluster) => {
+    const { product } = cluster;
+    for (const name of hosts) {
+      await cluster.host(name).writeFile(PATH, AGENT, 0o755);
+      await cluster.host(name).writeFile(`${PATH}-role`, PROMOTABLE, 0o755);
+    }
+    await product.apply(`cluster: lab
+nodes: [alice, bob]
+lease: wan
+groups:
+  db: { everywhere: true, resources: [{ ocf: { agent: "lab:gated-role", promotable: true }, interval: 2s }] }
+  web: { resources: [{ ocf: { agent: "lab:gated" }, interval: 1s }, { promote: db }] }
+`);
+    const owner = cluster.host(await cluster.settled('running', { group: 'web', deadlineMs: 60_000 }));
+    await cluster.healthy('web', 30_000);
+    const owns = async (name: string) =>
+      (await cluster.host(name).exec([product.binary, 'owns', 'web', '--timeout', '20s'])).code;
+
+    await owner.writeFile(GATE, '');
+    await owner.writeFile(FAIL, '');
+    await until(async () => (await owner.readFile(LOG)).includes('demoting'), { deadlineMs: 30_000, what: 'a demote' });
+    await product.agent(owner).stop('SIGKILL');
+    await product.agent(owner).start();
+    equal(await owns(owner.name), 1);
+
+    await owner.mustExec(['rm', GATE]);
+    const hasOneOwner = async () => (await Promise.all(hosts.map(owns))).sort().join() === '0,1';
+    await until(hasOneOwner, { deadlineMs: 60_000, everyMs: 300, what: 'one node to say yes' });
+  },
+);
