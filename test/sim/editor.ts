@@ -109,7 +109,9 @@ export class EditedKind implements ClusterKind {
 
   document(): Written {
     const rules = RULES[this.ruleName];
-    const written = this.ruleName === 'one after the other' ? stacked : vip;
+    // released agents refuse timers, which could leave a group without a node
+    const hasTimers = [...this.#versions.values()].every((version) => version === 'new' || version === 'older guard');
+    const written = this.ruleName === 'one after the other' ? (id: string) => stacked(id, hasTimers) : vip;
     const groups = this.#document.map((group) => [
       group.name,
       { on: group.on, resources: group.resources.map(written), ...rules?.(group, this.#document) },
@@ -173,11 +175,11 @@ export class EditedKind implements ClusterKind {
 }
 
 /** A service and a timer, each on a volume, so that resources need their predecessors; the last two are addresses. */
-function stacked(id: string): WrittenResource {
+function stacked(id: string, hasTimers: boolean): WrittenResource {
   const index = LOOSE.indexOf(id);
   if (index >= LOOSE.length - 2) return vip(id);
   if (index % 2 === 0) return { ocf: { agent: PLAIN_AGENT, params: { state: id } }, id };
-  return { service: index === 1 ? id : { unit: `${id}.timer`, triggers: 'job' }, id };
+  return { service: index === 1 || !hasTimers ? id : { unit: `${id}.timer`, triggers: 'job' }, id };
 }
 
 function vip(id: string): WrittenResource {

@@ -208,4 +208,9 @@ export const FAILED: readonly FailedSeed[] = [
     bug: 'a restarted agent adopted a resource that its predecessor had begun to stop, and `owns` said yes',
     seed: 251,
   },
+  {
+    bug: 'the simulator expected a group with a timer to run on a released agent',
+    seed: 423,
+    edited: true,
+  },
 ];
