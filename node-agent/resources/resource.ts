@@ -171,7 +171,7 @@ export type Probe =
       readonly startedBy?: string;
       /** It is still starting; `start` waits for it. */
       readonly isStarting?: true;
-      /** A stop has begun and not completed, as when the previous agent died during it. Monitors ignore this. */
+      /** A stop has begun and not completed, as when the previous agent died during it. */
       readonly isStopping?: true;
       /** Describes an unwanted extra, such as a duplicate address. `repair` removes it without disruption. */
       readonly surplus?: string;

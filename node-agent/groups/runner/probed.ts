@@ -34,6 +34,7 @@ export function onProbed(
     case 'probing':
       return onFound(state, resource, probe, nowMs);
     case 'checking':
+      if (probe.state === 'running' && probe.isStopping === true) return onFoundStopping(state, resource, nowMs);
       return probe.state === 'running'
         ? onHealthy(state, resource, resource.state, probe, nowMs)
         : onUnhealthy(state, resource, resource.state, probe, blocker, nowMs);

@@ -278,6 +278,22 @@ describe('a resource that is already running', () => {
     deepEqual(track.started('a'), ['start b']);
   });
 
+  test('and is still stopping in a pause is no failure, and is stopped after the pause', () => {
+    const track = new Track('a');
+    track.want('up');
+    track.pause();
+    deepEqual(track.probed('a', { state: 'running', isStopping: true }), []);
+    deepEqual(track.pause(false), ['probe a']);
+    deepEqual(track.probed('a', { state: 'running', isStopping: true }), ['stop a']);
+  });
+
+  test('and is found stopping only by a monitor is stopped too', () => {
+    const track = new Track('a');
+    track.want('up');
+    track.probed('a', { state: 'running' });
+    deepEqual(track.probed('a', { state: 'running', isStopping: true }), ['stop a']);
+  });
+
   test('without a lease is stopped by force, all at once: another node may already run it', () => {
     const track = new Track('a', 'b');
     deepEqual(track.tick(), ['probe a', 'probe b']);

@@ -17,15 +17,9 @@ import type { Parts } from './transitions.ts';
 export class Demoter {
   readonly #parts: Parts;
   #phase: 'acting' | 'probing' | 'catching-up' | undefined;
-  /** The previous agent died during a demote, which may still take effect. False again once the role changes. */
-  isInterrupted: boolean;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.isInterrupted = this.isUnderWay;
-    parts.memory.watch(() => {
-      this.isInterrupted &&= this.#isPromoted;
-    });
   }
 
   get #isPromoted(): boolean {
@@ -36,6 +30,11 @@ export class Demoter {
   get isUnderWay(): boolean {
     if (this.#parts.memory.now.demotion === null) return false;
     return this.#phase === undefined ? this.#isPromoted : this.#phase !== 'catching-up';
+  }
+
+  /** The previous agent died during a demote, which may still take effect. */
+  get isInterrupted(): boolean {
+    return this.#phase === undefined && this.isUnderWay;
   }
 
   /** The instance counts as promoted until the standbys have caught up, so that they keep following it. */

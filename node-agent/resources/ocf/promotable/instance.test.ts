@@ -290,9 +290,12 @@ for (const [role, demotion] of [
     equal(alice.instance.report().replication?.sample, undefined, 'it may be the sample of a standby');
     await alice.instance.probe(signal);
     deepEqual(roleAndDemotion(alice), [role, demotion]);
+    alice.restartAgent();
+    equal(alice.instance.isDemoteInterrupted, role === 'promoted');
+    // the demote of heartbeat:pgsql stops the server
     alice.server.role = 'stopped';
     await alice.instance.probe(signal);
-    deepEqual(roleAndDemotion(alice), ['stopped', demotion], 'a later crash is no planned demotion');
+    deepEqual(roleAndDemotion(alice), ['stopped', { isPlanned: true, isClean: false }]);
   });
 
 test('while the replication probe fails, only a monitor that finds the primary promoted shows it to be healthy', async () => {

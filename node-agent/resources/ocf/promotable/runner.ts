@@ -67,7 +67,6 @@ export class Runner {
       agent: agent(),
       prober: prober(),
       processes: this.processes,
-      isDemoting: this.#transition === 'demote',
       unanswered: this.#unanswered,
     };
     const monitored = await monitor(subject, signal, isDemoted);
@@ -114,8 +113,6 @@ interface Subject extends Pick<RunnerOptions, 'memory' | 'actions' | 'clock'> {
   readonly agent: Agent;
   readonly processes: Processes;
   readonly prober: Prober;
-  /** The monitor is part of a demote. */
-  readonly isDemoting: boolean;
   /** Counts the monitors in a row that have ended without an exit code. */
   readonly unanswered: { count: number };
 }
@@ -160,7 +157,8 @@ async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean
       hadProcesses: processes.exist,
       ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null, isStarting: false } : {}),
       ...(role === 'promoted' && !agent.all ? { wasPromoted: true } : {}),
-      ...(role === 'promoted' && !subject.isDemoting ? { demotion: null } : {}),
+      // an interrupted demote may take effect after this monitor, so only a new promotion ends its record
+      ...(role === 'promoted' && was !== 'promoted' ? { demotion: null } : {}),
       ...(cut === undefined ? { probed: life } : {}),
       ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
     });
