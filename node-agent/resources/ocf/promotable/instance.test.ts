@@ -298,6 +298,23 @@ for (const [role, demotion] of [
     deepEqual(roleAndDemotion(alice), ['stopped', { isPlanned: true, isClean: false }]);
   });
 
+test('an interrupted demote without effect expires with its timeout', async () => {
+  const alice = new Alice();
+  await alice.becomePrimary();
+  alice.server.hangsIn = 'demote';
+  void alice.instance.demote(signal, true);
+  await alice.clock.pass(0);
+  alice.server.role = 'promoted';
+  alice.restartAgent();
+  await alice.clock.pass(TIMEOUT_MS);
+  await alice.instance.probe(signal);
+  equal(alice.instance.isDemoteInterrupted, false);
+  equal(alice.instance.report().replication?.sample?.position, 7, 'samples resume');
+  alice.server.role = 'stopped';
+  await alice.instance.probe(signal);
+  deepEqual(roleAndDemotion(alice), ['stopped', undefined], 'a later crash is no planned demotion');
+});
+
 test('while the replication probe fails, only a monitor that finds the primary promoted shows it to be healthy', async () => {
   const alice = new Alice();
   await alice.becomePrimary();

@@ -22,11 +22,13 @@ export class Runner {
   lastResult: Probe | undefined;
   readonly #options: RunnerOptions;
   readonly #unanswered = { count: 0 };
+  readonly #createdAtMs: number;
   #failure: string | undefined;
   #transition: Transition | undefined;
 
   constructor(options: RunnerOptions) {
     this.#options = options;
+    this.#createdAtMs = options.clock.bootMs();
   }
 
   get processes(): Processes {
@@ -61,12 +63,14 @@ export class Runner {
 
   /** @param isDemoted true right after a demote, for which some OCF agents stop the instance; a start follows. */
   async monitor(signal: AbortSignal, isDemoted = false): Promise<Probe> {
-    const { agent, prober } = this.#options;
+    const { agent, prober, memory, clock } = this.#options;
+    const mayBeInterrupted = memory.now.role === 'promoted' && clock.bootMs() < this.#createdAtMs + agent().demoteMs;
     const subject = {
       ...this.#options,
       agent: agent(),
       prober: prober(),
       processes: this.processes,
+      mayBeDemoting: this.#transition === 'demote' || mayBeInterrupted,
       unanswered: this.#unanswered,
     };
     const monitored = await monitor(subject, signal, isDemoted);
@@ -113,6 +117,8 @@ interface Subject extends Pick<RunnerOptions, 'memory' | 'actions' | 'clock'> {
   readonly agent: Agent;
   readonly processes: Processes;
   readonly prober: Prober;
+  /** The monitor is part of a demote, or a demote of the previous agent may still be within its timeout. */
+  readonly mayBeDemoting: boolean;
   /** Counts the monitors in a row that have ended without an exit code. */
   readonly unanswered: { count: number };
 }
@@ -157,8 +163,7 @@ async function monitor(subject: Subject, signal: AbortSignal, mayLinger: boolean
       hadProcesses: processes.exist,
       ...(was === 'stopped' ? { run: memory.now.run + 1, lastSample: null, isStarting: false } : {}),
       ...(role === 'promoted' && !agent.all ? { wasPromoted: true } : {}),
-      // an interrupted demote may take effect after this monitor, so only a new promotion ends its record
-      ...(role === 'promoted' && was !== 'promoted' ? { demotion: null } : {}),
+      ...(role === 'promoted' && !subject.mayBeDemoting ? { demotion: null } : {}),
       ...(cut === undefined ? { probed: life } : {}),
       ...(cut === undefined && role === 'promoted' ? { monitored: life } : {}),
     });
