@@ -334,7 +334,7 @@ export function violation(action: MachineAction, stateDir: string): string | und
         path.startsWith(`${KEEPERS}/`) ||
         INTERFACES.some((name) => path === `/proc/sys/net/ipv4/conf/${name}/promote_secondaries`) ||
         [GROUPS, KEEPERS, '/run/resource-agents', '/run/holdfast/scripts'].includes(path) ||
-        /^\/run\/holdfast\/scripts\/[a-z0-9._-]+\.(?:begun|done)$/.test(path) ||
+        /^\/run\/holdfast\/scripts\/[a-z0-9._-]+\.(?:begun|done|stopping)$/.test(path) ||
         isAllowedDirectory(path);
       return sound ? undefined : `it wrote ${path}`;
     }
