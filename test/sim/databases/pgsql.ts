@@ -169,6 +169,7 @@ export const PGSQL: Behaviour = {
               ? { synchronous: [...synchronous], requiredStandbys: 0 }
               : {};
           return {
+            isStandby: !isPrimary,
             sample: {
               ...sample(),
               ...waitsFor,

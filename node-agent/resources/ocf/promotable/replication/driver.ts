@@ -5,6 +5,8 @@ import type { RunResult } from '../../../../system/index.ts';
 export interface Reading {
   readonly sample?: Sample;
   readonly condition?: Condition;
+  /** The server itself reports that it is a standby. Needed where a primary's sample has `synchronous`. */
+  readonly isStandby?: boolean;
   /** The host that a standby is set to follow; null: none. Absent if that never changes. */
   readonly follows?: string | null;
 }

@@ -123,13 +123,14 @@ class Postgres implements Driver {
       return { condition: { kind: 'recovering' } };
     const state = stateSchema.parse(parseJson(outputOf('psql', result)));
     const sample = { timeline: (await this.#control()).timeline, persistence: 'crash' } as const;
-    const { position, receiver: pid } = state;
+    const { position, isStandby, receiver: pid } = state;
     if (pid !== null)
       this.#receiver = { pid, position, isStalled: before?.pid === pid && before.position === position };
-    if (state.isStandby) {
+    if (isStandby) {
       this.#last = undefined;
-      if (state.isReplaying) return { sample: { ...sample, link: 'syncing' }, condition: { kind: 'recovering' } };
-      return { sample: { ...sample, position, link: state.isStreaming ? 'up' : 'down' } };
+      if (state.isReplaying)
+        return { isStandby, sample: { ...sample, link: 'syncing' }, condition: { kind: 'recovering' } };
+      return { isStandby, sample: { ...sample, position, link: state.isStreaming ? 'up' : 'down' } };
     }
     const synchronous = this.#synchronous(state, others);
     const stalled = state.senders.filter(({ pid, flushed }) =>

@@ -14,12 +14,12 @@ const RECONNECT_INTERVAL_MS = 30_000;
 
 function proberOf(role: Role) {
   const clock = new FakeClock();
-  const server = { isRefusing: false, reconnects: 0 };
+  const server = { isRefusing: false, isStandby: false, reconnects: 0 };
   const driver: Driver = {
     startsAsStandby: true,
     async probe() {
       if (server.isRefusing) throw new Error('too many clients');
-      return { sample: { link: 'up', timeline: 't', position: 7, persistence: 'crash' } };
+      return { sample: { link: 'up', timeline: 't', position: 7, persistence: 'crash' }, isStandby: server.isStandby };
     },
     async reconnect() {
       server.reconnects += 1;
@@ -88,6 +88,23 @@ test('a probe that has just begun to fail answers no poll, and reports no error 
   deepEqual(reported(), [undefined, undefined]);
   await clock.pass(2 * REPLICATION_PROBE_MS);
   deepEqual(reported(), [1, 'too many clients']);
+});
+
+test('the sample of a server that was demoted between two monitors is not reported as that of a primary', async () => {
+  const { prober, clock, server, health } = proberOf('promoted');
+  await prober.probe();
+  equal(prober.report().replication?.sample?.position, 7);
+  server.isStandby = true;
+  await clock.pass(REPLICATION_PROBE_MS);
+  equal(prober.report().replication?.sample, undefined);
+  equal(health()?.agoMs, REPLICATION_PROBE_MS, 'it does not extend the healthy run');
+});
+
+test('an unpromoted instance reports the sample of its standby server', async () => {
+  const { prober, server } = proberOf('unpromoted');
+  server.isStandby = true;
+  await prober.probe();
+  equal(prober.report().replication?.sample?.position, 7);
 });
 
 test('a standby reconnects once for each new primary', async () => {

@@ -157,7 +157,9 @@ export class Prober {
     // an unpromoted instance of Galera has no server
     if (driver === undefined || (all && role !== 'promoted')) return {};
     if (role === 'stopped') return (await driver.inspect?.()) ?? (lastSample === null ? {} : { sample: lastSample });
-    return driver.probe((view?.instances ?? []).map((one) => one.node).filter((one) => one !== node));
+    const reading = await driver.probe((view?.instances ?? []).map((one) => one.node).filter((one) => one !== node));
+    // demoted since the last monitor: the coordinator would take the sample for that of an asynchronous primary
+    return role === 'promoted' && reading.isStandby === true ? {} : reading;
   }
 
   #record(probed: Probed): void {
