@@ -5,7 +5,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { describe, it, type TestContext } from 'node:test';
-import { isDeepStrictEqual } from 'node:util';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
 import type { PeerAnswer } from '../../schemas/wire/peer.ts';
 import { Peers } from '../peers/socket.ts';
@@ -225,17 +224,20 @@ describe('P1: a promise', () => {
   it('is answered when its epoch is on disk and the guard has it', async (t) => {
     const all = await setUpAgent(t);
     const { answers, asks } = await withBob(t, all);
-    const answer = all.guard.hold('promise');
     await all.start();
     await asks(3);
-    const line = await until('the guard gets the request', () => all.guard.asked('promise')[0]);
+    await until('it is answered', () => answers.length > 0);
+    deepEqual(epochsOf(all.dir), { db: 3 });
+    // the same epoch needs no write, so only the guard delays the second answer
+    const answer = all.guard.hold('promise');
+    await asks(3);
+    const line = await until('the guard gets the request', () => all.guard.asked('promise')[1]);
     match(line, /^promise db 3 \d+ bob$/);
     await pause();
-    await until('it is on disk', () => isDeepStrictEqual(epochsOf(all.dir), { db: 3 }));
-    equal(answers.length, 0);
+    equal(answers.length, 1);
     answer();
-    await until('it is answered', () => answers.length > 0);
-    deepEqual(answers[0]?.promised, [{ group: 'db', epoch: 3 }]);
+    await until('it is answered again', () => answers.length > 1);
+    for (const { promised } of answers) deepEqual(promised, [{ group: 'db', epoch: 3 }]);
   });
 
   it('is not answered when its epoch cannot be written', async (t) => {

@@ -187,15 +187,15 @@ describe('P3: an agent that starts', () => {
 describe('P3: a group', () => {
   it('that leaves the configuration is known on disk until it is down', async (t) => {
     const { dir, coordinator } = await running(t);
-    const known = () => readFileSync(join(dir, 'config.json'), 'utf8').includes('"db"');
-    await until('it is on disk', () => existsSync(join(dir, 'config.json')) && known());
-    coordinator.config = { ...CONFIG, revision: 2, groups: [] };
-    await reports(coordinator, 'it is in force', (one) => one.revision === 2);
-    await pause();
-    ok(known());
+    const isSaved = (group) => readFileSync(join(dir, 'config.json'), 'utf8').includes(`"${group}"`);
+    await until('it is on disk', () => existsSync(join(dir, 'config.json')) && isSaved('db'));
+    coordinator.config = { ...CONFIG, revision: 2, groups: [{ ...CONFIG.groups[0], name: 'web' }] };
+    await until('the new group is on disk', () => isSaved('web'));
+    await pause(); // no later write may drop it either
+    ok(isSaved('db'));
     release(coordinator);
     await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
-    await until('it is forgotten', () => !known());
+    await until('it is forgotten', () => !isSaved('db'));
   });
 });
 
