@@ -221,6 +221,8 @@ export const operationSchema = z.object({
   scheduled: scheduledSchema.optional(),
   /** Marks a `start` as the trial of a document: it succeeds on confirmation and fails on rollback. */
   trial: trialSchema.optional(),
+  /** Marks a `stop` as the fencing of `node`, by the device of `via`. */
+  fence: z.object({ via: nameSchema }).optional(),
 });
 export type Operation = z.infer<typeof operationSchema>;
 

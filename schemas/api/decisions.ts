@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { nameSchema } from '../names.ts';
 import { orderSchema } from './order.ts';
+import { fencedSchema } from './power.ts';
 
 const at = z.iso.datetime();
 
@@ -33,6 +34,10 @@ const refusalCodeSchema = z.enum([
   /** The agent or the guard does not support `fence: always`. */
   'reset-unsupported',
   'agent-too-old',
+  /** `fence: power`: the lost owner, named in `resource`, is not proven off. */
+  'owner-not-fenced',
+  /** An order to switch the node off is open. */
+  'being-fenced',
   /** The node has claimed an everywhere group. */
   'no-lease-needed',
 ]);
@@ -209,6 +214,8 @@ export const decisionSchema = z.object({
   epoch: z.int().nonnegative(),
   cause: z.enum(causes).optional(),
   from: nameSchema.optional(),
+  /** With `declared-dead`: a power device gave the proof, not an operator. */
+  fenced: fencedSchema.optional(),
   /** Of a grant: the move, drain or stop that led to it. */
   order: orderSchema.optional(),
   reasons: z.array(reasonSchema),

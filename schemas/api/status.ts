@@ -10,6 +10,7 @@ import { resourceReportSchema, runStates } from '../wire/report.ts';
 import { ROLES } from '../wire/roles.ts';
 import { candidateSchema, decisionSchema, gathersSchema } from './decisions.ts';
 import { orderSchema } from './order.ts';
+import { nodePowerSchema } from './power.ts';
 import { trialSchema, upcomingSchema } from './schedule.ts';
 import { shownSlotSchema } from './slot.ts';
 import { usageSchema } from './usage.ts';
@@ -265,6 +266,10 @@ export const statusSchema = z.object({
       fence: z.literal('watchdog').optional(),
       /** Beside `fence`: the node is reset whenever a lease ends without an orderly stop. */
       resetAlways: z.literal(true).optional(),
+      /** Beside `fence`: a node without a watchdog may run the group, and must be proven off before a takeover. */
+      powerFenced: z.literal(true).optional(),
+      /** A node on which the group cannot be stopped is switched off. */
+      onStopFailure: z.literal('fence').optional(),
       /** Absent if there is no risk, or it is accepted. */
       risk: riskSchema.optional(),
       /** Older coordinators omit it. */
@@ -311,6 +316,8 @@ export const statusSchema = z.object({
       leftovers: z.array(z.object({ group: z.string(), resource: z.string(), reason: z.string() })).optional(),
       /** The node's fencing, if known. */
       fuse: fencingSchema.optional(),
+      /** Present if another node has a power device for it, or one of its groups relies on power fencing. */
+      power: nodePowerSchema.optional(),
       /** Present if the node cannot keep leases as short as the document's: the reason. */
       unkeptLease: z.string().optional(),
       /** The guard's version is known to differ from the agent's: an upgrade is incomplete. */

@@ -165,7 +165,17 @@ function checkOn(group: PartsOfGroup, nodes: readonly string[], report: Report):
 }
 
 /** Placement and fencing rules, which apply only to a group with one owner. */
-const SINGLE_OWNER_RULES = ['with', 'apart', 'near', 'prefer', 'failback', 'failover', 'requires', 'fence'] as const;
+const SINGLE_OWNER_RULES = [
+  'with',
+  'apart',
+  'near',
+  'prefer',
+  'failback',
+  'failover',
+  'requires',
+  'fence',
+  'onStopFailure',
+] as const;
 
 /**
  * Reports exclusive resources and placement rules in a group with `everywhere: true`.

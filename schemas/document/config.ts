@@ -256,8 +256,13 @@ const groupKeys = z.strictObject({
     .enum(WRITTEN_FENCES)
     .optional()
     .describe(
-      'The fencing that the group requires. `guard` needs no watchdog. With `watchdog`, the group starts only on nodes with a watchdog, which resets the node if a resource remains active. `always` also resets the node whenever the lease expires without an orderly stop. See docs/configuration.md#fencing. Default: `guard`, or `watchdog` if a mount has `disk: shared` without `acceptRisk`.',
+      'The fencing that the group requires. `guard` needs no watchdog. With `watchdog`, the group starts only on nodes with a watchdog, which resets the node if a resource remains active. `always` also resets the node whenever the lease expires without an orderly stop. With `power`, no node takes over from a lost owner until a power device has proven it off, or its watchdog must have reset it. See docs/configuration.md#fencing. Default: `guard`, or `watchdog` if a mount has `disk: shared` without `acceptRisk`.',
     ),
+  onStopFailure: z.enum(['block', 'fence']).optional().meta({
+    description:
+      'What happens if a resource cannot be stopped, even by force. `block`: the group starts nowhere until the resource is gone. `fence`: a power device switches the node off, with everything else that it runs. See docs/power-fencing.md.',
+    default: 'block',
+  }),
   requires: z
     .literal('uplink')
     .optional()
@@ -390,6 +395,10 @@ export interface GroupConfig {
   readonly fence: Fence;
   /** `fence: always`: the node is also reset whenever the group's lease ends without an orderly stop. */
   readonly resetAlways?: true;
+  /** `fence: power`: a node needs no watchdog, and without one it must be proven off before a takeover. */
+  readonly powerFenced?: true;
+  /** Absent: `block`. */
+  readonly onStopFailure?: 'fence';
   /** Conditions that a node must meet before the group starts there. */
   readonly needs?: readonly Need[];
   /** The group runs on each node of `on`, without a lease. */

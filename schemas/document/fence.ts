@@ -12,7 +12,7 @@ export function fenceOf(
   { name, rules, resources }: PartsOfGroup,
   declared: readonly (readonly ResourceDeclaration[])[],
   report: Report,
-): Pick<GroupConfig, 'fence' | 'resetAlways' | 'mayRunTwice'> {
+): Pick<GroupConfig, 'fence' | 'resetAlways' | 'powerFenced' | 'onStopFailure' | 'mayRunTwice'> {
   const path = ['groups', name, 'fence'];
   const pathOf = (index: number): Path => ['groups', name, 'resources', index];
   const shared = resources.findIndex((resource) => hasSharedDisk(resource) && !acceptsSharedDisk(resource));
@@ -29,7 +29,7 @@ export function fenceOf(
     if (rules.fence !== undefined && rules.fence !== 'guard')
       report.atKey(
         at,
-        `with \`fence: ${rules.fence}\` the group runs only where a watchdog resets the node, so there is no risk to accept: leave one of them out`,
+        `with \`fence: ${rules.fence}\` ${rules.fence === 'power' ? 'a lost owner is switched off before a takeover' : 'the group runs only where a watchdog resets the node'}, so there is no risk to accept: leave one of them out`,
       );
     else if (risk === TWICE_RISK && fence === 'watchdog')
       report.atKey(
@@ -49,6 +49,8 @@ export function fenceOf(
   return {
     fence: fence === 'guard' ? 'guard' : 'watchdog',
     ...(fence === 'always' ? { resetAlways: true } : {}),
+    ...(fence === 'power' ? { powerFenced: true } : {}),
+    ...(rules.onStopFailure === 'fence' ? { onStopFailure: 'fence' } : {}),
     ...(mayRunTwice.length === 0 ? {} : { mayRunTwice }),
   };
 }

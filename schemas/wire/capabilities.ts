@@ -43,6 +43,8 @@ export const ABSTAINS = 'abstains';
 export const DELAYS_ABSTENTION = 'delays-abstention';
 /** On request, the agent releases a lease under which it runs nothing (O5). */
 export const RELEASES_ON_REQUEST = 'releases-on-request';
+/** The agent runs fence agents, reports `devices`, `hardware` and `contacts`, and obeys `powerFenced` of a group. */
+export const FENCES_POWER = 'fences-power';
 /** The guard's version differs from the agent's. Sent as a capability, because every coordinator accepts those. */
 export const OLD_GUARD = 'old-guard';
 

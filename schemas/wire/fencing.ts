@@ -37,9 +37,9 @@ export const FENCES = ['guard', 'watchdog'] as const;
 export type Fence = (typeof FENCES)[number];
 /**
  * The values in a document. `always`: the watchdog resets the node even if the guard could take the group away. On the wire and in the API it is
- * `watchdog` with `resetAlways`, so that older versions still demand the watchdog.
+ * `watchdog` with `resetAlways`, so that older versions still demand the watchdog. Likewise, `power` is `watchdog` with `powerFenced`.
  */
-export const WRITTEN_FENCES = [...FENCES, 'always'] as const;
+export const WRITTEN_FENCES = [...FENCES, 'always', 'power'] as const;
 
 /** The host reset that backs up a node's guard. A watchdog has its driver's timeout limits, if known. */
 export type HostReset =

@@ -18,6 +18,8 @@ export const nodeGroupSchema = z.object({
   fence: z.enum(FENCES).default('guard'),
   /** The node is reset whenever its lease ends without an orderly stop. */
   resetAlways: z.boolean().optional(),
+  /** `fence: power`: the node needs no watchdog, although `fence` demands one of older agents. */
+  powerFenced: z.boolean().optional(),
   /** Where it may start. Absent: anywhere. */
   needs: z.array(needDeclaration).max(MAX_NEEDS).optional(),
   /**

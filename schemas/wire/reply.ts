@@ -58,12 +58,13 @@ export type NodeGroup = z.infer<typeof nodeGroupSchema>;
 export function nodeGroups(config: Config, node: string): NodeGroup[] {
   return Object.values(config.groups)
     .filter((group) => group.on.includes(node))
-    .map(({ name, on, resources, requires, fence, resetAlways, needs, everywhere }) => ({
+    .map(({ name, on, resources, requires, fence, resetAlways, powerFenced, needs, everywhere }) => ({
       name,
       on: [...on],
       requiresUplink: requires === 'uplink',
       fence,
       ...(resetAlways === true ? { resetAlways } : {}),
+      ...(powerFenced && { powerFenced }),
       ...(needs === undefined ? {} : { needs: needs.map((need) => needOn(need, node)) }),
       ...(everywhere === true ? { everywhere } : {}),
       resources: resources.map((resource) => onNode(resource, node)),

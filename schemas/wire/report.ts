@@ -26,6 +26,7 @@ import { refusalSchema } from './conditions.ts';
 import { fencingSchema } from './fencing.ts';
 import { durationMs, identifier, text } from './fields.ts';
 import { peerEndpointSchema } from './peer.ts';
+import { deviceReportSchema, hardwareSchema } from './power.ts';
 import { drbdReplicaSchema } from './replicas.ts';
 import { roleReportSchema } from './roles.ts';
 import { taskResultFields } from './tasks.ts';
@@ -115,7 +116,13 @@ export type NeedsStatus = z.infer<typeof needsStatusSchema>;
 export type Refusal = z.infer<typeof refusalSchema>;
 
 /** An orphan: a resource that runs on the node without a lease, and why. One is reported per group. */
-const orphanSchema = z.object({ group: nameSchema, resource: nameSchema, reason: text });
+const orphanSchema = z.object({
+  group: nameSchema,
+  resource: nameSchema,
+  reason: text,
+  /** Its stop has failed or timed out, and so has the forced stop. Absent while the first attempts still run. */
+  stopFailed: z.boolean().optional(),
+});
 export type OrphanReport = z.infer<typeof orphanSchema>;
 
 /** Non-critical resources of a group that would not start on this node; empty if all would. */
@@ -241,6 +248,11 @@ export const FACTS = {
   endpoint: { schema: peerEndpointSchema.nullable(), sent: 'on-change', kept: 'record' },
   /** Its fencing. Omitted by older agents. */
   fuse: { schema: fencingSchema, sent: 'on-change', kept: 'custom' },
+  /** The power devices in its policy. */
+  devices: { schema: z.array(deviceReportSchema).max(MAX_NODES), sent: 'on-change', kept: 'memory' },
+  hardware: { schema: hardwareSchema, sent: 'on-change', kept: 'memory' },
+  /** The peers that sent it a message within the last L. All of them until it has listened that long. */
+  contacts: { schema: z.array(nameSchema).max(MAX_NODES), sent: 'on-change', kept: 'memory' },
   /** The capabilities of agent and guard, such as `RESETS_ALWAYS`. */
   abilities: { schema: z.array(identifier).max(MAX_CAPABILITIES), sent: 'always', kept: 'record' },
   /** Id of the machine since its boot. The coordinator compares it with its own. Omitted by older agents. */

@@ -6,11 +6,12 @@
  */
 import * as z from 'zod';
 import { MAX_GROUPS, MAX_PREFLIGHT_REFUSALS, MAX_RESOURCES_PER_GROUP } from '../limits.ts';
-import { DRILLS, RUNS_PREFLIGHT } from './capabilities.ts';
+import { DRILLS, FENCES_POWER, RUNS_PREFLIGHT } from './capabilities.ts';
 import { refusalSchema } from './conditions.ts';
 import { drillFindingsSchema, drillOrderSchema } from './drill.ts';
 import { identifier } from './fields.ts';
 import { nodeGroupSchema } from './node-group.ts';
+import { fenceOrderSchema, fenceResultSchema } from './power.ts';
 import { urlOrderSchema, urlStatusSchema } from './url-order.ts';
 
 /** Asks whether the node could run these groups of a document that is not applied yet. */
@@ -64,6 +65,7 @@ export const TASKS = {
     capability: RUNS_PREFLIGHT,
   },
   drill: { input: drillOrderSchema, result: drillFindingsSchema, resultKey: 'drill', capability: DRILLS },
+  fence: { input: fenceOrderSchema, result: fenceResultSchema, resultKey: 'fenced', capability: FENCES_POWER },
   urlOrder: { input: urlOrderSchema, result: urlStatusSchema, resultKey: 'urlOrder', capability: null },
 } as const;
 

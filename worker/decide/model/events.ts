@@ -139,6 +139,7 @@ export type CoordinatorEvent =
   | { readonly type: 'slot-clear-result'; readonly node: string }
   | { readonly type: 'node-remove'; readonly node: string; readonly force: boolean }
   | { readonly type: 'confirm-dead'; readonly node: string }
+  | { readonly type: 'node-fence'; readonly node: string; readonly via: string | null; readonly operation: string }
   | { readonly type: 'confirm-history' }
   | { readonly type: 'drill'; readonly forMs: number; readonly operation: string }
   /** Replaces a lost coordinator. `config`: the document of the recovery snapshot, or null if it has none. */
