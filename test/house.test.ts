@@ -96,16 +96,29 @@ const ROOMS: Record<string, readonly string[]> = {
   state: ['system'],
   link: ['state', 'system', 'version.ts'],
   policy: ['resources', 'state', 'system'],
+  power: ['policy', 'resources', 'state', 'system'],
   leases: ['guard', 'link', 'resources', 'state', 'system'],
   peers: ['leases', 'link', 'state', 'system'],
   groups: ['conditions', 'guard', 'leases', 'policy', 'resources', 'state', 'system'],
-  agent: ['groups', 'guard', 'leases', 'link', 'peers', 'policy', 'resources', 'state', 'system', 'version.ts'],
+  agent: [
+    'groups',
+    'guard',
+    'leases',
+    'link',
+    'peers',
+    'policy',
+    'power',
+    'resources',
+    'state',
+    'system',
+    'version.ts',
+  ],
 };
 
 /** The rooms that the folders outside node-agent/ may import. */
 const ROOM_USERS: Record<string, readonly string[]> = {
   cli: ['agent', 'groups', 'guard', 'leases', 'link', 'policy', 'state', 'system', 'version.ts'],
-  'cli/doctor': ['groups', 'guard', 'leases', 'link', 'policy', 'resources', 'state', 'system'],
+  'cli/doctor': ['groups', 'guard', 'leases', 'link', 'policy', 'power', 'resources', 'state', 'system'],
   importer: ['policy', 'system'],
 };
 

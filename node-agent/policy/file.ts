@@ -27,6 +27,7 @@ import { nearest } from '../../schemas/spelling.ts';
 import { plainValue, readText, withPlainLines } from '../../schemas/text.ts';
 import { isParameterName, type ListName, parseAgentName, patternProblem } from '../resources/index.ts';
 import { errnoOf } from '../system/index.ts';
+import { isSecretParameter, type PowerRule, readPower } from './power.ts';
 import { LIST_TYPES, LISTS } from './types.ts';
 
 /** One entry of a list, and its line in the file. */
@@ -52,6 +53,8 @@ export interface PolicyRules {
   readonly scripts: ReadonlyMap<string, Entry>;
   /** If false, peers may not redirect this node to another coordinator. */
   readonly followsCoordinator?: boolean;
+  /** Absent without the key `power`. */
+  readonly power?: readonly PowerRule[];
 }
 
 /** The file is unusable until an administrator fixes it. */
@@ -145,13 +148,26 @@ function yamlProblem({ code, message }: YAMLParseError): string {
   return code === 'DUPLICATE_KEY' ? DUPLICATE_KEY : message;
 }
 
+/** The parser's messages can quote the source, so one about a line with a secret is replaced. */
+function readPolicyYaml(text: string, path: string) {
+  try {
+    return readYaml(text, path, yamlProblem);
+  } catch (error) {
+    if (!(error instanceof PolicyError) || error.line === undefined || error.problem === DUPLICATE_KEY) throw error;
+    // a value may be on the line after its key
+    const source = text.split('\n').slice(0, error.line).slice(-2).join(' ');
+    if (!source.split(/[^\w-]+/).some(isSecretParameter)) throw error;
+    throw new PolicyError(path, 'invalid YAML near a secret; check the quotes, brackets and indentation', error.line);
+  }
+}
+
 /**
  * Unknown keys are errors: a misspelt one would silently allow or refuse something else.
  * @param path for messages.
  * @throws {PolicyError} with the line.
  */
 export function parsePolicy(text: string, path: string): PolicyRules {
-  const { document, lineOf } = readYaml(text, path, yamlProblem);
+  const { document, lineOf } = readPolicyYaml(text, path);
   const fail = (problem: string, node: unknown): never => {
     throw new PolicyError(path, problem, lineOf(node));
   };
@@ -208,9 +224,16 @@ export function parsePolicy(text: string, path: string): PolicyRules {
 
   const scripts = new Map<string, Entry>();
   let hasAllowKey = false;
+  let power: PowerRule[] | undefined;
   let followsCoordinator = true;
   for (const top of pairsOf(document.contents, 'the policy')) {
-    const key = knownKey(top, ['allow', 'scripts', 'followCoordinator']);
+    const key = knownKey(top, ['allow', 'scripts', 'followCoordinator', 'power']);
+    if (key === 'power') {
+      power = isEmptyNode(top.value)
+        ? []
+        : readPower(top.value, (node) => `${path}:${lineOf(node) ?? lineOf(top.key)}`);
+      continue;
+    }
     if (key === 'followCoordinator') {
       const value = isScalar(top.value) ? booleanOf(plainValue(String(top.value.value))) : undefined;
       followsCoordinator = value ?? fail('followCoordinator is true or false', top.key);
@@ -246,7 +269,14 @@ export function parsePolicy(text: string, path: string): PolicyRules {
       lists[list] = entries;
     }
   }
-  return { hasAllowKey, lists, agents, scripts, ...(followsCoordinator ? {} : { followsCoordinator }) };
+  return {
+    hasAllowKey,
+    lists,
+    agents,
+    scripts,
+    ...(power && { power }),
+    ...(followsCoordinator ? {} : { followsCoordinator }),
+  };
 }
 
 /** @returns why the name or the command is invalid. */

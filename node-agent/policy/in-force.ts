@@ -34,7 +34,7 @@ export async function policyInForce(path: string, remembered?: string): Promise<
   try {
     const text = await readPolicyFile(path);
     const rules = text === undefined ? DEFAULTS : parsePolicy(text, path);
-    const damage = last === undefined ? undefined : suspectedDamage(text, rules, last.text);
+    const damage = last === undefined ? undefined : suspectedDamage(text, rules, last);
     if (damage === undefined) return { rules, path, text };
     throw new PolicyError(path, damage);
   } catch (error) {
@@ -65,10 +65,17 @@ export async function keepCopy(path: string, text: string): Promise<void> {
 }
 
 /** @returns why the file appears to be deleted, emptied or truncated by accident. */
-function suspectedDamage(text: string | undefined, rules: PolicyRules, before: string): string | undefined {
+function suspectedDamage(
+  text: string | undefined,
+  rules: PolicyRules,
+  last: { rules: PolicyRules; text: string },
+): string | undefined {
   if (text === undefined) return 'is missing; recreate it, with just `allow: {}` to allow only the defaults';
-  if (!rules.hasAllowKey) return 'has no `allow` key; write `allow: {}` to allow only the defaults';
-  const isPrefix = before.length > text.length && before.startsWith(text);
+  // `power` alone is a whole policy, unless entries under `allow` have vanished
+  const hadEntries = last.rules.agents.size > 0 || Object.keys(last.rules.lists).length > 0;
+  if (!rules.hasAllowKey && (rules.power === undefined || hadEntries))
+    return 'has no `allow` key; write `allow: {}` to allow only the defaults';
+  const isPrefix = last.text.length > text.length && last.text.startsWith(text);
   if (text.endsWith('\n') || (!isPrefix && Buffer.byteLength(text) % BLOCK_BYTES !== 0)) return undefined;
   return 'ends in the middle of a line and may be truncated; if it is complete, add a final newline';
 }

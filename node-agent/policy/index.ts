@@ -6,5 +6,16 @@ export { PolicyKeeper } from './keeper.ts';
 export { type Notify, notifyPath, readNotify } from './notify-file.ts';
 export { type Allowed, allowCommand, readAllowed } from './option.ts';
 export { type Checked, Policy, type Script } from './policy.ts';
+export {
+  flagOf,
+  isOneLine,
+  isSecretParameter,
+  type PowerDevice,
+  type PowerRule,
+  powerDeviceSchema,
+  refusedParameter,
+  switchesPower,
+  type WrittenPowerDevice,
+} from './power.ts';
 export { PolicyText, renderPolicy } from './text.ts';
 export { LIST_TYPES, LISTS, listsUsedBy, TYPE_FORMS, TYPE_OPTIONS } from './types.ts';

@@ -1,0 +1,5 @@
+/** Power fencing on a node: probes of its devices, and the coordinator's orders to switch another node off. */
+
+export { PowerDevices, readStatus } from './devices.ts';
+export { FenceOrders } from './orders.ts';
+export type { PowerAction, PowerEntry, PowerMachine, PowerResult } from './types.ts';
