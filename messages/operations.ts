@@ -6,6 +6,7 @@ export function title(operation: Operation): string {
   if (operation.drill !== undefined) return 'drill';
   if (operation.trial !== undefined) return `trial of revision ${operation.trial.revision}`;
   if (operation.roundTrip !== undefined) return `drill of ${operation.group}`;
+  if (operation.fence !== undefined) return `fencing of ${operation.node}`;
   switch (operation.kind) {
     case 'move':
       return `move of ${operation.group}${operation.node === null ? '' : ` to ${operation.node}`}`;

@@ -39,6 +39,10 @@ function refusalReasonText(
     case 'companion-down':
       if (brief) return rich`does not meet \`${resource}\``;
       return rich`does not meet \`${resource}\`${since === undefined ? '' : ` since ${since}`}: ${detail}`;
+    case 'owner-not-fenced':
+      return `has to wait for ${resource}: ${detail}`;
+    case 'being-fenced':
+      return `gets no group: ${detail}`;
     case 'node-unavailable':
       return `could start nothing: ${detail}`;
     case 'resource-unavailable':

@@ -126,6 +126,10 @@ function refusalRemedy(reason: RefusalReason, command: RichText): RichText {
     case 'not-leader':
     case 'companion-down':
       return rich`\`${reason.resource}\` has to pass there: ${reason.detail}`;
+    case 'owner-not-fenced':
+      return rich`${reason.resource} has to report again, or be proven off: \`holdfast node fence ${reason.resource}\``;
+    case 'being-fenced':
+      return 'the order has to end, which it does by itself';
     case 'node-unavailable':
       return 'that has to be repaired there; the node detects it within seconds';
     case 'resource-unavailable':

@@ -154,6 +154,7 @@ const LAYERS = [
   'instances',
   'placement',
   'reconcile',
+  'power',
   'status',
   'documents',
   'operations',

@@ -33,7 +33,7 @@ function evidenceText(evidence: StaleDataEvidence): string {
 }
 
 interface Finished extends Pick<Operation, 'id' | 'state' | 'progress'> {
-  readonly type: Operation['kind'] | 'trial' | 'drill';
+  readonly type: Operation['kind'] | 'trial' | 'fence' | 'drill';
   readonly scheduled: boolean;
 }
 

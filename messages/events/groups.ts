@@ -7,7 +7,13 @@ import { type Ordered, orderSuffix, orderText } from '../order.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
 /** @param adopted resources that already run on the node. */
-function grantText(p: { node: string; cause: Cause; from: string | undefined; adopted: Names }): string {
+function grantText(p: {
+  node: string;
+  cause: Cause;
+  from: string | undefined;
+  adopted: Names;
+  fencedVia?: string | undefined;
+}): string {
   const takes = p.from === undefined ? `${p.node} takes it again` : `${p.node} takes it over from ${p.from}`;
   switch (p.cause) {
     case 'first-start':
@@ -17,6 +23,7 @@ function grantText(p: { node: string; cause: Cause; from: string | undefined; ad
     case 'released':
       return `${takes} after its release`;
     case 'declared-dead':
+      if (p.fencedVia !== undefined) return `${takes}, proven off by ${p.fencedVia}`;
       return `${takes}, ${p.from === undefined ? 'after an operator declared it dead' : 'declared dead by an operator'}`;
     case 'lease-expired':
       return `${takes}, ${p.from === undefined ? 'as its lease' : 'whose lease'} expired`;
@@ -79,6 +86,7 @@ export const GROUP_EVENTS = {
   'group.granted': info(grantText),
   'group.released': info(releaseText),
   'group.lease-expired': error((p: { forMs: number }) => `not renewed for ${p.forMs} ms: free to be taken over`),
+  'group.lease-expired/fenced': error('freed by power fencing'),
   'group.lease-expired/declared-dead': error('freed by `holdfast confirm-dead`'),
 
   'group.running': info('every resource is up'),

@@ -1,12 +1,17 @@
 /** Events of a node: membership, liveness, and the conditions that keep it from running a group. */
+import type { FenceAttempt } from '../../schemas/api/power.ts';
+import { because } from '../../schemas/phrases.ts';
 import { type Ordered, orderSuffix } from '../order.ts';
+import { attemptText, blockerText, verificationText } from '../power.ts';
 import { reasonText } from '../reasons.ts';
 import { ANY_START, refusalText, refuses } from '../refusals.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
-/** @param earlier the proof is about earlier incarnations only. @param blocked why each other group is not free. */
-function declaredDeadText({ earlier, freed, blocked }: { earlier: boolean; freed: Names; blocked: Names }): string {
-  const proof = `an operator confirms that ${earlier ? 'the previous holder of its leases' : 'it'} is powered off`;
+/** `blocked`: why each other group is not free. */
+type Freed = { freed: Names; blocked: Names };
+type Fencing = { node: string; via: string };
+
+function proofText(proof: string, { freed, blocked }: Freed): string {
   return [proof, ...(freed.length === 0 ? [] : [`freed: ${freed.join(', ')}`]), ...blocked].join('; ');
 }
 
@@ -51,7 +56,39 @@ export const NODE_EVENTS = {
   ),
   'node.returned': info((p: { node: string }) => `${p.node} reports again`),
   'node.leaving': info((p: { node: string }) => `${p.node} is shutting down: its groups are handed over`),
-  'node.declared-dead': warning(declaredDeadText),
+  'node.declared-dead': warning((p: Freed & { earlier: boolean }) =>
+    proofText(`an operator confirms that ${p.earlier ? 'the previous holder of its leases' : 'it'} is powered off`, p),
+  ),
+  'node.declared-dead/fenced': warning((p: Freed) => proofText('its power device confirms that it is off', p)),
+
+  'node.fencing': warning((p: Fencing & Pick<FenceAttempt, 'cause'> & { groups: Names }) => {
+    const groups = p.groups.join(', ');
+    const causes = {
+      lost: `it may still run ${groups}`,
+      'stop-failed': `it cannot stop ${groups}`,
+      operator: 'an operator has requested that',
+    };
+    return `${attemptText({ ...p, phase: 'ordered' }, p.node)}: ${causes[p.cause]}`;
+  }),
+  'node.fencing/withdrawn': warning((p: Fencing) => attemptText({ ...p, phase: 'withdrawn' }, p.node)),
+  'node.fenced': warning(
+    (p: Fencing & { tookMs: number }) => `${attemptText({ ...p, phase: 'proven' }, p.node)}, in ${p.tookMs} ms`,
+  ),
+  'node.fenced/unproven': warning((p: Fencing) => attemptText({ ...p, phase: 'unproven' }, p.node)),
+  'node.fence-failed': error(
+    (p: Fencing & Pick<FenceAttempt, 'failure'> & { reason: string | undefined; attemptsLeft: number | undefined }) => {
+      const text = attemptText({ ...p, phase: 'failed', detail: p.reason }, p.node);
+      if (p.attemptsLeft === undefined) return text;
+      return `${text}; ${p.attemptsLeft > 0 ? `attempts left: ${p.attemptsLeft}` : blockerText('attempts-exhausted', p.node)}`;
+    },
+  ),
+  'device.failed': error(
+    (p: Fencing & { reason: string | undefined }) => `its power device on ${p.via} has failed${because(p.reason)}`,
+  ),
+  'device.failed/refuted': error((p: Fencing) => `its power device on ${p.via} is ${verificationText('refuted')}`),
+  'device.healthy': info((p: Fencing) => `${p.via} no longer has a failed power device for it`),
+  'device.verified': info((p: Fencing) => `its power device on ${p.via} is verified`),
+  'device.unverified': warning((p: Fencing) => `${p.via} no longer has a verified power device for it`),
 
   'node.standby': info((p: Ordered) => `drained: its groups move away${orderSuffix(p)}`),
   'node.maintenance': warning(

@@ -33,6 +33,8 @@ const blockerSchema = z.enum([
   ...unfenceableCodes,
   /** It is in maintenance, holds the maintenance slot, or has a paused group. */
   'unmanaged',
+  /** The coordinator's data was restored, and is not confirmed yet. */
+  'restored',
   /** Another node still has contact with it. */
   'in-contact',
   'no-successor',
@@ -41,7 +43,7 @@ const blockerSchema = z.enum([
   'attempts-exhausted',
   /** No node with a verified device for it reports. */
   'no-executor',
-  /** The coordinator's data may be stale, another order is open, or the node has not had time to return. */
+  /** Another order is still valid, or the node has not had time to return. */
   'delayed',
 ]);
 export type FenceBlocker = z.infer<typeof blockerSchema>;

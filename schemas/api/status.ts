@@ -56,6 +56,8 @@ export const outageWindowsSchema = z.object({
   abstainAfterMs: z.int().nullable(),
   /** The first voter abstains after this time; a lost owner may then have to boot or be confirmed dead. Null: never. */
   failoverWithinMs: z.int().nullable(),
+  /** A power device can prove each owner off, so none has to be confirmed dead. */
+  fenceable: z.literal(true).optional(),
   /** Voters whose older agents abstain sooner than the document says. */
   early: z.array(nameSchema).optional(),
   /** Nodes whose agents are too old for abstentions. */
@@ -367,4 +369,4 @@ export const whySchema = z.object({
 export type Why = z.infer<typeof whySchema>;
 
 /** Codes, although they read as text: clients of every release compare them, so they never change. */
-export type NodeNote = 'declared dead' | 'agent ended' | 'shutting down' | 'joined, agent not started';
+export type NodeNote = 'declared dead' | 'fenced' | 'agent ended' | 'shutting down' | 'joined, agent not started';

@@ -55,6 +55,8 @@ export interface EngineDeps {
   readonly decisions?: Decisions;
   /** True if the platform bills while a timer is pending, and may evict an object that has none. */
   readonly sleeps?: boolean;
+  /** The machine that the coordinator runs on, which is never fenced. */
+  readonly machine?: string | undefined;
   wake(node: string): void;
   notify(node: string, message: Renewals): void;
   /** The node was silent for a whole lease: its earlier messages must be refused if they still arrive. */
@@ -137,7 +139,7 @@ export class Engine {
     this.#time = deps.time;
     this.#decisions = deps.decisions ?? DECISIONS;
     this.#stored = stored;
-    this.#state = outcome.state;
+    this.#state = { ...outcome.state, volatile: { ...outcome.state.volatile, machine: deps.machine } };
     this.#effects.push(...outcome.effects);
     // Expire old leases before setting an alarm: otherwise every wake would set the next alarm, for ever.
     this.#alarmAt = this.#time.elapsed();

@@ -212,6 +212,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
   #dependencies(): EngineDeps {
     return {
       time: this.#time,
+      machine: this.#machine,
       sleeps: this.#usage !== undefined,
       storage: {
         transaction: (body) => this.#storage.transaction(body),

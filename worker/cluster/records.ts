@@ -250,6 +250,7 @@ function toDecision(row: DecisionRow): Decision {
     epoch: rest.epoch,
     ...(rest.cause === undefined ? {} : { cause: rest.cause }),
     ...(rest.from === undefined ? {} : { from: rest.from }),
+    ...(rest.fenced && { fenced: rest.fenced }),
     ...(rest.order === undefined ? {} : { order: rest.order }),
     at: iso(at),
     reasons: withCodes(reasons),

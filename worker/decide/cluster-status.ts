@@ -27,6 +27,7 @@ import { withExclusion } from './status/excluded.ts';
 import { groupState, isDeclaredDead } from './status/group-state.ts';
 import { nodesAsCandidates, nodesShown } from './status/instances.ts';
 import { outageOf, ownerOf } from './status/outage.ts';
+import { isFenced, powerShown } from './status/power.ts';
 import { riskNow } from './status/risks.ts';
 import { withRolesShown } from './status/roles.ts';
 import { doubtsOf, unservedOf } from './status/served.ts';
@@ -70,6 +71,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
     if (record?.removed === true && !(durable.config?.nodes.includes(name) ?? false)) continue;
     const live = state.volatile.nodes[name];
     const maintenance = pausedOf(record?.maintenance ?? null, now);
+    const power = powerShown(state, name, now);
     const unkept = unkeptLease(state, name);
     nodes[name] = {
       state: nodeState(state, name, now),
@@ -81,6 +83,7 @@ export function statusOf(state: ClusterState, now: number, failedAt?: ReadonlyMa
       refusals: refusalsShown(record?.refusals ?? []),
       ...orphansOf(state, name, now),
       ...(record?.fuse === undefined ? {} : { fuse: record.fuse }),
+      ...(power && { power }),
       ...(unkept !== undefined && { unkeptLease: unkept }),
       ...(record?.abilities?.includes(OLD_GUARD) === true ? { oldGuard: true } : {}),
       ...(unchecked.has(name) ? { unchecked: true } : {}),
@@ -130,12 +133,14 @@ function isEverywhere(state: ClusterState, { name, everywhere }: GroupRecord): b
 }
 
 /** The fencing that the group requires, and the resources that could run twice without fencing. */
-function fenceOf(state: ClusterState, group: GroupRecord, now: number): Pick<Shown, 'fence' | 'resetAlways' | 'risk'> {
-  const { fence, resetAlways } = state.durable.config?.groups[group.name] ?? {};
+function fenceOf(state: ClusterState, group: GroupRecord, now: number): Partial<Shown> {
+  const { fence, resetAlways, powerFenced, onStopFailure } = state.durable.config?.groups[group.name] ?? {};
   const risk = riskNow(state, group, now);
   return {
     ...(fence === 'watchdog' ? { fence } : {}),
     ...(resetAlways === true ? { resetAlways } : {}),
+    ...(powerFenced && { powerFenced }),
+    ...(onStopFailure && { onStopFailure }),
     ...(risk === undefined ? {} : { risk }),
   };
 }
@@ -197,7 +202,7 @@ function orphansOf(state: ClusterState, name: string, now: number): Pick<Status[
 function nodeNote(state: ClusterState, name: string): { note?: NodeNote } {
   const record = state.durable.nodes[name];
   if (record === undefined || record.removed) return {};
-  if (isDeclaredDead(state, name)) return { note: 'declared dead' };
+  if (isDeclaredDead(state, name)) return { note: isFenced(state, name) ? 'fenced' : 'declared dead' };
   const live = state.volatile.nodes[name];
   if (live?.ended === 'retired') return { note: 'agent ended' };
   if (live?.leaving === true) return { note: 'shutting down' };

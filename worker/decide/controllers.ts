@@ -17,6 +17,8 @@ import { followSlot, slotTimes } from './operations/slot.ts';
 import { followTrial, trialTimes } from './operations/trial.ts';
 import { expireFailures, failureTimes } from './placement/failure.ts';
 import { updatePrerequisites } from './placement/prerequisites.ts';
+import { updateDevices } from './power/devices.ts';
+import { followOrders, orderTimes } from './power/orders.ts';
 import { claimDeadlines, failUnclaimed } from './reconcile/claim-timeout.ts';
 import { emitNeedsEvents, unmetTimes } from './reconcile/conditions.ts';
 import { dropRemovedGroups, endTargets, expiryTimes, findExpired } from './reconcile/expiry.ts';
@@ -65,6 +67,8 @@ const CONTROLLERS: readonly Controller[] = [
   { step: holdRestore, dueAt: noTimer },
   { step: findLost, dueAt: livenessTimes },
   { step: endRestore, dueAt: restoreTimes },
+  { step: updateDevices, dueAt: noTimer },
+  { step: followOrders, dueAt: whileNodesLive(orderTimes) },
   { step: findExpired, dueAt: expiryTimes },
   { step: dropRemovedGroups, dueAt: noTimer },
   { step: updateCoveredKeys, dueAt: doubtTimes },

@@ -36,6 +36,7 @@ import { peersOf } from './model/peers.ts';
 import { mapValues, supports } from './model/records.ts';
 import type { ClusterState, GroupRecord } from './model/state.ts';
 import { drillFor } from './operations/drill.ts';
+import { fenceOrderFor } from './power/orders.ts';
 import { mayClaim } from './reconcile/grant-conditions.ts';
 import { ordersFor } from './reconcile/instance-orders.ts';
 import { rolesFor } from './reconcile/role-view.ts';
@@ -89,7 +90,13 @@ export function buildReply(state: ClusterState, report: Report, verdicts: Verdic
     (report.revision !== revisionFor(state, report.node) || report.epochs !== undefined)
   )
     reply.config = configFor(state, report.node);
-  Object.assign(reply, dispatch(report, { drill: () => drillFor(state, report.node, now) }));
+  Object.assign(
+    reply,
+    dispatch(report, {
+      drill: () => drillFor(state, report.node, now),
+      fence: () => fenceOrderFor(state, report.node, now),
+    }),
+  );
   const peers = peersOf(state, report.node);
   // C7: a node keeps its peer list, which may have members that this data lacks
   const isOlder = inDoubt(state, now) || unknownMembers(state).length > 0;

@@ -17,6 +17,7 @@ import {
   withoutEndedExtension,
   withPauseExtension,
 } from './leases/paused.ts';
+import { isUnderWatchdog } from './leases/power-off.ts';
 import { areReplicasStored, onReplicas } from './leases/replicas.ts';
 import { checkLeaseTiming } from './leases/short.ts';
 import { newestVoters, withReportedVoters } from './leases/voters.ts';
@@ -32,6 +33,7 @@ import { clearRepairedFailures, withFailure } from './placement/failure.ts';
 import { needsMoveOf, needsMoveText } from './placement/needs.ts';
 import { onOrphans } from './placement/orphans.ts';
 import { displacedBy } from './placement/yielding.ts';
+import { onFenceResult, refuteDevices } from './power/orders.ts';
 import { onClaim } from './reconcile/claims.ts';
 import { onConditions } from './reconcile/conditions.ts';
 import { identify, isOutOfOrder } from './reconcile/identity.ts';
@@ -47,14 +49,18 @@ const noVerdicts = { leases: [], grants: [], refused: [] };
 /** @param report its signature is verified. */
 export function onReport(before: ClusterState, report: Report, now: number): Outcome {
   const identity = identify(before, report, now);
-  if (identity.problem !== undefined)
-    return { state: identity.state, effects: identity.effects, verdicts: { ...noVerdicts, problem: identity.problem } };
+  const refuted = refuteDevices(identity.state, report, now);
+  const effects: Effect[] = [...identity.effects, ...refuted.effects];
+  if (identity.problem !== undefined) {
+    const rejectedAt = { ...before.volatile.rejectedAt, [report.node]: now };
+    const state = before.durable.nodes[report.node] ? withVolatile(refuted.state, { rejectedAt }) : refuted.state;
+    return { state, effects, verdicts: { ...noVerdicts, problem: identity.problem } };
+  }
 
   const known = before.volatile.nodes[report.node];
   // until the node acknowledges this instance, an earlier instance may have handled a later report
   const isOld = known?.incarnation !== report.incarnation || !known.hasReportedKeys || isOutOfOrder(before, report);
-  let state = endPauseExtensions(identity.state, report, isOld, now);
-  const effects: Effect[] = [...identity.effects];
+  let state = endPauseExtensions(refuted.state, report, isOld, now);
   const grants: Grant[] = [];
   const refused: { group: string; reason: string }[] = [];
   const run = (step: { state: ClusterState; effects: readonly Effect[] }) => {
@@ -71,6 +77,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   for (const release of report.releases)
     run(onRelease(state, report, release, now, displacedBy(before, release.group, now)));
   state = onLeasesEnded(state, report);
+  run(onFenceResult(state, report, now));
   const renewals = report.leases.map((reported) => {
     // mutant: enter-owner, enter-owner/overtaken
     if (!isOutOfOrder(before, report)) run(recordUnknownOwner(state, report, reported, now));
@@ -183,7 +190,9 @@ function onRenewal(
   const reported = withReportedVoters(group.lease, held.voters);
   const newVoters = reported.voters !== group.lease.voters;
   let state = withRenewal(before, held.group, now, { backed: held.backed, newVoters });
-  const lease = withPauseExtension(group.lease, held.rest, isOld);
+  let lease = withPauseExtension(group.lease, held.rest, isOld);
+  const underWatchdog = isUnderWatchdog(before, group.name, report, lease.underWatchdog);
+  if (underWatchdog !== lease.underWatchdog) lease = { ...lease, underWatchdog };
   // mutant: pause-extension/restored
   if (isExtensionLonger(group.lease, held.rest))
     state = withDurable(state, { generation: state.durable.generation + 1 });

@@ -208,7 +208,7 @@ function effectOn(
   const isEqual = areEqual(before, after);
   const settings = isEqual
     ? ''
-    : `${failbackText(record, after, states.after)}${requiresText(before, after)}${fenceText(before, after, owner, states.after)}`;
+    : `${failbackText(record, after, states.after)}${requiresText(before, after)}${stopFailureText(before, after)}${fenceText(before, after, owner, states.after)}`;
   // Compare the owner's view: differences on other nodes do not affect it.
   const sentResources = ({ resources }: GroupConfig) =>
     resources.filter(isLeft).map((one) => (owner === undefined ? one : onNode(one, owner)));
@@ -341,10 +341,15 @@ function requiresText(before: GroupConfig, { requires }: GroupConfig): string {
     : '; from now on it keeps running when its node loses the coordinator, while its voters promise not to take over';
 }
 
+function stopFailureText(before: GroupConfig, { onStopFailure }: GroupConfig): string {
+  if (before.onStopFailure === onStopFailure) return '';
+  return `; from now on a node that cannot stop it is ${onStopFailure === undefined ? 'not ' : ''}switched off`;
+}
+
 /** Describes a change of `fence`. A group is not stopped because its owner lacks a watchdog. */
 function fenceText(
   before: GroupConfig,
-  { fence, resetAlways }: GroupConfig,
+  { fence, resetAlways, powerFenced }: GroupConfig,
   owner: string | undefined,
   { durable }: ClusterState,
 ): string {
@@ -354,8 +359,9 @@ function fenceText(
       : resetAlways === true
         ? '; from now on its node is reset whenever its lease ends without an orderly stop'
         : '; from now on its node is reset only if the guard cannot fence it';
-  if (before.fence === fence) return always;
-  if (fence === 'guard') return '; from now on it demands no watchdog';
+  if (before.fence === fence && before.powerFenced === powerFenced) return always;
+  if (powerFenced) return '; from now on a lost owner without a watchdog must be proven off before a takeover';
+  if (fence === 'guard') return `; from now on it demands no ${before.powerFenced ? 'power fencing' : 'watchdog'}`;
   const lacks = owner !== undefined && durable.nodes[owner]?.fuse?.kind !== 'watchdog';
   return `; from now on it starts only on nodes with a watchdog${lacks ? `; ${owner}, where it runs, has none: it keeps running there` : ''}${always}`;
 }

@@ -154,7 +154,7 @@ export function renewalProblem(
   // mutant: incarnation
   if (lease.incarnation !== incarnation) return 'this incarnation of the agent was not granted the lease';
   if (lease.released) return `epoch ${epoch} was released`; // mutant: renew-match/released
-  if (lease.provenDeadAt !== null) return 'an operator declared this node dead'; // mutant: renew-match/dead
+  if (lease.provenDeadAt !== null) return 'this node was declared dead'; // mutant: renew-match/dead
   return undefined;
 }
 

@@ -5,6 +5,7 @@ import type { Ordered } from '../../../messages/order.ts';
 import type { SlotBlocker } from '../../../messages/slot.ts';
 import type { Operation, ProblemCode } from '../../../schemas/api/api.ts';
 import type { Candidate, Cause, Reason } from '../../../schemas/api/decisions.ts';
+import type { Fenced } from '../../../schemas/api/power.ts';
 import type { AcquireSlot, ReleaseSlot, Slot } from '../../../schemas/api/slot.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { Adoption } from '../../../schemas/wire/recovery-snapshot.ts';
@@ -21,6 +22,7 @@ export interface NewDecision extends Ordered {
   readonly epoch: number;
   readonly cause?: Cause | undefined;
   readonly from?: string | undefined;
+  readonly fenced?: Fenced;
   readonly reasons: readonly Reason[];
   readonly candidates: readonly Candidate[];
   readonly lastRenewalAt: number | null;

@@ -147,7 +147,7 @@ export function memberSince({ joinedAt, memberChangedAt = joinedAt }: NodeRecord
   return memberChangedAt;
 }
 
-/** The incarnations that an operator has confirmed dead. */
+/** The incarnations that are proven dead. */
 export function deadIncarnations(node: NodeRecord | undefined): string[] {
   const dead = node?.declaredDead;
   return dead == null ? [] : [dead.incarnation, ...(dead.others ?? [])];

@@ -5,6 +5,7 @@
  * (C2). `Durable` is stored as declared here, and older versions use the same keys.
  */
 import type { GroupState, Operation, Order } from '../../../schemas/api/api.ts';
+import type { Fenced } from '../../../schemas/api/power.ts';
 import type { Slot, SlotResult } from '../../../schemas/api/slot.ts';
 import type { Config } from '../../../schemas/document/config.ts';
 import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
@@ -23,6 +24,7 @@ import type {
   severities,
   Voters,
 } from '../../../schemas/wire/report.ts';
+import type { PowerRecord } from './power-state.ts';
 import type { Probed, Roles } from './role-state.ts';
 
 export interface Failure {
@@ -86,8 +88,12 @@ export interface Lease {
   readonly released: boolean;
   /** C4: the start of T_C if a restart lost the time of the last renewal, or a clock step invalidated it. */
   readonly suspectSince: number | null;
-  /** When an operator confirmed that the owner is powered off. */
+  /** When an operator or a power device confirmed that the owner is powered off. */
   readonly provenDeadAt: number | null;
+  /** Present if a power device did. */
+  readonly fenced?: Fenced;
+  /** F6: the group has `fence: power`, and the owner's watchdog resets it by the deadline. */
+  readonly underWatchdog?: true | undefined;
   /** The owner lost the lease, and released it after a forced stop. */
   readonly forced?: boolean;
   /** The owner released the lease because the group failed there. */
@@ -219,7 +225,7 @@ export interface NodeRecord extends Facts<'record'> {
   readonly slot?: Slot | undefined;
   readonly lastSlot?: SlotResult;
   readonly removed: boolean;
-  /** An operator declared this incarnation dead: its reports are refused for good. */
+  /** This incarnation is proven dead: its reports are refused for good. */
   readonly declaredDead: {
     readonly incarnation: string;
     readonly at: number;
@@ -244,6 +250,8 @@ export interface NodeRecord extends Facts<'record'> {
   readonly agentVersion: string | null;
   /** How the node fences a group whose lease ends. Absent: not reported. */
   readonly fuse?: Fencing;
+  /** Absent: no node has had a power device for it since it joined. */
+  readonly power?: PowerRecord | undefined;
   /** Where it listens for its peers. Null: it has not reported that. */
   readonly endpoint: PeerEndpoint | null;
   /** `node.lost` was emitted. Cleared by the node's next report. */
@@ -326,7 +334,7 @@ export interface NodeLive extends Facts<'memory'> {
   readonly epochsKnown: boolean;
   /** A5: those epochs, by the names of the leases. */
   readonly epochs?: Report['epochs'] | undefined;
-  /** A5: earlier incarnations, also of another machine with this name, that an operator has confirmed dead. */
+  /** A5: earlier incarnations, also of another machine with this name, that are proven dead. */
   readonly deadPredecessors?: readonly string[] | undefined;
   /** C8: it has reported its exclusive keys to this instance, so it may be sent the configuration. */
   readonly hasReportedKeys: boolean;
@@ -345,7 +353,7 @@ export interface NodeLive extends Facts<'memory'> {
   /** A5: the leases, by lease name, that this incarnation has confirmed as ended. */
   readonly letGo?: Report['letGo'] | undefined;
   /** Orphans in its latest report: resources that run without a lease. `emitted`: the event was emitted. */
-  readonly leftovers: readonly (OrphanReport & { readonly emitted: boolean })[];
+  readonly leftovers: readonly (OrphanReport & { readonly emitted: boolean; readonly stopFailedAt?: number })[];
   /** By group that it refuses: since when, as far as this instance knows. */
   readonly refusesSince?: Readonly<Record<string, number>> | undefined;
   /**
@@ -385,6 +393,12 @@ export interface Volatile {
   readonly heldAt?: number | undefined;
   /** Only for the wording of a forecast's result: the nodes whose failure is assumed. */
   readonly assumedDown?: readonly string[];
+  /** The coordinator's machine, in the form that agents report. Absent on Cloudflare. */
+  readonly machine?: string | undefined;
+  /** By node: when its latest report was rejected. */
+  readonly rejectedAt?: Readonly<Record<string, number>>;
+  /** Counts the automatic fencing orders of this instance, for their ids. */
+  readonly orderCount?: number;
   /** Counts the renewals of this instance, so that each gets an id of its own. */
   readonly renewalCount: number;
   /**

@@ -13,6 +13,7 @@ import type { ClusterState, GroupRecord, NodeRecord, Pause } from '../model/stat
 import { onAdopt } from './adoption.ts';
 import { onCancel } from './cancel.ts';
 import { onDrill } from './drill.ts';
+import { onFence } from './fence.ts';
 import { onGroupDrill } from './group-drill.ts';
 import { onMove } from './move.ts';
 import { formerMember, onConfirmDead, onEnrol, onReady, onRekey, onRemove, onStandby } from './node-actions.ts';
@@ -69,6 +70,8 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
       return withJoinedNode(state, action.node, (node) => onRemove(state, node, action.force, now));
     case 'confirm-dead':
       return onConfirmDead(state, state.durable.nodes[action.node] ?? formerMember(action.node), now);
+    case 'node-fence':
+      return withJoinedNode(state, action.node, () => onFence(state, action, now));
     case 'confirm-history':
       return onConfirmHistory(state, now);
     case 'drill':

@@ -48,14 +48,17 @@ function leaseTimesOf(durable: Durable | null): number[] {
   return [durable.config?.timing.leaseMs ?? 0, durable.restored?.longestLeaseMs ?? 0, ...leases];
 }
 
-/** Membership is never rolled back: joins, key changes, removals and `confirm-dead` since the backup are kept. */
+/** Membership is never rolled back: joins, key changes, removals, proofs of death and the verification of devices are kept. */
 function withMembersOf(backup: ClusterState, present: Durable): ClusterState {
   let state = backup;
   for (const node of Object.values(present.nodes)) {
     const saved = backup.durable.nodes[node.name];
     if (saved === undefined) state = withNode(state, node);
     else if (memberSince(node) > memberSince(saved)) state = withNode(withBarred(state, node.name), node);
-    else if (node.declaredDead !== null) state = withNode(state, { ...saved, declaredDead: node.declaredDead });
+    else {
+      const power = memberSince(node) === memberSince(saved) && node.power && { power: node.power };
+      state = withNode(state, { ...saved, ...power, declaredDead: node.declaredDead ?? saved.declaredDead });
+    }
   }
   return state;
 }

@@ -29,6 +29,7 @@ function undo(state: ClusterState, operation: Operation, now: number): Undone {
       refused: `a trial ends by a decision on its document: \`holdfast config confirm\` keeps it, \`holdfast config rollback ${trial.backTo}\` goes back now`,
     };
   if (drill !== undefined) return { state, progress: `it ended early; until then ${drilledText(drill)}` };
+  if (operation.fence !== undefined) return { state, progress: `the device may have switched ${node} off already` };
   if (kind === 'standby') {
     const record = state.durable.nodes[node ?? ''];
     if (record === undefined) return { refused: `${node} is no longer a node` };

@@ -14,12 +14,13 @@ import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/capab
 import type { DrillOrder } from '../../../schemas/wire/drill.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { currentOwner, isHeldBy, ownerNamed, timingOf } from '../leases/lease.ts';
-import { abstainAfterMs, abstentionDelayMs, windowsOfGroups } from '../leases/outage-windows.ts';
+import { abstainAfterMs, abstentionDelayMs } from '../leases/outage-windows.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
 import { withGroupNames } from '../model/group-names.ts';
 import { refuse } from '../model/outcome.ts';
 import { isEqual, iso, supports, withOperation, withUpdatedOperation } from '../model/records.ts';
 import type { ClusterState, Durable } from '../model/state.ts';
+import { windowsOfGroups } from '../status/outage-windows.ts';
 import { finish } from './operations.ts';
 
 type Drill = Operation & { readonly drill: Drilled };

@@ -1,42 +1,29 @@
 /** Actions on nodes: join, standby, ready, remove, confirm-dead. */
 
-import { unconfirmedText } from '../../../messages/reasons.ts';
-import { plainText } from '../../../messages/spans.ts';
 import type { Order } from '../../../schemas/api/order.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
-import { freeAtOnce, ownedGroups, remainingMs, timingOf } from '../leases/lease.ts';
+import { ownedGroups, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
-import { requiredFirst, startBlocker } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import { withWriterReplicas } from '../leases/replicas.ts';
-import {
-  earlierOwnerNames,
-  earlierOwnersOf,
-  eligibleVoters,
-  excludeVoter,
-  newestVoters,
-  withoutEarlierOwners,
-} from '../leases/voters.ts';
+import { earlierOwnersOf, excludeVoter, newestVoters } from '../leases/voters.ts';
 import type { Outcome } from '../model/events.ts';
 import { event, refuse, unknownNode } from '../model/outcome.ts';
 import {
-  deadIncarnations,
   iso,
   mapGroups,
   memberSince,
   membersOf,
   newNode,
-  withEnded,
-  withLease,
-  withLive,
   withNode,
   withOperation,
   withoutKeys,
   withVolatile,
 } from '../model/records.ts';
-import type { ClusterState, EarlierOwner, NodeLive, NodeRecord } from '../model/state.ts';
+import type { ClusterState, NodeLive, NodeRecord } from '../model/state.ts';
+import { freedGroups, withProofOfDeath } from '../reconcile/death.ts';
 import { drainedByOperator, freeSlot } from './slot.ts';
 
 export function onEnrol(state: ClusterState, name: string, publicKey: string, now: number): Outcome {
@@ -181,40 +168,21 @@ export function onConfirmDead(before: ClusterState, record: NodeRecord, now: num
   const { name } = record;
   const live = before.volatile.nodes[name];
   const alive = live !== undefined && !record.removed && isInContact(before, live, now);
-  const isDead = ({ owner, incarnation }: EarlierOwner) =>
-    owner === name && !(alive && incarnation === live.incarnation);
-  const groups = Object.values(before.durable.groups);
-  // Includes expired leases, because the owner may have kept running on promises.
-  const owned = groups.filter(({ lease }) => lease !== null && !lease.released && isDead(lease));
-  const formerly = groups.filter(({ lease }) => earlierOwnersOf(lease).some(isDead));
-  const unleased = alive ? [] : groupsOn(before, name);
-  const alone = incarnationsAlone(before, name).filter((one) => !alive || one !== live.incarnation);
-  const hadLease = owned.length + alone.length + formerly.length > 0;
-  if (record.removed && !hadLease && unleased.length === 0) return unknownNode(before, name);
-  if (alive && !hadLease)
+  const held = Object.values(before.durable.groups)
+    // Includes expired leases, because the owner may have kept running on promises.
+    .flatMap(({ lease }) => (lease === null || lease.released ? [] : [lease, ...earlierOwnersOf(lease)]))
+    .flatMap(({ owner, incarnation }) => (owner === name ? incarnation : []));
+  const holders = [...held, ...incarnationsAlone(before, name)].filter((one) => !alive || one !== live.incarnation);
+  if (record.removed && holders.length + groupsOn(before, name).length === 0) return unknownNode(before, name);
+  if (alive && holders.length === 0)
     return refuse(
       before,
       'node-alive',
       `${name} reported ${now - live.lastSeenAt} ms ago: it is not off. \`holdfast node drain ${name}\` drains it`,
     );
-  let state = withoutInstances(before, name, unleased);
-  for (const { name: its } of owned) {
-    const group = state.durable.groups[its];
-    // Repeating the command does not restart the wait.
-    if (group === undefined || group.lease === null || group.lease.provenDeadAt !== null || freeAtOnce(group.lease))
-      continue;
-    state = withLease(state, group, { provenDeadAt: now });
-  }
-  for (const { name: its } of formerly) {
-    const group = state.durable.groups[its];
-    if (group?.lease != null) state = withLease(state, group, withoutEarlierOwners(group.lease, isDead));
-  }
-  if (alive) state = withLive(state, name, { ...live, deadPredecessors: alone });
-  else state = withDead(state, record, [live?.incarnation, owned[0]?.lease?.incarnation, ...alone], now);
-  const earlier = alive || record.removed;
-  const affected = new Set([...owned, ...formerly.filter(({ lease }) => lease?.provenDeadAt !== null)]);
-  const names = [...affected].map((group) => group.name);
-  const facts = { node: name, earlier, ...freedGroups(state, names, now) };
+  const incarnations = alive || live === undefined ? holders : [live.incarnation, ...holders];
+  const { state, groups } = withProofOfDeath(before, record, { incarnations }, now);
+  const facts = { node: name, earlier: alive || record.removed, ...freedGroups(state, groups, now) };
   return { state, effects: [event(now, 'node.declared-dead', facts)] };
 }
 
@@ -226,39 +194,4 @@ export function formerMember(name: string): NodeRecord {
 function isInContact(state: ClusterState, { ended, lastSeenAt }: NodeLive, now: number): boolean {
   const { renewMs, retries, retryMs } = timingOf(state);
   return ended === null && now - lastSeenAt <= renewMs + retries * retryMs; // mutant: proof-true
-}
-
-function withDead(
-  before: ClusterState,
-  record: NodeRecord,
-  incarnations: readonly (string | undefined)[],
-  now: number,
-): ClusterState {
-  const known = [...incarnations, ...deadIncarnations(record)];
-  // '' means that no incarnation is known, so any that reports is new.
-  const [incarnation = '', ...others] = new Set(known.flatMap((one) => one || []));
-  const state = withNode(before, {
-    ...record,
-    lost: !record.removed,
-    declaredDead: { incarnation, at: now, ...(others.length === 0 ? {} : { others }) },
-  });
-  return withEnded(state, record.name, 'declared-dead');
-}
-
-/** The groups that are now free, and the blocker of each other: a pause, or the owner before an unconfirmed lease. */
-function freedGroups(state: ClusterState, owned: readonly string[], now: number) {
-  const freed: string[] = [];
-  const blocked: string[] = [];
-  for (const name of owned) {
-    const group = state.durable.groups[name];
-    const blocker = group === undefined ? undefined : startBlocker(state, group, now);
-    const voters = group === undefined ? null : eligibleVoters(group.lease);
-    if (blocker !== undefined) blocked.push(requiredFirst(name, blocker) ?? name);
-    else if (voters === null) freed.push(name);
-    else
-      blocked.push(
-        `${name} is not free yet: ${plainText(unconfirmedText(voters, earlierOwnerNames(group?.lease ?? null)))}`,
-      );
-  }
-  return { freed, blocked };
 }

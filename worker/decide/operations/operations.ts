@@ -26,6 +26,7 @@ import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release
 import { groupState, silenceOf, violationsText, waitReasons } from '../status/group-state.ts';
 import { everywhereState } from '../status/instances.ts';
 import { mayRunOnPromises } from '../status/outage.ts';
+import { fenceProgress } from './fence.ts';
 import { restartProgress } from './restart.ts';
 
 export function endOperations(before: ClusterState, now: number): Outcome {
@@ -46,7 +47,7 @@ function endOf(operation: Operation, now: number): Effect[] {
   // A failed coordinator drill is only a warning, because no service has failed.
   const severity = state !== 'failed' ? 'info' : drill === undefined ? 'error' : 'warning';
   const about = { group: group ?? undefined, node: node ?? undefined };
-  const type = trial !== undefined ? 'trial' : (drill ?? roundTrip) !== undefined ? 'drill' : kind;
+  const type = (trial && 'trial') ?? ((drill ?? roundTrip) && 'drill') ?? (operation.fence && 'fence') ?? kind;
   const scheduled = operation.scheduled !== undefined;
   return [
     { kind: 'operation', operation: { ...operation, finishedAt: iso(now) } },
@@ -70,6 +71,7 @@ export function finish(state: ClusterState, ended: Operation, now: number): Outc
 /** The current progress or the result of an operation. */
 export function progressOf(state: ClusterState, operation: Operation, now: number): Progress {
   const { kind } = operation;
+  if (operation.fence !== undefined) return fenceProgress(state, operation);
   if (kind === 'standby') return drainProgress(state, operation.node ?? '', now);
   const group = state.durable.groups[operation.group ?? ''];
   if (group === undefined || state.durable.config?.groups[group.name] === undefined)

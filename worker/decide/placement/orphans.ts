@@ -13,7 +13,7 @@ import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { computedOnce } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
-import { withLive } from '../model/records.ts';
+import { unlessEqual, withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
 
 type OrphanViolation = RefusalReason & { readonly holder: string };
@@ -72,9 +72,8 @@ export function onOrphans(before: ClusterState, report: Report, now: number): Ou
     const announced = old?.emitted === true ? undefined : orphanEvent(before, node, orphan, now);
     if (announced !== undefined) effects.push(announced);
     const emitted = old?.emitted === true || announced !== undefined;
-    return old?.emitted === emitted && old.resource === orphan.resource && old.reason === orphan.reason
-      ? old
-      : { ...orphan, emitted };
+    const failed = orphan.stopFailed === true && { stopFailedAt: Math.min(old?.stopFailedAt ?? now, now) };
+    return unlessEqual(old, { ...orphan, emitted, ...failed });
   });
   for (const { group, resource, emitted } of live.leftovers)
     if (emitted && !leftovers.some((orphan) => orphan.group === group))

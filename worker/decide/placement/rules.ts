@@ -8,7 +8,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { missingCapabilities } from '../../../schemas/resources/index.ts';
-import { RESETS_ALWAYS } from '../../../schemas/wire/capabilities.ts';
+import { FENCES_POWER, RESETS_ALWAYS } from '../../../schemas/wire/capabilities.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn } from '../instances/instances.ts';
 import { scorePreference, scoreViolations } from '../instances/scores.ts';
@@ -17,6 +17,7 @@ import { runningElsewhere } from '../leases/exclusive-keys.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { awaitsFirstReport, lostSince } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
+import { orderValidUntil } from '../leases/power-off.ts';
 import { replicaPreference, replicaViolations } from '../leases/replicas.ts';
 import { sharedDiskViolation } from '../leases/same-disk.ts';
 import { conditionsOf } from '../model/conditions.ts';
@@ -102,6 +103,9 @@ export function nodeViolations(state: ClusterState, group: GroupRecord, node: st
     const revision = documentRevision(live.revision);
     if (revision !== state.durable.revision)
       against.push({ rule: 'outdated-config', revision, wanted: state.durable.revision });
+    // mutant: power/target-granted
+    if (now < orderValidUntil(state, node) && config?.everywhere !== true && currentOwner(state, group, now) !== node)
+      against.push(refuses('being-fenced', 'fence', 'an order to switch it off is still valid'));
     if (!live.epochsKnown) against.push({ rule: 'epochs-unreported' });
     against.push(...needsViolations(state, group, node, now));
   }
@@ -114,6 +118,7 @@ export function nodeViolations(state: ClusterState, group: GroupRecord, node: st
 function fencingViolation(config: GroupConfig | undefined, { fuse, abilities }: NodeRecord): Reason | undefined {
   if (fuse?.problem !== undefined) return { rule: 'fuse-unfit', detail: fuse.problem };
   if (config?.fence !== 'watchdog') return undefined;
+  if (config.powerFenced && abilities?.includes(FENCES_POWER)) return undefined; // mutant: power/able
   if (fuse?.kind !== 'watchdog') return { rule: 'no-watchdog', has: fuse?.kind ?? null };
   // mutant: watchdog/able
   if (config.resetAlways !== true || abilities?.includes(RESETS_ALWAYS) === true) return undefined;

@@ -5,6 +5,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Grant } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { lastHeldAt, leaseAvailability, nextEpoch, timingOf } from '../leases/lease.ts';
+import { isUnderWatchdog } from '../leases/power-off.ts';
 import { baseAfter, firstVoters, newestVoters } from '../leases/voters.ts';
 import type { NewDecision, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -69,6 +70,7 @@ export function onClaim(
     released: false,
     suspectSince: null,
     provenDeadAt: null,
+    ...(isUnderWatchdog(before, group.name, report) && { underWatchdog: true }),
     ...(lease === null || cause === 'first-start'
       ? {}
       : { before: { owner: lease.owner, how: cause === 'released' && lease.forced === true ? 'forced' : cause } }),
@@ -83,6 +85,7 @@ export function onClaim(
     kind: 'grant',
     cause,
     from: lease?.owner,
+    ...(lease?.fenced && { fenced: lease.fenced }),
     order: orderBehindGrant(before, group, report.node),
     reasons: mine?.reasons ?? [],
     candidates,
@@ -95,7 +98,7 @@ export function onClaim(
   const adopted = alreadyRunning(before, group, report.node, now);
   const effects = [
     { kind: 'decision', decision } as const,
-    event(now, 'group.granted', { ...about, severity, cause, from, adopted }),
+    event(now, 'group.granted', { ...about, severity, cause, from, adopted, fencedVia: lease?.fenced?.via }),
   ];
   return { state: next, effects, grant: grantOf(granted, group.name) };
 }

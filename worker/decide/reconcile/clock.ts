@@ -17,7 +17,7 @@ import {
   withUpdatedOperation,
   withVolatile,
 } from '../model/records.ts';
-import type { ClusterState, NodeLive, Pause } from '../model/state.ts';
+import type { ClusterState, NodeLive, NodeRecord, Pause } from '../model/state.ts';
 
 /** Steps smaller than this are ordinary slewing and rounding. */
 const CLOCK_STEP_MS = 10;
@@ -78,6 +78,7 @@ export function onClock(before: ClusterState, now: number): Outcome {
       better: {},
       awaited: {},
       expired: {},
+      rejectedAt: mapValues(suspected.volatile.rejectedAt ?? {}, (at) => at - backMs),
     }),
     effects: [event(now, 'coordinator.clock-stepped/back', { byMs: backMs })],
   };
@@ -118,7 +119,7 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
 }
 
 /**
- * After a step back of the clock, preserves the durations of pauses, failures, trials and drills. Scheduled times stay.
+ * After a step back of the clock, preserves the durations of pauses, failures, orders, trials and drills. Scheduled times stay.
  * @param backMs gives the shift for a period that began at `since`.
  */
 export function shiftTimes(before: ClusterState, backMs: (since: number) => number): ClusterState {
@@ -137,13 +138,22 @@ export function shiftTimes(before: ClusterState, backMs: (since: number) => numb
   });
   for (const node of Object.values(before.durable.nodes)) {
     const maintenance = moved(node.maintenance);
-    if (maintenance !== node.maintenance) state = withNode(state, { ...node, maintenance });
+    const power = shiftedOrder(node.power, backMs);
+    if (maintenance !== node.maintenance || power !== node.power)
+      state = withNode(state, { ...node, maintenance, ...(power && { power }) });
   }
   for (const operation of Object.values(before.durable.operations)) {
     const next = shifted(operation, backMs);
     if (next !== operation) state = withUpdatedOperation(state, next);
   }
   return state;
+}
+
+function shiftedOrder(power: NodeRecord['power'], backMs: (since: number) => number): NodeRecord['power'] {
+  if (power?.order === undefined) return power;
+  const { order } = power;
+  const ms = backMs(order.since);
+  return ms === 0 ? power : { ...power, order: { ...order, orderedAt: order.orderedAt - ms, since: order.since - ms } };
 }
 
 function shifted(operation: Operation, backMs: (since: number) => number): Operation {

@@ -31,7 +31,7 @@ export function findExpired(before: ClusterState, now: number): Outcome {
     effects.push(
       lease.provenDeadAt === null
         ? event(now, 'group.lease-expired', { ...about, forMs: takeoverMs(lease, timing) })
-        : event(now, 'group.lease-expired/declared-dead', about),
+        : event(now, lease.fenced ? 'group.lease-expired/fenced' : 'group.lease-expired/declared-dead', about),
     );
   }
   return { state, effects };

@@ -107,7 +107,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
   if (isDeclaredDead(record, report.incarnation))
     return refuse(
       'declared-dead',
-      'an operator declared this node dead; restart the agent’s guard or the machine to return as a new incarnation',
+      'this node was declared dead; restart the agent’s guard or the machine to return as a new incarnation',
     );
   if (report.history !== null && report.history !== before.durable.history) {
     const mismatch = otherHistory(before, report, now);

@@ -21,6 +21,8 @@ const CANDIDATE: readonly (keyof NodeLive)[] = [
   'instances',
   'standings',
   'peers',
+  'devices',
+  'hardware',
 ];
 const GROUP: readonly (keyof GroupRecord)[] = [
   'desired',

@@ -13,9 +13,10 @@ import { RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
 import { type CoveredKey, coveredElsewhere, isIncomplete, withheld } from '../leases/exclusive-keys.ts';
 import { missingSinceRestore, staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, isRestarting, remainingMs, timingOf } from '../leases/lease.ts';
-import { awaitsFirstReport, isGone, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
+import { awaitsFirstReport, hasOwnerRestarted, isGone, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { frozenUntil, haltedReason, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
+import { unfencedNode } from '../leases/power-off.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { memoized, memoizedByGroup } from '../model/memo.ts';
@@ -33,6 +34,7 @@ import { replacement } from '../reconcile/needs-failover.ts';
 import { awaitsStandby, leavingFirst, reasonToLeave } from '../reconcile/release.ts';
 import { everywhereState } from './instances.ts';
 import { mayRunOnPromises } from './outage.ts';
+import { fencingText, isFenced } from './power.ts';
 import { type Shown, shownAs } from './reason-codes.ts';
 import { needsOperator, withReplicationState } from './roles.ts';
 import { downWhileUnmanaged, lastServed } from './served.ts';
@@ -68,6 +70,8 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     const shown = blocker.rule === 'group-halted' ? 'failed' : 'waiting';
     return shownAs(shown, blocker.rule, quote(lost, blocker, { group: group.name }));
   }
+  const fencing = state.durable.restored === null ? fencingText(state, group, now) : undefined;
+  if (fencing !== undefined) return shownAs('waiting', 'awaits-fencing', fencing);
   const orphan = orphanViolation(state, group, now);
   if (owner === undefined && orphan !== undefined) {
     const reason = `${orphan.holder} ${reasonText(orphan, { group: group.name, node: orphan.holder })}`;
@@ -89,6 +93,14 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     const violations = firstViolations(candidates, group.name);
     return shownAs('waiting', last.code, `${last.after} no other node can take it (`, ...violations, ')');
   }
+  const unfenced = unfencedNode(state, group);
+  if (
+    best !== undefined &&
+    unfenced !== undefined &&
+    group.lease !== null &&
+    (best !== unfenced || best in group.lease.barred)
+  )
+    return shownAs('waiting', 'awaits-fencing', unfencedText(state, group, group.lease, now));
   if (best !== undefined && group.lease?.rest !== undefined && !freeAtOnce(group.lease)) {
     const once = atOnceIfOff(group.lease.owner);
     const reason = `${best} takes over when it has waited as long by its own clock, ${once}`;
@@ -147,7 +159,8 @@ function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: 
   if (!isLong || group.lease?.provenDeadAt !== null) {
     const is = another ? `${owner} has restarted` : lost;
     const code = another ? 'owner-restarted' : 'owner-lost';
-    return { code, is, ending: `${is}; its lease must expire`, after: `${is}; when its lease has expired,` } as const;
+    const after = `${is}; when its lease has expired${!another && unfencedNode(state, group) ? ' and it is proven off' : ''},`;
+    return { code, is, ending: `${is}; its lease must expire`, after } as const;
   }
   const who = another ? `another machine reports as ${owner}; the one before is lost` : lost;
   const isFrozen = frozenUntil(state, group, now) !== undefined;
@@ -248,9 +261,18 @@ function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: 
   return `${goneText(state, owner)}${noContactText(state, group)}`;
 }
 
+/** F6: why a takeover waits for an owner that fencing does not apply to. */
+function unfencedText(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
+  const { owner } = lease;
+  const isPresent = state.durable.nodes[owner]?.removed === false && lostSince(state, owner, now) === undefined;
+  if (isPresent && !hasOwnerRestarted(state, lease)) return unreleased(state, group, lease, now);
+  const is = isPresent ? `${owner} has restarted` : goneText(state, owner);
+  return `${is}, and has not reported the group stopped; if the machine that ran it is off, \`holdfast confirm-dead ${owner}\``;
+}
+
 function goneText(state: ClusterState, owner: string): string {
   if (state.volatile.assumedDown?.includes(owner)) return `${owner} would be lost`;
-  if (isDeclaredDead(state, owner)) return `${owner} was declared dead`;
+  if (isDeclaredDead(state, owner)) return `${owner} was ${isFenced(state, owner) ? 'proven off' : 'declared dead'}`;
   if (state.durable.nodes[owner]?.removed === true) return `${owner} was removed`;
   return state.volatile.nodes[owner]?.ended === 'retired' ? `the agent of ${owner} ended` : `${owner} is lost`;
 }

@@ -7,12 +7,13 @@ import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner, isSuperseded, timingOf } from '../leases/lease.ts';
 import { hasOwnerRestarted, isGone, isSilent, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { frozenUntil } from '../leases/maintenance.ts';
-import { voterTimeoutMs, windowsOfGroups } from '../leases/outage-windows.ts';
+import { voterTimeoutMs } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
 import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voters.ts';
 import { conditionsOf, isRefusedBy } from '../model/conditions.ts';
 import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
+import { windowsOfGroups } from './outage-windows.ts';
 import { type OutageCause, outageCause } from './reason-codes.ts';
 
 /** The node that holds the lease, or keeps running the group on promises without reaching the coordinator. */

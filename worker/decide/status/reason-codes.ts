@@ -6,7 +6,7 @@ import type { GroupState, ReasonPart } from '../../../schemas/api/status.ts';
 
 type OwnerCode = 'owner-lost' | 'owner-left' | 'owner-restarted' | 'owner-replaced' | 'pause-extension';
 type RunCode = 'releasing' | 'awaits-standby' | 'restarting' | 'owner-reported' | 'check-failing' | 'need-unmet';
-type PlacementCode = Reason['rule'] | 'no-eligible-node' | 'claimant-waits' | 'stop-unconfirmed';
+type PlacementCode = Reason['rule'] | 'no-eligible-node' | 'claimant-waits' | 'stop-unconfirmed' | 'awaits-fencing';
 type InstanceCode = 'instances-down' | 'replication-unhealthy' | 'no-quorum';
 type GroupCode = OwnerCode | RunCode | PlacementCode | InstanceCode;
 

@@ -1,0 +1,69 @@
+/** Texts of power fencing. */
+import type { Device, FenceAttempt, FenceBlocker, NodePower } from '../schemas/api/power.ts';
+import { because } from '../schemas/phrases.ts';
+
+/** Why the node is not fenced, with the fix. */
+export function blockerText(blocker: FenceBlocker, node: string): string {
+  const texts: Record<FenceBlocker, string> = {
+    'no-device': `no other node has a power device for ${node} in its policy (docs/power-fencing.md)`,
+    unverified: `no power device of ${node} is verified; \`holdfast node fence ${node}\` verifies one while the node is running`,
+    hibernates: `${node} can hibernate, so it could read as off and resume; run \`systemctl mask hibernate.target hybrid-sleep.target suspend-then-hibernate.target\` there`,
+    'agent-too-old': `the agent of ${node} is too old for power fencing; upgrade it`,
+    'hosts-coordinator': `the coordinator runs on ${node}, and could not receive the proof`,
+    unmanaged: `${node} is in maintenance or has a paused group; \`holdfast node fence ${node}\` switches it off anyway`,
+    restored: 'the coordinator’s data was restored, and is not confirmed yet',
+    'in-contact': `another node still has contact with ${node}`,
+    'no-successor': 'no other node could start its groups',
+    'newer-writes': `the database on ${node} may have writes that no standby has; \`holdfast node fence ${node}\` accepts their loss`,
+    'attempts-exhausted': `all attempts have failed; repair the device, then \`holdfast node fence ${node}\``,
+    'no-executor': `no node with a verified power device for ${node} is reporting`,
+    delayed: `${node} will be switched off unless it recovers first`,
+  };
+  return texts[blocker];
+}
+
+/** Completes "the device is …". */
+export function verificationText(verification: Device['verification']): string {
+  const texts: Record<Device['verification'], string> = {
+    identity: 'verified by hardware identity',
+    fence: 'verified by `node fence`',
+    pending: 'verified once the node has booted again',
+    none: 'not verified',
+    refuted: 'not used, because it read off while the node was running',
+  };
+  return texts[verification];
+}
+
+export function attemptText(attempt: Pick<FenceAttempt, 'via' | 'phase' | 'failure' | 'detail'>, node: string): string {
+  const { via, phase, failure = 'device', detail } = attempt;
+  const failures: Record<typeof failure, string | undefined> = {
+    device: detail,
+    timeout: 'the order timed out',
+    'executor-lost': `${via} lost contact with the coordinator, so the order expired`,
+    'still-running': `the device reads off, but ${node} keeps running; check which machine it has switched off`,
+  };
+  const texts: Record<typeof phase, string> = {
+    ordered: `${via} is switching ${node} off`,
+    off: `the device on ${via} reads off; waiting for ${node} to fall silent`,
+    proven: `${via} has proven that ${node} is off`,
+    unproven: `the device on ${via} reads off and ${node} is silent, but that is no proof`,
+    failed: `${via} could not switch ${node} off${because(failures[failure])}`,
+    withdrawn: `the order for ${via} to switch ${node} off was withdrawn; the device may have acted already`,
+  };
+  return texts[phase];
+}
+
+/** The reason of a group that waits for the proof that the node is off. */
+export function awaitedText({ awaited, attempt }: NodePower, node: string, cause: FenceAttempt['cause']): string {
+  const { blocker } = awaited ?? {};
+  const isRetried = attempt?.phase === 'failed' && (blocker === 'delayed' || blocker === 'attempts-exhausted');
+  const needsOperator = blocker !== undefined && blocker !== 'delayed' && blocker !== 'in-contact';
+  return [
+    cause === 'lost' ? `${node} is lost and may still run it` : `${node} cannot stop it`,
+    attempt && (blocker === undefined || isRetried) && attemptText(attempt, node),
+    blocker && blockerText(blocker, node),
+    needsOperator && `if ${node} is off: \`holdfast confirm-dead ${node}\``,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}

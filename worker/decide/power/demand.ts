@@ -1,0 +1,184 @@
+/** F5: the nodes that groups wait for, and whether and when each may be switched off. */
+import type { FenceBlocker } from '../../../schemas/api/power.ts';
+import { FENCES_POWER } from '../../../schemas/wire/capabilities.ts';
+import { groupsOn, runsEverywhere } from '../instances/instances.ts';
+import { currentOwner, ownedGroups, timingOf } from '../leases/lease.ts';
+import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
+import { maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
+import { orderValidUntil, stopFailedAt, unfencedNode } from '../leases/power-off.ts';
+import { earlierOwnerNames, promisingNodes } from '../leases/voters.ts';
+import { databasesOf, primaryOf } from '../model/databases.ts';
+import { memoized } from '../model/memo.ts';
+import { membersOf, supports } from '../model/records.ts';
+import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { chosen } from '../placement/ranking.ts';
+import { withProofOfDeath } from '../reconcile/death.ts';
+import { successors, waitsOf } from '../reconcile/grant-conditions.ts';
+import { executorsOf, isVerified, powerOf, unfenceable } from './devices.ts';
+
+export const MAX_ATTEMPTS = 3;
+const RETRY_MS = 10_000;
+/** The agent retries a failed stop meanwhile. */
+const STOP_FAILED_MS = 10_000;
+/** After an outage, the least time that nodes get to reconnect once the executor has. */
+const RECONNECT_MS = 4_000;
+/** The time that nodes get to return if most of them were lost or have booted, as after a blackout. */
+const MASS_LOSS_MS = 60_000;
+
+/** A device may act this long after its order has ended. Meanwhile the target must not switch off the survivor. */
+const DEVICE_LAG_MS = 60_000;
+
+export interface Demand {
+  readonly node: string;
+  readonly cause: 'lost' | 'stop-failed';
+  /** The groups that wait for the proof that the node is off. */
+  readonly groups: readonly GroupRecord[];
+}
+
+export type FencePlan = { readonly blocker: FenceBlocker } | { readonly via: string; readonly notBefore: number };
+
+const demands = memoized((state, _all, now): readonly Demand[] => {
+  const hasDevices = Object.values(state.durable.nodes).some(({ power }) => power !== undefined);
+  const waits = Object.values(state.durable.groups).flatMap((group) => {
+    const isConcerned = hasDevices || unfencedNode(state, group) !== undefined;
+    return isConcerned ? awaitedNodes(state, group, now).map((node) => ({ node, group })) : [];
+  });
+  return [...Map.groupBy(waits, ({ node }) => node)].map(([node, own]) => {
+    const groups = own.map(({ group }) => group);
+    const hasFailedStop = groups.some((group) => stopFailedAt(state, group) !== undefined);
+    return { node, groups, cause: hasFailedStop ? 'stop-failed' : 'lost' };
+  });
+});
+
+export const demandsOf = (state: ClusterState, now: number) => demands(state, '', now);
+
+/** The nodes for which the group would otherwise need `confirm-dead`. */
+function awaitedNodes(state: ClusterState, group: GroupRecord, now: number): string[] {
+  const isWanted = group.desired === 'started' && state.durable.config?.groups[group.name] !== undefined;
+  if (!isWanted || runsEverywhere(state, group.name) || currentOwner(state, group, now) !== undefined) return [];
+  const owner = unfencedNode(state, group);
+  const members = membersOf(state).filter((node) => state.durable.nodes[node]?.declaredDead === null);
+  if (owner !== undefined && stopFailedAt(state, group) !== undefined) return members.filter((node) => node === owner);
+  const lost = members.filter((node) => isGone(state, node, now)); // mutant: power/reports
+  const alone = lost.length === 0 ? [] : mayRunAlone(state, group, now);
+  return lost.filter((node) => node === owner || alone.includes(node));
+}
+
+/** The owners that may still run the group, if that keeps every node from taking over (A3, C3, C6). */
+function mayRunAlone(state: ClusterState, group: GroupRecord, now: number): string[] {
+  const candidates = successors(state, group, now);
+  if (chosen(candidates) !== undefined) return [];
+  const { lease } = group;
+  const owners = [...(lease?.provenDeadAt === null ? [lease.owner] : []), ...earlierOwnerNames(lease)];
+  return candidates
+    .flatMap(({ node, reasons }) => (lostSince(state, node, now) === undefined ? reasons : []))
+    .flatMap((reason) => (reason.rule === 'not-voter' ? owners : (reason.rule === 'refuses' && reason.abstains) || []));
+}
+
+const leasedTo = ({ durable }: ClusterState, node: string) =>
+  Object.values(durable.groups).filter(({ lease }) => lease?.owner === node && !lease.released);
+
+/** True if a reporting node has contact with this one, or has yet to report whether it does. */
+export function isInPeerContact(state: ClusterState, node: string, now: number): boolean {
+  const hasContact = (peer: string) =>
+    liveNode(state, peer)?.contacts?.includes(node) ?? supports(state.durable.nodes[peer], FENCES_POWER);
+  return (
+    membersOf(state).some((peer) => peer !== node && lostSince(state, peer, now) === undefined && hasContact(peer)) ||
+    // older agents report only their promises
+    leasedTo(state, node).some((group) => promisingNodes(state, group, now).length > 0)
+  );
+}
+
+/** A blocker that also withdraws an open order. */
+export function vetoOf(state: ClusterState, { node, cause }: Demand, now: number): FenceBlocker | undefined {
+  const problem = unfenceable(state, node);
+  if (problem !== undefined) return problem;
+  if (isUnmanaged(state, node, now)) return 'unmanaged'; // mutant: power/unmanaged
+  if (state.durable.restored !== null) return 'restored'; // mutant: power/restored
+  if (cause === 'stop-failed') return undefined;
+  if (isInPeerContact(state, node, now)) return 'in-contact'; // mutant: power/contact
+  // a rebooted node's reports are rejected until the leases of its last incarnation have expired
+  const isRejected = now < (state.volatile.rejectedAt?.[node] ?? 0) + reconnectMs(state); // mutant: power/rejected
+  return isRejected || ownedGroups(state, node, now).length > 0 ? 'delayed' : undefined;
+}
+
+function isUnmanaged(state: ClusterState, node: string, now: number): boolean {
+  if (maintenance(state, node, now) !== null || state.durable.nodes[node]?.slot !== undefined) return true;
+  const leased = leasedTo(state, node);
+  const instances = groupsOn(state, node).flatMap((name) => state.durable.groups[name] ?? []);
+  return (
+    [...leased, ...instances].some((group) => unmanagedReason(state, group, now) !== undefined) ||
+    // O6: it has not learned that a pause is over
+    ownedGroups(state, node, now).some(({ lease }) => lease?.rest !== undefined)
+  );
+}
+
+export function planOf(state: ClusterState, demand: Demand, now: number): FencePlan {
+  const { node } = demand;
+  const { failures } = powerOf(state, node);
+  const veto = vetoOf(state, demand, now);
+  if (veto !== undefined) return { blocker: veto };
+  if (mayLoseWrites(state, node, now)) return { blocker: 'newer-writes' }; // mutant: power/newer-writes
+  if (!hasSuccessor(state, demand, now)) return { blocker: 'no-successor' }; // mutant: power/successor
+  if (failures >= MAX_ATTEMPTS) return { blocker: 'attempts-exhausted' }; // mutant: power/attempts
+  const executors = executorsOf(state, node, now).filter((one) => isVerified(state, node, one));
+  const via = executors[failures % executors.length];
+  return via === undefined ? { blocker: 'no-executor' } : { via, notBefore: earliestOrder(state, demand, via, now) };
+}
+
+/** True if the node is an asynchronous primary that may still take writes. A proof would let a standby discard them. */
+function mayLoseWrites(state: ClusterState, node: string, now: number): boolean {
+  return leasedTo(state, node).some(
+    (group) =>
+      databasesOf(state, group.name).some(({ roles }) => primaryOf(roles) === node && !roles.promotion?.synchronous) &&
+      (currentOwner(state, group, now) === node || mayRunAlone(state, group, now).includes(node)),
+  );
+}
+
+/** True if one of the groups could start once the awaited nodes are proven off. */
+function hasSuccessor(before: ClusterState, { groups }: Demand, now: number): boolean {
+  const state = demandsOf(before, now)
+    .filter(({ node }) => unfenceable(before, node) === undefined)
+    .reduce((sum, { node }) => withFencedNode(sum, node, powerOf(sum, node).incarnations, now), before);
+  return groups.some(({ name }) => {
+    const group = state.durable.groups[name];
+    if (group === undefined || (startBlocker(state, group, now) ?? unfencedNode(state, group))) return false;
+    const successor = chosen(successors(state, group, now));
+    return successor !== undefined && waitsOf(state, name, now, successor).length === 0;
+  });
+}
+
+function withFencedNode(state: ClusterState, node: string, incarnations: readonly string[], now: number): ClusterState {
+  const record = state.durable.nodes[node];
+  return record === undefined ? state : withProofOfDeath(state, record, { incarnations }, now).state;
+}
+
+export const reconnectMs = (state: ClusterState) => Math.max(RECONNECT_MS, timingOf(state).leaseMs);
+
+function earliestOrder(state: ClusterState, { node, groups }: Demand, via: string, now: number): number {
+  const { order, failures } = powerOf(state, node);
+  const { order: own } = powerOf(state, via);
+  const reachableSince = liveNode(state, via)?.firstSeenAt ?? now;
+  return Math.max(
+    state.volatile.doubtUntil,
+    ordersValidUntil(state), // mutant: power/one-order
+    reachableSince + reconnectMs(state), // mutant: power/reconnect
+    majorityLostAt(state, reachableSince, now) + MASS_LOSS_MS, // mutant: power/mass-loss
+    own?.phase === 'withdrawn' || own?.phase === 'failed' ? own.since + DEVICE_LAG_MS : 0, // mutant: power/revenge
+    order !== undefined && failures > 0 ? order.since + RETRY_MS : 0,
+    ...groups.map((group) => (stopFailedAt(state, group) ?? 0) + STOP_FAILED_MS),
+  );
+}
+
+export const ordersValidUntil = (state: ClusterState): number =>
+  Math.max(...Object.keys(state.durable.nodes).map((node) => orderValidUntil(state, node)));
+
+/** The latest time since which most nodes have been lost or have booted. A loss counts from the end of an outage. */
+function majorityLostAt(state: ClusterState, reachableSince: number, now: number): number {
+  const times = membersOf(state).map((node) => {
+    const { lastSeenAt = 0, sentMs: uptimeMs = 0 } = state.volatile.nodes[node] ?? {};
+    if (lostSince(state, node, now) !== undefined) return Math.max(lastSeenAt, reachableSince);
+    return uptimeMs === 0 ? 0 : lastSeenAt - uptimeMs;
+  });
+  return times.toSorted((a, b) => b - a)[Math.floor(times.length / 2)] ?? 0;
+}

@@ -1,0 +1,193 @@
+/** F1–F3: an order to switch a node off, from its issue to the proof of death. */
+import { foldSteps } from '../../../schemas/fold-steps.ts';
+import { FENCE_TIMEOUT_MS, type FenceOrder } from '../../../schemas/wire/power.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
+import { timingOf } from '../leases/lease.ts';
+import { isGone, liveNode } from '../leases/liveness.ts';
+import { isOpen } from '../leases/power-off.ts';
+import type { Effect, Outcome } from '../model/events.ts';
+import { event } from '../model/outcome.ts';
+import type { PowerOrder } from '../model/power-state.ts';
+import { iso, withVolatile } from '../model/records.ts';
+import type { ClusterState, NodeRecord } from '../model/state.ts';
+import { freedGroups, withProofOfDeath } from '../reconcile/death.ts';
+import { demandsOf, isInPeerContact, MAX_ATTEMPTS, ordersValidUntil, planOf, reconnectMs, vetoOf } from './demand.ts';
+import {
+  deviceEvents,
+  isReporting,
+  isVerified,
+  nodeClock,
+  powerOf,
+  unfenceable,
+  withDevice,
+  withPower,
+} from './devices.ts';
+
+interface OpenOrder {
+  readonly target: NodeRecord;
+  readonly order: PowerOrder;
+}
+
+type Ending =
+  | { readonly phase: 'proven' | 'unproven' | 'withdrawn' }
+  | ({ readonly phase: 'failed' } & Pick<PowerOrder, 'failure' | 'detail'>);
+
+const WITHDRAWN: Ending = { phase: 'withdrawn' };
+const STILL_RUNNING: Ending = { phase: 'failed', failure: 'still-running' };
+
+function openOrder({ durable }: ClusterState): OpenOrder | undefined {
+  const target = Object.values(durable.nodes).find(({ power }) => isOpen(power?.order));
+  return target?.power?.order && { target, order: target.power.order };
+}
+
+export function beginOrder(
+  state: ClusterState,
+  node: string,
+  begun: Pick<PowerOrder, 'id' | 'via' | 'cause'>,
+  now: number,
+): Outcome {
+  const { via, cause } = begun;
+  const { devices, incarnations } = powerOf(state, node);
+  const order: PowerOrder = {
+    ...begun,
+    instance: state.volatile.instance,
+    entry: devices[via]?.entry ?? '',
+    incarnations,
+    wasReporting: isReporting(state, node, now),
+    phase: 'ordered',
+    orderedAt: now,
+    since: now,
+  };
+  const groups = demandsOf(state, now).flatMap((one) => (one.node === node ? one.groups.map(({ name }) => name) : []));
+  return {
+    state: withPower(state, node, { order }),
+    effects: [event(now, 'node.fencing', { node, via, cause, groups }), { kind: 'nudge', node: via }],
+  };
+}
+
+/** Ends the open order if it is due, or else issues the next. */
+export function followOrders(state: ClusterState, now: number): Outcome {
+  const open = openOrder(state);
+  const ending = open && endingOf(state, open, now);
+  if (open !== undefined && ending !== undefined) return endOrder(state, open, ending, now);
+  for (const demand of demandsOf(state, now)) {
+    const plan = planOf(state, demand, now);
+    if ('blocker' in plan || now < plan.notBefore) continue;
+    const { instance, orderCount = 0 } = state.volatile;
+    const begun = { id: `${instance.slice(0, 36)}-${orderCount}`, via: plan.via, cause: demand.cause };
+    return beginOrder(withVolatile(state, { orderCount: orderCount + 1 }), demand.node, begun, now);
+  }
+  return { state, effects: [] };
+}
+
+/** May be in the past, because a routine report can remove a blocker without running the controllers. */
+export function orderTimes(state: ClusterState, now: number): number[] {
+  const open = openOrder(state);
+  if (open !== undefined) return [endingOf(state, open, now) ? now : open.order.orderedAt + FENCE_TIMEOUT_MS];
+  const plans = demandsOf(state, now).map((demand) => planOf(state, demand, now));
+  const expiry = [ordersValidUntil(state)].filter((at) => at > now);
+  return [...expiry, ...plans.flatMap((plan) => ('via' in plan ? plan.notBefore : []))];
+}
+
+function endingOf(state: ClusterState, { target, order }: OpenOrder, now: number): Ending | undefined {
+  const { name } = target;
+  if (target.removed || powerOf(state, name).devices[order.via]?.entry !== order.entry) return WITHDRAWN;
+  const live = liveNode(state, name);
+  const hasBooted = live !== undefined && !order.incarnations.includes(live.incarnation);
+  const isLate = now >= order.orderedAt + FENCE_TIMEOUT_MS;
+  if (order.phase === 'off') {
+    const isSilent = isGone(state, name, now) && !isInPeerContact(state, name, now);
+    if (!hasBooted && !isSilent) return isLate ? STILL_RUNNING : undefined; // mutant: power/silence
+    const counts = isVerified(state, name, order.via) && unfenceable(state, name) === undefined; // mutant: power/verified
+    return { phase: counts ? 'proven' : 'unproven' };
+  }
+  // mutant: power/withdrawn
+  if (hasBooted || order.instance !== state.volatile.instance || !isWanted(state, name, order, now)) return WITHDRAWN;
+  if (isGone(state, order.via, now)) return { phase: 'failed', failure: 'executor-lost' };
+  return isLate ? { phase: 'failed', failure: 'timeout' } : undefined;
+}
+
+function isWanted(state: ClusterState, node: string, { id, via, cause }: PowerOrder, now: number): boolean {
+  if (cause === 'operator') return state.durable.operations[id] !== undefined;
+  const demand = demandsOf(state, now).find((one) => one.node === node && one.cause === cause);
+  return demand !== undefined && vetoOf(state, demand, now) === undefined && isVerified(state, node, via);
+}
+
+function endOrder(before: ClusterState, { target, order }: OpenOrder, ending: Ending, now: number): Outcome {
+  const { name: node } = target;
+  const { via, cause, incarnations } = order;
+  const isCounted = ending.phase === 'failed' && cause !== 'operator';
+  const failures = powerOf(before, node).failures + (isCounted ? 1 : 0);
+  const ended = (state: ClusterState, ...effects: Effect[]): Outcome => ({
+    state: withPower(state, node, { order: { ...order, ...ending, since: now }, failures }),
+    effects: [...effects, { kind: 'nudge', node: via }],
+  });
+  switch (ending.phase) {
+    case 'withdrawn':
+      return ended(before, event(now, 'node.fencing/withdrawn', { node, via }));
+    case 'unproven':
+      return ended(before, event(now, 'node.fenced/unproven', { node, via }));
+    case 'failed': {
+      const { failure, detail: reason } = ending;
+      const attemptsLeft = isCounted ? MAX_ATTEMPTS - failures : undefined;
+      return ended(before, event(now, 'node.fence-failed', { node, via, failure, reason, attemptsLeft }));
+    }
+    case 'proven': {
+      const fenced = { via, orderedAt: iso(order.orderedAt), provenAt: iso(now) };
+      const { state, groups } = withProofOfDeath(before, target, { incarnations, fenced }, now); // mutant: power/covers
+      return ended(
+        state,
+        event(now, 'node.fenced', { node, via, tookMs: now - order.orderedAt }),
+        event(now, 'node.declared-dead/fenced', { node, ...freedGroups(state, groups, now) }),
+      );
+    }
+  }
+}
+
+/** The order for this executor's reply. */
+export function fenceOrderFor(state: ClusterState, via: string, now: number): FenceOrder | undefined {
+  const open = openOrder(state);
+  if (open?.order.via !== via || open.order.phase !== 'ordered' || endingOf(state, open, now)) return undefined;
+  const { id, entry, cause, incarnations } = open.order;
+  const [incarnation = id] = incarnations;
+  const validMs = timingOf(state).leaseMs;
+  return { id, node: open.target.name, incarnation, entry, validMs, evenIfAlive: cause !== 'lost' };
+}
+
+/** Applies an executor's result. The result of any other order may predate the incarnations that this one covers. */
+export function onFenceResult(before: ClusterState, { node: via, fenced }: Report, now: number): Outcome {
+  const open = fenced && openOrder(before);
+  if (fenced === undefined || open?.order.phase !== 'ordered') return { state: before, effects: [] };
+  const { order, target } = open;
+  if (order.id !== fenced.id || order.via !== via) return { state: before, effects: [] }; // mutant: power/result
+  if (fenced.outcome === 'failed')
+    return endOrder(before, open, { phase: 'failed', failure: 'device', detail: fenced.detail }, now);
+  if (fenced.outcome === 'aborted')
+    return endOrder(before, open, endingOf(before, open, now) ?? { phase: 'failed', failure: 'executor-lost' }, now);
+  const { name } = target;
+  const verifies = fenced.outcome === 'switched-off' && order.wasReporting && !isVerified(before, name, via);
+  const observed = withDevice(before, name, via, {
+    offAt: nodeClock(before, name, now),
+    ...(verifies && { evidence: 'pending' }), // mutant: power/witness
+  });
+  const state = withPower(observed, name, { order: { ...order, phase: 'off', since: now } });
+  return { state, effects: deviceEvents(before, state, name, now) };
+}
+
+/** F4: refutes the devices that read off while the reporting incarnation was running. Rejected reports count too. */
+export function refuteDevices(before: ClusterState, { node, incarnation, sentMs = 0 }: Report, now: number): Outcome {
+  const { devices, order } = powerOf(before, node);
+  const marginMs = 2 * reconnectMs(before);
+  const hasOutlivedProof =
+    order?.phase === 'proven' && order.incarnations.includes(incarnation) && now > order.since + marginMs;
+  return foldSteps(before, Object.entries(devices), (state, [via, { offAt }]): Outcome => {
+    const hasOutlived =
+      offAt?.incarnation === incarnation ? sentMs > offAt.sentMs + marginMs : hasOutlivedProof && order.via === via;
+    if (!hasOutlived) return { state, effects: [] }; // mutant: power/refuted
+    const refuted = withDevice(state, node, via, { evidence: 'refuted', offAt: undefined });
+    const effects = deviceEvents(state, refuted, node, now);
+    const open = order?.phase === 'off' && order.via === via ? openOrder(refuted) : undefined;
+    const ended = open ? endOrder(refuted, open, STILL_RUNNING, now) : { state: refuted, effects: [] };
+    return { state: ended.state, effects: [...effects, ...ended.effects] };
+  });
+}
