@@ -18,6 +18,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
   'incident list': 'incidents',
   'node list': 'nodes members',
   'node drain': 'standby cordon evacuate offline',
+  'node fence': 'stonith poweroff',
   'node ready': 'unstandby uncordon undrain unmaintenance online',
   'group start': 'enable up',
   'group stop': 'disable down',

@@ -38,7 +38,7 @@ export function causeText(grant: Decision): string {
     case 'lease-expired':
       return `the lease of ${from} expired: it stopped renewing`;
     case 'declared-dead':
-      return `${from} was declared dead by an operator`;
+      return `${from} was ${grant.fenced ? `fenced by ${grant.fenced.via}` : 'declared dead by an operator'}`;
     default:
       return grant.cause satisfies never;
   }

@@ -14,6 +14,7 @@ import { REASON_OPTION, reasonOption } from '../reason.ts';
 import { print, printDone, type Register, type Setting } from '../setting.ts';
 import { nodeTable } from '../text/status.ts';
 import { createToken } from './join-token.ts';
+import { registerFence } from './node-fence.ts';
 import { afterForecast, type ForecastOptions, SAFE_OPTION, YES_OPTION } from './node-forecast.ts';
 import { registerRoll } from './node-roll.ts';
 import { setAccess } from './node-set-access.ts';
@@ -92,7 +93,7 @@ async function confirmDead(setting: Setting, node: string, options: { readonly a
         lines: [
           `If ${node} is still running, two machines then hold the same address and write to the same data.`,
           'Without this confirmation the groups move by themselves when its leases have expired: in seconds, or after a pause at the time that `holdfast status` says.',
-          `Only a group that ${node} may have run alone while the coordinator was away waits for this confirmation, or for ${node} to start.`,
+          `Only a group with \`fence: power\`, or one that ${node} may have run alone while the coordinator was away, waits for this confirmation, for power fencing, or for ${node} to start.`,
         ],
         next: `make sure that it has no power (not only no network), then: holdfast confirm-dead ${node} --accept-risk=${RISK}`,
       },
@@ -102,7 +103,7 @@ async function confirmDead(setting: Setting, node: string, options: { readonly a
 }
 
 export const registerNode: Register = (program, action) => {
-  const node = program.command('node').description('Add, drain, maintain and remove nodes');
+  const node = program.command('node').description('Add, drain, maintain, fence and remove nodes');
   node
     .command('list')
     .description('Show the nodes of the cluster')
@@ -141,6 +142,7 @@ export const registerNode: Register = (program, action) => {
     .description('Leave a node’s groups unmanaged, and place no more groups on it')
     .epilogue('Example: holdfast node maintenance alice --reason "new kernel" --for 30m')
     .action(action(maintenance));
+  registerFence(node, action);
   node
     .command('remove')
     .argument('<node>', 'its name')

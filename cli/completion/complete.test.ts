@@ -46,6 +46,8 @@ describe('suggestions', () => {
     ['node standby a', 'words alice'],
     ['node dr', 'words drain'],
     ['node drain a', 'words alice'],
+    ['node fence a', 'words alice'],
+    ['node fence alice --via b', 'words bob'],
     ['drill d', 'words db'],
     ['drill db --to b', 'words bob'],
     ['simulate --move d', 'words db'],

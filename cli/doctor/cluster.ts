@@ -1,5 +1,6 @@
 /** Checks the cluster as a whole, from the coordinator's status. */
 
+import { deviceText, isVerified } from '../../messages/devices.ts';
 import { eligibility, findingsBySubject, type Finding as StatusFinding } from '../../messages/findings/index.ts';
 import { isFailoverSuspended, serviceOf } from '../../messages/takeover.ts';
 import { riskText } from '../../messages/warnings.ts';
@@ -34,7 +35,7 @@ export function clusterFindings(facts: ClusterFacts): Finding[] {
     ...configurationFindings(status),
     ...Object.entries(status.nodes).flatMap(([name, node]) => {
       const found = findingsFor('node', name);
-      return [...healthyNode(name, node, found), ...shown(found)];
+      return [...healthyNode(name, node, found), ...shown(found), ...deviceFindings(name, node)];
     }),
     ...replicaFindings(
       Object.entries(status.nodes).flatMap(([node, { copies = [] }]) => copies.map((copy) => ({ node, copy }))),
@@ -104,6 +105,18 @@ function healthyNode(name: string, { state, silent }: NodeStatus, found: readonl
   if (state === 'standby' && silent !== true) return ok(name, 'is drained, on purpose; holdfast node ready ends it');
   const hasProblem = found.some(({ traits, diagnosis }) => traits.severity !== 'info' && diagnosis());
   return state === 'ready' && !hasProblem ? ok(name, 'is ready') : [];
+}
+
+/** The power devices that the catalogue has no finding about. */
+function deviceFindings(name: string, { power }: NodeStatus): Finding[] {
+  const { ok, warning } = findingMaker('nodes');
+  if (power === undefined || power.unfenceable !== undefined) return [];
+  return power.devices.flatMap((device) => {
+    if (device.state === 'failed' || device.verification === 'refuted') return [];
+    const detail = `has the power device ${deviceText(device)}`;
+    const fix = `drain ${name}, then: holdfast node fence ${name} --via ${device.via}`;
+    return isVerified(device) ? ok(name, detail) : warning(name, detail, fix);
+  });
 }
 
 function healthyGroup(name: string, group: GroupStatus, found: readonly StatusFinding[], { nodes }: Status): Finding[] {

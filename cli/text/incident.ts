@@ -44,7 +44,8 @@ export function incidentText(story: IncidentStory): string {
   return parts.join('\n\n');
 }
 
-function timelineText({ incident, outages, grants, lastRenewalAt, timeline }: IncidentStory, begun: string): string {
+function timelineText(story: IncidentStory, begun: string): string {
+  const { incident, outages, grants, lastRenewalAt, timeline, fencing = [] } = story;
   const beginnings = (outages ?? [incident]).flatMap(({ group, from, lastServedAt }) => {
     const renewedAt = outages === undefined ? lastRenewalAt : grants.find((one) => one.group === group)?.lastRenewalAt;
     const at = lastServedAt ?? renewedAt;
@@ -55,11 +56,13 @@ function timelineText({ incident, outages, grants, lastRenewalAt, timeline }: In
     return at == null ? [] : { at, group, cells: [from ?? '', ...step] };
   });
   // older coordinators send the events in order of arrival
-  const events = chronological(timeline).map(({ at, group = '-', node = '', kind, resource, detail }) => ({
-    at,
-    group,
-    cells: [node, resource === undefined ? kind : `${kind} ${resource}`, oneLine(detail)],
-  }));
+  const events = chronological([...timeline, ...fencing]).map(
+    ({ at, group = '-', node = '', kind, resource, detail }) => ({
+      at,
+      group,
+      cells: [node, resource === undefined ? kind : `${kind} ${resource}`, oneLine(detail)],
+    }),
+  );
   const ifSeveral = (cell: string) => (outages === undefined ? [] : [cell]);
   const rows = [...beginnings, ...events]
     .toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at))
@@ -68,7 +71,8 @@ function timelineText({ incident, outages, grants, lastRenewalAt, timeline }: In
 }
 
 function grantText(grant: Decision): string {
-  const { group, node, epoch, cause, candidates } = grant;
+  const { group, node, epoch, candidates } = grant;
+  const cause = grant.fenced === undefined ? grant.cause : 'fenced';
   const head = `Granted to ${node}, epoch ${epoch}${cause === undefined ? '' : ` (${cause})`}, of these:`;
   return [head, ...candidates.map((candidate) => `  ${candidateLines(candidate, group, '    ')}`)].join('\n');
 }

@@ -1,11 +1,13 @@
 /** `status` as text, for people and for monitors. Pure. */
 
 import { firstFailingCheckText } from '../../messages/checks.ts';
+import { isVerified, probeText } from '../../messages/devices.ts';
 import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
 import { outageWindowsText } from '../../messages/outage.ts';
 import { onText, servedBy, shareText } from '../../messages/place.ts';
+import { attemptText, verificationText } from '../../messages/power.ts';
 import { briefReason } from '../../messages/reason-parts.ts';
 import { reasonLines } from '../../messages/reasons.ts';
 import { areCandidatesUnknown, isFailoverSuspended, ruledOut, serviceOf, successor } from '../../messages/takeover.ts';
@@ -36,7 +38,7 @@ export function statusText(status: Status, io: Paint, order: 'notes-last' | 'not
     .join('\n');
   if (order === 'notes-first') parts.push(notes);
   if (Object.keys(status.groups).length > 0) parts.push(groupTable(status, io));
-  if (Object.keys(status.nodes).length > 0) parts.push(nodeTable(status, io));
+  if (Object.keys(status.nodes).length > 0) parts.push(nodeTable(status, io), powerText(status, io));
   const standbys = (status.standbys ?? []).map(({ host, behindMs }) => `${host}, copy ${formatElapsed(behindMs)} old`);
   if (standbys.length > 0) parts.push(oneLine(`standby coordinator: ${standbys.join('; ')}`));
   parts.push(timedText(status));
@@ -111,6 +113,26 @@ export function nodeTable(status: Status, io: Paint): string {
     runsOf(status, name),
   ]);
   return table(['NODE', 'STATE', 'SEEN', 'AGENT', 'RUNS'], rows);
+}
+
+/** The power devices, and each node's latest fencing. Empty without devices. */
+function powerText({ nodes, at }: Status, { paint }: Paint): string {
+  const rows = Object.entries(nodes).flatMap(([name, { power }]) =>
+    (power?.devices ?? []).map((device) => [
+      name,
+      device.via,
+      oneLine(device.agents.join(' + ')) || '-',
+      device.state === 'failed' ? paint('red', probeText(device)) : probeText(device),
+      paint(isVerified(device) ? 'green' : 'yellow', verificationText(device.verification)),
+    ]),
+  );
+  const attempts = Object.entries(nodes).flatMap(([name, { power }]) => {
+    if (power?.attempt === undefined) return [];
+    const age = formatElapsed(Date.parse(at) - Date.parse(power.attempt.orderedAt));
+    return oneLine(`last fencing of ${name}, ${age} ago: ${attemptText(power.attempt, name)}`);
+  });
+  const header = ['POWER OF', 'VIA', 'FENCE AGENT', 'PROBE', 'VERIFICATION'];
+  return rows.length === 0 ? '' : [table(header, rows), ...attempts].join('\n');
 }
 
 function runsOf({ groups }: Status, node: string): string {

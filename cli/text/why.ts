@@ -118,12 +118,18 @@ export function lastGrantText(grant: Decision, table: readonly Candidate[]): str
   const from = before === undefined || before === grant.node ? '' : `${before} -> `;
   const start = grant.lastRenewalAt ?? grant.at;
   const after = (at: string) => `+${seconds(Date.parse(at) - Date.parse(start))} s`;
+  const timeLine = (label: string, at: string) =>
+    `  ${label.padEnd(14)}${at}${grant.lastRenewalAt === null ? '' : `  ${after(at)}`}`;
+  const { fenced } = grant;
   const lines = [
     `Last change: ${grant.order === undefined ? '' : `${oneLine(orderText(grant.order))}\n  `}${causeText(grant)}`,
     `  ${from}${grant.node}, epoch ${grant.epoch}, decision ${grant.seq}`,
     ...(grant.lastRenewalAt === null ? [] : [`  last renewal  ${grant.lastRenewalAt}`]),
     ...actionsLine('stops', grant.stops),
-    `  granted       ${grant.at}${grant.lastRenewalAt === null ? '' : `  ${after(grant.at)}`}`,
+    ...(fenced === undefined
+      ? []
+      : [timeLine('fence ordered', fenced.orderedAt), timeLine('proven off', fenced.provenAt)]),
+    timeLine('granted', grant.at),
     ...actionsLine('starts', grant.starts),
     grant.runningAt === null
       ? '  running       not yet'

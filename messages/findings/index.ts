@@ -2,9 +2,10 @@
  * The catalogue of findings: everything that can be wrong with a cluster, as a pure function of its status. Clients
  * evaluate it themselves, so they also work with a coordinator that sends no findings.
  *
- * To add a finding, add an entry to groups.ts, nodes.ts or cluster.ts. It then appears in `status`, `doctor`, the API,
+ * To add a finding, add an entry to the file of its subject. It then appears in `status`, `doctor`, the API,
  * the dashboard and the metrics. Webhooks are driven by events, which the entry names in `alertAfterMs`.
  */
+
 import type { Plan } from '../../schemas/api/api.ts';
 import type { Status, StatusResponse } from '../../schemas/api/status.ts';
 import { adviceOf, type Note, noteOf } from '../note.ts';
@@ -13,11 +14,12 @@ import { CLUSTER_FINDINGS } from './cluster.ts';
 import type { Occurrence, Traits } from './entry.ts';
 import { GROUP_FINDINGS } from './groups.ts';
 import { NODE_FINDINGS } from './nodes.ts';
+import { POWER_FINDINGS } from './power.ts';
 
 export { eligibility } from './groups.ts';
 export { isAwaited, neverStarted } from './nodes.ts';
 
-export const CATALOGUE = { ...CLUSTER_FINDINGS, ...NODE_FINDINGS, ...GROUP_FINDINGS };
+export const CATALOGUE = { ...CLUSTER_FINDINGS, ...NODE_FINDINGS, ...POWER_FINDINGS, ...GROUP_FINDINGS };
 export type FindingCode = keyof typeof CATALOGUE;
 
 const CODES = (Object.keys(CATALOGUE) as FindingCode[]).sort(

@@ -122,6 +122,8 @@ export const NODE_FINDINGS = {
     severity: 'error',
     find: ({ node }) => node.state === 'lost' && hasStarted(node) && { lastSeenMs: node.lastSeenMs, note: node.note },
     text({ lastSeenMs, note }, { name }) {
+      if (note === ('fenced' satisfies NodeNote))
+        return { predicate: 'was fenced and has not started again', fix: { advice: 'switch it on' } };
       if (note === ('declared dead' satisfies NodeNote)) {
         const advice = `${START_AGENT}, on ${name}, brings it back`;
         return { predicate: 'was declared dead and has not started again', fix: { advice } };
@@ -135,6 +137,7 @@ export const NODE_FINDINGS = {
     },
     summary: 'lost',
     doctor({ name }, { lastSeenMs, note }) {
+      if (note === ('fenced' satisfies NodeNote)) return {};
       const detail = `has not reported ${silence(lastSeenMs, inSeconds(0))}`;
       if (note !== undefined) return { detail: `${note}; ${detail}`, fix: startOn(name) };
       return {

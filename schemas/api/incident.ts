@@ -1,8 +1,10 @@
 /** Incidents: times when a group was not served although it should have been. */
+
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
 import { nameSchema } from '../names.ts';
 import { causes, decisionSchema } from './decisions.ts';
+import { fencedSchema } from './power.ts';
 import { deliverySchema } from './webhook.ts';
 
 const at = z.iso.datetime();
@@ -26,6 +28,8 @@ export const incidentSchema = z.object({
   triggerDetail: z.string().optional(),
   /** The cause of the grant that ended the incident, if any. */
   cause: z.enum(causes).nullable(),
+  /** Present if a power device proved the previous owner off. */
+  fenced: fencedSchema.optional(),
   /** The node that served the group last. */
   from: nameSchema.nullable(),
   to: nameSchema.nullable(),
@@ -64,6 +68,8 @@ export const incidentStorySchema = z.object({
   refusals: z.array(decisionSchema),
   /** Events of the group and of the nodes concerned, oldest first. */
   timeline: z.array(eventSchema),
+  /** The events of power fencing, if any. Older clients would reject their kinds in `timeline`. */
+  fencing: z.array(eventSchema).optional(),
   /** Deliveries to webhooks, oldest first. */
   alerts: z.array(deliverySchema.omit({ said: true }).extend({ webhook: z.string() })),
 });

@@ -2,6 +2,7 @@
  * Every route of the HTTP API, by its OpenAPI operation id. The router, access control, the OpenAPI document and the
  * command line's client are derived from this table. The agent must not import it: it loads every schema of the API.
  */
+
 import * as z from 'zod';
 import { eventSchema } from '../events.ts';
 import { CONFIRM_MAX_MS, CONFIRM_MIN_MS, MAX_EVENTS_PER_PAGE, MAX_PUBLIC_BODY_BYTES } from '../limits.ts';
@@ -11,34 +12,20 @@ import * as access from './access.ts';
 import * as api from './api.ts';
 import { anyAuditChainPageSchema, auditChainPageSchema } from './audit-chain.ts';
 import { backupSchema, deletionResponseSchema, MAX_BACKUP_BYTES, restoredSchema } from './backup.ts';
-import { COPIED_PARTS, copyPageSchema, takenPagesSchema } from './copy.ts';
+import { copyPageSchema, takenPagesSchema } from './copy.ts';
 import { incidentListSchema, incidentStorySchema } from './incident.ts';
 import { createOverviewTokenSchema, overviewSchema } from './overview.ts';
+import { fenceNodeSchema } from './power.ts';
 import { type Route, route } from './route.ts';
+import { acceptRisk, done, empty, flag, integer, operation, part, text, wait } from './route-parts.ts';
 import * as slot from './slot.ts';
 import { versionsSchema } from './versions.ts';
-import { UNABLE_RISK } from './warnings.ts';
 import * as webhook from './webhook.ts';
 
 const CLUSTER = '/v1/clusters/:cluster';
 const GROUP = `${CLUSTER}/groups/:group`;
 const NODE = `${CLUSTER}/nodes/:node`;
 const WEBHOOK = `${CLUSTER}/webhooks/:webhook`;
-
-const flag = { type: 'flag' } as const;
-const text = { type: 'text' } as const;
-const integer = (min: number, max = Number.MAX_SAFE_INTEGER) => ({ type: 'integer', min, max }) as const;
-/** Seconds of a long poll. The coordinator responds after LONG_POLL_MS at the latest. */
-const wait = integer(0, 86_400);
-const part = { type: 'choice', values: COPIED_PARTS, error: `part: one of ${COPIED_PARTS.join(', ')}` } as const;
-const acceptRisk = { type: 'choice', values: [UNABLE_RISK], error: `the only risk here is ${UNABLE_RISK}` } as const;
-
-/** No body, or an empty JSON object. */
-const empty = z.strictObject({});
-/** An action that completes at once. */
-const done = { body: empty, response: api.doneSchema, problems: ['not-possible'] } as const;
-/** An action that starts an operation. */
-const operation = { ...done, status: 202, response: api.operationSchema, responseHeaders: ['location'] } as const;
 
 export const ROUTES = {
   health: route('GET', '/healthz', 'public', {
@@ -283,6 +270,11 @@ export const ROUTES = {
     summary: 'Confirm that a node is powered off',
     body: api.confirmDeadSchema,
     problems: ['node-alive', 'not-possible'],
+  }),
+  fenceNode: route('POST', `${NODE}/fence`, 'operator', {
+    ...operation,
+    summary: 'Switch a node off by its power device, even if it is healthy',
+    body: fenceNodeSchema,
   }),
   drill: route('POST', `${CLUSTER}/drill`, 'operator', {
     ...operation,

@@ -1,7 +1,9 @@
 /** Generates docs/reference/findings.md. */
+
 import { GROUP_FINDINGS } from '../../messages/findings/groups.ts';
 import { CATALOGUE, type FindingCode } from '../../messages/findings/index.ts';
 import { NODE_FINDINGS } from '../../messages/findings/nodes.ts';
+import { POWER_FINDINGS } from '../../messages/findings/power.ts';
 import { code, entriesOf, page, table } from './markdown.ts';
 
 const MEANINGS: Readonly<Record<FindingCode, string>> = {
@@ -27,7 +29,11 @@ const MEANINGS: Readonly<Record<FindingCode, string>> = {
   webhook: 'A webhook is disabled.',
   standby: 'A standby coordinator has stopped copying data.',
   leftover: 'The node has an orphan: a resource that is active without a lease.',
-  lost: 'The node stopped reporting, or was confirmed dead.',
+  lost: 'The node stopped reporting, was fenced, or was confirmed dead.',
+  'fence-failed': 'A group waits for the node to be switched off, and the latest attempt failed.',
+  'device-refuted': 'A power device read off while the node kept running.',
+  'device-failed': 'A power device for the node fails its probe.',
+  unfenceable: 'No power device can prove the node off, although it has one or a group relies on one.',
   'not-started': 'The node has joined, but its agent has never reported.',
   'not-joined': 'The node is in the document but has not joined.',
   refuses: 'The node refuses a resource, or cannot start any.',
@@ -48,7 +54,7 @@ const MEANINGS: Readonly<Record<FindingCode, string>> = {
 
 function scopeOf(name: FindingCode): string {
   if (name in GROUP_FINDINGS) return 'group';
-  return name in NODE_FINDINGS ? 'node' : 'cluster';
+  return name in NODE_FINDINGS || name in POWER_FINDINGS ? 'node' : 'cluster';
 }
 
 export function findingReference(): string {

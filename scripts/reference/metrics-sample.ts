@@ -12,7 +12,7 @@ const status = clusterWith(
       { node: 'carol', eligible: false, chosen: false, reasons: [{ rule: 'standby' }] },
     ],
   },
-  { bob: { oldGuard: true } },
+  { bob: { oldGuard: true, power: { devices: [{ via: 'alice', agents: [], state: 'on', verification: 'fence' }] } } },
 );
 const { at } = status;
 const measure = { used: 0, forecast: 0, perDay: 0, limit: 1 };

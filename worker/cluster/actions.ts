@@ -13,7 +13,7 @@ import { isBeingRolled } from './slots.ts';
 /** An event that starts an operation, without the operation's id. */
 export type Action =
   | Schedulable
-  | WithoutId<EventOf<'schedule' | 'group-stop' | 'group-start' | 'group-restart' | 'drill'>>;
+  | WithoutId<EventOf<'schedule' | 'group-stop' | 'group-start' | 'group-restart' | 'drill' | 'node-fence'>>;
 type WithoutId<Event> = Event extends unknown ? Omit<Event, 'operation'> : never;
 type GroupAction = 'cleanup' | 'pause' | 'resume';
 type NodeAction = 'node-maintenance' | 'node-ready' | 'node-remove' | 'confirm-dead';
@@ -76,7 +76,10 @@ export class Actions extends RpcTarget {
       const ended = running(engine, id) === undefined ? this.#records.operation(id) : null;
       if (ended?.state === 'cancelled') return done(ended);
       if (ended !== null)
-        return refuse('not-possible', `${id} has ended: ${ended.kind} ${ended.state}: ${ended.progress}`);
+        return refuse(
+          'not-possible',
+          `${id} has ended: ${ended.fence ? 'fencing' : ended.kind} ${ended.state}: ${ended.progress}`,
+        );
       const { refused } = engine.perform({ type: 'cancel', operation: id });
       return refused === undefined ? this.operation(id, 0) : { ok: false, problem: refused };
     });

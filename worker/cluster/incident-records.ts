@@ -163,13 +163,17 @@ export class Incidents {
         timelineOf(outage.incident, grantsIn(outage.decisions), events, outage.span.opening.group),
       ),
     );
+    const { timeline = [], fencing } = Object.groupBy(chronological([...own]), ({ kind }) =>
+      /^(node\.fenc|device\.)/.test(kind) ? 'fencing' : 'timeline',
+    );
     return {
       incident,
       ...(outages.length === 1 ? {} : { outages: outages.map((outage) => outage.incident) }),
       lastRenewalAt: grants[0]?.lastRenewalAt ?? null,
       grants: grants.slice(0, MAX_DECISIONS),
       refusals: decisions.filter(({ kind }) => kind === 'refusal').slice(0, MAX_DECISIONS),
-      timeline: chronological([...own]),
+      timeline,
+      ...(fencing && { fencing }),
     };
   }
 

@@ -41,6 +41,7 @@ export function incidentOf(span: Span, grants: readonly Decision[]): Incident {
     trigger: `${by}${opening.kind}${opening.node === undefined ? '' : ` on ${opening.node}`}: ${opening.detail}`,
     triggerDetail: `${by}${opening.detail}`,
     cause: ended?.cause ?? null,
+    ...(first?.fenced && { fenced: first.fenced }),
     from: servedBy ?? first?.from ?? opening.node ?? null,
     to: ended?.node ?? null,
     outageMs: closing === null ? null : Math.max(0, servedAt(closing, ended) - begun),

@@ -1,5 +1,6 @@
 /** The metrics of a cluster in the text format of Prometheus, version 0.0.4. Pure. */
 
+import { isVerified } from '../../messages/devices.ts';
 import { servedBy } from '../../messages/place.ts';
 import { isFailoverSuspended, serviceOf, successor } from '../../messages/takeover.ts';
 import { usageRows } from '../../messages/usage.ts';
@@ -8,6 +9,7 @@ import { groupStates, nodeStates, type Status } from '../../schemas/api/api.ts';
 import type { Reason } from '../../schemas/api/decisions.ts';
 import { replicationStates } from '../../schemas/api/status.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
+import { DEVICE_STATES } from '../../schemas/wire/power.ts';
 import { resourceStates } from '../../schemas/wire/report.ts';
 
 type Labels = Readonly<Record<string, string>>;
@@ -142,6 +144,9 @@ export function metricsOf({ status, newestEvent, past, webhooks, caller, ageMs =
     ),
   );
   const nodes = Object.entries(status.nodes).map(([node, shown]) => ({ labels: { cluster, node }, shown }));
+  const devices = nodes.flatMap(({ labels, shown: { power } }) =>
+    (power?.devices ?? []).map((shown) => ({ labels: { ...labels, via: shown.via }, shown })),
+  );
   const hooks = webhooks.map((shown) => ({ labels: { cluster, webhook: shown.id }, shown }));
   const whole = [{ labels: { cluster }, shown: status }];
   const usage = (status.usage === undefined ? [] : usageRows(status.usage)).map((shown) => ({
@@ -263,6 +268,13 @@ export function metricsOf({ status, newestEvent, past, webhooks, caller, ageMs =
     ),
     metric('holdfast_node_silence_seconds', 'The time since a node’s last report.', nodes, ({ lastSeenMs, state }) =>
       lastSeenMs === null ? null : (lastSeenMs + (state === 'lost' ? ageMs : 0)) / 1_000,
+    ),
+    stateMetric('holdfast_power_device_state', 'The latest probe of a node’s power device', devices, DEVICE_STATES),
+    metric(
+      'holdfast_power_device_verified',
+      'Whether a power device is known to switch its node.',
+      devices,
+      isVerified,
     ),
     metric('holdfast_cloudflare_used', 'The usage of all clusters since 00:00 UTC.', usage, ({ used }) => used),
     metric('holdfast_cloudflare_forecast', 'The expected usage by 00:00 UTC.', usage, ({ forecast }) => forecast),

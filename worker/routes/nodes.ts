@@ -5,7 +5,7 @@ import type { UrlProgress } from '../../schemas/wire/url-order.ts';
 import { iso } from '../cluster/index.ts';
 import { permit } from './authorise.ts';
 import { callCluster, clusterOf, type Handlers, nameIn, originOf, type RequestContext, webhooksOf } from './context.ts';
-import { orderOf, perform, startAt } from './operations.ts';
+import { orderOf, perform, start, startAt } from './operations.ts';
 import { problem, unwrap } from './problem.ts';
 
 const nodeOf = (c: RequestContext) => nameIn(c, 'node');
@@ -20,6 +20,7 @@ export const nodes = {
   maintainNode: (c, { body: { forMs = PAUSE_DEFAULT_MS, reason } }) =>
     perform(c, { type: 'node-maintenance', node: nodeOf(c), forMs, reason }),
   confirmNodeDead: (c) => perform(c, { type: 'confirm-dead', node: nodeOf(c) }),
+  fenceNode: (c, { body: { via = null } }) => start(c, { type: 'node-fence', node: nodeOf(c), via }),
   removeNode: (c, { query, body }) =>
     perform(c, { type: 'node-remove', node: nodeOf(c), force: query.force || body.force === true }),
   acquireSlot: (c, { body }) => callCluster(c, ({ slots }) => slots.acquire(nodeOf(c), body, orderOf(c, 'drain').by)),

@@ -2,7 +2,7 @@
 import type { Notice } from '../../schemas/api/webhook.ts';
 import { insert, type Sql, select } from '../cluster/sql.ts';
 import { attentionAfterMs, isOfFullDisk, isOfGroupState } from './attention.ts';
-import { awaitsNodeReport, endsAlarm, subjectOf } from './formats/index.ts';
+import { alsoResolves, endsAlarm, subjectOf } from './formats/index.ts';
 
 /** These tables need no schema version: an older release ignores them. */
 export const DEFERRED_TABLES = [
@@ -111,12 +111,12 @@ export class DeferredStore {
     this.#sql.exec('DELETE FROM trouble WHERE seq = ?', seq);
   }
 
-  /** Drops the alerts that await a report of this node. @returns those that were sent. */
-  forgetNode(node: string): Notice[] {
+  /** Drops the alerts of other subjects that this event resolves. @returns those that were sent. */
+  forgetResolved(event: Notice): Notice[] {
     const query = "SELECT notice, told FROM trouble WHERE json_extract(notice, '$.node') = ? ORDER BY seq";
-    const alerts = select<Pick<AlertRow, 'notice' | 'told'>>(this.#sql, query, node)
+    const alerts = select<Pick<AlertRow, 'notice' | 'told'>>(this.#sql, query, event.node ?? '')
       .map(({ notice, told }) => ({ notice: JSON.parse(notice) as Notice, isSent: told === 1 }))
-      .filter(({ notice }) => awaitsNodeReport(notice));
+      .filter(({ notice }) => alsoResolves(event, notice));
     for (const { notice } of alerts) this.forget(notice);
     return alerts.flatMap(({ notice, isSent }) => (isSent ? notice : []));
   }

@@ -120,7 +120,8 @@ function moveText({ from, to }: Incident, groups = 1): string {
 }
 
 /** The cause of an incident, without event kinds. */
-function reasonOf({ cause, from, trigger, triggerDetail = trigger, openedAt }: Incident): string {
+function reasonOf({ cause, fenced, from, trigger, triggerDetail = trigger, openedAt }: Incident): string {
+  if (fenced !== undefined) return `${from ?? 'its node'} was fenced by ${fenced.via}`;
   if (cause === 'lease-expired') return `${from ?? 'its node'} stopped answering`;
   if (cause === 'declared-dead') return `${from ?? 'its node'} was declared dead`;
   return readable(triggerDetail, openedAt);

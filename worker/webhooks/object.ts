@@ -37,7 +37,7 @@ import type { Networks } from './attempt.ts';
 import { unreachableFromCloudflare, warningOnCloudflare } from './cloudflare.ts';
 import { type Addressed, sendDeferred, trackEvent, valueIn } from './deferred.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { FORMATS, resolutionsFor } from './formats/index.ts';
+import { FORMATS, resolutionsFor, resolvesOthers } from './formats/index.ts';
 import { noticeOf, receives, testNotice } from './notice.ts';
 import { type Source, type Subscription, WebhookStore } from './store.ts';
 
@@ -357,7 +357,7 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
             if (!receives(webhook, notice.kind) || FORMATS[webhook.format].takes?.(notice) === false) continue;
             this.#store.enqueue(webhook.id, `msg_${randomHex(12)}`, notice, Date.now());
           }
-          if (notice.kind === 'node.removed') this.#resolveAlarmsOfNode(notice);
+          if (resolvesOthers(notice)) this.#resolveAlarmsOfNode(notice);
           if (isAsked) this.#enqueue(trackEvent(this.#store.deferred, notice, ended, Date.now()));
         }
         for (const { id } of webhooks) this.#store.trim(id);
@@ -368,14 +368,14 @@ export class Webhooks extends DurableObject<WebhooksEnv> {
     }
   }
 
-  /** A removed node sends no more reports, so its alarms would stay open. */
-  #resolveAlarmsOfNode(removal: Notice): void {
-    const { node = '' } = removal;
-    const alerted = this.#store.deferred.forgetNode(node);
+  /** Resolves alarms that would stay open: those of a removed node, and a failed fencing that is obsolete. */
+  #resolveAlarmsOfNode(event: Notice): void {
+    const { node = '' } = event;
+    const alerted = this.#store.deferred.forgetResolved(event);
     for (const { id, format, events } of this.#store.webhooks()) {
       if (!FORMATS[format].keepsAlarms) continue;
       const earlier = [...(events.includes(ATTENTION) ? alerted : []), ...this.#store.noticesAbout(id, node)];
-      for (const notice of resolutionsFor(removal, earlier))
+      for (const notice of resolutionsFor(event, earlier))
         this.#store.enqueue(id, `msg_${randomHex(12)}`, notice, Date.now());
     }
   }

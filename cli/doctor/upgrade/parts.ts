@@ -58,6 +58,7 @@ const FEATURES: Readonly<Record<string, string>> = {
   [can.DEFERS_STARTS]: 'obeying `after` when a document takes a disk out of a running group',
   [can.SUPPORTS_LINK_GRACE]: 'a grace period for a link that is down',
   [can.RESETS_ALWAYS]: '`fence: always`',
+  [can.FENCES_POWER]: 'power fencing',
   [can.TRANSFERS_RESOURCES]: 'moving a resource to another group without a stop',
   [can.EXTENDS_PAUSED_LEASES]: 'a paused group surviving loss of contact with the coordinator',
 };

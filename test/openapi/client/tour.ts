@@ -102,6 +102,7 @@ async function operate(api: Api) {
   await may(api.POST(`${C}/nodes/{node}/slot`, { ...bob, body: { id: 'first' } }));
   await may(api.POST(`${C}/nodes/{node}/slot/release`, { ...bob, body: { id: 'first' } }));
   await must(api.DELETE(`${C}/nodes/{node}/slot/last`, bob));
+  await may(api.POST(`${C}/nodes/{node}/fence`, { ...bob, body: { via: 'alice' } }));
   await may(api.POST(`${C}/nodes/{node}/confirm-dead`, { ...bob, body: { acceptRisk: 'not-really-off' } }));
   await must(api.DELETE(`${C}/nodes/{node}`, { params: { ...bob.params, query: { force: true } } }));
 }

@@ -53,6 +53,7 @@ const OF_NODES: Readonly<Record<string, string>> = {
   ready: 'made ready',
   maintenance: 'began maintenance of',
   'confirm-dead': 'declared dead:',
+  fence: 'ordered the fencing of',
   slot: 'acquired the maintenance slot for',
   'slot/release': 'ended the maintenance work on',
   'slot/last': 'cleared the maintenance result of',

@@ -1,5 +1,6 @@
 /** The dialogs of actions on a node. */
 
+import { deviceText } from '../../../messages/devices.ts';
 import { runsOn } from '../../../messages/refusals.ts';
 import type { Form } from '../parts/form-dialog.tsx';
 import { names, span } from '../text/format.ts';
@@ -120,6 +121,9 @@ function aboutNode(view: View, name: string, runs: readonly string[]): DialogCon
         <p>
           {contact} Runs {names(runs) || 'nothing'}.{version}
         </p>
+        {node.power?.devices.map((device) => (
+          <p key={device.via}>Power device {deviceText(device)}.</p>
+        ))}
         <ul class="stack">
           {offers
             .filter(([kind]) => mayAsk(view, { kind, node: name }))

@@ -67,7 +67,7 @@ function Steps({ story }: { story: IncidentStory }) {
   const begun = begunAt(story);
   const { from, cause, group, groups = [group], applied } = story.incident;
   const silent = cause === 'lease-expired' || cause === 'declared-dead';
-  const steps = stepsOf(story.timeline);
+  const steps = stepsOf(story.timeline, story.fencing);
   const items = (some: typeof steps) =>
     some.map(({ at, text }) => (
       <li key={`${at} ${text}`}>

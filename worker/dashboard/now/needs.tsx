@@ -125,6 +125,7 @@ function Remedy({ view, need: { note } }: { view: View; need: Need }) {
 
 /** True if a group waits for the node, so that `confirm-dead` would help. */
 function isWaitedFor({ status }: View, node: string): boolean {
+  if (status.nodes[node]?.power?.awaited?.blocker !== undefined) return true;
   return Object.values(status.groups).some(
     ({ owner, candidates }) =>
       owner === node ||

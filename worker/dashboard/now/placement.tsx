@@ -122,7 +122,8 @@ function NodeState({ view, name, node }: { view: View; name: string; node: Node 
   if (state === 'lost' || silent === true)
     return (
       <small>
-        <Icon shape="warn" /> silent{lastSeenMs === null ? '' : ` ${shortSpan(lastSeenMs)}`}
+        <Icon shape="warn" /> {node.note === 'fenced' ? 'fenced' : 'silent'}
+        {lastSeenMs === null ? '' : ` ${shortSpan(lastSeenMs)}`}
       </small>
     );
   if (maintenance !== undefined || view.status.slot?.node === name)

@@ -36,7 +36,7 @@ const SHORT: Readonly<Partial<Record<Reason['rule'], string>>> = {
   'failed-here': 'failed here',
   quarantine: 'just restarted',
   'outdated-config': 'in a moment',
-  'declared-dead': 'declared dead',
+  'declared-dead': 'off',
   maintenance: 'maintenance',
   leaving: 'shutting down',
   'no-watchdog': 'no watchdog',

@@ -9,7 +9,8 @@ import { are, localTimes, names } from './format.ts';
 export const beganAt = ({ lastServedAt, openedAt }: Incident): string => lastServedAt ?? openedAt;
 
 /** `alice fell silent, bob took over db and web` */
-export function storyText({ group, groups = [group], unserved = groups, state, from, to, cause }: Incident): string {
+export function storyText(incident: Incident): string {
+  const { group, groups = [group], unserved = groups, state, from, to, cause, fenced } = incident;
   const all = groups.toSorted();
   if (state === 'open') {
     const again = all.filter((name) => !unserved.includes(name));
@@ -22,6 +23,7 @@ export function storyText({ group, groups = [group], unserved = groups, state, f
     return all.length === 1 ? `${group} failed on ${from} and came back` : `${names(all)} were out, and came back`;
   // each of several groups may have gone to another node
   const taken = all.length === 1 ? `${to} took over ${group}` : `${names(all)} were taken over`;
+  if (fenced !== undefined) return `${from} was fenced, ${taken}`;
   if (cause === 'lease-expired') return `${from} fell silent, ${taken}`;
   if (cause === 'declared-dead') return `${from} was declared dead, ${taken}`;
   return all.length === 1
@@ -42,9 +44,9 @@ const OMITTED: readonly string[] = ['group.waiting', 'group.released', 'resource
 /** Events of one kind within this time are merged. */
 const TOGETHER_MS = 500;
 
-export function stepsOf(timeline: readonly ClusterEvent[]): Step[] {
+export function stepsOf(timeline: readonly ClusterEvent[], fencing: readonly ClusterEvent[] = []): Step[] {
   const steps: MergedEvent[] = [];
-  for (const event of timeline) {
+  for (const event of [...fencing, ...timeline].sort((a, b) => Date.parse(a.at) - Date.parse(b.at))) {
     if (OMITTED.includes(event.kind)) continue;
     const index = steps.findIndex((one) => isSame(one, event));
     const same = steps[index];

@@ -193,11 +193,11 @@ function interruptionOf(
     case 'down': {
       const lease = before.durable.groups[name]?.lease;
       if (!whatIf.coordinatorDown) return notKnown('until an operator intervenes or a wait ends');
-      const afterMs = windowsOfGroups(after, [name]).windows?.failoverWithinMs ?? null;
+      const { failoverWithinMs: afterMs = null, fenceable } = windowsOfGroups(after, [name]).windows ?? {};
       if (lease == null || !whatIf.down.includes(lease.owner) || afterMs === null)
         return notKnown('until the coordinator is back');
       return notKnown(
-        `until the coordinator is back; if ${lease.owner} is lost after the first ${formatDuration(afterMs)}, also until it boots or is confirmed dead`,
+        `until the coordinator is back; if ${lease.owner} is lost after the first ${formatDuration(afterMs)}, also until it boots or is ${fenceable ? 'fenced' : 'confirmed dead'}`,
       );
     }
     default:

@@ -11,6 +11,8 @@ const ENDING: readonly string[] = [
   'node.returned',
   'node.removed',
   'node.accepts',
+  'node.fenced',
+  'device.healthy',
   'slot.released',
   'resource.warning-cleared',
   'copy.current',
@@ -43,13 +45,15 @@ type Resolution = Notice & { readonly resolves: string };
  */
 export function subjectOf(notice: Notice | Resolution): string {
   if ('resolves' in notice) return notice.resolves;
-  const { kind, group, lease = group, node, resource, incident, seq } = notice;
+  const { kind, group, lease = group, node, resource, incident, seq, params = {} } = notice;
   // A running group must not resolve the alarm of a failed operation.
   if (kind === 'operation.finished' && isUnattended(notice)) return `operation-${seq}`;
   if (incident !== undefined) return `incident/${incident}`;
   if (kind === 'copy.split-brain') return `split-brain/${lease}/${resource}`;
   // All refusals of a node share one alarm, which is resolved when none is left.
   if (['node.refuses', 'node.accepts', 'agent.state-not-writable'].includes(kind)) return `refuses/${node}`;
+  if (kind.startsWith('node.fenc')) return `fence/${node}`;
+  if (kind.startsWith('device.')) return `device/${node}/${'via' in params ? params.via : ''}`;
   if (kind.startsWith('slot.')) return `slot/${node}`;
   // A rename clears the warning under the old name, and raises it under the new one.
   if (kind.startsWith('resource.warning')) return `warning/${group}/${resource}/${node}`;
@@ -63,12 +67,21 @@ export function subjectOf(notice: Notice | Resolution): string {
 export const concernsAlarm = ({ kind, severity }: Pick<Notice, 'kind' | 'severity'>): boolean =>
   severity !== 'info' || endsAlarm(kind);
 
-/** True for the alarms that only a report of their node resolves, except the alarm about the node itself. */
-export const awaitsNodeReport = (notice: Notice): boolean =>
-  /^(refuses|copy|warning|watchdog)\//.test(subjectOf(notice));
+/** By event kind, the other subjects of its node that it resolves, because their own resolution may never come. */
+const ALSO_RESOLVED: Readonly<Record<string, RegExp>> = {
+  'node.removed': /^(refuses|copy|warning|watchdog|device|fence)\//,
+  'node.returned': /^fence\//,
+  'device.healthy': /^fence\//,
+};
 
-/** Resolves the open alarms of a removed node. @param earlier notices about that node, oldest first. */
-export function resolutionsFor(removal: Notice, earlier: readonly Notice[]): Resolution[] {
-  const latest = new Map(earlier.filter(awaitsNodeReport).map((notice) => [subjectOf(notice), notice]));
-  return [...latest].flatMap(([resolves, alarm]) => (endsAlarm(alarm.kind) ? [] : { ...alarm, ...removal, resolves }));
+export const resolvesOthers = ({ kind }: Notice): boolean => kind in ALSO_RESOLVED;
+
+/** @param alarm a notice about the same node as the event. */
+export const alsoResolves = (event: Notice, alarm: Notice): boolean =>
+  ALSO_RESOLVED[event.kind]?.test(subjectOf(alarm)) === true;
+
+/** Resolves the other open alarms of the event's node. @param earlier notices about that node, oldest first. */
+export function resolutionsFor(event: Notice, earlier: readonly Notice[]): Resolution[] {
+  const latest = new Map(earlier.filter((alarm) => alsoResolves(event, alarm)).map((one) => [subjectOf(one), one]));
+  return [...latest].flatMap(([resolves, alarm]) => (endsAlarm(alarm.kind) ? [] : { ...alarm, ...event, resolves }));
 }

@@ -27,6 +27,8 @@ const NAMES: Readonly<Record<string, string>> = {
   refuses: 'HoldfastNodeRefuses',
   copy: 'HoldfastCopyBehind',
   watchdog: 'HoldfastWatchdogTaken',
+  device: 'HoldfastPowerDevice',
+  fence: 'HoldfastFencing',
   group: 'HoldfastGroup',
   node: 'HoldfastNode',
 };
@@ -34,17 +36,18 @@ const NAMES: Readonly<Record<string, string>> = {
 /** Alertmanager identifies an alert by its labels, so they must be stable for one subject. */
 function labelsOf(notice: Notice): Record<string, string> {
   const { cluster, group, lease = group, node, resource, incident, kind } = notice;
-  const [about = kind] = subjectOf(notice).split('/');
+  const [about = kind, , via = ''] = subjectOf(notice).split('/');
   const alertname = NAMES[about];
   if (alertname === undefined) return { alertname: 'HoldfastEvent', cluster, kind };
   const labels = { alertname, cluster };
-  const isOfNode = ['refuses', 'copy', 'node', 'watchdog'].includes(about);
+  const isOfNode = ['refuses', 'copy', 'node', 'watchdog', 'device', 'fence'].includes(about);
   const isOfResource = about === 'split-brain' || about === 'copy';
   return {
     ...labels,
     ...(incident === undefined ? {} : { incident }),
     ...(about === 'refuses' || lease === undefined ? {} : { group: lease }),
     ...(isOfNode && node !== undefined ? { node } : {}),
+    ...(about === 'device' ? { via } : {}),
     ...(isOfResource && resource !== undefined ? { resource } : {}),
   };
 }

@@ -8,7 +8,7 @@ import { slack } from './slack.ts';
 import { standard } from './standard.ts';
 import { teams } from './teams.ts';
 
-export { awaitsNodeReport, endsAlarm, isUnattended, resolutionsFor, subjectOf } from './alarm.ts';
+export { alsoResolves, endsAlarm, isUnattended, resolutionsFor, resolvesOthers, subjectOf } from './alarm.ts';
 export { authorization, CREDENTIALS } from './format.ts';
 export { outageText, readable, textOf, titleOf } from './title.ts';
 export { truncate } from './truncate.ts';

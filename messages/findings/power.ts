@@ -1,0 +1,88 @@
+/** Findings about the power fencing of one node. */
+import type { Unfenceable } from '../../schemas/api/power.ts';
+import { namesText } from '../../schemas/phrases.ts';
+import { attemptText, blockerText } from '../power.ts';
+import { ANOTHER_PLACE } from '../warnings.ts';
+import { scoped } from './entry.ts';
+
+const entry = scoped('node', (status) =>
+  Object.entries(status.nodes).flatMap(([name, node]) =>
+    node.power === undefined || node.state === 'removed' ? [] : { name, node, status, ...node.power },
+  ),
+);
+
+const verify = (node: string, via?: string) =>
+  `drain ${node} and verify the device: \`holdfast node fence ${node}${via === undefined ? '' : ` --via ${via}`}\``;
+
+const FIXES: Record<Unfenceable, (node: string) => string> = {
+  'no-device': (node) => `add \`power.${node}\` to the policy of another node (docs/power-fencing.md)`,
+  unverified: verify,
+  hibernates: (node) => `boot ${node} with the kernel parameter \`nohibernate\``,
+  'agent-too-old': (node) => `upgrade the agent of ${node}`,
+  'hosts-coordinator': () => `the coordinator: ${ANOTHER_PLACE}`,
+};
+
+export const POWER_FINDINGS = {
+  /** Ends by itself when no group waits for the node any more. */
+  'fence-failed': entry({
+    rank: 175,
+    severity: 'error',
+    page: 'alarm',
+    find: ({ attempt, awaited }) => attempt?.phase === 'failed' && awaited !== undefined && attempt,
+    text: (attempt, { name }) => ({
+      predicate: 'could not be fenced',
+      cause: attemptText(attempt, name),
+      fix: {
+        advice: `repair the device, and \`holdfast node fence ${name}\`; or switch ${name} off by hand, and \`holdfast confirm-dead ${name}\``,
+      },
+    }),
+    summary: 'that could not be fenced',
+    alertAfterMs: { 'node.fence-failed': 0 },
+  }),
+
+  'device-refuted': entry({
+    rank: 232,
+    severity: 'error',
+    find: ({ devices }) => devices.flatMap(({ via, verification }) => (verification === 'refuted' ? { via } : [])),
+    text: ({ via }, { name }) => ({
+      predicate: `kept running while its power device on ${via} read off`,
+      cause: 'the device may switch another machine, and is not used',
+      fix: { advice: `correct the wiring, or \`power.${name}\` in the policy of ${via}; then ${verify(name, via)}` },
+    }),
+    summary: 'with a wrong power device',
+  }),
+
+  'device-failed': entry({
+    rank: 234,
+    severity: 'warning',
+    find: ({ devices }) => devices.flatMap(({ via, state, detail }) => (state === 'failed' ? { via, detail } : [])),
+    text: ({ via, detail }, { name }) => ({
+      predicate: `has a power device that fails on ${via}`,
+      cause: detail,
+      fix: { advice: `repair the device, or \`power.${name}\` in the policy of ${via}` },
+    }),
+    summary: 'with a failed power device',
+    alertAfterMs: { 'device.failed': 0 },
+  }),
+
+  /** No device can prove the node off, although it has one or a group relies on one. */
+  unfenceable: entry({
+    rank: 236,
+    severity: 'warning',
+    find({ name, node, status, devices, unfenceable: reason }) {
+      if (reason === undefined || node.state === 'lost') return false;
+      const groups = Object.entries(status.groups).flatMap(([group, { powerFenced, onStopFailure, candidates }]) => {
+        const relies = onStopFailure === 'fence' || (powerFenced && node.fuse?.kind !== 'watchdog');
+        return relies && candidates.length > 1 && candidates.some((one) => one.node === name) ? group : [];
+      });
+      return (groups.length > 0 || devices.some((one) => one.verification !== 'refuted')) && { reason, groups };
+    },
+    text: ({ reason, groups }, { name }) => ({
+      predicate: 'cannot be fenced automatically',
+      cause: blockerText(reason, name),
+      effect: groups.length === 0 ? undefined : `after a failure there, ${namesText(groups)} may wait for an operator`,
+      fix: { advice: FIXES[reason](name) },
+    }),
+    summary: 'that cannot be fenced',
+  }),
+};
