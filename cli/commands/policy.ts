@@ -47,7 +47,13 @@ async function show(setting: Setting): Promise<void> {
     ocf: Object.fromEntries(agents.map(({ agent, params }) => [agent, params])),
   };
   const scripts = Object.fromEntries([...rules.scripts].map(([name, { value }]) => [name, value]));
-  const result = { schema: 'holdfast/policy/v1', path: from, allow, scripts, mistake: fileError?.message };
+  const power = rules.power?.map(({ node, place, devices, problem }) => ({
+    node,
+    place,
+    agents: devices.map(({ agent }) => agent),
+    problem,
+  }));
+  const result = { schema: 'holdfast/policy/v1', path: from, allow, scripts, power, mistake: fileError?.message };
   const rows = lists.map(({ list, values, by, own }) => [
     list,
     values.join(', ') || 'nothing',
@@ -59,7 +65,9 @@ async function show(setting: Setting): Promise<void> {
     `line ${line}`,
   ]);
   const named = [...rules.scripts].map(([name, { value, line }]) => ['script', `${name}: ${value}`, `line ${line}`]);
-  const all = [...rows, ...(ocf.length === 0 ? [['ocf', 'nothing', '']] : ocf), ...named];
+  for (const { problem } of power ?? []) if (problem !== undefined) setting.io.note(`! ${problem}`);
+  const devices = (power ?? []).map(({ node, agents }) => ['power', `${node}: ${agents.join(', ') || 'invalid'}`, '']);
+  const all = [...rows, ...(ocf.length === 0 ? [['ocf', 'nothing', '']] : ocf), ...named, ...devices];
   print(setting, result, table(['KIND', 'ALLOWED', from], all));
 }
 

@@ -41,8 +41,11 @@ async function validatePolicy(setting: Setting, file: string): Promise<void> {
   const kind = { maxBytes: MAX_SMALL_FILE_BYTES, exit: EXIT.usage, next: 'name a node’s policy.yaml' };
   const text = (await readInput(file, kind, setting.io)).toString();
   try {
+    const { hasAllowKey, power } = parsePolicy(text, name);
+    const problems = power?.flatMap(({ problem }) => problem ?? []) ?? [];
+    if (problems.length > 0) throw new CliError(EXIT.badConfiguration, problems.join('\n'));
     // a running agent rejects such a file as truncated
-    if (!parsePolicy(text, name).hasAllowKey)
+    if (!hasAllowKey && power === undefined)
       throw new PolicyError(name, 'has no `allow` key; write `allow: {}` to allow only the defaults');
   } catch (error) {
     throw error instanceof PolicyError ? new CliError(EXIT.badConfiguration, error.message, { cause: error }) : error;

@@ -2,6 +2,7 @@
 
 import { membership, type NodeFile, readServiceTokens } from '../../node-agent/link/index.ts';
 import { LIST_TYPES, listsUsedBy, notifyPath, Policy, PolicyError, readNotify } from '../../node-agent/policy/index.ts';
+import { powerMachine } from '../../node-agent/power/index.ts';
 import type { Owner } from '../../node-agent/resources/index.ts';
 import { identityFiles } from '../../node-agent/state/index.ts';
 import { type SeenProcess, Systemd, seenProcesses } from '../../node-agent/system/index.ts';
@@ -23,6 +24,7 @@ import { managerFindings, readManagers } from './managers.ts';
 import { askNeighbours } from './neighbours.ts';
 import { type PeerCheckInput, peerFindings, readPeers } from './peers.ts';
 import { type PolicyFacts, policyFindings } from './policy.ts';
+import { powerFindings } from './power.ts';
 import { resourceFindings } from './resources.ts';
 import { readWatchdogs, watchdogFindings } from './watchdog.ts';
 
@@ -58,10 +60,16 @@ export async function diagnoseNode(options: NodeOptions): Promise<Finding[]> {
       ...(await guarded('watchdog', 'watchdog', async () =>
         watchdogFindings(readWatchdogs(options.stateDir, seen), options.declared),
       )),
+      ...(await guarded('power', 'power devices', () => diagnosePower(options))),
     ];
   } finally {
     systemd?.close();
   }
+}
+
+async function diagnosePower({ stateDir, joined, declared, peers: known }: NodeOptions): Promise<Finding[]> {
+  const peers = Object.keys(known?.heardMs ?? {});
+  return await powerFindings({ stateDir, node: joined?.node, peers, declared }, powerMachine(stateDir));
 }
 
 function nothingDeclared(): Finding[] {

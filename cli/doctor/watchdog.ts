@@ -75,7 +75,7 @@ function deviceFinding(fact: WatchdogDevice, facts: WatchdogFacts, declared: Dec
 function demandFindings({ chosen }: WatchdogFacts, declared: Declared | undefined): Finding[] {
   if (chosen === 'watchdog') return [];
   return (declared?.groups ?? [])
-    .filter(({ fence }) => fence === 'watchdog')
+    .filter(({ fence, powerFenced }) => fence === 'watchdog' && powerFenced !== true)
     .flatMap(({ name }) =>
       warning(name, 'demands a watchdog (`fence`, or a shared disk), so it does not start here', CHOOSE),
     );

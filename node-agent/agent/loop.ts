@@ -200,6 +200,8 @@ export class AgentLoop {
     this.#parts.needs.end();
     this.#parts.fencing.dispose();
     this.#parts.drbd.dispose();
+    this.#parts.fenceOrders.close();
+    this.#parts.devices.close();
     this.#guard.close();
     this.#ended.resolve(end);
   }
@@ -287,6 +289,7 @@ export class AgentLoop {
     // the first report should already show a watchdog that is in use; the next check is ten seconds away
     await fencing.checkWatchdog();
     link.start();
+    if (!this.#hasExited) this.#parts.devices.start();
     this.#tick();
   }
 
@@ -417,7 +420,7 @@ export class AgentLoop {
     if (reply.spare !== undefined && isNewest) void this.#parts.snapshot.learn(reply.spare);
     const { coordinator } = this.#keep;
     this.#decide({ type: 'reply', reply });
-    this.#parts.tasks.receive(reply, request?.number);
+    this.#parts.tasks.receive(reply, request);
     if (request !== undefined && reply.generation >= (coordinator?.generation ?? 0)) {
       if (reply.everywhere !== undefined) this.#parts.groups.everywhere.onOrders(reply.everywhere, request);
       if (reply.roles !== undefined) this.#parts.instances.receive(reply.roles, request.number);

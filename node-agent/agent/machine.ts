@@ -23,6 +23,7 @@ import {
 } from '../link/index.ts';
 import { loadPeerKey, type PeerSocket, type PeersOptions, udpSocket } from '../peers/index.ts';
 import { mayFollowCoordinator } from '../policy/index.ts';
+import { type PowerMachine, powerMachine } from '../power/index.ts';
 import { type InstanceMachine, instanceMachine } from '../resources/index.ts';
 import { StateFile } from '../state/index.ts';
 import {
@@ -81,6 +82,7 @@ export interface Machine {
   readonly fileChanges: FileChanges;
   groups(guard: Guard): GroupMachine;
   readonly instances: InstanceMachine;
+  readonly power: PowerMachine;
   link(options: TransportOptions): Link;
   /** The operations for switching to another coordinator. */
   readonly moves: Moves;
@@ -135,6 +137,7 @@ export function thisMachine(options: MachineOptions): Machine {
     fileChanges: changesBelow('/etc'),
     groups: (guard) => groupMachine({ stateDir, clock, files, guard, addresses, cgroups, log, keeper: guardPath }),
     instances: instanceMachine(stateDir),
+    power: powerMachine(stateDir),
     link: (how) => new Transport(how),
     moves: {
       find: (place) => probeCoordinator(stateDir, place),

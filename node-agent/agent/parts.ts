@@ -21,6 +21,7 @@ import {
 } from '../leases/index.ts';
 import { Backoff, Journal, MovableLink, nodeKeys, readServiceTokens, updateNodeFile } from '../link/index.ts';
 import { Lan } from '../peers/index.ts';
+import { FenceOrders, PowerDevices } from '../power/index.ts';
 import { Instances } from '../resources/index.ts';
 import { CoordinatorSwitch } from './coordinator-switch.ts';
 import { DrbdHandlers } from './drbd-handlers.ts';
@@ -212,6 +213,10 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
     decide: loop.decide,
     onSettled: loop.onSettled,
   });
+  const power = { node, machine: machine.power, clock, log, reportNow };
+  const devices = new PowerDevices(power);
+  const hasContact = (peer: string) => lan.hasContact(peer, loop.keep().timing.leaseMs);
+  const fenceOrders = new FenceOrders({ ...power, devices, hasContact });
   return {
     journal,
     reporting,
@@ -227,6 +232,10 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
     lan,
     following,
     effects,
+    devices,
+    fenceOrders,
+    hasContact,
+    hardware: () => machine.power.hardware(),
     // a tolerated orphan may be left over from that lease
     endedLeases: new EndedLeases({
       keep: loop.keep,
@@ -235,7 +244,7 @@ export function partsOf(options: MachineOptions, machine: Machine, start: Start,
       decide: loop.decide,
     }),
     snapshot: new LocalSnapshot(files, log),
-    tasks: new TaskRunner({ groups, following, keep: loop.keep, clock, reportNow }),
+    tasks: new TaskRunner({ groups, following, fenceOrders, keep: loop.keep, clock, reportNow }),
     notifier: machine.notifier({
       stateDir,
       node,

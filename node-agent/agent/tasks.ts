@@ -9,7 +9,8 @@ import {
   type TaskResults,
 } from '../../schemas/wire/tasks.ts';
 import { type Groups, Preflights } from '../groups/index.ts';
-import { advanceDrill, beginDrill, type Drill, findingsOf, type KeepState } from '../leases/index.ts';
+import { advanceDrill, beginDrill, type Drill, findingsOf, type KeepState, type Request } from '../leases/index.ts';
+import type { FenceOrders } from '../power/index.ts';
 import type { Clock } from '../system/index.ts';
 import type { CoordinatorSwitch } from './coordinator-switch.ts';
 
@@ -17,9 +18,9 @@ interface Handler<Kind extends TaskKind> {
   /**
    * Called for every reply, also a repeated or late one.
    * @param input undefined: the coordinator wants no such task.
-   * @param request the number of the report that it answers; undefined if that has expired.
+   * @param request the report that it answers; undefined if that has expired.
    */
-  receive(input: TaskInputs[Kind], reply: Reply, request: number | undefined): void;
+  receive(input: TaskInputs[Kind], reply: Reply, request: Request | undefined): void;
   /** Called for every report. */
   result(): TaskResult<Kind>;
   /** Called after every event of the lease keeper. */
@@ -29,6 +30,7 @@ interface Handler<Kind extends TaskKind> {
 interface TaskContext {
   readonly groups: Pick<Groups, 'preflight'>;
   readonly following: Pick<CoordinatorSwitch, 'onOrder' | 'orderResult'>;
+  readonly fenceOrders: FenceOrders;
   readonly keep: () => KeepState;
   readonly clock: Clock;
   readonly reportNow: () => void;
@@ -41,11 +43,12 @@ export class TaskRunner {
     this.#handlers = {
       examine: new Preflights((question, signal) => context.groups.preflight(question, signal), context.reportNow),
       drill: drillHandler(context),
+      fence: fenceHandler(context),
       urlOrder: urlOrderHandler(context),
     };
   }
 
-  receive(reply: Reply, request: number | undefined): void {
+  receive(reply: Reply, request: Request | undefined): void {
     if (reply.problem !== undefined) return;
     const inputs: TaskInputs = reply;
     const deliver = <Kind extends TaskKind>(kind: Kind) => this.#handlers[kind].receive(inputs[kind], reply, request);
@@ -72,10 +75,10 @@ function drillHandler({ keep, clock }: TaskContext): Handler<'drill'> {
       drill &&= advanceDrill(drill, keep(), clock.bootMs());
     },
     receive(order, _reply, request) {
-      if (request === undefined || request < orderedBy) return;
+      if (request === undefined || request.number < orderedBy) return;
       if (order !== undefined && order.id === drill?.order.id) return;
       drill = order && beginDrill(order, keep(), clock.bootMs());
-      orderedBy = request;
+      orderedBy = request.number;
     },
     result() {
       if (drill === undefined) return undefined;
@@ -83,6 +86,18 @@ function drillHandler({ keep, clock }: TaskContext): Handler<'drill'> {
       drill = advanceDrill(drill, keep(), nowMs);
       return findingsOf(drill, nowMs);
     },
+  };
+}
+
+function fenceHandler({ fenceOrders, keep }: TaskContext): Handler<'fence'> {
+  return {
+    receive(order, { generation }, request) {
+      // a replaced coordinator instance neither orders nor withdraws
+      if (request !== undefined && generation >= (keep().coordinator?.generation ?? 0))
+        fenceOrders.receive(order, request);
+    },
+    advance: () => fenceOrders.advance(),
+    result: () => fenceOrders.result(),
   };
 }
 

@@ -296,7 +296,9 @@ export class Groups {
   /** Groups that are verified to be down, and that this node may and can run, with the fencing it has. */
   claimable(fencing: Pick<NodeFencing, 'isEnoughFor'>): Set<string> {
     if (!this.#queue.isUpToDate) return new Set();
-    const fences = new Map(this.#config?.groups.map(({ name, fence }) => [name, fence]));
+    const fences = new Map(
+      this.#config?.groups.map(({ name, fence, powerFenced }) => [name, powerFenced ? 'guard' : fence]),
+    );
     const ready = this.all().filter(
       (group) =>
         group.isReady(this.#tolerance(group.name)) &&

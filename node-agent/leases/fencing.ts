@@ -12,6 +12,7 @@ import {
   DELAYS_ABSTENTION,
   DRILLS,
   EXTENDS_PAUSED_LEASES,
+  FENCES_POWER,
   KEEPS_RECOVERY_SNAPSHOT,
   OLD_GUARD,
   RELEASES_ON_REQUEST,
@@ -52,6 +53,7 @@ export function capabilitiesWith(
     DELAYS_ABSTENTION,
     RELEASES_ON_REQUEST,
     DEFERS_STARTS,
+    FENCES_POWER,
     ...(isOld ? [OLD_GUARD] : []),
   ];
 }

@@ -18,6 +18,7 @@ export {
   keep,
   mustReportEpochs,
   nextDue,
+  type Request,
   reportDue,
   untilSuccessor,
 } from './keeper/keeper.ts';

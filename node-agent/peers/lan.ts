@@ -42,6 +42,8 @@ export class Lan {
   /** The last version that could not be saved. */
   #unsaved: string | undefined;
   #listens = false;
+  /** When the socket was bound; until then, when this agent started. */
+  #listensSinceMs: number;
   #closed = false;
   #again: Timer | undefined;
   #endpoint: PeerEndpoint | null = null;
@@ -51,6 +53,7 @@ export class Lan {
     this.#options = options;
     const { clock = systemClock, socket = udpSocket } = options;
     this.#clock = clock;
+    this.#listensSinceMs = clock.bootMs();
     this.#peers = socket({
       ...options,
       bootMs: clock.bootMs,
@@ -74,6 +77,7 @@ export class Lan {
     try {
       await this.#peers.start();
       this.#listens = !this.#closed;
+      this.#listensSinceMs = this.#clock.bootMs();
       if (before !== undefined) this.#options.log.info('listens for the other nodes now: promises are exchanged');
     } catch (error) {
       const problem = textOf(error);
@@ -114,6 +118,11 @@ export class Lan {
         return [node, atMs === undefined ? null : nowMs - atMs];
       }),
     );
+  }
+
+  /** True if the peer has sent a message within this time, or this agent has not listened long enough to know. */
+  hasContact(node: string, withinMs: number): boolean {
+    return this.#clock.bootMs() < (this.#peers.lastContactAt(node) ?? this.#listensSinceMs) + withinMs;
   }
 
   /** The peer that DRBD's configuration knows by this name. */

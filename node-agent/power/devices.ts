@@ -1,6 +1,7 @@
 /** Probes the power devices in this node's policy, so that a failed device is found before it is needed. */
 import { MAX_NODES } from '../../schemas/limits.ts';
 import { type DeviceReport, MAX_DEVICE_DETAIL } from '../../schemas/wire/power.ts';
+import type { PowerRule } from '../policy/index.ts';
 import type { Clock, Log, Timer } from '../system/index.ts';
 import type { PowerEntry, PowerMachine, PowerResult } from './types.ts';
 
@@ -35,7 +36,11 @@ interface Monitored {
 }
 
 /** Reads every device of the entry. It is off only if all are. */
-export async function readStatus(machine: PowerMachine, entry: PowerEntry, signal: AbortSignal): Promise<PowerResult> {
+export async function readStatus(
+  machine: Pick<PowerMachine, 'run'>,
+  entry: PowerRule,
+  signal: AbortSignal,
+): Promise<PowerResult> {
   if (entry.problem !== undefined) return { state: 'failed', detail: entry.problem };
   let state: 'on' | 'off' = 'off';
   for (const device of entry.devices) {

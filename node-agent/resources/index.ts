@@ -23,7 +23,8 @@ export {
 } from './diagnosis.ts';
 export { Drbd } from './drbd/command.ts';
 export { replicaFrom } from './drbd/state.ts';
-export { isParameterName, parseAgentName } from './ocf/agents.ts';
+export { isParameterName, parseAgentName, programFault } from './ocf/agents.ts';
+export { MAX_METADATA_BYTES, type OcfMetadata, parseMetadata, valueProblem } from './ocf/metadata.ts';
 export { Instances, type PromotionContext } from './ocf/promotable/instances.ts';
 export { type InstanceMachine, instanceMachine } from './ocf/promotable/machine.ts';
 export * from './permission.ts';

@@ -45,7 +45,7 @@ export async function nodePackage(dist: string, release: Release): Promise<Packa
       // chrt, flock and setpriv are in util-linux, which every Debian has
       Depends: `${await libraryDepends(programs)}, iproute2, systemd`,
       Recommends: 'e2fsprogs, iputils-ping',
-      Suggests: 'holdfast-coordinator, resource-agents',
+      Suggests: 'holdfast-coordinator, resource-agents, fence-agents, ipmitool',
       Description: described('high availability for a handful of Linux machines', [
         'A coordinator decides who may run what; the agent on each node renews leases',
         'and starts or stops virtual IP addresses, file systems and services by the',

@@ -49,6 +49,9 @@ export function orphanOf(
   nowMs: number,
 ): OrphanReport | undefined {
   if (want === 'up') return undefined;
+  const failed = resources.find(({ state }) => 'stopFailed' in state);
+  if (failed !== undefined)
+    return { group, resource: failed.id, reason: cut(failed.reason ?? 'its stop has failed'), stopFailed: true };
   const orphan = resources.find(({ state: { is }, upSinceMs }) => {
     if (is === 'unknown' || is === 'probing' || is === 'stopped' || is === 'waiting') return false;
     // this orphan may make the node the group's first owner

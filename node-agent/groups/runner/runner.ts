@@ -294,8 +294,15 @@ function onForceFailed(
   const grownMs = leased ? 0 : Math.min(FORCE_AGAIN_LAST_MS, (nowMs - state.sinceMs) / 4);
   const sinceMs = is.is === 'stopping' ? is.sinceMs : nowMs;
   const untilMs = nowMs + Math.max(FORCE_AGAIN_MS, quiet ? backoffMs(resource) : grownMs);
+  const stuck: RunResource['state'] = {
+    is: 'stuck',
+    untilMs,
+    quiet,
+    sinceMs,
+    ...(!state.leased && { stopFailed: true }),
+  };
   return {
-    state: set({ ...state, leased }, key, { state: { is: 'stuck', untilMs, quiet, sinceMs }, reason: failure.reason }),
+    state: set({ ...state, leased }, key, { state: stuck, reason: failure.reason }),
     effects: quiet ? [] : [{ kind: 'stuck', id, reason: what }],
   };
 }

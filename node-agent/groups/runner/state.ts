@@ -50,9 +50,18 @@ export type ResourceState =
       readonly failed: boolean;
       readonly sinceMs: number;
       readonly wasHealthy?: boolean;
+      /** Retained from `stuck` during a retry. */
+      readonly stopFailed?: true;
     }
   /** The forced stop failed, and is retried until the guard fires. `quiet`: nothing waits, so the lease is kept. */
-  | { readonly is: 'stuck'; readonly untilMs: number; readonly quiet: boolean; readonly sinceMs: number };
+  | {
+      readonly is: 'stuck';
+      readonly untilMs: number;
+      readonly quiet: boolean;
+      readonly sinceMs: number;
+      /** It had its full timeout, not only the short one under a lease. */
+      readonly stopFailed?: true;
+    };
 
 /** A resource as declared. The same `key` is the same resource, though its times and its policy may differ. */
 export interface Declared {

@@ -94,8 +94,9 @@ export function stop(
   const sinceMs = is.is === 'stopping' || is.is === 'stuck' ? is.sinceMs : nowMs;
   // an unhealthy resource has a `reason`; an aborted probe leaves none
   const health = method === 'stop' && reason === undefined ? { wasHealthy: true } : {};
+  const retry = 'stopFailed' in is && { stopFailed: true as const };
   return {
-    state: set(state, key, { state: { is: 'stopping', method, failed, sinceMs, ...health } }),
+    state: set(state, key, { state: { is: 'stopping', method, failed, sinceMs, ...health, ...retry } }),
     effects: [{ kind: 'stop', key, method, timeoutMs: stopTimeoutMs(state, resource, method) }],
   };
 }

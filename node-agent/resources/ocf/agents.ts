@@ -57,23 +57,28 @@ export type AgentFault = { readonly problem: string; readonly absent?: boolean; 
 export function agentFault(agent: OcfAgent): AgentFault | undefined {
   const { provider, type, root, path } = agent;
   try {
-    const file = statSync(path);
-    if (!file.isFile() || (file.mode & 0o111) === 0) return { problem: `${path} is not an executable file` };
-    const real = realpathSync(path);
-    const places = [path, real, root, join(root, 'resource.d'), join(root, 'resource.d', provider), join(real, '..')];
-    for (const place of places) {
-      const { uid, mode } = statSync(place);
-      if (uid !== 0 && uid !== process.geteuid?.()) return { problem: `${place} belongs to uid ${uid}, not to root` };
-      const fix = `chmod go-w ${place}`;
-      if ((mode & 0o022) !== 0) return { problem: `${place} can be written by others than root; ${fix}`, fix };
-    }
-    return undefined;
+    return programFault(path, [root, join(root, 'resource.d'), join(root, 'resource.d', provider)]);
   } catch (error) {
     const code = errnoOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR')
       return { problem: `the agent ${provider}:${type} is not installed: there is no ${path}`, absent: true };
     return { problem: `${path} cannot be accessed (${code})`, absent: !existsSync(path) };
   }
+}
+
+/** Why a program in these directories must not run as root. @throws if it cannot be accessed. */
+export function programFault(path: string, directories: readonly string[]): AgentFault | undefined {
+  const file = statSync(path);
+  if (!file.isFile() || (file.mode & 0o111) === 0) return { problem: `${path} is not an executable file` };
+  const real = realpathSync(path);
+  const places = [path, real, ...directories, join(real, '..')];
+  for (const place of places) {
+    const { uid, mode } = statSync(place);
+    if (uid !== 0 && uid !== process.geteuid?.()) return { problem: `${place} belongs to uid ${uid}, not to root` };
+    const fix = `chmod go-w ${place}`;
+    if ((mode & 0o022) !== 0) return { problem: `${place} can be written by others than root; ${fix}`, fix };
+  }
+  return undefined;
 }
 
 /** Names of the agents that are installed, as documents write them. */

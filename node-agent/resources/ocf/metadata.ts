@@ -11,6 +11,8 @@ export interface OcfParameter {
   readonly default: string | undefined;
   /** The allowed values of a `select`. */
   readonly options: readonly string[];
+  /** Of a fence agent: the parameter's deprecated name. */
+  readonly obsoletes?: string;
 }
 
 export interface OcfAction {
@@ -31,7 +33,14 @@ export interface OcfMetadata {
 export const MAX_METADATA_BYTES = 512 * 1024;
 
 /** A parameter as the meta-data declares it. */
-type RawParameter = { name: string; required: boolean; type: string; default: string | undefined; options: string[] };
+type RawParameter = {
+  name: string;
+  required: boolean;
+  type: string;
+  default: string | undefined;
+  options: string[];
+  obsoletes?: string;
+};
 
 /** @throws if the text is not valid meta-data. */
 export function parseMetadata(text: string): OcfMetadata {
@@ -54,6 +63,8 @@ export function parseMetadata(text: string): OcfMetadata {
       if (tag.close) continue;
       const required = ['1', 'true', 'yes'].includes(tag.attributes.get('required') ?? '');
       parameter = { name: tag.attributes.get('name') ?? '', required, type: 'string', default: undefined, options: [] };
+      const obsoletes = tag.attributes.get('obsoletes');
+      if (obsoletes !== undefined) parameter.obsoletes = obsoletes;
       if (tag.selfClosing) finish();
     } else if (tag.name === 'content' && !tag.close && parameter !== undefined) {
       parameter.type = tag.attributes.get('type') ?? 'string';

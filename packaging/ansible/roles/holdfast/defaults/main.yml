@@ -14,6 +14,7 @@ holdfast_deb: ""
 holdfast_join_url: ""
 holdfast_join_options: []
 holdfast_policy: {}
+holdfast_secret_files: {}
 
 holdfast_document: ""
 holdfast_apply_interrupt: false

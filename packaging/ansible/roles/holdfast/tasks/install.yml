@@ -17,6 +17,23 @@
   throttle: 1
   when: not (ansible_check_mode and holdfast_deb_result is changed)
 
+- name: Create missing directories for the secrets of power devices
+  ansible.builtin.command:
+    argv: [install, -d, -m, "0755", "{{ item }}"]
+    creates: "{{ item }}"
+  loop: "{{ holdfast_secret_files | map('dirname') | unique | list }}"
+
+- name: Write the secrets of power devices
+  ansible.builtin.copy:
+    content: "{{ holdfast_secret_files[item] | string }}"
+    dest: "{{ item }}"
+    owner: root
+    group: root
+    mode: "0600"
+  loop: "{{ holdfast_secret_files | list }}"
+  no_log: true
+  diff: false
+
 - name: Write the policy
   ansible.builtin.copy:
     content: "# Managed by Ansible (holdfast_policy).\n{{ holdfast_policy | default({}) | to_nice_yaml(indent=2) }}"
