@@ -8,7 +8,12 @@ import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { CoordinatorLocation, Identity, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, ToolResult } from '../../node-agent/resources/ocf/promotable/calls.ts';
 import type { Ownership } from '../../schemas/ownership.ts';
-import { DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST } from '../../schemas/wire/capabilities.ts';
+import {
+  DEFERS_STARTS,
+  DELAYS_ABSTENTION,
+  FENCES_POWER,
+  RELEASES_ON_REQUEST,
+} from '../../schemas/wire/capabilities.ts';
 import { nodeConfigSchema, type Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { ProcessDisk } from './disk.ts';
@@ -16,6 +21,7 @@ import type { Guard } from './guard.ts';
 import type { Host, Received, Version } from './host.ts';
 import { identityOf, machineOf } from './machine.ts';
 import type { LanMessage, SimulatedPeers } from './peers.ts';
+import { fencesPower } from './power/layout.ts';
 import { Process } from './process.ts';
 
 export class Agent {
@@ -34,6 +40,7 @@ export class Agent {
   #onDown: (() => void) | undefined;
   onGuardLost: ((reason: Error) => void) | undefined;
   onPolicy: (() => void) | undefined;
+  onPowerPolicy: (() => void) | undefined;
   /** Answers an OCF agent's calls of Pacemaker's tools. */
   answerCall: ((call: Call) => Promise<ToolResult>) | undefined;
   /** True while the agent shuts down on purpose. */
@@ -90,13 +97,15 @@ export class Agent {
   link(options: TransportOptions): Link {
     this.#link = options;
     const { host, process } = this;
-    const send = (report: Report, attempt: number) =>
+    const send = (report: Report, attempt: number) => {
+      host.world.rack?.referee.reportSent(this, report);
       process.soon(() => {
         if (options.backoff.remainingMs > 0) return host.world.count('report suspended by the backoff');
         const sent = asSentBy(host.version, report);
         host.wires.report(host, sent, options.identity.url);
         if (attempt > 0) host.wires.report(host, sent, options.identity.url);
       });
+    };
     const place = () => ({ machine: host.bootId });
     return { start() {}, close() {}, send, place, way: 'websocket', trouble: undefined, removed: false };
   }
@@ -111,7 +120,10 @@ export class Agent {
       } else if (message.type === 'rejected') link.backoff.onRejected(message.rejection);
       else if (message.type === 'nudge') link.onWake();
       else if (message.type === 'renewals') link.onRenewals(message.renewals);
-      else link.onReply(asParsed(message));
+      else {
+        this.host.world.rack?.referee.replyReceived(this, message);
+        link.onReply(asParsed(message));
+      }
     });
   }
 
@@ -168,6 +180,7 @@ export class Agent {
   /** The policy of the node has changed. */
   reloadPolicy(): void {
     this.process.act(() => this.onPolicy?.());
+    this.process.act(() => this.onPowerPolicy?.());
   }
 }
 
@@ -177,9 +190,12 @@ function asParsed(reply: Reply): Reply {
 }
 
 /** The report without the fields and capabilities that agents of this version lack. */
-function asSentBy(version: Version, report: Report): Report {
+function asSentBy(version: Version, current: Report): Report {
+  if (fencesPower(version)) return current;
+  const { devices: _devices, hardware: _hardware, contacts: _contacts, ...report } = current;
+  report.leftovers &&= report.leftovers.map(({ stopFailed: _stopFailed, ...orphan }) => orphan);
   const { abilities = [], things: _keys, newestOnly: _newestOnly, ...first } = report;
-  if (version !== 'second release') return version === 'older' ? first : report;
-  const newer: readonly string[] = [DEFERS_STARTS, DELAYS_ABSTENTION, RELEASES_ON_REQUEST];
+  if (version === 'older') return first;
+  const newer: readonly string[] = [DEFERS_STARTS, DELAYS_ABSTENTION, FENCES_POWER, RELEASES_ON_REQUEST];
   return { ...report, abilities: abilities.filter((one) => !newer.includes(one)) };
 }

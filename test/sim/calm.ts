@@ -9,9 +9,12 @@ import { Availability } from './availability.ts';
 import type { Cluster } from './cluster.ts';
 import type { Faults } from './faults/faults.ts';
 import { wanCuts } from './faults/network.ts';
+import { switchFault } from './faults/power.ts';
 import type { Host } from './host.ts';
 import { isInstanceBlocked, statusNow } from './liveness.ts';
 import { isApplied, Operator } from './operator.ts';
+import { SHARED } from './power/layout.ts';
+import { expectFencing } from './power/scenarios.ts';
 import { Roll } from './roll.ts';
 
 /** Time for all groups to start before the single fault is injected. */
@@ -32,6 +35,8 @@ interface Takeover {
   /** False: any node will do, because of an outage or a node that recovers. */
   readonly isExact: boolean;
   readonly until: number;
+  /** The number of fence orders so far, if this takeover must not add one. */
+  readonly orders: number | undefined;
   /** The boot ids of all hosts before the owner died. */
   readonly boots: readonly Host['bootId'][];
 }
@@ -156,6 +161,11 @@ export class Calm {
       const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
       const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
       for (const [name, node] of named) if (node === undefined) named.delete(name);
+      // `fencing` plays the groups that wait for a proof; no other group depends on `shared`
+      const awaitProof = owned.filter(([, { powerFenced }]) => powerFenced === true && !owner.hasWatchdog);
+      for (const [name] of awaitProof)
+        if (name === SHARED) named.delete(name);
+        else named.clear();
       // a voter whose own uplink is down for longer is dropped
       const waits = owned.flatMap(([, { outage }]) => [
         outage?.windows?.failoverWithinMs ?? SHORT_OUTAGE_MS,
@@ -176,6 +186,7 @@ export class Calm {
       world.after(outageMs, endOutage);
       const diesInMs = random.between(0, outageMs + timing.renewMs);
       world.after(diesInMs, () => world.quiet || owner.powerOff());
+      if (world.rack !== undefined && random.chance(0.5)) switchFault(this.#faults, world.rack, 'fails', owner);
       const withinMs =
         Math.max(outageMs, diesInMs) + 3 * timing.leaseMs + CLAIM_TIMEOUT_MS * (cluster.database === undefined ? 1 : 3);
       // between two standbys the last probes of their positions decide
@@ -187,10 +198,16 @@ export class Calm {
         named,
         hasOutage: outageMs > 0,
         isExact,
+        orders: outageMs === 0 && named.size === owned.length ? world.rack?.referee.orders : undefined,
         until: world.now + withinMs,
         boots: cluster.hosts.map(({ bootId }) => bootId),
       });
     });
+  }
+
+  fencing(): void {
+    const { rack } = this.#faults.cluster.world;
+    if (rack !== undefined) this.#inCalm('fencings', () => expectFencing(this.#faults, rack, () => this.#endCalm()));
   }
 
   roll(): void {
@@ -200,8 +217,10 @@ export class Calm {
   #expect(takeover: Takeover): void {
     const { cluster } = this.#faults;
     const { world } = cluster;
-    const { owner, named, hasOutage, isExact, until, boots } = takeover;
+    const { owner, named, hasOutage, isExact, until, boots, orders } = takeover;
     if (world.quiet) return;
+    if (orders !== undefined && orders !== world.rack?.referee.orders)
+      throw world.violated(`a node is fenced in an ordinary failover from ${owner.name}`);
     const groups = statusNow(cluster)?.groups ?? {};
     for (const [name, node] of named) {
       const host = cluster.hosts.find((one) => one !== owner && one.holdsAny(cluster.leaseOf(name)));
@@ -230,6 +249,7 @@ export class Calm {
           `status named ${node} as the successor for ${name}, but no node took over: ${groups[name]?.reason}`,
         );
     }
+    if (named.size === 0 && orders !== undefined) world.count('power: failover without fencing');
     if (named.size > 0) world.after(1_000, () => this.#expect(takeover));
     else this.#faults.later(5_000, () => this.#revive(owner));
   }

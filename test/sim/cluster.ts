@@ -17,6 +17,8 @@ import { FIRST_PLACE, Host, type Received, type Wires } from './host.ts';
 import { authenticate } from './membership.ts';
 import { COORDINATOR, Network } from './network.ts';
 import type { LanMessage } from './peers.ts';
+import { PowerLayout } from './power/layout.ts';
+import { Rack } from './power/rack.ts';
 import { Random } from './random.ts';
 import { World, type WorldOptions } from './world.ts';
 
@@ -25,6 +27,8 @@ export interface ClusterOptions extends WorldOptions {
   readonly edited?: boolean;
   /** The cluster runs a replicated database. */
   readonly database?: boolean;
+  /** The nodes have power devices (power/). Default: none, except in a share of the storms. */
+  readonly power?: boolean;
   /** The coordinator sleeps and is hibernated, as on Cloudflare. Default: in every other seed. */
   readonly sleeps?: boolean;
   /** Without the features that a seed draws (features.ts). */
@@ -67,6 +71,7 @@ export class Cluster {
   isReplacing = false;
   #operations = 0;
   readonly #sleeps: boolean;
+  readonly #power: PowerLayout | undefined;
   readonly #document: Document | undefined;
 
   constructor(options: ClusterOptions) {
@@ -77,6 +82,8 @@ export class Cluster {
     const { hosts, ruleName } = this.kind;
     const isCurrent = options.plain !== true && hosts.every((host) => this.kind.versionOf(host) !== 'older');
     this.features = new Features(new Random(options.seed + FEATURES_SEED), hosts, isCurrent);
+    const versions = hosts.map((host) => this.kind.versionOf(host));
+    this.#power = options.power === true ? new PowerLayout(this.world.random, hosts, versions) : undefined;
     this.timing = this.config.timing;
     if (ruleName.includes('apart')) this.world.referee.apart = ['db', 'log'];
     if (ruleName !== '') this.world.count(`rule: ${ruleName}`);
@@ -89,11 +96,17 @@ export class Cluster {
     this.database = this.kind instanceof DatabaseKind ? new Database(this, this.kind) : undefined;
     const [first, second] = this.hosts.filter(({ node }) => this.features.replicas.includes(node));
     this.drbd = first && second && new Device(this, [first, second]);
+    this.world.rack = this.#power && new Rack(this, this.#power);
+  }
+
+  #withFeatures(document: Document): Document {
+    const added = this.features.addTo(document);
+    return this.#power?.addTo(added) ?? added;
   }
 
   /** The desired configuration. */
   get config(): Config {
-    return configOf(this.features.addTo(this.#document ?? this.kind.document()));
+    return configOf(this.#withFeatures(this.#document ?? this.kind.document()));
   }
 
   get groups(): readonly string[] {
@@ -102,13 +115,13 @@ export class Cluster {
 
   /** @param trialMs the document is rolled back unless it is confirmed within this time. */
   apply(document = this.kind.document(), trialMs?: number): void {
-    const config = configOf(this.features.addTo(document));
+    const config = configOf(this.#withFeatures(document));
     const trial = trialMs === undefined ? {} : { trial: { forMs: trialMs, operation: this.operation() } };
     if (this.coordinator.act({ type: 'apply', config, ...trial })) this.#countKeys(document);
   }
 
   #countKeys(document: Document): void {
-    for (const key of new Set(keysOf(this.features.addTo(document)))) this.world.count(`key: ${key}`);
+    for (const key of new Set(keysOf(this.#withFeatures(document)))) this.world.count(`key: ${key}`);
   }
 
   /** Whether no machine with this name has power. */

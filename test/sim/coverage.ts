@@ -59,6 +59,7 @@ const OPERATIONS: Readonly<
   'slot-clear-result': ['clearSlotResult'],
   'node-remove': ['removeNode'],
   'confirm-dead': ['confirmNodeDead'],
+  'node-fence': ['fenceNode'],
   'confirm-history': ['confirmHistory'],
   drill: ['drill'],
   cancel: ['cancelOperation'],

@@ -8,13 +8,18 @@ export function watchedDecisions(world: World, wall: () => number): Decisions {
   const { decide, restart, buildReply } = world.product;
   return {
     restart,
-    buildReply,
+    buildReply: (state, report, verdicts, now) => {
+      const reply = buildReply(state, report, verdicts, now);
+      world.rack?.referee.replyBuilt(state, reply, now);
+      return reply;
+    },
     decide: (state, event, now) => {
       // a wait that began in the past would end too early
       if (now < wall()) throw world.violated(`the coordinator decides by a clock that lags by ${wall() - now} ms`);
       const outcome = decide(state, event, now);
       checkPauses(world, state, outcome, now);
       for (const effect of outcome.effects) observe(world, effect);
+      world.rack?.referee.decided(state, event, outcome, now);
       return outcome;
     },
   };

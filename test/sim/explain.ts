@@ -5,5 +5,6 @@ export async function explain(options: StormOptions): Promise<string> {
   const { violation, timeline } = await storm({ ...options, record: true });
   const layout = options.edited === true ? ' --edited' : options.database === true ? ' --database' : '';
   const only = options.only === undefined ? '' : ` --only ${options.only.join(',')}`;
-  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${only}`;
+  const power = options.power === undefined ? '' : options.power ? ' --power' : ' --no-power';
+  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${power}${only}`;
 }

@@ -38,6 +38,8 @@ const NO_FAULTS = {
   startFails: 0,
   /** The probability that a stop hangs, even a forced one, so that only the guard can end it. */
   stopHangs: 0,
+  /** Every stop of a volume group fails, even a forced one, until the host loses power. */
+  volumeIsBusy: false,
   /** The probability per monitor that a resource dies. */
   dies: 0,
   /** The maximum duration of a durable write. */
@@ -125,6 +127,14 @@ export class Host {
   /** The machine is broken or retired: nothing powers it on. */
   staysOff = false;
   asleep = false;
+  /** The kinds of `asleep` other than suspend to RAM. */
+  isHung = false;
+  isSaved = false;
+  suspensions = 0;
+  /** True time. */
+  bootedAt = 0;
+  hadFailedStop = false;
+  hasRejoined = false;
 
   constructor(
     world: World,
@@ -148,6 +158,10 @@ export class Host {
   /** The LAN address. The schemas of the state files reject a single letter. */
   get address(): string {
     return `${this.name}.lan`;
+  }
+
+  get boots(): number {
+    return this.#boots;
   }
 
   /** Changes with each boot. The first release does not report it. */
@@ -178,6 +192,7 @@ export class Host {
     if (this.powered || this.staysOff) return;
     this.powered = true;
     this.#boots += 1;
+    this.bootedAt = this.world.now;
     this.clock.boot();
     this.world.note(this.name, () => 'boots');
     this.startAgent();
@@ -186,7 +201,7 @@ export class Host {
   powerOff(): void {
     if (!this.powered) return;
     this.world.note(this.name, () => 'loses power');
-    this.asleep = false;
+    this.asleep = this.isHung = this.isSaved = this.troubles.volumeIsBusy = false;
     this.#deferred = [];
     this.killAgent('power', true);
     for (const operation of [...this.#operations]) operation.kill();
@@ -216,13 +231,30 @@ export class Host {
     if (!this.powered || this.asleep) return;
     this.world.note(this.name, () => 'is suspended');
     this.asleep = true;
+    this.suspensions += 1;
     this.world.referee.sleeps(this.name);
+  }
+
+  /** Suspend to disk, or a saved guest: the host reads as off. */
+  save(): void {
+    this.suspend();
+    this.world.note(this.name, () => 'is saved to disk');
+    this.isSaved = this.asleep;
+  }
+
+  /** The kernel stalls until `wake`. @param staysUp whether a group's resources can still do harm meanwhile. */
+  hang(staysUp: (group: string) => boolean): void {
+    if (!this.powered || this.asleep) return;
+    this.suspend();
+    this.world.note(this.name, () => 'hangs');
+    this.isHung = true;
+    this.world.referee.sleeps(this.name, staysUp);
   }
 
   wake(): void {
     if (!this.asleep) return;
     this.world.note(this.name, () => 'wakes');
-    this.asleep = false;
+    this.asleep = this.isHung = this.isSaved = false;
     this.guard?.wake();
     this.world.referee.wakes(this.name);
     const deferred = this.#deferred;

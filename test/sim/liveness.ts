@@ -17,6 +17,7 @@ import { isDatabase } from '../../worker/decide/model/databases.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
 import { isMember } from './membership.ts';
+import { missedFencing } from './power/liveness.ts';
 
 /**
  * The time allowed for recovery: a node that does not claim is skipped after `CLAIM_TIMEOUT_MS`, leases expire,
@@ -79,6 +80,8 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-voter':
       return owner !== undefined;
     case 'refuses':
+      // `missedFencing` checks that no device could end the wait
+      if (reason.code === 'owner-not-fenced') return cannotRelease(cluster, reason.resource);
       if (reason.abstains !== undefined)
         return reason.code === 'abstains-rejoined' || cannotRelease(cluster, reason.abstains);
       if (reason.code === 'companion-down' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
@@ -153,5 +156,5 @@ export function unattendedProblem(cluster: Cluster): string | undefined {
     const problem = problemOf(cluster, name, shown);
     if (problem !== undefined) return `without an operator ${name} stays ${shown.state} (${shown.reason}): ${problem}`;
   }
-  return undefined;
+  return cluster.world.rack && missedFencing(cluster.world.rack, status);
 }

@@ -18,10 +18,11 @@ import { instanceMachineOf } from './databases/instance-machine.ts';
 import { INSTANCE } from './databases/kind.ts';
 import { databaseResource } from './databases/resources.ts';
 import { SimulatedDrbd } from './drbd/resource.ts';
-import { DRBD_RESOURCE, PLAIN_AGENT, SCRIPTS, VOLUME_AGENT } from './features.ts';
+import { DRBD_RESOURCE, PLAIN_AGENT, SCRIPTS, VOLUME, VOLUME_AGENT } from './features.ts';
 import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
+import { FenceAgents } from './power/fence-agents.ts';
 import { RepairableResource, SimulatedResource } from './resource.ts';
 
 const HISTORY = 'history';
@@ -65,7 +66,8 @@ export function machineOf(agent: Agent): Machine {
       // an orphaned resource is stopped by force, which usually succeeds
       delete: (_interface, address) =>
         process.answer(() => {
-          if (host.world.random.chance(0.3)) return { ok: false, reason: 'it stays' };
+          const isBusy = host.troubles.volumeIsBusy && address === VOLUME;
+          if (isBusy || host.world.random.chance(0.3)) return { ok: false, reason: 'it stays' };
           for (const group of groupsWith(host, address)) host.world.referee.down(group, address, host.name);
           return { ok: true };
         }),
@@ -90,6 +92,7 @@ export function machineOf(agent: Agent): Machine {
       agent.peers = new SimulatedPeers(agent, options);
       return agent.peers;
     },
+    power: new FenceAgents(agent),
     notifier: () => ({ close: nothing }),
   };
 }
@@ -149,7 +152,7 @@ function policyOf({ refuses }: Host): Policy {
   const allowed = refuses.size === 0 ? [`${SUBNET}.0/24`] : ADDRESSES.filter((address) => !refuses.has(address));
   const entry = (value: string) => ({ value, line: 1 });
   const params = new Map(
-    Object.entries({ tuned: ['true'], vgname: ['vg0'], state: LOOSE }).map(([name, values]) => [
+    Object.entries({ tuned: ['true'], vgname: ['vg0', 'vg1'], state: LOOSE }).map(([name, values]) => [
       name,
       { line: 1, values: values.map(entry) },
     ]),

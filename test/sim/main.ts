@@ -17,6 +17,7 @@ const USAGE = `npm run sim [-- OPTION…]
   --seed S          begin with this seed (1); without --hours and --seeds: this seed alone, with its timeline
   --edited          clusters whose document an operator edits at random; without it, every third seed runs one of them as well
   --database        clusters with a replicated database; without it, every third seed runs one of them as well
+  --power           every cluster has power fencing; --no-power: none. Default: two seeds in five, or if --only needs it
   --only KIND,…     these kinds of fault, all of them in every seed: ${kindsOf({}).join(', ')}; with --database also ${Object.keys(DATABASE).join(', ')}
   --mutant NAME     remove a safety check, and run until a seed fails: ${Object.keys(MUTANTS).join(', ')}
   --mutants         every mutant in turn, at most --seeds N (300) seeds each
@@ -41,12 +42,14 @@ function numberOf(option: string, text: string | undefined): number | undefined 
 function optionsOf(argv: readonly string[]) {
   const { values } = parseArgs({
     args: [...argv],
+    allowNegative: true,
     options: {
       hours: { type: 'string' },
       seeds: { type: 'string' },
       seed: { type: 'string' },
       edited: { type: 'boolean', default: false },
       database: { type: 'boolean', default: false },
+      power: { type: 'boolean' },
       only: { type: 'string' },
       mutant: { type: 'string' },
       mutants: { type: 'boolean', default: false },
@@ -70,13 +73,14 @@ function optionsOf(argv: readonly string[]) {
 
 type Options = ReturnType<typeof optionsOf>;
 
-function stormOptions({ only, mutant, edited, database }: Options, seed: number): StormOptions {
+function stormOptions({ only, mutant, edited, database, power }: Options, seed: number): StormOptions {
   const removed = mutant === undefined ? undefined : MUTANTS[mutant];
   const kinds = only ?? removed?.only;
   return {
     seed,
     edited,
     database,
+    ...(power === undefined ? {} : { power }),
     ...(kinds === undefined ? {} : { only: kinds }),
     ...(removed === undefined ? {} : { product: removed.product }),
   };
@@ -90,10 +94,11 @@ function stormsOf(options: Options, seed: number): readonly StormOptions[] {
   return layout === undefined ? [one] : [one, { ...one, ...layout }];
 }
 
-function replayCommand({ only, mutant, edited, database }: Options, seed: number): string {
+function replayCommand({ only, mutant, edited, database, power }: Options, seed: number): string {
   const more = [
     ...(edited ? ['--edited'] : []),
     ...(database ? ['--database'] : []),
+    ...(power === undefined ? [] : [power ? '--power' : '--no-power']),
     ...(only === undefined ? [] : [`--only ${only.join(',')}`]),
     ...(mutant === undefined ? [] : [`--mutant ${mutant}`]),
   ];

@@ -49,6 +49,7 @@ export function join(host: Host, coordinator: Coordinator): boolean {
   host.credentials = { keys: [publicKey] };
   host.place = coordinator.place;
   host.hasLeft = false;
+  host.hasRejoined = true;
   host.killAgent('it has joined again', false);
   host.startAgent();
   return true;

@@ -56,6 +56,7 @@ export class Operator {
     if (visit !== this.#visit) return;
     const { kind, world, coordinator, groups } = this.#cluster;
     coordinator.wake();
+    world.rack?.powerOnFenced();
     this.#rejoinNodes();
     this.#undoOrders();
     // A start can time out without a fault too. A cleanup makes owners report everything again, so edited clusters must recover without repeated ones.

@@ -23,6 +23,8 @@ export class SimulatedPeers implements PeerSocket {
   /** By incarnation. */
   readonly #windows = new Map<string, ReplayWindow>();
   readonly #sent = new SentAsks();
+  /** When each peer's last request or answer arrived: in true time, and by the host's clock. */
+  readonly contacts = new Map<string, { readonly at: number; readonly atMs: number }>();
 
   constructor(agent: Agent, options: PeersOptions) {
     this.#agent = agent;
@@ -36,11 +38,18 @@ export class SimulatedPeers implements PeerSocket {
     return { addresses: [this.#agent.host.address], port: 7480, key: this.#agent.host.peerKey };
   }
 
-  lastContactAt(): undefined {
-    return undefined;
+  lastContactAt(node: string): number | undefined {
+    return this.contacts.get(node)?.atMs;
+  }
+
+  #recordContact(node: string): void {
+    const { world, clock } = this.#agent.host;
+    this.contacts.set(node, { at: world.now, atMs: clock.bootMs() });
   }
 
   setPeers(peers: readonly Peer[]): void {
+    for (const { node, key } of this.#known)
+      if (!peers.some((peer) => peer.node === node && peer.key === key)) this.contacts.delete(node);
     this.#known = peers;
   }
 
@@ -90,6 +99,7 @@ export class SimulatedPeers implements PeerSocket {
       return;
     }
     if (message.type === 'answer') {
+      this.#recordContact(message.from);
       this.#options.onAnswer(message);
       return;
     }
@@ -98,6 +108,7 @@ export class SimulatedPeers implements PeerSocket {
     window.add(message.sequence);
     this.#windows.set(message.incarnation, window);
     const { id, from } = message;
+    this.#recordContact(from);
     this.#options.onAsk(message, (verdict) => {
       const answer = { type: 'answer', id, from: this.#options.node, to: from, session: '', unheard: false } as const;
       this.#send(source, { ...answer, ...verdict });

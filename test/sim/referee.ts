@@ -30,8 +30,8 @@ export class Referee {
   readonly #granted = new Set<string>();
   /** The last activation of each group on each host. */
   readonly #activationsByHost = new Map<string, Activation>();
-  /** Suspended hosts, whose resources serve no client. */
-  readonly #asleep = new Set<string>();
+  /** Suspended hosts, each with a test for the groups that count as up nevertheless. */
+  readonly #asleep = new Map<string, (group: string) => boolean>();
   /** Hosts whose name another machine has taken. */
   readonly #replaced = new Set<string>();
   /** The last activations at the time of a restore, whose epochs the coordinator may have lost. */
@@ -92,7 +92,7 @@ export class Referee {
     if (!MOVING.includes(resource)) return;
     for (const [other, hosts] of this.#up)
       for (const [place, resources] of hosts)
-        if (other !== group && resources.has(resource) && !this.#asleep.has(place))
+        if (other !== group && resources.has(resource) && this.#isActive(other, place))
           throw this.#world.violated(
             `${resource} comes up in ${group} on ${host} (epoch ${epoch}) while ${other} has it up on ${place}`,
           );
@@ -100,7 +100,7 @@ export class Referee {
 
   #checkPlacement(group: string, { epoch, host }: Activation): void {
     for (const [other, resources] of this.#up.get(group) ?? [])
-      if (other !== host && resources.size > 0 && !this.#asleep.has(other))
+      if (other !== host && resources.size > 0 && this.#isActive(group, other))
         throw this.#world.violated(
           `${group} comes up on ${host} (epoch ${epoch}) while ${[...resources]} is up on ${other}`,
         );
@@ -145,16 +145,20 @@ export class Referee {
     this.#world.note(host, () => `PASS ${group}/${resource}`);
   }
 
-  /** The host is suspended: its resources neither run nor serve clients. */
-  sleeps(host: string): void {
-    this.#asleep.add(host);
+  /** The host is suspended: its resources neither run nor serve clients, unless their group `staysUp`. */
+  sleeps(host: string, staysUp = (_group: string) => false): void {
+    this.#asleep.set(host, staysUp);
+  }
+
+  #isActive(group: string, host: string): boolean {
+    return this.#asleep.get(host)?.(group) ?? true;
   }
 
   /** The host resumes and its guard has acted: a group that is still up there must be up nowhere else. */
   wakes(host: string): void {
     this.#asleep.delete(host);
     for (const [group, hosts] of this.#up) {
-      const up = [...hosts].filter(([name, resources]) => resources.size > 0 && !this.#asleep.has(name));
+      const up = [...hosts].filter(([name, resources]) => resources.size > 0 && this.#isActive(group, name));
       if (up.length > 1 && up.some(([name]) => name === host))
         throw this.#world.violated(
           `${host} wakes with ${group}, which is up on ${up.map(([name]) => name).filter((name) => name !== host)}`,

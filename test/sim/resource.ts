@@ -7,6 +7,7 @@ import type { OperationTimes } from '../../schemas/limits.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { Agent } from './agent.ts';
 import { MOVING } from './clusters.ts';
+import { VOLUME } from './features.ts';
 import { holdingOf } from './guard.ts';
 import type { Operation } from './host.ts';
 
@@ -104,8 +105,12 @@ export class SimulatedResource implements Resource {
     const hangs = this.#agent.guard.alive && this.isUp && world.random.chance(troubles.stopHangs);
     // as systemd merges two stop jobs
     this.#orphanedStop?.kill();
-    const isDone = await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, () => this.#markDown(), 'stop');
-    return isDone ? { ok: true } : FAILED;
+    const isBusy = troubles.volumeIsBusy && this.id === VOLUME && this.isUp;
+    const markDown = () => isBusy || this.#markDown();
+    const isDone = await this.#operate(hangs ? Number.POSITIVE_INFINITY : ms, signal, markDown, 'stop');
+    if (isDone && !isBusy) return { ok: true };
+    this.#agent.host.hadFailedStop = true;
+    return FAILED;
   }
 
   /** Mostly quick, sometimes beyond the time-out. */

@@ -6,6 +6,8 @@ export interface FailedSeed {
   readonly edited?: true;
   /** The cluster has a replicated database. */
   readonly database?: true;
+  /** The cluster has power fencing. Default: it has none, whatever the seed would draw. */
+  readonly power?: true;
   /** Default: the faults that the seed draws. */
   readonly only?: readonly string[];
 }

@@ -10,8 +10,12 @@ import { problemOf } from './databases/operator.ts';
 import { Director } from './faults/director.ts';
 import { edits } from './faults/documents.ts';
 import { COVERED, COVERED_WITH_DATABASE, COVERED_WITH_EDITS, Faults, UNCOVERED } from './faults/index.ts';
+import { POWER } from './faults/power.ts';
 import { reasonOf, unattendedMs, unattendedProblem } from './liveness.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
+import { MASS_LOSS_MS } from './power/liveness.ts';
+import { verifyDevices } from './power/scenarios.ts';
+import { Random } from './random.ts';
 import { Violation } from './referee.ts';
 
 /** The length of the quiet period, plus `QUIET_LEASES`: time for leases, quarantines and back-offs to expire. */
@@ -30,6 +34,11 @@ export const OUTAGES = 'outages';
 export const RESTORES = 'restores';
 export const FAILOVERS = 'failovers';
 const ROLLS = 'rolls';
+const FENCINGS = 'fencings';
+const POWER_KINDS = [...Object.keys(POWER), FENCINGS];
+/** The share of seeds with power fencing. A separate random generator selects them, so the others keep their course. */
+const POWER_SHARE = 0.4;
+const POWER_SEED = 2 ** 29;
 /** Every nth seed includes restores. */
 const RESTORES_IN = 4;
 
@@ -40,7 +49,16 @@ const coveredIn = ({ edited, database }: Layout) =>
 
 /** All kinds of fault, the uncovered ones last. */
 export function kindsOf(layout: Layout): readonly string[] {
-  return [...Object.keys(coveredIn(layout)), CHAINS, OUTAGES, RESTORES, FAILOVERS, ROLLS, ...Object.keys(UNCOVERED)];
+  return [
+    ...Object.keys(coveredIn(layout)),
+    CHAINS,
+    OUTAGES,
+    RESTORES,
+    FAILOVERS,
+    ROLLS,
+    ...POWER_KINDS,
+    ...Object.keys(UNCOVERED),
+  ];
 }
 
 export interface StormOptions extends ClusterOptions {
@@ -57,17 +75,22 @@ export interface StormResult {
   readonly simulatedMs: number;
 }
 
+function hasPower({ power, only, seed }: StormOptions): boolean {
+  return power ?? only?.some((kind) => POWER_KINDS.includes(kind)) ?? new Random(seed + POWER_SEED).chance(POWER_SHARE);
+}
+
 export class Storm {
   readonly cluster: Cluster;
   readonly #faults: Faults;
   readonly #calm: Calm;
   readonly #options: StormOptions;
-  readonly #stormMs: number;
+  /** When the faults end. */
+  #stormMs: number;
   readonly #quietMs: number;
 
   constructor(options: StormOptions) {
     this.#options = options;
-    this.cluster = new Cluster(options);
+    this.cluster = new Cluster({ ...options, power: hasPower(options) });
     this.#faults = new Faults(this.cluster);
     this.#calm = new Calm(this.#faults);
     const { random } = this.cluster.world;
@@ -78,17 +101,17 @@ export class Storm {
 
   /** Each seed draws a few kinds of fault, to reach rare combinations that a mix of all kinds would mask. */
   #begin(): void {
-    const { random } = this.cluster.world;
+    const { random, rack } = this.cluster.world;
     const { only, database } = this.#options;
-    const covered = coveredIn(this.#options);
+    const covered = { ...coveredIn(this.#options), ...(rack && POWER) };
     // some seeds inject faults almost constantly, others let the cluster settle in between
     const pace = random.pick([0.5, 1, 2, 4]) * (database === true ? DATABASE_PACE : 1);
-    const share = random.pick([0.15, 0.3, 0.6]);
+    const share = random.pick(rack === undefined ? [0.15, 0.3, 0.6] : [0.05, 0.1, 0.15, 0.3, 0.6]);
     const isDrawn = (name: string, chance: number) =>
       only === undefined ? random.chance(chance) && name in covered : only.includes(name);
     for (const [name, inject] of Object.entries({ ...covered, ...UNCOVERED })) {
       const isRoutine = inject === edits || name === 'repair';
-      if (!isRoutine && !isDrawn(name, share)) continue;
+      if (!isRoutine && !isDrawn(name, name in POWER ? 0.4 : share)) continue;
       const meanMs = (name === 'repair' ? 0.5 : pace) * random.between(8_000, 60_000) * this.#faults.scale;
       this.#repeat(meanMs, () => {
         this.#recordFault(name);
@@ -107,6 +130,12 @@ export class Storm {
     // an older agent does not report its resources, so those from a lost document would be unknown
     const known = this.cluster.hosts.every(({ version }) => version !== 'older');
     if (restores && known) this.#repeat(120_000 * this.#faults.scale, () => this.#calm.restore());
+    if (rack === undefined) return;
+    const fencings = only === undefined ? random.chance(0.4) : only.includes(FENCINGS);
+    if (fencings) this.#repeat(90_000 * this.#faults.scale, () => this.#calm.fencing());
+    rack.onSwitchedOff = (host) => {
+      if (!this.#faults.calm && !host.world.quiet) this.#faults.later(15_000, () => host.powerOn());
+    };
   }
 
   #repeat(meanMs: number, inject: () => void): void {
@@ -142,6 +171,10 @@ export class Storm {
           world.after(world.random.between(5_000, 40_000), () => host.powerOn());
         else host.powerOn();
       world.run(5_000);
+      if (world.rack !== undefined) {
+        verifyDevices(world.rack);
+        this.#stormMs += world.now;
+      }
       this.#begin();
       world.run(this.#stormMs);
       this.#editOnceMore();
@@ -170,7 +203,9 @@ export class Storm {
     const { world, hosts, timing, database } = this.cluster;
     const dead = world.random.chance(0.5) ? world.random.pick(hosts) : undefined;
     this.#calm.endFaults(dead);
-    const end = world.now + unattendedMs(timing) * (database === undefined ? 1 : DATABASE_PACE);
+    // a hanging fence agent may have to time out first
+    const fencingMs = world.rack === undefined ? 0 : 2 * MASS_LOSS_MS;
+    const end = world.now + fencingMs + unattendedMs(timing) * (database === undefined ? 1 : DATABASE_PACE);
     let problem: string | undefined;
     do {
       world.run(world.now + UNATTENDED_STEP_MS + timing.leaseMs);

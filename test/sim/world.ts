@@ -5,6 +5,7 @@
  */
 import { runMicrotasks } from './microtasks.ts';
 import { OwnershipReferee } from './ownership.ts';
+import type { Rack } from './power/rack.ts';
 import { PRODUCT, type Product } from './product.ts';
 import { Random } from './random.ts';
 import { Referee, Violation } from './referee.ts';
@@ -39,6 +40,8 @@ export class World {
   #order = 0;
   #ids = 0;
   #violation: Violation | undefined;
+  /** Only in a cluster with power fencing. */
+  rack: Rack | undefined;
   /** True time, ms. */
   now = 0;
   /** No more faults: everything heals. */
