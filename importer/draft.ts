@@ -98,6 +98,30 @@ export interface DraftFile {
   readonly node?: string;
 }
 
+export interface DraftSecret {
+  /** The fence agent's parameter. */
+  readonly key: string;
+  readonly file: string;
+  /** Undefined if the input masks it. Only its file may contain it. */
+  readonly value: string | undefined;
+}
+
+export interface DraftDevice {
+  readonly name: string;
+  readonly agent: string;
+  readonly params: Readonly<Record<string, string>>;
+  readonly secrets: readonly DraftSecret[];
+  readonly powerOn: boolean;
+  readonly timeout: string | undefined;
+}
+
+/** How one node switches another off. All devices must succeed. */
+export interface DraftPower {
+  readonly executor: string;
+  readonly target: string;
+  readonly devices: readonly DraftDevice[];
+}
+
 /** A manual step on every node before `apply`. `output/` adds the steps that follow from the document. */
 export interface Step {
   readonly why: string;
@@ -112,6 +136,7 @@ export interface Draft {
   readonly groups: readonly DraftGroup[];
   readonly scripts: readonly DraftScript[];
   readonly files: readonly DraftFile[];
+  readonly power?: readonly DraftPower[];
   readonly steps: readonly Step[];
   readonly findings: readonly Finding[];
 }

@@ -1,5 +1,6 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import {
+  chmodSync,
   globSync,
   mkdirSync,
   mkdtempSync,
@@ -180,3 +181,15 @@ for (const [what, args, exit, message] of [
     match(result.err, message);
     deepEqual([result.exit, result.out], [exit, '']);
   });
+
+test('a stonith password is only in its private file, also when that replaces a public one', async () => {
+  const input = file('fenced.crm', CRM.replace('passwd=', 'pcmk_host_list=bob passwd='));
+  const secret = file('fenced/secrets/ipmi.password', 'old');
+  chmodSync(secret, 0o644);
+  for (const options of [[], ['--json'], ['--out', join(directory, 'fenced'), '--force', '--json']]) {
+    const { exit, out, err } = await ran(['import', input, ...options]);
+    equal(exit, 0);
+    doesNotMatch(out + err, /hunter2/);
+  }
+  deepEqual([readFileSync(secret, 'utf8'), statSync(secret).mode & 0o777], ['hunter2\n', 0o600]);
+});

@@ -4,6 +4,7 @@ import ipaddr from 'ipaddr.js';
 import { MAX_RESOURCES_PER_GROUP } from '../../schemas/limits.ts';
 import { memoized } from '../collections.ts';
 import { type DraftResource, FAILBACK, type Finding } from '../draft.ts';
+import { canFence } from '../power/index.ts';
 import { deviceOf, protection } from '../resources/index.ts';
 import { ImportError, type Word } from '../source.ts';
 import type { Line } from './files.ts';
@@ -46,7 +47,8 @@ export function addGroup(line: Line, first: string, settings: Settings, context:
   }
   const on = [first, ...draft.nodes.map(({ name }) => name).filter((name) => name !== first)];
   const name = draft.groupNames.take(nameOf(members));
-  const safe = protection(members.resources, on.length);
+  const method = !settings.hasWatchdog && canFence(settings.power, draft.nodes) ? 'power' : 'watchdog';
+  const safe = protection(members.resources, on.length, { fence: method });
   const fence = safe.fenceReason ?? whyFenced(members, settings);
   const isColocated = [...running.values()].some((one) => one.first !== undefined && followed.has(one.group));
   const failback = settings.failsBack && on.length > 1 && !isColocated;
@@ -55,7 +57,7 @@ export function addGroup(line: Line, first: string, settings: Settings, context:
   draft.note(line.at, line.first.text, 'over', `the group ${name}, in this order; ${first} is first in \`on\``, name);
   draft.add([...members.findings, ...safe.findings], name);
   if (fence !== undefined && safe.fenceReason === undefined)
-    draft.note(line.at, line.first.text, 'differently', `fence: watchdog: ${fence}`, name);
+    draft.note(line.at, line.first.text, 'differently', `fence: ${method}: ${fence}`, name);
   draft.group({
     name,
     resources: safe.resources,
@@ -65,7 +67,7 @@ export function addGroup(line: Line, first: string, settings: Settings, context:
       with: followed.size === 0 ? undefined : [...followed],
       failback: failback ? FAILBACK : undefined,
       needs: settings.needs.length === 0 ? undefined : [...settings.needs],
-      fence: fence === undefined ? undefined : 'watchdog',
+      fence: fence === undefined ? undefined : method,
     },
     comments: { failback: 'auto_failback', needs: 'ipfail', fence },
     leftOut: members.missing === undefined ? undefined : `it lacks ${members.missing}`,

@@ -77,7 +77,7 @@ export function importHeartbeat(sources: readonly Source[], given: Given): Draft
     'Stop Heartbeat right before `apply`, on the standby node first. This also stops its resources',
     'systemctl stop heartbeat\nsystemctl mask heartbeat',
   );
-  return draft.build(valuesIn(directives, 'cluster')[0]);
+  return { ...draft.build(valuesIn(directives, 'cluster')[0]), power: settings.power };
 }
 
 function newDraft(directives: readonly Line[], lines: readonly Line[], given: Given): DraftBuilder {

@@ -4,9 +4,10 @@ import { MAX_NEEDS } from '../../schemas/limits.ts';
 import { readNeed } from '../../schemas/resources/conditions.ts';
 import { keywordMap } from '../collections.ts';
 import { shellLine, unitLine, unitPath } from '../commands.ts';
-import { FAILBACK, type Judgement, type WrittenNeed } from '../draft.ts';
+import { type DraftPower, FAILBACK, type Judgement, type WrittenNeed } from '../draft.ts';
 import type { DraftBuilder } from '../draft-builder.ts';
-import { plainName } from '../names.ts';
+import { isSameHost, plainName } from '../names.ts';
+import { fromStonith, notCarried, PLUGINS, UNUSED_DEVICE } from '../power/index.ts';
 import { isFalse, isTrue } from '../resources/index.ts';
 import { ImportError } from '../source.ts';
 import { DAEMON_SETTINGS, type Line } from './files.ts';
@@ -17,6 +18,7 @@ export interface Settings {
   /** Also true if an unread `include` may configure it. */
   readonly hasStonith: boolean;
   readonly hasWatchdog: boolean;
+  readonly power: readonly DraftPower[];
 }
 
 const FAILBACK_TEXT = `failback: ${FAILBACK}; Heartbeat failed back at once, Holdfast waits until the preferred node has been healthy for that long`;
@@ -49,6 +51,7 @@ export function readSettings(lines: readonly Line[], draft: DraftBuilder): Setti
   const hasIpfail = lines.some((line) => isRespawn(line) && programOf(line) === 'ipfail');
   const needs = new Map<string, WrittenNeed>();
   const programs = new Set<string>();
+  const power: DraftPower[] = [];
   const verdictOf = (line: Line): Judgement => {
     const word = wordOf(line);
     if (ARGUMENTS.get(word)?.test(valuesOf(line).join(' ')) === false) return UNKNOWN;
@@ -56,6 +59,7 @@ export function readSettings(lines: readonly Line[], draft: DraftBuilder): Setti
       return ['not needed', 'it configures Heartbeat’s daemons; nodes find each other through the coordinator'];
     if (/^(ping6?|ping_group|hbaping|deadping)$/.test(word) && !hasIpfail)
       return ['not needed', 'it had no effect without ipfail'];
+    if (word === 'stonith_host') return addDevice(line, power, draft);
     if (isRespawn(line)) return respawned(line, programs, draft);
     if (/^(ping6?|ping_group)$/.test(word)) return pinged(line, needs, draft);
     if (word.endsWith('_failback'))
@@ -70,6 +74,7 @@ export function readSettings(lines: readonly Line[], draft: DraftBuilder): Setti
   const has = (pattern: RegExp) => lines.some((line) => pattern.test(wordOf(line)));
   return {
     failsBack,
+    power,
     needs: [...needs.values()],
     hasStonith: has(/^(?:stonith|include)/),
     hasWatchdog: has(/^watchdog$/),
@@ -96,10 +101,7 @@ const VERDICTS = keywordMap<Judgement>({
   'keepalive deadtime warntime': ['not needed', '`lease` sets how soon another node takes over: 4s by default'],
   deadping: ['differently', 'three pings in a row must fail, one a second; `every` and `fall` of the need change that'],
   hbaping: ['not possible', 'write a script that probes the adapter, and add it to `needs` of each group'],
-  'stonith stonith_host': [
-    'differently',
-    'there is no power fencing: the guard removes addresses and kills processes, and groups with more than addresses get fence: watchdog',
-  ],
+  stonith: notCarried('its parameters are in another file: write it as stonith_host').judgement,
   watchdog: ['differently', 'fence: watchdog for every group; the guard feeds the device once Heartbeat has closed it'],
   include: ['not possible', 'the file was not read: put its lines in place of this one and import again'],
 });
@@ -151,4 +153,25 @@ function respawned(line: Line, programs: Set<string>, draft: DraftBuilder): Judg
   const resources = [{ written: { service: unit }, comment: 'generated', old: [program], at: line.at }];
   draft.group({ name, comment: 'respawn', rules: { everywhere: true }, resources, at: line.at });
   return ['differently', what];
+}
+
+/** `stonith_host EXECUTOR|* PLUGIN VALUE…` */
+function addDevice(line: Line, power: DraftPower[], { nodes }: DraftBuilder): Judgement {
+  const [host, type = '', ...values] = valuesOf(line);
+  const names = PLUGINS.get(type)?.names.split(' ');
+  if (names === undefined) return notCarried('the import knows no equivalent of its plugin').judgement;
+  const params = Object.fromEntries(values.map((value, index) => [names[index] ?? index, value]));
+  const { entries, judgement } = fromStonith(
+    { name: `stonith-${power.length + 1}`, type, params, powerOn: true },
+    nodes,
+  );
+  const added = nodes
+    .filter(({ old }) => host === '*' || isSameHost(old, host))
+    .flatMap(({ name }) => [...entries].map(([target, devices]) => ({ executor: name, target, devices })))
+    .filter(
+      ({ executor, target }) =>
+        executor !== target && !power.some((one) => one.executor === executor && one.target === target),
+    );
+  power.push(...added);
+  return entries.size > 0 && added.length === 0 ? UNUSED_DEVICE : judgement;
 }

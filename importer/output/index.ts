@@ -1,7 +1,9 @@
 /** From a draft to the document, the policies and the report. */
+
 import type { Finding } from '../draft.ts';
 import type { Passage } from './lines.ts';
 import { type Output, redacted } from './output.ts';
+import { secretName } from './power.ts';
 import { reportText } from './report.ts';
 import { DOCUMENT_NAME, fileName, policyName } from './steps.ts';
 
@@ -20,6 +22,9 @@ export function filesOf(output: Output): OutputFile[] {
     { name: DOCUMENT_NAME, text: output.document },
     ...[...output.policies].map(([node, text]) => ({ name: policyName(node), text })),
     ...output.files.map((file) => ({ name: fileName(file), text: file.text })),
+    ...output.secrets.flatMap((one) =>
+      one.value === undefined ? [] : { name: secretName(one), text: `${one.value}\n` },
+    ),
     { name: 'report.txt', text: reportText(output) },
   ];
 }

@@ -3,11 +3,12 @@
 import { riskText } from '../../messages/warnings.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { riskOf } from '../../schemas/document/risk.ts';
-import type { Draft, DraftFile, DraftGroup, DraftNode, Finding, Verdict } from '../draft.ts';
+import type { Draft, DraftFile, DraftGroup, DraftNode, DraftSecret, Finding, Verdict } from '../draft.ts';
 import type { Source } from '../source.ts';
 import { accepted } from './accepted.ts';
 import { type JudgedFile, judged } from './lines.ts';
 import { policiesOf } from './policy.ts';
+import { secretsOf } from './power.ts';
 import { type Instructions, instructionsOf } from './steps.ts';
 
 /** The name of a cluster that the files do not name. */
@@ -26,6 +27,8 @@ export interface Output {
   /** By node. */
   readonly policies: ReadonlyMap<string, string>;
   readonly files: readonly DraftFile[];
+  /** Never printed: only `filesOf` reads them. */
+  readonly secrets: readonly DraftSecret[];
   /** All findings, including `general`. */
   readonly findings: readonly Finding[];
   readonly sources: readonly JudgedFile[];
@@ -41,7 +44,7 @@ export interface Output {
  * @throws {ImportError} if the names of the cluster or its nodes are refused.
  */
 export function outputOf(draft: Draft, sources: readonly Source[], consulted: readonly Source[] = []): Output {
-  const { cluster = DEFAULT_CLUSTER, nodes, files } = draft;
+  const { cluster = DEFAULT_CLUSTER, nodes, files, power = [] } = draft;
   const scripts = Map.groupBy(draft.scripts, ({ name }) => name);
   const head = { cluster, nodes, files: [...new Set(sources.map(({ name }) => name))] };
   const { text: document, config, groups, findings: rejections } = accepted(head, draft.groups, scripts);
@@ -61,7 +64,8 @@ export function outputOf(draft: Draft, sources: readonly Source[], consulted: re
     config,
     nodes,
     groups,
-    policies: policiesOf(config, scripts),
+    policies: policiesOf(config, scripts, power),
+    secrets: secretsOf(power),
     files,
     findings,
     sources: [...judgedFiles.values()],

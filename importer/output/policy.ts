@@ -3,7 +3,8 @@
 import { Policy, PolicyError, PolicyText } from '../../node-agent/policy/index.ts';
 import type { Config, GroupConfig } from '../../schemas/document/config.ts';
 import { type Condition, type ResourceDeclaration, scriptNames } from '../../schemas/resources/index.ts';
-import type { DraftScript } from '../draft.ts';
+import type { DraftPower, DraftScript } from '../draft.ts';
+import { powerLines } from './power.ts';
 
 /** Scripts by name. Each entry is for one node or for all. */
 export type Scripts = ReadonlyMap<string, readonly DraftScript[]>;
@@ -78,7 +79,11 @@ export function rejectionBy(policy: Policy, { resources, needs = [] }: GroupConf
 const mayBeForeign = (one: ResourceDeclaration) => one.type === 'vip' && one.interface !== undefined;
 
 /** @param config must have no group with a `policyRejection`. @returns the policy text by node. */
-export function policiesOf({ nodes, groups: all }: Config, scripts: Scripts): Map<string, string> {
+export function policiesOf(
+  { nodes, groups: all }: Config,
+  scripts: Scripts,
+  power: readonly DraftPower[],
+): Map<string, string> {
   // most nodes may run the same groups
   const known = new Map<string, string[]>();
   const policyOf = (node: string) => {
@@ -93,6 +98,7 @@ export function policiesOf({ nodes, groups: all }: Config, scripts: Scripts): Ma
       '# Left out and so allowed: the DRBD resources of the node and, without `vip`, addresses in its subnets.',
       ...(allowed.length === 0 ? ['allow: {}'] : ['allow:', ...allowed]),
       ...commands.scriptLines(),
+      ...powerLines(power.filter(({ executor }) => executor === node)),
       '',
     ].join('\n');
   };

@@ -1,8 +1,10 @@
 /** The manual steps before and after `apply`. Their commands run in the `--out` directory. */
+
 import { posix } from 'node:path';
 import type { Config, GroupConfig } from '../../schemas/document/config.ts';
 import { namesText, shellWord, someOf } from '../../schemas/phrases.ts';
 import type { Draft, DraftFile, DraftGroup } from '../draft.ts';
+import { powerSteps } from './power.ts';
 
 export interface Instruction {
   /** Absent: any machine from which `holdfast` reaches the coordinator. */
@@ -28,11 +30,13 @@ const LONGEST_PAUSE = '--for 30d';
 export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], config: Config): Instructions {
   const { before, after } = stateSteps(draft, groups);
   const { drbd, watchdog } = prerequisites(config);
+  const { install, verify } = powerSteps(draft.power ?? []);
   const join = 'Join the cluster under this name (docs/get-started.md#join-the-nodes), then install the policy';
   return {
     before: [
       ...leftOut(groups),
       ...watchdog,
+      ...install,
       ...config.nodes.map((node, index) => ({
         nodes: [node],
         why: index === 0 ? join : 'The same',
@@ -48,7 +52,11 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
       why: 'Review the plan, then apply',
       commands: ['plan', 'apply'].map((word) => `holdfast ${word} ${DOCUMENT_NAME}`),
     },
-    after: [...after, { why: 'Check that each group runs where you expect it', commands: ['holdfast status'] }],
+    after: [
+      ...after,
+      { why: 'Check that each group runs where you expect it', commands: ['holdfast status'] },
+      ...verify,
+    ],
   };
 }
 
@@ -94,7 +102,7 @@ function prerequisites({ nodes, groups }: Config): Record<'drbd' | 'watchdog', I
   const drbdOf = ({ resources }: GroupConfig) =>
     resources.flatMap((one) => (one.type === 'drbd' ? [one.resource] : []));
   const replicated = Object.values(groups).filter((group) => drbdOf(group).length > 0);
-  const fenced = Object.values(groups).filter(({ fence }) => fence === 'watchdog');
+  const fenced = Object.values(groups).filter(({ fence, powerFenced }) => fence === 'watchdog' && !powerFenced);
   const drbd = {
     nodes: nodesOf(replicated),
     why: `In /etc/drbd.d give ${namesText(replicated.flatMap(drbdOf))} \`fencing resource-and-stonith\`, the handlers \`fence-peer\` and \`unfence-peer\` of /usr/lib/holdfast/holdfast-drbd in place of the old ones, and in DRBD 9 \`auto-promote no\` (docs/recipes.md#drbd-configuration). Do it right before \`apply\`, with the old cluster manager stopped or in maintenance mode. \`doctor\` checks it`,

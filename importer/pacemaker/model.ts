@@ -32,6 +32,8 @@ export function addScores(one: Score, other: Score): Score {
 export interface Pair extends Parameter {
   /** The pair applies only where or when this rule holds. */
   readonly rule?: Rule;
+  /** The value contains a shell variable that the script does not set. */
+  readonly unexpanded?: true;
 }
 
 /** If a name is repeated, the first pair wins. */
@@ -166,9 +168,22 @@ export interface Ticket extends Stated {
 
 export type Constraint = Location | Colocation | Order | Ticket;
 
+/** A level of the fencing topology. */
+export interface Level {
+  /** A node's name, `regexp%PATTERN` or `attrib%NAME=VALUE`. */
+  readonly target: string;
+  /** The node attribute that the target tests; `#uname` is the name. */
+  readonly attribute: string;
+  /** Tests a value of `attribute`. An invalid pattern adds a finding. */
+  readonly selects: (value: string) => boolean;
+  readonly index: number;
+  readonly devices: readonly string[];
+  readonly at: Span;
+}
+
 /** A statement that no resource depends on. */
 export interface Other {
-  readonly kind: 'fencing-level' | 'sbd' | 'quorum' | 'alert' | 'acl';
+  readonly kind: 'sbd' | 'quorum' | 'alert' | 'acl';
   /** A short description. An alert's includes its recipients. */
   readonly text: string;
   readonly at: Span;
@@ -185,6 +200,7 @@ export interface Configuration {
   /** Includes stonith devices. Constraints may name resources that are missing here. */
   readonly resources: readonly Resource[];
   readonly constraints: readonly Constraint[];
+  readonly levels: readonly Level[];
   readonly others: readonly Other[];
   /** True if a line that could not be applied mentions stonith or sbd. */
   readonly mayBeFenced?: boolean;

@@ -1,4 +1,4 @@
-/** Decides whether a group needs a watchdog. An import must not protect less than the old cluster's fencing did. */
+/** Decides whether a group needs node fencing. An import must not protect less than the old cluster's fencing did. */
 import { readMountLine } from '../../schemas/resources/mount-fields.ts';
 import { remainderOf } from '../../schemas/resources/ocf-remainders.ts';
 import type { DraftResource, Finding, WrittenResource } from '../draft.ts';
@@ -17,12 +17,14 @@ export interface Surroundings {
   readonly withDrbd?: boolean;
   /** The old cluster had stonith or sbd. */
   readonly wasFenced?: boolean;
+  /** What a group gets if the guard is not enough. Default: `watchdog`. */
+  readonly fence?: 'watchdog' | 'power';
 }
 
 export interface Protection {
   /** The resources, with `disk: shared` added where several nodes reach the device. */
   readonly resources: readonly DraftResource[];
-  /** Why the group needs `fence: watchdog`. Absent if the guard is enough. */
+  /** Why the group needs `fence`. Absent if the guard is enough. */
   readonly fenceReason?: string | undefined;
   readonly findings: readonly Finding[];
 }
@@ -39,7 +41,8 @@ export function protection(
   nodes: number,
   surroundings: Surroundings = {},
 ): Protection {
-  const { dependencies = [], withDrbd = false, wasFenced = false } = surroundings;
+  const { dependencies = [], withDrbd = false, wasFenced = false, fence = 'watchdog' } = surroundings;
+  const effect = fence === 'power' ? 'is switched off' : 'resets itself';
   if (nodes < 2) return { resources, findings: [] };
   const hasDrbd = withDrbd || resources.some(({ written }) => written.drbd !== undefined);
   const hasVolumesOnDrbd = hasDrbd && resources.some(({ written }) => /:LVM/.test(written.ocf?.agent ?? ''));
@@ -51,7 +54,7 @@ export function protection(
     const left = leftBehind(written);
     if (left !== undefined) {
       why ??= `the guard cannot take ${old} away`;
-      const what = `fence: watchdog, because the guard cannot stop it (${left}): an unresponsive node resets itself`;
+      const what = `fence: ${fence}, because the guard cannot stop it (${left}): an unresponsive node ${effect}`;
       findings.push({ at, old, verdict: 'differently', what });
     }
     const fields = typeof written.mount === 'string' ? readMountLine(written.mount) : written.mount;
@@ -62,7 +65,7 @@ export function protection(
       return resource;
     }
     why ??= `several nodes reach ${fields.device}`;
-    const what = `disk: shared and fence: watchdog: a node that cannot release ${fields.device} resets itself. Remove both only if this is a local disk on each node`;
+    const what = `disk: shared and fence: ${fence}: a node that cannot release ${fields.device} ${effect}. Remove both only if this is a local disk on each node`;
     findings.push({ at, old, verdict: 'differently', what });
     return { ...resource, written: { ...written, mount: { ...fields, disk: 'shared' as const } } };
   });
@@ -72,13 +75,12 @@ export function protection(
   const writer = resources.find(({ written }) => mayWriteSharedData(written, hasDrbd && share === undefined));
   const service = resources.find(({ written }) => mayWriteSharedData(written, false));
   if (wasFenced && writer === undefined && service !== undefined) {
-    const what =
-      'DRBD’s fencing takes the place of stonith, but protects only the data on DRBD: add `fence: watchdog` if the group also writes to shared storage, such as NFS';
+    const what = `DRBD’s fencing takes the place of stonith, but protects only the data on DRBD: add \`fence: ${fence}\` if the group also writes to shared storage, such as NFS`;
     findings.push({ at: service.at, old: service.old[0] ?? 'resource', verdict: 'differently', what });
   }
   if (writer === undefined || (!wasFenced && share === undefined)) return { resources, findings };
   const fenceReason = share === undefined ? 'it takes the place of stonith' : `several nodes mount ${deviceOf(share)}`;
-  const what = `fence: watchdog, because ${fenceReason}: a hung node resets itself. Remove it only if the group writes no data that another node reaches`;
+  const what = `fence: ${fence}, because ${fenceReason}: a hung node ${effect}. Remove it only if the group writes no data that another node reaches`;
   findings.push({ at: writer.at, old: writer.old[0] ?? 'resource', verdict: 'differently', what });
   return { resources, findings, fenceReason };
 }

@@ -143,7 +143,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   'nfs-and-two-web-servers': {
     make: () => of('crmsh/nfs-and-two-web-servers.crm'),
     // The guard can stop neither a volume group nor an NFS server, and stonith protected the web server.
-    better: [[/ {2}(?:nfs-disk|websrv):.*\n/g, '$&    fence: watchdog\n']],
+    better: [[/ {2}(?:nfs-disk|websrv):.*\n/g, '$&    fence: power\n    onStopFailure: fence\n']],
   },
   'oracle-lvm-three-nodes': { make: () => of('cib/standby.xml') },
   'three-drbd-groups': {

@@ -30,8 +30,12 @@ export function rejections({ config, policies }: Output): string[] {
     vip: resources.flatMap((one) => (one.type === 'vip' && one.interface === undefined ? [one.address] : [])),
   };
   return config.nodes.flatMap((node) => {
-    const policy = new Policy(parsePolicy(policies.get(node) ?? '', `${node}.yaml`), defaults);
+    const rules = parsePolicy(policies.get(node) ?? '', `${node}.yaml`);
+    const policy = new Policy(rules, defaults);
     const own = groups.filter(({ on }) => on.includes(node));
-    return own.flatMap((one) => rejectionBy(policy, one)?.reason ?? []);
+    return [
+      ...own.flatMap((one) => rejectionBy(policy, one)?.reason ?? []),
+      ...(rules.power ?? []).flatMap(({ problem }) => problem ?? []),
+    ];
   });
 }

@@ -2,7 +2,7 @@
 import type { Span, Word } from '../../source.ts';
 import type { Other, Pair } from '../model.ts';
 import type { Changes } from './changes.ts';
-import type { Statements } from './statements.ts';
+import type { Cause, Statements } from './statements.ts';
 import { type Options, shown, Unreadable, type WrittenConstraint, type WrittenResource } from './written.ts';
 
 /** What the commands of all files of an import share. */
@@ -33,10 +33,10 @@ export function isPair({ text }: Word): boolean {
 }
 
 /** @throws Unreadable unless the word is `name=value`. The message omits the word: it may be part of a password. */
-export function pairOf({ text, at }: Word): Pair {
+export function pairOf({ text, at, unknown }: Word & { readonly unknown?: Cause | undefined }): Pair {
   const equals = text.indexOf('=');
   if (equals < 1) throw new Unreadable(`a word in line ${at.line} is not NAME=VALUE`);
-  return { name: text.slice(0, equals), value: text.slice(equals + 1), at };
+  return { name: text.slice(0, equals), value: text.slice(equals + 1), at, ...(unknown && { unexpanded: true }) };
 }
 
 export function optionsIn(words: readonly Word[]): Options {

@@ -102,6 +102,7 @@ function resolve(statements: Statements): Configuration {
     operationDefaults: flatten(statements, statements.operationDefaults).map(modernised),
     resources,
     constraints: resolveConstraints(statements, top),
+    levels: statements.levels,
     others: statements.others,
     findings: statements.findings,
   };

@@ -1,7 +1,7 @@
 /** The configuration read so far. Declarations add to it, commands change it, and undone lines become findings. */
 import type { Finding, Verdict } from '../../draft.ts';
 import { ImportError, type Span } from '../../source.ts';
-import type { Other, Pair } from '../model.ts';
+import type { Level, Other, Pair } from '../model.ts';
 import { MAX_CONSTRAINTS, MAX_RESOURCES, MAX_STEPS, OBJECT_STEPS } from './limits.ts';
 import {
   encloses,
@@ -50,6 +50,7 @@ export class Statements {
   /** Location constraints of `pcs` by resource and node, because a new one replaces the old one. */
   readonly locationsByNode = new Map<string, WrittenConstraint>();
   readonly tags = new Map<string, string[]>();
+  levels: Level[] = [];
   readonly others: Other[] = [];
   readonly findings: Finding[] = [];
   /** The cause of each rejected line, by `lineKey`. */

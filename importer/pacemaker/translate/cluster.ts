@@ -1,5 +1,5 @@
 /** The state that all translation steps share, and the groups that they fill in. */
-import type { DraftScript, Finding, WrittenNeed, WrittenResource } from '../../draft.ts';
+import type { DraftPower, DraftScript, Finding, WrittenNeed, WrittenResource } from '../../draft.ts';
 import type { Translation } from '../../resources/index.ts';
 import type { Configuration, Score } from '../model.ts';
 import type { ClusterNode } from './nodes.ts';
@@ -12,6 +12,7 @@ export interface Cluster {
   readonly remote: ReadonlySet<string>;
   readonly parts: Parts;
   readonly translations: Map<Part, Translation>;
+  readonly power: readonly DraftPower[];
   readonly findings: Finding[];
   readonly scripts: Map<string, DraftScript>;
 }

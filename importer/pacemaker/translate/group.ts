@@ -9,13 +9,15 @@ import {
   findingOf,
   type WrittenRules,
 } from '../../draft.ts';
+import { canFence } from '../../power/index.ts';
 import { deviceOf, isFalse, isTrue, protection } from '../../resources/index.ts';
 import { type Cluster, type Plan, type Plans, writtenOf } from './cluster.ts';
 import { differencesOfPlan } from './differences.ts';
 import { resourcesOf } from './members.ts';
+import { fencesOnStopFailure } from './operations.ts';
 import type { Part } from './parts.ts';
 import { failbackReason } from './placement.ts';
-import { wasFenced } from './settings.ts';
+import { hadWatchdog, wasFenced } from './settings.ts';
 import { valueIn } from './values.ts';
 
 export function drbdNames(cluster: Cluster, parts: readonly Part[]): string[] {
@@ -25,7 +27,8 @@ export function drbdNames(cluster: Cluster, parts: readonly Part[]): string[] {
 /** @param takenDrbd the DRBD resources that have a group. */
 export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: Set<string>): DraftGroup {
   const all = [...new Set(plans.values())];
-  const members = resourcesOf(cluster, plans, plan);
+  const stopFences = fencesOnStopFailure(cluster, plan);
+  const members = resourcesOf(cluster, plans, plan, stopFences);
   const ownDrbd = new Set([plan, ...plan.with].flatMap(({ parts }) => drbdNames(cluster, parts)));
   const completed = withDrbd(members.resources, ownDrbd, takenDrbd);
   // A group that no node may run gets no `on`, so every node may run it once it is started.
@@ -33,12 +36,15 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   const isFenced = wasFenced(cluster.configuration, cluster.parts);
   // A service can write to a cloned mount without a constraint, and stonith covered that too.
   const clones = isFenced ? all.filter(({ everywhere }) => everywhere) : [];
+  const hasDevices = canFence(cluster.power, plan.on.length > 0 ? plan.on : cluster.nodes);
+  const fence = hasDevices && !hadWatchdog(cluster.configuration, cluster.parts) ? 'power' : 'watchdog';
   const guarded = protection(completed.resources, nodes, {
     dependencies: [...dependenciesOf(plan), ...clones].flatMap(({ parts }) =>
       parts.flatMap((part) => writtenOf(cluster, part) ?? []),
     ),
     withDrbd: ownDrbd.size > 0,
     wasFenced: isFenced,
+    fence,
   });
   const failback = failbackReason(cluster, plan, all);
   const isSpread = plan.scoredBy.size === 0 && plan.on.length === cluster.nodes.length;
@@ -49,7 +55,8 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
     on: hasDefaultOn ? undefined : plan.on.map(({ name }) => name),
     ...relationsOf(plan),
     failback: failback && FAILBACK,
-    fence: guarded.fenceReason === undefined ? undefined : 'watchdog',
+    fence: guarded.fenceReason === undefined ? undefined : fence,
+    onStopFailure: stopFences ? 'fence' : undefined,
     needs: plan.needs.size === 0 ? undefined : [...plan.needs.values()],
   };
   const on = isSpread ? 'as Pacemaker spread the groups' : [...plan.scoredBy].slice(0, 4).join(', ');
@@ -68,7 +75,7 @@ export function groupOf(cluster: Cluster, plans: Plans, plan: Plan, takenDrbd: S
   return {
     name: plan.name,
     rules,
-    comments: { on, failback, fence: guarded.fenceReason },
+    comments: { on, failback, fence: guarded.fenceReason, onStopFailure: 'Pacemaker fenced after a failed stop' },
     resources: guarded.resources,
     at: spanOf(plan),
     comment: others.length === 0 ? undefined : `${plan.head === plan ? 'with' : 'a part of'} ${others.join(', ')}`,

@@ -1,4 +1,5 @@
 /** Translates a Pacemaker configuration into a draft: parts, links, groups, placement and verdicts. */
+
 import { dependenciesFirst, distinctBy } from '../../collections.ts';
 import type { Draft, Finding } from '../../draft.ts';
 import { plainName } from '../../names.ts';
@@ -15,6 +16,7 @@ import { nodesOf } from './nodes.ts';
 import { MOVES_BY_DEFAULT } from './operations.ts';
 import { type Part, Parts } from './parts.ts';
 import { orderNodes } from './placement.ts';
+import { powerOf } from './power.ts';
 import { phaseOf, relate } from './relations.ts';
 import { translationOf } from './resource.ts';
 import { ofCluster } from './settings.ts';
@@ -45,6 +47,7 @@ export function translate(configuration: Configuration, given: Given): Draft {
     groups,
     scripts: [...cluster.scripts.values()],
     files: [],
+    power: cluster.power,
     steps: [
       {
         why: 'Put Pacemaker into maintenance mode (with sbd, before all other steps); retire it after `apply` (docs/migrate.md#from-pacemaker)',
@@ -79,7 +82,8 @@ function clusterOf(configuration: Configuration, given: Given): Cluster {
   narrowClones(configuration, parts);
   const context = { nodes: nodes.length, constrained: new Set(configuration.constraints.flatMap(resourcesIn)) };
   const translations = new Map(parts.all.map((part) => [part, translationOf(part, context)]));
-  return { configuration, nodes, remote, parts, translations, findings, scripts: new Map() };
+  const cluster = { configuration, nodes, remote, parts, translations, findings, scripts: new Map() };
+  return { ...cluster, power: powerOf(cluster) };
 }
 
 /** Dependencies first, otherwise by name, so that every notation of a cluster gives the same order. */

@@ -37,6 +37,8 @@ export function locate(cluster: Cluster, plans: Plans): void {
     if (named.length === 0) note(UNDECLARED);
     else if (heads.size === 0 && named.some(({ primitive }) => isSensor(primitive)))
       note(placedDifferently('every node probes the `needs` of its groups'));
+    else if (heads.size === 0 && cluster.power.length > 0 && named[0]?.primitive.standard === 'stonith')
+      note(['over', 'a policy has only the power devices that its node was allowed to run']);
     else if (heads.size === 0) note(['not needed', `${resource} is not a resource in Holdfast`]);
     for (const plan of heads.values())
       if (constraint.kind === 'ticket') note(ofTicket(constraint, plan), plan);
@@ -96,7 +98,7 @@ function unsupported({ remote }: Cluster, { rule, score, role }: Location, plan:
  * @param healthy the number of healthy targets of a sensor.
  * @returns undefined if the rule does not hold.
  */
-function scoreOn(
+export function scoreOn(
   { rule, score }: Location,
   node: ClusterNode,
   measured: readonly Sensor[],

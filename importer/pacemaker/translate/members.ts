@@ -26,7 +26,7 @@ export function instancesOf({ parts }: Cluster, plans: Plans, role: Part): Plan 
   return role.runs === 'role' && instance !== undefined ? plans.get(instance) : undefined;
 }
 
-export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
+export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan, stopFences: boolean) {
   const ids = new Names();
   const findings: Finding[] = [];
   const resources = plan.parts.flatMap((part): DraftResource[] => {
@@ -44,7 +44,7 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan) {
     const id = ids.take(own.id);
     if (instances !== undefined) return [{ written: { promote: instances.name, id }, old: [own.id], at: own.at }];
     const { written, findings: ofName } = renamed(primitive, translation.written, id);
-    const operations = new Operations(part, written, cluster);
+    const operations = new Operations(part, written, cluster, stopFences);
     findings.push(...ofName, ...operations.findings);
     if (operations.script !== undefined) cluster.scripts.set(operations.script.name, operations.script);
     const others =

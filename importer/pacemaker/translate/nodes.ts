@@ -26,6 +26,7 @@ export function nodesOf(configuration: Configuration, given: Given, remote: Read
     );
   const names = new Names();
   const used = new Set(configuration.constraints.filter((one) => one.kind === 'location').flatMap(attributesOf));
+  for (const { attribute } of configuration.levels) used.add(attribute);
   const nodes = olds.toSorted(byName).map((old): ClusterNode => {
     const name = names.take(old);
     const statements = declared.filter((node) => isSameHost(node.name, old));
@@ -47,7 +48,7 @@ export function nodesOf(configuration: Configuration, given: Given, remote: Read
 
 const byName = (one: string, other: string) => one.localeCompare(other, 'en', { numeric: true });
 
-/** @param used the attributes that location rules read. */
+/** @param used the attributes that location rules and fencing levels read. */
 function attributeJudge(node: string, used: ReadonlySet<string>): Judge {
   const state = (mode: string) =>
     byBoolean(['differently', `state, not configuration: \`holdfast node ${mode} ${node}\``], IS_DEFAULT);

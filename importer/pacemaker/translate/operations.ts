@@ -20,10 +20,11 @@ import {
   type WrittenResource,
 } from '../../draft.ts';
 import { plainName } from '../../names.ts';
+import { canFence } from '../../power/index.ts';
 import { isFalse } from '../../resources/index.ts';
 import { byBoolean, byValue, IS_DEFAULT, type Judge, judgeBy, type Outcome } from '../../settings.ts';
 import { type Configuration, type Operation, type Pair, type Primitive, parseScore } from '../model.ts';
-import type { Cluster } from './cluster.ts';
+import type { Cluster, Plan } from './cluster.ts';
 import type { Part, Parts } from './parts.ts';
 import { ON_FAIL_VALUES, OPERATION_ATTRIBUTES, ofPairs } from './settings.ts';
 import { defaultIn, durationOf, judged, pairIn, valueIn } from './values.ts';
@@ -63,6 +64,16 @@ const isForStopped = ({ values }: Operation) => valueIn(values, 'role') === 'Sto
 const levelOf = ({ values }: Operation) =>
   Math.min(Number.parseInt(valueIn(values, 'OCF_CHECK_LEVEL') ?? '', 10) || 0, 999);
 
+/** True if the group gets `onStopFailure: fence`. With stonith, `on-fail=fence` is the default of every stop. */
+export function fencesOnStopFailure({ configuration, power }: Cluster, { everywhere, on, parts }: Plan): boolean {
+  const fences = ({ primitive }: Part) => {
+    const own = pairIn(primitive.operations.find(({ name }) => name === 'stop')?.values ?? [], 'on-fail');
+    const pair = own ?? defaultIn(configuration.operationDefaults, 'on-fail', { primitive, operation: 'stop' });
+    return pair === undefined || pair.value.toLowerCase() === 'fence';
+  };
+  return !everywhere && on.length > 1 && canFence(power, on) && parts.every(fences);
+}
+
 /** Translates the operations of one part. `written` is the resource that the part became. */
 export class Operations {
   readonly findings: Finding[] = [];
@@ -72,13 +83,15 @@ export class Operations {
   readonly #part: Part;
   readonly #written: WrittenResource;
   readonly #configuration: Configuration;
+  readonly #stopFences: boolean;
   readonly #enabled: readonly Operation[];
   /** The most frequent monitor, preferring check level 0. */
   readonly #monitor: Operation | undefined;
   /** The monitor with the highest `OCF_CHECK_LEVEL` above 0. */
   readonly #deep: Operation | undefined;
 
-  constructor(part: Part, written: WrittenResource, { parts, configuration }: Cluster) {
+  constructor(part: Part, written: WrittenResource, { parts, configuration }: Cluster, stopFences: boolean) {
+    this.#stopFences = stopFences;
     this.#part = part;
     this.#written = written;
     this.#configuration = configuration;
@@ -218,6 +231,8 @@ export class Operations {
     if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && (operation.name !== 'monitor' || this.#deep === undefined))
       return ['not possible', 'this operation runs at level 0: write the deeper test as a `check` of the resource'];
     if (name !== 'on-fail') return 'translated';
+    if (operation.name === 'stop' && this.#stopFences)
+      return ['over', 'onStopFailure: fence, if a forced stop fails too'];
     if (operation.name === 'stop')
       return ['differently', 'a failed stop is forced, and no other node starts the group until it has stopped'];
     const { onFail = 'restart' } = this.keys;

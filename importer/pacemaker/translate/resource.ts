@@ -2,7 +2,7 @@
 
 import { agentExclusivity } from '../../../schemas/resources/ocf-remainders.ts';
 import { keywordMap } from '../../collections.ts';
-import { type Finding, findingOf, type Judgement } from '../../draft.ts';
+import { type Finding, findingOf } from '../../draft.ts';
 import {
   type AgentCall,
   type Carried,
@@ -17,10 +17,10 @@ import {
   withParameters,
 } from '../../resources/index.ts';
 import { type Judge, judgeBy } from '../../settings.ts';
-import type { Clone, Pair, Primitive } from '../model.ts';
+import type { Clone, Pair } from '../model.ts';
 import { cloneNumber, type Part, paramsOf, promotesSeveral } from './parts.ts';
 import { isSensor, judgeSensorParameter } from './sensors.ts';
-import { ofPairs, SELF_FENCING } from './settings.ts';
+import { ofPairs } from './settings.ts';
 import { hasDate, valueIn } from './values.ts';
 
 /** Agent types that have no purpose without Pacemaker. */
@@ -50,8 +50,9 @@ export interface Context {
 export function translationOf(part: Part, context: Context): Translation {
   const { primitive, wrapper } = part;
   const { id, standard, provider = 'heartbeat', type, at } = primitive;
-  const statement = { old: `${standard === 'stonith' ? 'stonith device' : 'primitive'} ${id}`, at };
-  if (standard === 'stonith') return { is: 'dropped', findings: [findingOf(statement, ofFenceDevice(primitive))] };
+  const statement = { old: `primitive ${id}`, at };
+  // `powerOf` judges stonith devices.
+  if (standard === 'stonith') return { is: 'dropped', findings: [] };
   if (wrapper?.kind === 'bundle')
     return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
   if (isSensor(primitive)) return { is: 'dropped', findings: ofPairs(paramsOf(part), judgeSensorParameter) };
@@ -87,15 +88,6 @@ export function translationOf(part: Part, context: Context): Translation {
   if (ruled !== undefined) return { is: 'impossible', why: `${statement.old}: ${ruled.what}`, findings };
   const made = fromAgent(call);
   return made.is === 'carried' && wrapper?.kind === 'clone' ? asCloned(made, part, wrapper, call) : made;
-}
-
-/** Storage fencing admits a node only after Pacemaker has unfenced it. */
-function ofFenceDevice({ type, meta }: Primitive): Judgement {
-  if (valueIn(meta, 'provides') !== 'unfencing' && type !== 'fence_scsi' && type !== 'fence_mpath') return SELF_FENCING;
-  return [
-    'differently',
-    `${SELF_FENCING[1]}. Nothing unfences a node: release the device’s reservations after the migration, or a rebooted node cannot write`,
-  ];
 }
 
 /** The agent finds the other nodes in Pacemaker's CIB. RabbitMQ can do that by itself. */

@@ -15,8 +15,11 @@ import { type Configuration, type Other, type Pair, type Pairs, parseScore, type
 import { metaAmongParams, type Parts } from './parts.ts';
 import { choosesResources, durationOf, hasDate, judged, valueIn } from './values.ts';
 
-const LEASES: Judgement = ['not needed', 'leases expire; groups that may write shared data get `fence: watchdog`'];
-export const SELF_FENCING: Judgement = [
+const LEASES: Judgement = [
+  'not needed',
+  'leases expire; groups that may write shared data get `fence: power` or `watchdog`',
+];
+const SELF_FENCING: Judgement = [
   'differently',
   'a node fences itself when its lease expires; groups that may write shared data get `fence: watchdog`',
 ];
@@ -39,13 +42,18 @@ const STICKINESS: Setting = (value) =>
 
 const judgeProperty = judgeBy('cluster property', {
   'cluster-name': ['over', 'cluster'],
-  'stonith-enabled fencing-enabled have-watchdog': byBoolean(SELF_FENCING, LEASES),
-  [`stonith-timeout stonith-max-attempts stonith-watchdog-timeout fencing-timeout fencing-max-attempts
+  'stonith-enabled fencing-enabled': byBoolean(['differently', LEASES[1]], LEASES),
+  'stonith-timeout fencing-timeout': ifDuration(['over', 'the default `timeout` of the imported power devices']),
+  'have-watchdog': byBoolean(SELF_FENCING, LEASES),
+  [`stonith-max-attempts stonith-watchdog-timeout fencing-max-attempts
     fencing-watchdog-timeout fence-reaction fencing-reaction concurrent-fencing startup-fencing priority-fencing-delay
     fence-remote-without-quorum`]: LEASES,
   'stonith-action fencing-action': byValue({
-    reboot: LEASES,
-    'off poweroff': ['differently', 'a node that its watchdog resets boots and rejoins the cluster'],
+    reboot: ['over', '`powerOn` of the imported power devices'],
+    'off poweroff': [
+      'differently',
+      'a power device leaves the node off, but a node that its watchdog resets boots again',
+    ],
   }),
   'no-quorum-policy': byValue({
     'stop demote suicide fence': QUORUM,
@@ -201,7 +209,6 @@ const judgeOperationDefault = judgeBy('operation default', {
 });
 
 const OTHERS: Readonly<Record<Other['kind'], Judgement>> = {
-  'fencing-level': LEASES,
   sbd: SELF_FENCING,
   quorum: QUORUM,
   alert: WEBHOOK,
@@ -238,18 +245,31 @@ export function ofMeta(resource: Resource): Finding[] {
   return [...ofPairs(resource.meta, judge), ...ofPairs(metaAmongParams(resource), judgeMisplaced)];
 }
 
+/** Pacemaker 3 renamed `stonith-…` to `fencing-…`. */
+export const fencingProperty = ({ properties }: Configuration, name: 'enabled' | 'action' | 'timeout') =>
+  valueIn(properties, `fencing-${name}`) ?? valueIn(properties, `stonith-${name}`);
+
+const hasSbd = ({ properties, others }: Configuration) =>
+  others.some(({ kind }) => kind === 'sbd') ||
+  isTrue(valueIn(properties, 'have-watchdog')) ||
+  properties.some(({ name, value }) => name.endsWith('-watchdog-timeout') && parseScore(value) !== 0);
+
+export const hadWatchdog = (configuration: Configuration, parts: Parts) =>
+  hasSbd(configuration) || parts.all.some(({ primitive }) => /^(?:fence_|external\/)sbd$/.test(primitive.type));
+
 /** True if the configuration shows stonith or sbd, and does not disable it. */
-export function wasFenced({ properties, others, mayBeFenced }: Configuration, parts: Parts): boolean {
-  const enabled = valueIn(properties, 'fencing-enabled') ?? valueIn(properties, 'stonith-enabled');
-  const hasSbd =
-    others.some(({ kind }) => kind === 'sbd') ||
-    isTrue(valueIn(properties, 'have-watchdog')) ||
-    properties.some(({ name, value }) => name.endsWith('-watchdog-timeout') && parseScore(value) !== 0);
+export function wasFenced(configuration: Configuration, parts: Parts): boolean {
+  const enabled = fencingProperty(configuration, 'enabled');
   const hasDevice = parts.all.some(({ primitive }) => primitive.standard === 'stonith');
   const fencesOnFailure = parts.all.some(({ primitive }) =>
     primitive.operations.some(({ values }) => valueIn(values, 'on-fail') === 'fence'),
   );
-  return mayBeFenced || isTrue(enabled) || hasSbd || ((hasDevice || fencesOnFailure) && !isFalse(enabled));
+  return (
+    configuration.mayBeFenced ||
+    isTrue(enabled) ||
+    hasSbd(configuration) ||
+    ((hasDevice || fencesOnFailure) && !isFalse(enabled))
+  );
 }
 
 /** Utilization matters only with a placement strategy. */

@@ -3,6 +3,7 @@
 import { wordSet } from '../../../collections.ts';
 import type { Span } from '../../../source.ts';
 import type { Expression, Pair, Rule } from '../../model.ts';
+import { addLevel } from '../levels.ts';
 import { checkOptions } from '../options.ts';
 import { comparisonOf, eitherRule, resourceExpression } from '../rules.ts';
 import { scoreOf } from '../spellings.ts';
@@ -283,8 +284,10 @@ function readKnown(statements: Statements, element: Element): void {
     const members = children.map((ref) => attribute(ref, 'id'));
     statements.tag(attribute(element, 'id'), members, at);
   } else if (tag === 'fencing-level') {
-    const target = attributes.target ?? attributes['target-pattern'] ?? attributes['target-attribute'];
-    statements.others.push({ kind: 'fencing-level', text: `fencing level ${attributes.index} of ${target}`, at });
+    const { target, 'target-pattern': pattern, 'target-value': value, index, devices = '' } = attributes;
+    const selector =
+      target ?? (pattern ? `regexp%${pattern}` : `attrib%${attribute(element, 'target-attribute')}=${value}`);
+    addLevel(statements, selector, Number(index), devices, at);
   } else if (tag === 'alert') {
     const recipients = children.flatMap((child) => (child.tag === 'recipient' ? attribute(child, 'value') : []));
     statements.alert(attribute(element, 'path'), recipients, at);

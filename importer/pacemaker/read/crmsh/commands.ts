@@ -22,6 +22,7 @@ import {
   texts,
   wordAt,
 } from '../command.ts';
+import { readTopology } from '../levels.ts';
 import { type Expanded, rejectUnknown } from '../script/variables.ts';
 import { USE_THE_CIB } from '../statements.ts';
 import { type PairSet, shown, Unreadable } from '../written.ts';
@@ -157,7 +158,7 @@ const DECLARATIONS = keywordMap<Handler>({
   op_defaults: (command) => readOptions(command, command.statements.operationDefaults),
   tag: ({ statements, words, at }) =>
     statements.tag(wordAt(words, 0, 'a name').replace(/:$/, ''), texts(words.slice(1)), at),
-  fencing_topology: other('fencing-level'),
+  fencing_topology: readTopology,
   'role user acl_target acl_group': ({ statements, words, old, at }) =>
     statements.others.push({ kind: 'acl', text: `${old} ${shown(words[0]?.text ?? '')}`, at }),
   alert: readAlert,

@@ -48,7 +48,7 @@ export function readPrimitive(command: Command, kind: 'primitive' | 'template'):
   if (agent.startsWith('@')) resource.template = agent.slice(1);
   else resource.agent = agentOf(agent);
   readParts(command, resource, words.slice(2));
-  // The translator drops a stonith device with its parameters.
+  // The translator reports the masked values of a stonith device.
   if (resource.agent?.standard !== 'stonith')
     for (const { name, value, at } of resource.params.flatMap((set) => set.pairs))
       if (value === '******') statements.unsupported(at, name, 'crmsh masked the value: fill it in');

@@ -1,7 +1,8 @@
 /** Reads the output of `pcs config`, `pcs resource config` and `pcs constraint`, from pcs 0.9 to 0.12. */
 
 import { atMost, texts } from '../command.ts';
-import type { Statements } from '../statements.ts';
+import { addLevel } from '../levels.ts';
+import { isHostName, type Statements } from '../statements.ts';
 import {
   CONSTRAINT_KINDS,
   newAgent,
@@ -136,6 +137,19 @@ function readNodeValues(statements: Statements, entry: Entry, part: 'attributes'
   statements.node(name, entry.at)[part].push({ pairs, at: entry.at });
 }
 
+/** `Target: NODE` or `Target (regexp): PATTERN`, above `Level 1 - a,b` or `Level 1: a b`. */
+function readLevels(statements: Statements, entry: Entry): void {
+  const [, kind, target] = /^(?:Node|Target)(?: \((\w+)\))?: (.+)$/.exec(wholeText(entry)) ?? [];
+  if (target === undefined) throw new Unreadable('it names no target');
+  // Older versions do not print the kind.
+  const prefix = target.includes('=') ? 'attrib%' : kind === 'regexp' || !isHostName(target) ? 'regexp%' : '';
+  for (const { text, line } of descendants(entry)) {
+    const [, index, devices = ''] = /^Level (\d+)(?::| -) (.*)$/.exec(text) ?? [];
+    addLevel(statements, prefix + target, Number(index), devices, line);
+  }
+  statements.frame(entry.line, 'Target');
+}
+
 function readEntry(statements: Statements, { label }: Entry, entry: Entry, options?: [PairSet[], PairSet]): void {
   const { text, at } = entry;
   const constraint = CONSTRAINT_KINDS.find((kind) => label.toLowerCase().startsWith(kind));
@@ -147,8 +161,7 @@ function readEntry(statements: Statements, { label }: Entry, entry: Entry, optio
   else if (label.startsWith('Node '))
     readNodeValues(statements, entry, label === 'Node Attributes' ? 'attributes' : 'utilization');
   else if (label === 'Tags') statements.tag(text, texts(entry.children), at);
-  else if (label === 'Fencing Levels')
-    statements.others.push({ kind: 'fencing-level', text: `fencing levels of ${text}`, at });
+  else if (label === 'Fencing Levels') readLevels(statements, entry);
   else if (label === 'Quorum') {
     if (entry.children.length === 0 && text === '') statements.frame(at, entry.label);
     else statements.others.push({ kind: 'quorum', text: `quorum ${entry.label.toLowerCase()}`.trim(), at });

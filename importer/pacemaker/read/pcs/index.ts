@@ -16,6 +16,7 @@ import {
   texts,
   wordAt,
 } from '../command.ts';
+import { addPcsLevel, removePcsLevels } from '../levels.ts';
 import { type Expanded, rejectUnknown } from '../script/variables.ts';
 import { USE_THE_CIB } from '../statements.ts';
 import { type ConstraintKind, shown } from '../written.ts';
@@ -79,7 +80,7 @@ const PCS: Tree = {
   stonith: {
     ...RESOURCE,
     create: (command) => resources.create(command, 'stonith'),
-    level: other('fencing-level'),
+    level: { add: addPcsLevel, 'remove delete clear': removePcsLevels, verify: noEffect },
     sbd: other('sbd'),
   },
   constraint: {
@@ -204,7 +205,7 @@ export function runPcs(session: Session, all: readonly Expanded[], at: Span, out
     if (session.hasGivenNodes && /^pcs cluster (?:setup|node add)$/.test(command.old)) {
       if (used.some(({ unknown }) => unknown !== undefined))
         statements.note(at, command.old, 'differently', '--nodes and --cluster replace its unknown variables');
-    } else if (names[0] !== 'stonith') rejectUnknown(statements, used, at);
+    } else if (names[0] !== 'stonith' || names[1] === 'level') rejectUnknown(statements, used, at);
     statements.attempt(at, command.old, () => run(command));
   };
   const ifUncertain = () => {

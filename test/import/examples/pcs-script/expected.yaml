@@ -2,7 +2,8 @@ cluster: archive
 nodes: [alice, bob]
 groups:
   files:
-    fence: watchdog # the guard cannot take volumes away
+    fence: power # the guard cannot take volumes away
+    onStopFailure: fence # Pacemaker fenced after a failed stop
     resources:
       - { ocf: { agent: heartbeat:LVM-activate, params: { vgname: archive, vg_access_mode: system_id } }, id: volumes }
       - { mount: { device: /dev/archive/scans, directory: /srv/scans, fstype: ext4, disk: shared }, id: scans }
