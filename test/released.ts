@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { whyText } from '../cli/text/why.ts';
-import type { Status, statusSchema, whySchema } from '../schemas/api/api.ts';
+import type { operationSchema, Status, statusSchema, whySchema } from '../schemas/api/api.ts';
 import type { incidentListSchema, incidentStorySchema } from '../schemas/api/incident.ts';
 import type { nodeConfigSchema, replySchema } from '../schemas/wire/reply.ts';
 import type { reportSchema } from '../schemas/wire/report.ts';
@@ -12,7 +12,11 @@ type Paint = Parameters<typeof whyText>[2];
 
 /** Its modules, of which the names and the kinds of their exports are those of today. */
 interface Released {
-  readonly api: { readonly statusSchema: typeof statusSchema; readonly whySchema: typeof whySchema };
+  readonly api: {
+    readonly operationSchema: typeof operationSchema;
+    readonly statusSchema: typeof statusSchema;
+    readonly whySchema: typeof whySchema;
+  };
   readonly incident: {
     readonly incidentListSchema: typeof incidentListSchema;
     readonly incidentStorySchema: typeof incidentStorySchema;

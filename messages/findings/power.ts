@@ -1,7 +1,7 @@
 /** Findings about the power fencing of one node. */
 import type { Unfenceable } from '../../schemas/api/power.ts';
 import { namesText } from '../../schemas/phrases.ts';
-import { attemptText, blockerText } from '../power.ts';
+import { attemptText } from '../power.ts';
 import { ANOTHER_PLACE } from '../warnings.ts';
 import { scoped } from './entry.ts';
 
@@ -14,12 +14,18 @@ const entry = scoped('node', (status) =>
 const verify = (node: string, via?: string) =>
   `drain ${node} and verify the device: \`holdfast node fence ${node}${via === undefined ? '' : ` --via ${via}`}\``;
 
-const FIXES: Record<Unfenceable, (node: string) => string> = {
-  'no-device': (node) => `add \`power.${node}\` to the policy of another node (docs/power-fencing.md)`,
-  unverified: verify,
-  hibernates: (node) => `boot ${node} with the kernel parameter \`nohibernate\``,
-  'agent-too-old': (node) => `upgrade the agent of ${node}`,
-  'hosts-coordinator': () => `the coordinator: ${ANOTHER_PLACE}`,
+const OBSTACLES: Record<Unfenceable, { cause: string; fix: (node: string) => string }> = {
+  'no-device': {
+    cause: 'it has no power device',
+    fix: (node) => `add \`power.${node}\` to the policy of another node (docs/power-fencing.md)`,
+  },
+  unverified: { cause: 'it has no verified power device', fix: verify },
+  hibernates: {
+    cause: 'it can hibernate',
+    fix: (node) => `disable hibernation on ${node} (docs/power-fencing.md#limits)`,
+  },
+  'agent-too-old': { cause: 'its agent is too old', fix: (node) => `upgrade the agent of ${node}` },
+  'hosts-coordinator': { cause: 'it hosts the coordinator', fix: () => ANOTHER_PLACE },
 };
 
 export const POWER_FINDINGS = {
@@ -28,7 +34,12 @@ export const POWER_FINDINGS = {
     rank: 175,
     severity: 'error',
     page: 'alarm',
-    find: ({ attempt, awaited }) => attempt?.phase === 'failed' && awaited !== undefined && attempt,
+    find({ attempt, awaited, node: { state, lastSeenMs }, status }) {
+      if (attempt?.phase !== 'failed' || awaited === undefined) return false;
+      const predatesLoss =
+        state === 'lost' && lastSeenMs !== null && Date.parse(attempt.since) < Date.parse(status.at) - lastSeenMs;
+      return !predatesLoss && attempt;
+    },
     text: (attempt, { name }) => ({
       predicate: 'could not be fenced',
       cause: attemptText(attempt, name),
@@ -75,13 +86,16 @@ export const POWER_FINDINGS = {
         const relies = onStopFailure === 'fence' || (powerFenced && node.fuse?.kind !== 'watchdog');
         return relies && candidates.length > 1 && candidates.some((one) => one.node === name) ? group : [];
       });
-      return (groups.length > 0 || devices.some((one) => one.verification !== 'refuted')) && { reason, groups };
+      // a refuted device has its own finding
+      const isRelevant =
+        devices.length === 0 ? groups.length > 0 : devices.some((one) => one.verification !== 'refuted');
+      return isRelevant && { reason, groups };
     },
     text: ({ reason, groups }, { name }) => ({
       predicate: 'cannot be fenced automatically',
-      cause: blockerText(reason, name),
+      cause: OBSTACLES[reason].cause,
       effect: groups.length === 0 ? undefined : `after a failure there, ${namesText(groups)} may wait for an operator`,
-      fix: { advice: FIXES[reason](name) },
+      fix: { advice: OBSTACLES[reason].fix(name) },
     }),
     summary: 'that cannot be fenced',
   }),

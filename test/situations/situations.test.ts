@@ -1,9 +1,10 @@
 /**
  * How each situation is described by status, its check, why, doctor, events and webhooks. `…` in a row stands for anything.
  *
- * A new situation is a row in failovers.ts or services.ts: what happens to a cluster in which alice runs `db` and bob
+ * A new situation is a row in failovers.ts, services.ts or power.ts: what happens to a cluster in which alice runs `db` and bob
  * could, and how that is described.
  */
+
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { changes } from '../../cli/commands/watch.ts';
@@ -15,10 +16,11 @@ import { RELEASES, releaseUnavailable } from '../lab/product/released.ts';
 import { released, sent } from '../released.ts';
 import { Cluster, type Descriptions, plain } from './cluster.ts';
 import { FAILOVERS } from './failovers.ts';
+import { POWER } from './power.ts';
 import { SERVICES } from './services.ts';
 import type { Situation } from './situation.ts';
 
-const SITUATIONS = { ...FAILOVERS, ...SERVICES };
+const SITUATIONS = { ...FAILOVERS, ...SERVICES, ...POWER };
 
 const pattern = (words: string) =>
   new RegExp(

@@ -59,7 +59,7 @@ describe('Alertmanager', { skip: !isInstalled(ALERTMANAGER) && `${ALERTMANAGER} 
       deepEqual(await send(cluster, 'failover', 'warning', { incident: 'inc_1' }), ['HoldfastFailover warning']);
     });
 
-  test('removing a node resolves its alerts, except a split brain', async (t) => {
+  test('removing a node resolves its alerts, except a split brain; its return resolves a failed fencing', async (t) => {
     const coordinator = await startCoordinator({ PRIVATE_RECEIVERS: '1' });
     t.after(() => coordinator.close());
     await coordinator.createCluster('depot');
@@ -81,9 +81,13 @@ describe('Alertmanager', { skip: !isInstalled(ALERTMANAGER) && `${ALERTMANAGER} 
       "'agent.watchdog-taken', 'bob', NULL, NULL",
       "'copy.split-brain', 'bob', 'web', 'disk'",
       "'node.refuses', 'alice', 'web', 'ip'",
+      "'device.failed', 'bob', NULL, NULL",
+      "'node.fence-failed', 'bob', NULL, NULL",
+      "'node.fence-failed', 'alice', NULL, NULL",
       "'copy.behind', 'bob', 'web', 'disk'",
     ];
     await record(alerts, alerts.length);
+    await record(["'node.returned', 'alice', NULL, NULL", "'node.fencing', 'alice', NULL, NULL"], alerts.length - 1);
     await record(["'node.removed', 'bob', NULL, NULL"], 2);
     deepEqual((await alertmanager.firing('depot')).sort(), [
       'HoldfastNodeRefuses warning',

@@ -1,9 +1,11 @@
 /** Deferred notices, tested with the coordinator's real decisions and storage. */
+
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { ANY_START } from '../../messages/refusals.ts';
 import { ATTENTION, FAILOVER, noticeSchema } from '../../schemas/api/webhook.ts';
 import { Cluster } from '../../test/situations/cluster.ts';
+import { addDevices, execute, loseOwner, POWER_FENCED, TIMED_OUT } from '../../test/situations/devices.ts';
 import { newDatabase } from '../cluster/testing/storage.ts';
 import { attentionAfterMs, isOfFullDisk } from './attention.ts';
 import { type Addressed, sendDeferred, trackEvent } from './deferred.ts';
@@ -329,4 +331,26 @@ test('a timestamp in a node’s reason stays as written', async () => {
   cluster.kill('alice');
   await cluster.advance(MINUTE_MS);
   matchAll(cluster.sent, `…could not take over…${reason}`, `…not served…last seen …:… UTC…${reason}…`);
+});
+
+test('a failed power device alerts at once, until it recovers', async () => {
+  const cluster = new Followed();
+  addDevices(cluster, { state: 'failed', detail: TIMED_OUT });
+  await cluster.advance(1_000);
+  deepEqual([...cluster.alarms], ['device/alice/bob']);
+  addDevices(cluster);
+  await cluster.advance(1_000);
+  deepEqual([...cluster.alarms], []);
+  matchAll(cluster.sent, `shop: a power device of alice has failed: …${TIMED_OUT}`, '… no longer fails');
+});
+
+test('a failed fencing alerts at once, until an attempt succeeds', async () => {
+  const cluster = new Followed(POWER_FENCED);
+  loseOwner(cluster, 'failed');
+  await cluster.advance(1_000);
+  deepEqual([...cluster.alarms], ['fence/alice']);
+  execute(cluster, 'switched-off');
+  await cluster.advance(1_000);
+  deepEqual([...cluster.alarms], []);
+  matchAll(cluster.sent, `shop: alice could not be fenced: …${TIMED_OUT}…`, 'shop: alice was fenced');
 });

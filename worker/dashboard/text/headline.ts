@@ -254,7 +254,7 @@ function ended({ status, operations }: View, of?: string): string {
     return finishedAt !== null && now - Date.parse(finishedAt) < shownMs;
   });
   if (last === undefined) return '';
-  const what = ` The ${title({ ...last, node: last.kind === 'standby' ? last.node : null, ...(last.restart && { restart: {} }) })}`;
+  const what = ` The ${title({ ...last, node: last.group === null ? last.node : null, ...(last.restart && { restart: {} }) })}`;
   if (last.state === 'succeeded') return `${what} is done.`;
   return last.state === 'cancelled'
     ? `${what} was cancelled.`

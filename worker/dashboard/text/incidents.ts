@@ -76,6 +76,8 @@ function stepText(event: MergedEvent, hasSeveralGroups: boolean): string {
   switch (kind) {
     case 'node.lost':
       return `${node} counts as lost`;
+    case 'node.declared-dead':
+      return `${node}: ${localTimes(detail, undefined, quoted)}`;
     case 'node.returned':
       return `${node} is back`;
     case 'node.maintenance':

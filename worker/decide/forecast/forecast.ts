@@ -27,6 +27,8 @@ import { abstentionDelayMs } from '../leases/outage-windows.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { CoordinatorEvent, Effect, Outcome, Verdicts } from '../model/events.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
+import { powerOf } from '../power/devices.ts';
+import { orderTimes } from '../power/orders.ts';
 import { holdDownTimes } from '../reconcile/needs-failover.ts';
 import { buildReply } from '../reply.ts';
 import { hasConfirmedPause, outageOf } from '../status/outage.ts';
@@ -119,6 +121,7 @@ export class Forecast {
       preflight: whatIf.preflight,
       isolatedOwners: this.#isolatedOwners,
       backs: this.#backs.bind(this),
+      isDead: (node: string) => this.#dead.has(node),
       ledger: this.#ledger,
       times: this.#times,
     };
@@ -190,8 +193,7 @@ export class Forecast {
     return Math.max(0, ...each);
   }
 
-  #losePower(): void {
-    const { down } = this.#whatIf;
+  #losePower(down = this.#whatIf.down): void {
     const dying = this.#agents.filter(({ node }) => down.includes(node));
     // worst case: each node fails right after a renewal, so the whole lease has to expire
     for (const agent of dying) this.#receiveReport(agent, false);
@@ -278,6 +280,8 @@ export class Forecast {
   }
 
   #step(): void {
+    for (const node of this.#alive.keys())
+      if (powerOf(this.#state, node).order?.phase === 'off' && !this.#dead.has(node)) this.#losePower([node]);
     const agent = this.#agents.reduce<ModelAgent | undefined>(
       (first, one) => (first === undefined || one.due() < first.due() ? one : first),
       undefined,
@@ -380,7 +384,8 @@ export class Forecast {
     const { durable, volatile } = this.#state;
     if (volatile.doubtUntil > this.#now || (durable.restored !== null && restoredUntil(this.#state) > this.#now))
       return true;
-    if (holdDownTimes(this.#state, this.#now).some((at) => at <= this.#horizon)) return true;
+    const timers = [...holdDownTimes(this.#state, this.#now), ...orderTimes(this.#state, this.#now)];
+    if (timers.some((at) => at <= this.#horizon)) return true;
     const here = new Set(this.#agents.map(({ node }) => node));
     for (const [name, live] of Object.entries(volatile.nodes)) {
       const record = durable.nodes[name];

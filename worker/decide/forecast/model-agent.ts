@@ -2,6 +2,7 @@
  * The agent of a node in a forecast. Like a real agent it renews and claims leases and obeys orders. Every start and
  * stop succeeds, in its last measured time or else in MOMENT_MS.
  */
+
 import { type LeaseTiming, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { exclusiveKeyNames, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
@@ -14,6 +15,7 @@ import type { ClusterState, GroupRun, NodeLive } from '../model/state.ts';
 import type { WhatIf } from './assume.ts';
 import type { ActionTimes, Interruptions } from './interruptions.ts';
 import { ModelInstances } from './model-instances.ts';
+import { fenceResult, uptimeMs } from './model-power.ts';
 import { Preconditions } from './preconditions.ts';
 
 /** The time of a message or of the shortest action. */
@@ -53,6 +55,7 @@ interface AgentContext {
   readonly isolatedOwners?: ReadonlyMap<string, string>;
   /** True if these voters have promised the owner to keep out of the group. */
   readonly backs: (owner: string, group: string, epoch: number, voters: readonly string[]) => boolean;
+  readonly isDead?: (node: string) => boolean;
   readonly ledger: Interruptions;
   readonly times: ActionTimes;
 }
@@ -84,6 +87,7 @@ export class ModelAgent {
   /** Active resources of groups that never had an owner; undefined if the agent does not probe for them. */
   #found: NodeLive['found'];
   #releases: Release[] = [];
+  #fenced: Report['fenced'];
   #timing: LeaseTiming;
   #revision: number;
   #epochsReported: boolean;
@@ -219,6 +223,7 @@ export class ModelAgent {
   }
 
   report(now: number): Report {
+    const { state, isDead } = this.#context;
     this.endPhases(now);
     const groups = [...this.#groupReports(), ...this.#instances.reports(now)];
     this.#reports += 1;
@@ -230,7 +235,10 @@ export class ModelAgent {
       id: `forecast-${this.#reports}`,
       node: this.node,
       ...this.#identity,
-      history: this.#context.state.durable.history,
+      history: state.durable.history,
+      sentMs: uptimeMs(state, this.node, now),
+      contacts: (state.volatile.nodes[this.node]?.contacts ?? []).filter((peer) => !isDead?.(peer)),
+      fenced: this.#fenced,
       revision: this.#revision,
       quarantineMs: Math.max(0, this.#readyAt - now),
       leaseMs: this.#timing.leaseMs,
@@ -270,7 +278,8 @@ export class ModelAgent {
     }
     if (reply.config !== undefined) this.#configure(reply.config, now);
     this.#instances.answered(reply, report.groups ?? [], now);
-    if (this.#instances.busy) this.wake(now + MOMENT_MS);
+    this.#fenced = fenceResult(this.#context.state, this.node, reply);
+    if (this.#instances.busy || this.#fenced !== undefined) this.wake(now + MOMENT_MS);
     this.#observe(reply.observed, report, now);
   }
 
@@ -393,7 +402,7 @@ export class ModelAgent {
     this.#revision = config.revision;
     this.#timing = config.timing;
     this.#nextReportAt = now + MOMENT_MS;
-    this.#preconditions.follow(config);
+    this.#preconditions.follow(config, uptimeMs(this.#context.state, this.node, now));
     const known = this.#found;
     // a new group is assumed to be inactive
     if (known !== undefined)

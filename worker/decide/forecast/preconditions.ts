@@ -30,7 +30,7 @@ export class Preconditions {
   /** Fields for the next report. */
   get fields(): Changes & Pick<Report, 'hindered' | 'leftovers'> {
     const orphans = this.#state.volatile.nodes[this.#node]?.leftovers ?? [];
-    const leftovers = orphans.map(({ group, resource, reason }) => ({ group, resource, reason }));
+    const leftovers = orphans.map(({ emitted: _, stopFailedAt: __, ...orphan }) => orphan);
     return {
       ...this.#unreported,
       ...(this.#transientBlockers.length === 0 ? {} : { hindered: [...this.#transientBlockers] }),
@@ -43,13 +43,13 @@ export class Preconditions {
   }
 
   /** Applies the new document. The node's preflight results replace its earlier reports. */
-  follow({ revision, groups }: Pick<NodeConfig, 'revision' | 'groups'>): void {
+  follow({ revision, groups }: Pick<NodeConfig, 'revision' | 'groups'>, sinceMs = 0): void {
     const preflight = this.#preflight;
     const refusals = this.#state.durable.nodes[this.#node]?.refusals ?? [];
     const reported = this.#state.volatile.nodes[this.#node]?.standings;
     const unmet = (group: string) => preflight.get(group)?.unmet ?? reported?.[group]?.unmet ?? [];
     const standings = groups.flatMap(({ name, needs = [] }) =>
-      needs.length === 0 ? [] : [{ group: name, revision, sinceMs: 0, unmet: unmet(name) }],
+      needs.length === 0 ? [] : [{ group: name, revision, sinceMs, unmet: unmet(name) }],
     );
     this.#unreported = { ...this.#unreported, standings };
     if (preflight.size === 0) return;

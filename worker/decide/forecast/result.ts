@@ -182,6 +182,12 @@ function interruptionOf(
     case 'moves':
       return stopAndStarts(entry);
     case 'fails-over':
+      if (entry.lastGrant?.fenced !== undefined)
+        return {
+          interruptedMs: null,
+          minInterruptedMs: entry.waitedMs + entry.startedMs,
+          interruption: `${seconds(entry.waitedMs)}, the time that ${entry.lastGrant.fenced.via} needs to fence ${entry.lastGrant.from}, and ${starts(entry)}`,
+        };
       return {
         interruptedMs: entry.startsKnown ? entry.waitedMs + entry.startedMs : null,
         interruption: `at most ${seconds(entry.waitedMs)} until its lease has expired and a node can take it, and ${starts(entry)}`,
@@ -219,6 +225,7 @@ function warningsOf(ending: Ending, groups: Simulation['groups'], after: Status[
       (name) => `the coordinator has just started and has no report from ${name}, which is assumed alive`,
     ),
     ...(whatIf.coordinatorDown ? lostLater(ending) : lastNodes(groups, after)),
+    ...fencings(ending),
     ...notYetJoined(ending),
     ...unknownPolicies(ending),
     ...(whatIf.coordinatorDown ? [] : failbacks(ending)),
@@ -248,6 +255,14 @@ function lastNodes(groups: Simulation['groups'], after: Status['groups']): strin
   const byOwner = Map.groupBy(exposed, (name) => after[name]?.owner);
   return [...byOwner].map(
     ([owner, names]) => `${owner} would be the last node for ${firstNames(names)}: no takeover left`,
+  );
+}
+
+function fencings({ before, after }: Ending): string[] {
+  return Object.values(after.durable.nodes).flatMap(({ name, power }) =>
+    power?.order?.phase === 'proven' && before.durable.nodes[name]?.power?.order?.since !== power.order.since
+      ? `${power.order.via} would switch ${name} off; its power device is assumed to keep working`
+      : [],
   );
 }
 

@@ -53,6 +53,8 @@ export function subjectOf(notice: Notice | Resolution): string {
   // All refusals of a node share one alarm, which is resolved when none is left.
   if (['node.refuses', 'node.accepts', 'agent.state-not-writable'].includes(kind)) return `refuses/${node}`;
   if (kind.startsWith('node.fenc')) return `fence/${node}`;
+  // Nothing resolves it, because the device may have been removed.
+  if (kind === 'device.unverified') return `unverified-${node}`;
   if (kind.startsWith('device.')) return `device/${node}/${'via' in params ? params.via : ''}`;
   if (kind.startsWith('slot.')) return `slot/${node}`;
   // A rename clears the warning under the old name, and raises it under the new one.
@@ -63,9 +65,9 @@ export function subjectOf(notice: Notice | Resolution): string {
   return node === undefined ? kind : `node/${node}`;
 }
 
-/** An event that neither opens nor ends an alarm is not sent to such a receiver. */
+/** An event that neither opens nor ends an alarm is not sent to such a receiver. Of a fencing, only the result is. */
 export const concernsAlarm = ({ kind, severity }: Pick<Notice, 'kind' | 'severity'>): boolean =>
-  severity !== 'info' || endsAlarm(kind);
+  (severity !== 'info' && kind !== 'node.fencing') || endsAlarm(kind);
 
 /** By event kind, the other subjects of its node that it resolves, because their own resolution may never come. */
 const ALSO_RESOLVED: Readonly<Record<string, RegExp>> = {
