@@ -1,5 +1,5 @@
 /** Texts of power fencing. */
-import type { Device, FenceAttempt, FenceBlocker, NodePower } from '../schemas/api/power.ts';
+import type { Device, FenceAttempt, FenceBlocker } from '../schemas/api/power.ts';
 import { because } from '../schemas/phrases.ts';
 
 /** Why the node is not fenced, with the fix. */
@@ -54,13 +54,16 @@ export function attemptText(attempt: Pick<FenceAttempt, 'via' | 'phase' | 'failu
 }
 
 /** The reason of a group that waits for the proof that the node is off. */
-export function awaitedText({ awaited, attempt }: NodePower, node: string, cause: FenceAttempt['cause']): string {
-  const { blocker } = awaited ?? {};
-  const isRetried = attempt?.phase === 'failed' && (blocker === 'delayed' || blocker === 'attempts-exhausted');
+export function awaitedText(
+  node: string,
+  cause: FenceAttempt['cause'],
+  blocker?: FenceBlocker,
+  attempt?: FenceAttempt,
+): string {
   const needsOperator = blocker !== undefined && blocker !== 'delayed' && blocker !== 'in-contact';
   return [
     cause === 'lost' ? `${node} is lost and may still run it` : `${node} cannot stop it`,
-    attempt && (blocker === undefined || isRetried) && attemptText(attempt, node),
+    attempt && attemptText(attempt, node),
     blocker && blockerText(blocker, node),
     needsOperator && `if ${node} is off: \`holdfast confirm-dead ${node}\``,
   ]

@@ -20,6 +20,7 @@ import { HOSTS_OWN } from './own.ts';
 import { OWNS } from './owns.ts';
 import { PAUSED } from './paused.ts';
 import { PEER_MESSAGES } from './peers.ts';
+import { POWER } from './power.ts';
 import { PREFLIGHT } from './preflight.ts';
 import { PROMISES } from './promises.ts';
 import { PROMOTION } from './promotion.ts';
@@ -58,6 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...BETWEEN_GROUPS,
   ...PROMOTION,
   ...OWNS,
+  ...POWER,
 ];
 
 export interface Exempt {
@@ -83,6 +85,17 @@ export const EXEMPT: Readonly<Record<string, Exempt>> = {
     rule: 'P1, P4, C7',
     guard: GUARDS['claim-or-promise'].text,
     why: 'each half has a mutant: `refuse-claimant` and `wait-for-promise`',
+  },
+  'order-gap': { rule: 'F1', guard: GUARDS['order-gap'].text, why: 'it is the code of `one-order` and `hold-length`' },
+  'hold-after-proof': {
+    rule: 'F1',
+    guard: GUARDS['hold-after-proof'].text,
+    why: 'the code of `hold-length` treats all endings alike',
+  },
+  'order-durable': {
+    rule: 'F1',
+    guard: GUARDS['order-durable'].text,
+    why: 'the order is part of the node’s record, which is stored before any reply (`output-gate`)',
   },
   'fuse/agent-first': {
     rule: 'O4',

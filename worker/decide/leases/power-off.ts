@@ -3,7 +3,8 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { leaseName } from '../model/group-names.ts';
 import type { PowerOrder } from '../model/power-state.ts';
-import type { ClusterState, GroupRecord, Lease, NodeLive } from '../model/state.ts';
+import { mapGroups, unlessEqual } from '../model/records.ts';
+import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { timingOf } from './lease.ts';
 import { hasOwnerRestarted, liveNode } from './liveness.ts';
 
@@ -13,20 +14,38 @@ export const isOpen = (order: PowerOrder | undefined): boolean => order?.phase =
 export function orderValidUntil(state: ClusterState, node: string): number {
   const order = state.durable.nodes[node]?.power?.order;
   if (isOpen(order)) return Number.POSITIVE_INFINITY;
-  return order === undefined ? 0 : order.since + timingOf(state).takeoverMs;
+  return order === undefined ? 0 : order.since + timingOf(state).takeoverMs; // mutant: hold-length
 }
 
-/** F6: the value of `Lease.underWatchdog` after this report. The owner must know that the group demands a reset. */
-export function isUnderWatchdog(
+/** F6: `Lease.host` after the owner's report. A watchdog counts once the owner knows that the group demands it. */
+export function hostOfLease(
   { durable }: ClusterState,
   group: string,
   report: Report,
-  was?: true,
-): true | undefined {
+  known?: Lease['host'],
+): Lease['host'] {
+  if (durable.config?.groups[group]?.powerFenced !== true) return undefined;
   const { fuse } = durable.nodes[report.node] ?? {};
-  // mutant: power/watchdog
-  if (durable.config?.groups[group]?.powerFenced !== true || fuse?.kind !== 'watchdog') return undefined;
-  return fuse.problem === undefined && documentRevision(report.revision) === durable.revision ? true : was;
+  const isCurrent = fuse?.problem === undefined && documentRevision(report.revision) === durable.revision;
+  const hasWatchdog = fuse?.kind === 'watchdog' && (isCurrent || known?.hasWatchdog === true); // mutant: owner-watchdog
+  return unlessEqual(known, { machine: report.machine, hasWatchdog });
+}
+
+/** Stores the orphans that need a proof, so that they still block when their node is lost or the coordinator restarts. */
+export function withOrphanedGroups(state: ClusterState, { node, leftovers = [] }: Report): ClusterState {
+  return mapGroups(state, (group) => {
+    const { powerFenced, onStopFailure } = state.durable.config?.groups[group.name] ?? {};
+    const blocks = leftovers.some(
+      (one) => one.group === group.name && (powerFenced ?? (onStopFailure && one.stopFailed)),
+    );
+    return withOrphanOn(group, node, blocks);
+  });
+}
+
+export function withOrphanOn(group: GroupRecord, node: string, isOrphaned: boolean): GroupRecord {
+  const { orphanedOn = [] } = group;
+  if (orphanedOn.includes(node) === isOrphaned) return group;
+  return { ...group, orphanedOn: isOrphaned ? [...orphanedOn, node] : orphanedOn.filter((one) => one !== node) };
 }
 
 /** Since when the last owner of a group with `onStopFailure: fence` has reported that it cannot stop the group. */
@@ -37,33 +56,25 @@ export function stopFailedAt(state: ClusterState, { name, lease }: GroupRecord):
 
 /** F6: a node that must release the group or be proven off, because its silence does not prove that it has stopped. */
 export function unfencedNode(state: ClusterState, group: GroupRecord): string | undefined {
-  const owner = unfencedOwner(state, group);
-  if (owner !== undefined || state.durable.config?.groups[group.name]?.powerFenced !== true) return owner;
-  const { lease } = group;
-  const reset = lease?.underWatchdog && !lease.released ? lease.owner : undefined;
-  // mutant: power/orphan
-  return Object.values(state.durable.nodes).find(
-    ({ name, lost, removed }) => lost && !removed && name !== reset && hasOrphan(liveNode(state, name), group),
-  )?.name;
+  const { powerFenced, onStopFailure } = state.durable.config?.groups[group.name] ?? {};
+  if (powerFenced === undefined && onStopFailure === undefined) return undefined;
+  const lease = group.lease?.released === false && group.lease.provenDeadAt === null ? group.lease : undefined;
+  const reset = lease?.host?.hasWatchdog && stopFailedAt(state, group) === undefined ? lease.owner : undefined;
+  if (powerFenced && lease && reset === undefined && !hasReportedStop(state, group, lease)) return lease.owner;
+  // mutant: orphan-blocks
+  return group.orphanedOn?.find((node) => node !== reset && state.durable.nodes[node]?.removed === false);
 }
 
-const hasOrphan = (live: NodeLive | undefined, { name }: GroupRecord) =>
-  live?.leftovers.some(({ group }) => group === name);
-
-function unfencedOwner(state: ClusterState, group: GroupRecord): string | undefined {
-  const { lease } = group;
-  if (lease === null || lease.released || lease.provenDeadAt !== null) return undefined;
-  if (stopFailedAt(state, group) !== undefined) return lease.owner;
-  if (state.durable.config?.groups[group.name]?.powerFenced !== true || lease.underWatchdog) return undefined;
-  return hasReportedStop(state, group, lease) ? undefined : lease.owner;
-}
-
-/** True if the owner's machine has reported that nothing is left of the incarnation that held the lease. */
+/** True if the incarnation that held the lease has exited cleanly, or its machine has booted since. */
 function hasReportedStop(state: ClusterState, group: GroupRecord, lease: Lease): boolean {
   const live = state.volatile.nodes[lease.owner];
-  if (live === undefined || hasOrphan(live, group)) return false;
+  if (live === undefined) return false;
   if (live.incarnation === lease.incarnation) return live.ended === 'retired';
-  // a late report of an earlier incarnation lacks the epoch
-  const isLater = (live.epochs?.[leaseName(group)] ?? 0) >= lease.epoch;
-  return hasOwnerRestarted(state, lease) && isLater && live.readyAt <= live.lastSeenAt; // mutant: power/restarted
+  // A late report of an earlier boot lacks the epoch. So does a node that never got its grant, but that keeps reporting.
+  const isSteady = live.lastSeenAt - (live.firstSeenAt ?? live.lastSeenAt) > timingOf(state).takeoverMs;
+  // mutant: later-incarnation
+  const isLater = (live.epochs?.[leaseName(group)] ?? 0) >= lease.epoch || (lease.confirmedAt === null && isSteady);
+  // without a boot, a probe that hangs would hide an orphan
+  const hasBooted = live.machine !== lease.host?.machine; // mutant: later-incarnation/boot
+  return hasOwnerRestarted(state, lease) && isLater && hasBooted && live.readyAt <= live.lastSeenAt;
 }

@@ -92,8 +92,8 @@ export interface Lease {
   readonly provenDeadAt: number | null;
   /** Present if a power device did. */
   readonly fenced?: Fenced;
-  /** F6: the group has `fence: power`, and the owner's watchdog resets it by the deadline. */
-  readonly underWatchdog?: true | undefined;
+  /** F6, with `fence: power`: the boot of the owner's machine, and whether a watchdog resets it by the deadline. */
+  readonly host?: { readonly machine: string | undefined; readonly hasWatchdog: boolean } | undefined;
   /** The owner lost the lease, and released it after a forced stop. */
   readonly forced?: boolean;
   /** The owner released the lease because the group failed there. */
@@ -176,6 +176,8 @@ export interface GroupRecord {
   } | null;
   /** This owner may have written replicated data without these nodes, which abstained (leases/abstentions.ts). */
   readonly alone?: { readonly owner: string; readonly incarnation: string; readonly without: readonly string[] };
+  /** F6: the nodes whose orphan of the group blocks it even while they are lost. */
+  readonly orphanedOn?: readonly string[];
   /** The node that was last Primary for the group's data. Absent: none was yet. */
   readonly writer?: string;
   /** The writer's last report of replicas that it no longer reports: it was removed, replaced or dropped from `on`. */

@@ -17,6 +17,7 @@ export function onFence(before: ClusterState, action: EventOf<'node-fence'>, now
   if (problem === 'no-device' || problem === 'hosts-coordinator') return refused(blockerText(problem, node));
   if (isAwaitingNodes(before)) return refused(blockerText('restored', node));
   // C7: this data may lack an order that is still valid
+  // mutant: order-after-restore
   if (unreportedSinceStart(before, now).length > 0)
     return refused('the coordinator has just started; retry in a moment');
   const busy = Object.keys(before.durable.nodes).find((one) =>

@@ -103,7 +103,7 @@ export function nodeViolations(state: ClusterState, group: GroupRecord, node: st
     const revision = documentRevision(live.revision);
     if (revision !== state.durable.revision)
       against.push({ rule: 'outdated-config', revision, wanted: state.durable.revision });
-    // mutant: power/target-granted
+    // mutant: target-no-grant
     if (now < orderValidUntil(state, node) && config?.everywhere !== true && currentOwner(state, group, now) !== node)
       against.push(refuses('being-fenced', 'fence', 'an order to switch it off is still valid'));
     if (!live.epochsKnown) against.push({ rule: 'epochs-unreported' });

@@ -45,7 +45,9 @@ const demands = memoized((state, _all, now): readonly Demand[] => {
   });
   return [...Map.groupBy(waits, ({ node }) => node)].map(([node, own]) => {
     const groups = own.map(({ group }) => group);
-    const hasFailedStop = groups.some((group) => stopFailedAt(state, group) !== undefined);
+    const hasFailedStop = groups.some(
+      (group) => group.lease?.owner === node && stopFailedAt(state, group) !== undefined,
+    );
     return { node, groups, cause: hasFailedStop ? 'stop-failed' : 'lost' };
   });
 });
@@ -58,8 +60,9 @@ function awaitedNodes(state: ClusterState, group: GroupRecord, now: number): str
   if (!isWanted || runsEverywhere(state, group.name) || currentOwner(state, group, now) !== undefined) return [];
   const owner = unfencedNode(state, group);
   const members = membersOf(state).filter((node) => state.durable.nodes[node]?.declaredDead === null);
-  if (owner !== undefined && stopFailedAt(state, group) !== undefined) return members.filter((node) => node === owner);
-  const lost = members.filter((node) => isGone(state, node, now)); // mutant: power/reports
+  if (owner === group.lease?.owner && stopFailedAt(state, group) !== undefined)
+    return members.filter((node) => node === owner);
+  const lost = members.filter((node) => isGone(state, node, now)); // mutant: target-lost
   const alone = lost.length === 0 ? [] : mayRunAlone(state, group, now);
   return lost.filter((node) => node === owner || alone.includes(node));
 }
@@ -96,9 +99,9 @@ export function vetoOf(state: ClusterState, { node, cause }: Demand, now: number
   if (isUnmanaged(state, node, now)) return 'unmanaged'; // mutant: power/unmanaged
   if (state.durable.restored !== null) return 'restored'; // mutant: power/restored
   if (cause === 'stop-failed') return undefined;
-  if (isInPeerContact(state, node, now)) return 'in-contact'; // mutant: power/contact
+  if (isInPeerContact(state, node, now)) return 'in-contact'; // mutant: contact-withdraws
   // a rebooted node's reports are rejected until the leases of its last incarnation have expired
-  const isRejected = now < (state.volatile.rejectedAt?.[node] ?? 0) + reconnectMs(state); // mutant: power/rejected
+  const isRejected = now < (state.volatile.rejectedAt?.[node] ?? 0) + reconnectMs(state); // mutant: target-lost/rejected
   return isRejected || ownedGroups(state, node, now).length > 0 ? 'delayed' : undefined;
 }
 
@@ -161,10 +164,10 @@ function earliestOrder(state: ClusterState, { node, groups }: Demand, via: strin
   const reachableSince = liveNode(state, via)?.firstSeenAt ?? now;
   return Math.max(
     state.volatile.doubtUntil,
-    ordersValidUntil(state), // mutant: power/one-order
+    ordersValidUntil(state), // mutant: one-order
     reachableSince + reconnectMs(state), // mutant: power/reconnect
     majorityLostAt(state, reachableSince, now) + MASS_LOSS_MS, // mutant: power/mass-loss
-    own?.phase === 'withdrawn' || own?.phase === 'failed' ? own.since + DEVICE_LAG_MS : 0, // mutant: power/revenge
+    own?.phase === 'withdrawn' || own?.phase === 'failed' ? own.since + DEVICE_LAG_MS : 0, // mutant: off-in-time
     order !== undefined && failures > 0 ? order.since + RETRY_MS : 0,
     ...groups.map((group) => (stopFailedAt(state, group) ?? 0) + STOP_FAILED_MS),
   );

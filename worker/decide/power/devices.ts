@@ -41,7 +41,7 @@ export function verificationOf(state: ClusterState, node: string, via: string): 
   const named = membersOf(state).filter((one) =>
     (state.volatile.nodes[one]?.hardware ?? powerOf(state, one).hardware)?.ids.includes(identity),
   );
-  return named.length === 1 && named[0] === node ? 'identity' : 'none'; // mutant: power/identity
+  return named.length === 1 && named[0] === node ? 'identity' : 'none'; // mutant: device-verified/identity
 }
 
 export function isVerified(state: ClusterState, node: string, via: string): boolean {
@@ -92,7 +92,7 @@ function powerAfter(state: ClusterState, node: string, now: number): Partial<Pow
   const stored = powerOf(state, node);
   const live = liveNode(state, node);
   const hardware = live?.hardware ?? stored.hardware;
-  const known = isEqual(hardware?.ids, (stored.hardware ?? hardware)?.ids) ? stored : NO_POWER; // mutant: power/hardware
+  const known = isEqual(hardware?.ids, (stored.hardware ?? hardware)?.ids) ? stored : NO_POWER; // mutant: device-verified/hardware
   const devices: Record<string, DeviceRecord> = {};
   for (const via of membersOf(state).toSorted()) {
     if (via === node || !supports(state.durable.nodes[via], FENCES_POWER)) continue;
@@ -114,7 +114,7 @@ function deviceAfter(
   stored: DeviceRecord | undefined,
   now: number,
 ): DeviceRecord {
-  const known = stored?.entry === report.entry ? stored : undefined; // mutant: power/entry
+  const known = stored?.entry === report.entry ? stored : undefined; // mutant: device-verified/entry
   // a restarted agent has not probed it yet, or cannot read its identity now
   const { state: reads, detail } = report.state === 'unknown' ? (known ?? report) : report;
   const { entry, agents, identity = known?.identity } = report;

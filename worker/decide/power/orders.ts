@@ -98,10 +98,10 @@ function endingOf(state: ClusterState, { target, order }: OpenOrder, now: number
   if (order.phase === 'off') {
     const isSilent = isGone(state, name, now) && !isInPeerContact(state, name, now);
     if (!hasBooted && !isSilent) return isLate ? STILL_RUNNING : undefined; // mutant: power/silence
-    const counts = isVerified(state, name, order.via) && unfenceable(state, name) === undefined; // mutant: power/verified
+    const counts = isVerified(state, name, order.via) && unfenceable(state, name) === undefined; // mutant: device-verified
     return { phase: counts ? 'proven' : 'unproven' };
   }
-  // mutant: power/withdrawn
+  // mutant: report-withdraws
   if (hasBooted || order.instance !== state.volatile.instance || !isWanted(state, name, order, now)) return WITHDRAWN;
   if (isGone(state, order.via, now)) return { phase: 'failed', failure: 'executor-lost' };
   return isLate ? { phase: 'failed', failure: 'timeout' } : undefined;
@@ -134,7 +134,7 @@ function endOrder(before: ClusterState, { target, order }: OpenOrder, ending: En
     }
     case 'proven': {
       const fenced = { via, orderedAt: iso(order.orderedAt), provenAt: iso(now) };
-      const { state, groups } = withProofOfDeath(before, target, { incarnations, fenced }, now); // mutant: power/covers
+      const { state, groups } = withProofOfDeath(before, target, { incarnations, fenced }, now); // mutant: proof-covered
       return ended(
         state,
         event(now, 'node.fenced', { node, via, tookMs: now - order.orderedAt }),
@@ -159,7 +159,7 @@ export function onFenceResult(before: ClusterState, { node: via, fenced }: Repor
   const open = fenced && openOrder(before);
   if (fenced === undefined || open?.order.phase !== 'ordered') return { state: before, effects: [] };
   const { order, target } = open;
-  if (order.id !== fenced.id || order.via !== via) return { state: before, effects: [] }; // mutant: power/result
+  if (order.id !== fenced.id || order.via !== via) return { state: before, effects: [] }; // mutant: result-id
   if (fenced.outcome === 'failed')
     return endOrder(before, open, { phase: 'failed', failure: 'device', detail: fenced.detail }, now);
   if (fenced.outcome === 'aborted')
@@ -168,7 +168,7 @@ export function onFenceResult(before: ClusterState, { node: via, fenced }: Repor
   const verifies = fenced.outcome === 'switched-off' && order.wasReporting && !isVerified(before, name, via);
   const observed = withDevice(before, name, via, {
     offAt: nodeClock(before, name, now),
-    ...(verifies && { evidence: 'pending' }), // mutant: power/witness
+    ...(verifies && { evidence: 'pending' }), // mutant: device-verified/witness
   });
   const state = withPower(observed, name, { order: { ...order, phase: 'off', since: now } });
   return { state, effects: deviceEvents(before, state, name, now) };
@@ -183,7 +183,7 @@ export function refuteDevices(before: ClusterState, { node, incarnation, sentMs 
   return foldSteps(before, Object.entries(devices), (state, [via, { offAt }]): Outcome => {
     const hasOutlived =
       offAt?.incarnation === incarnation ? sentMs > offAt.sentMs + marginMs : hasOutlivedProof && order.via === via;
-    if (!hasOutlived) return { state, effects: [] }; // mutant: power/refuted
+    if (!hasOutlived) return { state, effects: [] }; // mutant: device-verified/refuted
     const refuted = withDevice(state, node, via, { evidence: 'refuted', offAt: undefined });
     const effects = deviceEvents(state, refuted, node, now);
     const open = order?.phase === 'off' && order.via === via ? openOrder(refuted) : undefined;

@@ -5,7 +5,7 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Grant } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { lastHeldAt, leaseAvailability, nextEpoch, timingOf } from '../leases/lease.ts';
-import { isUnderWatchdog } from '../leases/power-off.ts';
+import { hostOfLease } from '../leases/power-off.ts';
 import { baseAfter, firstVoters, newestVoters } from '../leases/voters.ts';
 import type { NewDecision, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -70,7 +70,7 @@ export function onClaim(
     released: false,
     suspectSince: null,
     provenDeadAt: null,
-    ...(isUnderWatchdog(before, group.name, report) && { underWatchdog: true }),
+    ...(config.powerFenced && { host: hostOfLease(before, group.name, report) }),
     ...(lease === null || cause === 'first-start'
       ? {}
       : { before: { owner: lease.owner, how: cause === 'released' && lease.forced === true ? 'forced' : cause } }),

@@ -4,6 +4,7 @@ import { plainText } from '../../../messages/spans.ts';
 import type { Fenced } from '../../../schemas/api/power.ts';
 import { groupsOn, withoutInstances } from '../instances/instances.ts';
 import { requiredFirst, startBlocker } from '../leases/maintenance.ts';
+import { withOrphanOn } from '../leases/power-off.ts';
 import { earlierOwnerNames, earlierOwnersOf, eligibleVoters, withoutEarlierOwners } from '../leases/voters.ts';
 import { deadIncarnations, mapGroups, withEnded, withLive, withNode } from '../model/records.ts';
 import type { ClusterState, EarlierOwner, NodeRecord } from '../model/state.ts';
@@ -39,7 +40,8 @@ export function withProofOfDeath(
     return { state: withLive(state, name, { ...live, deadPredecessors: incarnations }), groups };
   // '' means that no incarnation is known, so any that reports is new
   const [incarnation = '', ...others] = new Set([...incarnations, ...deadIncarnations(record)].filter(Boolean));
-  const dead = withNode(withoutInstances(state, name, groupsOn(state, name)), {
+  const stopped = mapGroups(state, (group) => withOrphanOn(group, name, false));
+  const dead = withNode(withoutInstances(stopped, name, groupsOn(state, name)), {
     ...record,
     lost: !record.removed,
     declaredDead: { incarnation, at: now, ...(others.length === 0 ? {} : { others }) },

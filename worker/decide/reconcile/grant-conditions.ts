@@ -61,7 +61,7 @@ const CONDITIONS: readonly (readonly [ClaimAdvice, Condition])[] = [
   ['claim', mayRunElsewhereInParts], // mutant: old-data/claims
   ['claim', runsOnPromises], // mutant: kept-out
   ['claim', isNoVoter], // mutant: eligible
-  ['claim', isOwnerUnfenced], // mutant: power/takeover
+  ['claim', isOwnerUnfenced], // mutant: takeover-proof
   ['never', isNotBest],
   ['never', isNotApart], // mutant: gives-way/released-first
   ['claim', mayRunUnleased],

@@ -52,7 +52,9 @@ function blockerOf(state: ClusterState, demand: Demand, now: number) {
 export function fencingText(state: ClusterState, { name }: GroupRecord, now: number): string | undefined {
   const texts = demandsOf(state, now).flatMap(({ node, cause, groups }) => {
     const power = groups.some((group) => group.name === name) ? powerShown(state, node, now) : undefined;
-    return power === undefined || power.awaited?.blocker === 'no-successor' ? [] : awaitedText(power, node, cause);
+    if (power === undefined || power.awaited?.blocker === 'no-successor') return [];
+    const { order, failures } = powerOf(state, node);
+    return awaitedText(node, cause, power.awaited?.blocker, isOpen(order) || failures > 0 ? power.attempt : undefined);
   });
   return texts.length === 0 ? undefined : texts.join('; ');
 }

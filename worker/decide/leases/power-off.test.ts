@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ABSTAINED, POWER, PowerCluster } from '../testing/power.ts';
+
+const WATCHDOG = { fuse: { kind: 'watchdog', timeoutMs: 1_000 } };
+const ORPHAN = { leftovers: [{ group: 'db', resource: 'ip', reason: 'busy' }] };
+
+function withLostOwner(alice = { fuse: { kind: 'guard' } }) {
+  const c = new PowerCluster(POWER, { alice, bob: { devices: [] }, carol: { devices: [] } });
+  c.lose('alice');
+  c.run(30);
+  return c;
+}
+
+describe('fence: power', () => {
+  it('allows no takeover from a lost owner without a proof', () => {
+    const c = withLostOwner();
+    assert.deepEqual([c.holder, c.status.groups.db.reasonCode], ['alice', 'awaits-fencing']);
+    assert.equal(c.power().awaited.blocker, 'no-device');
+    c.handle({ type: 'confirm-dead', node: 'alice' });
+    c.run(2);
+    assert.equal(c.holder, 'bob');
+  });
+
+  it('accepts the expiry of a lease under a watchdog', () => {
+    assert.equal(withLostOwner(WATCHDOG).holder, 'bob');
+  });
+
+  it('fences an owner with a watchdog if the voters abstain', () => {
+    const c = new PowerCluster(POWER, { alice: WATCHDOG });
+    c.lose('alice');
+    c.set('bob carol', { abstained: ABSTAINED });
+    assert.equal(c.nextOrder().node, 'alice');
+  });
+
+  it('accepts only a later boot that is past its quarantine and has no orphan', () => {
+    const holderAfter = (fields) => {
+      const c = withLostOwner();
+      c.boot('alice', { claims: [], ...fields });
+      c.run(1);
+      c.lose('alice');
+      c.run(20);
+      return c.holder;
+    };
+    assert.deepEqual(
+      [{ epochs: {} }, { machine: 'boot-1-alice' }, { quarantineMs: 4_000 }, ORPHAN, {}].map(holderAfter),
+      ['alice', 'alice', 'alice', 'alice', 'bob'],
+    );
+  });
+
+  it('lets the owner’s machine take the group again if the grant never arrived', () => {
+    const c = withLostOwner();
+    c.boot('alice', { epochs: {} });
+    c.run(3);
+    assert.equal(c.cluster.lease().incarnation, 'alice-2');
+  });
+
+  it('frees an unconfirmed lease once the rebooted owner reports steadily', () => {
+    const c = withLostOwner({ leases: [] });
+    c.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+    c.boot('alice', { epochs: {} });
+    c.run(3);
+    assert.equal(c.holder, 'alice');
+    c.run(5);
+    assert.equal(c.holder, 'bob');
+  });
+
+  it('waits for a lost node that had an orphan, even after a coordinator restart', () => {
+    const c = new PowerCluster();
+    c.report('carol', ORPHAN);
+    c.lose('carol');
+    c.report('alice', { leases: [], releases: [{ group: 'db', epoch: 1 }] });
+    c.cluster.restart();
+    assert.deepEqual([c.nextOrder().node, c.cluster.lease().epoch], ['carol', 1]);
+    c.answer('switched-off');
+    c.run(2);
+    assert.equal(c.cluster.lease().epoch, 2);
+  });
+
+  it('demands a watchdog of an older agent', () => {
+    const c = new PowerCluster(POWER, { alice: { abilities: [] } });
+    assert.equal(c.holder, 'bob');
+    c.report('alice');
+    assert.equal(c.node('alice').reply.config.groups[0].fence, 'watchdog');
+  });
+});
