@@ -21,6 +21,7 @@ export type Check =
   | 'kernel'
   | 'clock'
   | 'watchdog'
+  | 'power'
   | 'virtual-machine'
   | 'nodes'
   | 'groups'

@@ -3,16 +3,19 @@
  * Start: store the epoch, arm the guard, start resources. Release: stop resources, disarm the guard, release the lease.
  * Promise: store it on disk and in the guard, then reply.
  */
-import type { Release } from '../../schemas/wire/report.ts';
+import { MAX_GROUPS } from '../../schemas/limits.ts';
+import type { OrphanReport, Release } from '../../schemas/wire/report.ts';
 import type { Groups } from '../groups/index.ts';
 import { GuardError } from '../guard/index.ts';
 import type { Announcer, GuardedLeases, KeepEffect, KeepEvent, KeepState, SeenEpochs, Stuck } from '../leases/index.ts';
 import type { Lan } from '../peers/index.ts';
-import { type Clock, type Log, textOf } from '../system/index.ts';
+import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 
 type Effect<Kind extends KeepEffect['kind']> = Extract<KeepEffect, { kind: Kind }>;
 
 const FORGET_RETRY_MS = 30;
+/** Shorter than the time for which the coordinator tolerates a failed stop. */
+const RELEASE_RETRY_MS = 5_000;
 
 export interface EffectsOptions {
   readonly groups: Groups;
@@ -22,7 +25,7 @@ export interface EffectsOptions {
   readonly lan: Lan;
   readonly announcer: Announcer;
   readonly log: Log;
-  readonly clock: Pick<Clock, 'sleep' | 'bootMs'>;
+  readonly clock: Pick<Clock, 'sleep' | 'bootMs' | 'setTimeout' | 'clear'>;
   /** Returns the keeper's current state. */
   readonly keep: () => KeepState;
   readonly decide: (event: KeepEvent) => void;
@@ -37,6 +40,8 @@ export class Effects {
   #answered: Promise<void> = Promise.resolve();
   /** Groups whose lease the guard is being asked to forget. */
   readonly #forgetting = new Set<string>();
+  /** Stopped `fence: power` groups of which the guard still finds a holding, with the timer of the next release. */
+  readonly #held = new Map<string, Timer>();
 
   constructor(parts: EffectsOptions) {
     this.#deps = parts;
@@ -211,6 +216,7 @@ export class Effects {
       // otherwise a pending arming would start the group during the release
       decide({ type: 'closing', group: name }); // mutant: release-closing/shell
       const closing = await guardedLeases.close(name, epoch); // mutant: disarm-first
+      this.#trackHolding(name, epoch, closing.is === 'held', failure);
       // mutant: release-stopped
       if (closing.is === 'held') {
         groups.stuck(name, closing.what);
@@ -232,6 +238,29 @@ export class Effects {
       });
     groups.settled(name);
     onSettled();
+  }
+
+  /** F6: expiry does not end such a lease, so the release is retried, and the holding is reported as an orphan. */
+  #trackHolding(name: string, epoch: number, isHeld: boolean, failure: Release['failure']): void {
+    const { groups, clock } = this.#deps;
+    clock.clear(this.#held.get(name));
+    this.#held.delete(name);
+    if (!isHeld || !groups.configured.some((group) => group.name === name && group.powerFenced)) return;
+    const retry = () => {
+      if (this.#isLost(name, epoch) && groups.get(name)?.isDown !== false) void this.onDown(name, failure);
+      else this.#held.delete(name);
+    };
+    this.#held.set(name, clock.setTimeout(retry, RELEASE_RETRY_MS).unref());
+  }
+
+  /** Adds those holdings to the orphans that the groups report. */
+  withHoldings(orphans: readonly OrphanReport[]): OrphanReport[] {
+    const reason = 'the guard still finds a resource after the group was stopped';
+    const held = [...this.#held.keys()].filter((name) => !orphans.some(({ group }) => group === name));
+    return [...orphans, ...held.map((group) => ({ group, resource: 'guard', reason, stopFailed: true }))].slice(
+      0,
+      MAX_GROUPS,
+    );
   }
 
   /** With a lease, the guard will fence the group. Without one, the node refuses the group and reports why. */

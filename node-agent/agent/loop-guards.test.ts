@@ -175,6 +175,20 @@ describe('O5: a release', () => {
     equal(phaseOf(loop), 'stuck');
   });
 
+  it('of a `fence: power` group is retried, and the holding is reported as a failed stop', async (t) => {
+    const fixture = await setUpAgent(t);
+    const groups = CONFIG.groups.map((group) => ({ ...group, fence: 'watchdog' as const, powerFenced: true }));
+    fixture.coordinator.config = { ...CONFIG, revision: 2, groups };
+    const { guard, coordinator } = await running(t, process.pid, fixture);
+    guard.refusals.set('disarm', 'error held a process is still there');
+    release(coordinator);
+    await firstReport(coordinator, 'the orphan is reported', (one) => one.leftovers?.[0]?.stopFailed === true);
+    ok(coordinator.reports.every(({ releases }) => releases.length === 0));
+    guard.refusals.delete('disarm');
+    const report = await firstReport(coordinator, 'the lease is released', (one) => one.releases.length > 0);
+    deepEqual(report.leftovers ?? [], []);
+  });
+
   it('is not reported without a reliable reply from the guard', async (t) => {
     const { guard, coordinator } = await running(t);
     guard.refusals.set('disarm', 'error syntax malformed request');

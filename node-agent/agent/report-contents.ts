@@ -23,7 +23,7 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     hindered: groups.refusals.transient,
     lacks: groups.missingResources,
     standings: needs.statuses,
-    leftovers: groups.orphanReports((group) => holdsLease(keep, group)),
+    leftovers: parts.effects.withHoldings(groups.orphanReports((group) => holdsLease(keep, group))),
     found: groups.found(),
     mended: fixWatcher.cleared,
     copies: groups.replicas(),

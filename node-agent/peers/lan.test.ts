@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { StateFile } from '../state/state-file.ts';
+import { FakeClock } from '../system/testing/clock.ts';
 import { until } from '../system/testing/system.ts';
 import { loadPeerKey } from './key.ts';
 import { Lan } from './lan.ts';
@@ -61,4 +62,21 @@ test('a list of peers counts once it is on disk, and a failing disk is reported 
   isFull = false;
   await lan.learn(peers);
   deepEqual([lan.version, used], ['v2', [peers.list]]);
+});
+
+test('contact is assumed until the agent has listened long enough', async () => {
+  const clock = new FakeClock();
+  const lastContact = new Map<string, number>();
+  const socket = () => ({ start: () => undefined, lastContactAt: (node) => lastContact.get(node) });
+  const lan = new Lan({ clock, files: { peers: () => undefined }, socket });
+  await clock.pass(5_000);
+  await lan.start();
+  lastContact.set('bob', clock.bootMs() + 500);
+  for (const expected of [['bob', 'carol'], ['bob'], []]) {
+    await clock.pass(600);
+    deepEqual(
+      ['bob', 'carol'].filter((node) => lan.hasContact(node, 1_000)),
+      expected,
+    );
+  }
 });

@@ -122,7 +122,8 @@ export class Lan {
 
   /** True if the peer has sent a message within this time, or this agent has not listened long enough to know. */
   hasContact(node: string, withinMs: number): boolean {
-    return this.#clock.bootMs() < (this.#peers.lastContactAt(node) ?? this.#listensSinceMs) + withinMs;
+    const atMs = this.#peers.lastContactAt(node) ?? this.#listensSinceMs; // mutant: contact-after-start
+    return this.#clock.bootMs() < atMs + withinMs;
   }
 
   /** The peer that DRBD's configuration knows by this name. */

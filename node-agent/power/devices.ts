@@ -10,6 +10,8 @@ const TICK_MS = 15_000;
 const ROTATION_TICKS = 4;
 /** BMCs lock an account after repeated failed logins, so the interval of a failed entry doubles, up to 5 minutes. */
 const MAX_BACKOFF_TICKS = 20;
+/** After a failed order, a group may be down until the device recovers. */
+const AWAITED_BACKOFF_TICKS = 2;
 const RETRY_MS = 2_000;
 /** Each probe runs a Python interpreter. */
 const MAX_CONCURRENT_PROBES = 3;
@@ -30,6 +32,8 @@ interface Monitored {
   probedMs: number;
   failures: number;
   dueTick: number;
+  /** An order has failed, and no probe has succeeded since. */
+  isAwaited?: boolean;
   probe?: AbortController | undefined;
   /** Why `on` has failed. Reported until the entry reads on. */
   powerOnFailure?: string | undefined;
@@ -106,6 +110,14 @@ export class PowerDevices {
     this.#update(monitored, result, probedMs);
   }
 
+  /** Schedules a probe: the failure of an order does not itself change the reported state. */
+  onOrderFailed(node: string): void {
+    const monitored = this.#monitored?.get(node);
+    if (monitored === undefined) return;
+    monitored.isAwaited = true;
+    monitored.dueTick = Math.min(monitored.dueTick, this.#tick + 1);
+  }
+
   get #all(): Monitored[] {
     return [...(this.#monitored?.values() ?? [])];
   }
@@ -166,7 +178,9 @@ export class PowerDevices {
   #update(monitored: Monitored, result: PowerResult, probedMs: number): void {
     const { log, reportNow } = this.#options;
     const before = reportOf(monitored);
-    const ticks = { on: Infinity, off: 1, failed: Math.min(2 ** monitored.failures, MAX_BACKOFF_TICKS) };
+    monitored.isAwaited &&= result.state === 'failed';
+    const maxTicks = monitored.isAwaited ? AWAITED_BACKOFF_TICKS : MAX_BACKOFF_TICKS;
+    const ticks = { on: Infinity, off: 1, failed: Math.min(2 ** monitored.failures, maxTicks) };
     monitored.dueTick = this.#tick + ticks[result.state];
     monitored.failures = result.state === 'failed' ? monitored.failures + 1 : 0;
     monitored.result = result;

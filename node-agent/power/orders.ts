@@ -59,13 +59,13 @@ export class FenceOrders {
     this.advance();
     if (this.#open?.order.id !== order?.id) this.#withdraw();
     if (order === undefined) return;
-    const expiresMs = request.sentMs + order.validMs;
+    const expiresMs = request.sentMs + order.validMs; // mutant: order-send-time
     if (expiresMs <= clock.bootMs()) return;
     this.#powerOnAbort?.abort();
     this.#open = this.#runs.find((run) => run.order.id === order.id) ?? this.#begin(order, expiresMs);
     this.#open.expiresMs = expiresMs;
     this.#setTimer(expiresMs - clock.bootMs(), () => {
-      this.#open?.abort.abort('the order has expired');
+      this.#open?.abort.abort('the order has expired'); // mutant: order-expiry/timer
       // by then the coordinator has ended the order, even if no reply says so
       this.#setTimer(FENCE_TIMEOUT_MS, () => this.#withdraw());
     });
@@ -91,8 +91,9 @@ export class FenceOrders {
   /** Aborts the run unless its order is valid. @returns true if it may continue. */
   #validate({ order, abort, expiresMs }: Run): boolean {
     const { clock, devices, hasContact } = this.#options;
-    if (clock.bootMs() >= expiresMs) abort.abort('the order has expired');
+    if (clock.bootMs() >= expiresMs) abort.abort('the order has expired'); // mutant: order-expiry
     if (devices.entry(order.node)?.digest !== order.entry) abort.abort('the entry in the policy has changed');
+    // mutant: executor-contact
     if (!order.evenIfAlive && hasContact(order.node)) abort.abort(`this node has contact with ${order.node}`);
     return !abort.signal.aborted;
   }
@@ -118,7 +119,7 @@ export class FenceOrders {
   }
 
   #begin(order: FenceOrder, expiresMs: number): Run {
-    const { log, reportNow } = this.#options;
+    const { devices, log, reportNow } = this.#options;
     const run: Run = { order, expiresMs, abort: new AbortController(), switchedOff: new Set() };
     this.#runs = [...this.#runs, run].slice(-REMEMBERED_RUNS);
     log.info(`fencing ${order.node}: ordered by the coordinator`);
@@ -126,6 +127,7 @@ export class FenceOrders {
       const executed = await this.#execute(run);
       const result = this.#validate(run) ? executed : { ...ABORTED, detail: String(run.abort.signal.reason) };
       run.result = { id: order.id, ...result };
+      if (result.outcome === 'failed') devices.onOrderFailed(order.node);
       if (result.detail === undefined) log.info(`fencing ${order.node}: ${result.outcome}`);
       else log.warn(`fencing ${order.node}: ${result.outcome}: ${result.detail}`);
       reportNow();
@@ -141,6 +143,7 @@ export class FenceOrders {
     const probedMs = clock.bootMs();
     const powered = new Map<number, PowerDevice>();
     for (const [index, device] of entry.devices.entries()) {
+      // mutant: status-after-order
       const result = await machine.run(device, 'status', run.abort.signal, entry.place);
       if (result.state === 'failed') return failed(result.detail);
       if (result.state === 'on') powered.set(index, device);
@@ -155,7 +158,7 @@ export class FenceOrders {
   }
 
   #mayBeSaved({ node, entry, incarnation }: FenceOrder, device: PowerDevice, index: number): boolean {
-    if (device.neverSaved || PHYSICAL.test(device.agent)) return false;
+    if (device.neverSaved || PHYSICAL.test(device.agent)) return false; // mutant: saved-guest
     return !this.#runs.some(
       ({ order, switchedOff }) =>
         order.node === node && order.entry === entry && order.incarnation === incarnation && switchedOff.has(index),
@@ -176,7 +179,7 @@ export class FenceOrders {
       run.switchedOff.add(index);
     }
     const probedMs = clock.bootMs();
-    const result = await readStatus(machine, entry, run.abort.signal);
+    const result = await readStatus(machine, entry, run.abort.signal); // mutant: read-back
     if (result.state === 'failed') return failed(result.detail);
     if (result.state === 'on') {
       run.switchedOff.clear();

@@ -72,6 +72,7 @@ export function lastLine(output: string, secrets: readonly string[]): string | u
       escaped,
       escaped.replaceAll("'", "\\'"),
       secret.replaceAll("'", `'"'"'`),
+      secret.replaceAll("'", "'\\''"),
       JSON.stringify(secret).slice(1, -1),
     ];
     return [secret.trim() || secret, encodeURIComponent(secret), ...quoted];

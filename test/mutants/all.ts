@@ -9,6 +9,7 @@ import { DURABLE } from './durable.ts';
 import { ENGINE } from './engine.ts';
 import { EVERYWHERE } from './everywhere.ts';
 import { EXCLUSIVE_KEYS } from './exclusive-keys.ts';
+import { EXECUTOR } from './executor.ts';
 import { GUARD } from './guard.ts';
 import { HANDED_OVER } from './handover.ts';
 import { KEEPER } from './keeper.ts';
@@ -60,6 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PROMOTION,
   ...OWNS,
   ...POWER,
+  ...EXECUTOR,
 ];
 
 export interface Exempt {

@@ -420,3 +420,17 @@ test('a warning from a successful stop is reported, and blocks nothing', () => {
   deepEqual(track.stopped('scripts', outcome), ['resource.stop-failed scripts', 'stop a']);
   deepEqual(track.stopped('a'), ['down']);
 });
+
+test('stopFailed is reported once a forced stop has had its full timeout, and during its retries', () => {
+  const track = up('a');
+  const stopFailed = () => orphanOf(track.state, track.now)?.stopFailed;
+  track.want('down-now');
+  for (const expected of [undefined, true]) {
+    track.stopped('a', failed, 'force');
+    equal(stopFailed(), expected);
+    track.now += 60_000;
+    deepEqual([track.tick(), stopFailed()], [['force a'], expected]);
+  }
+  track.stopped('a', { ok: true }, 'force');
+  equal(orphanOf(track.state, track.now), undefined);
+});
