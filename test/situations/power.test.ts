@@ -113,7 +113,7 @@ test('simulate includes the wait after most nodes were lost or have booted', () 
     cluster.round();
     return db(simulate(cluster, { down })).minInterruptedMs ?? Number.NaN;
   };
-  ok(waitMs(3_600_000, 'alice') < 6_000);
+  ok(waitMs(3_600_000, 'alice') < 4_500);
   ok(waitMs(20_000, 'alice') >= 40_000);
   ok(waitMs(3_600_000, 'alice', 'carol') >= 60_000);
 });

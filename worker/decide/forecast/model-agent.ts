@@ -279,7 +279,7 @@ export class ModelAgent {
     if (reply.config !== undefined) this.#configure(reply.config, now);
     this.#instances.answered(reply, report.groups ?? [], now);
     this.#fenced = fenceResult(this.#context.state, this.node, reply);
-    if (this.#instances.busy || this.#fenced !== undefined) this.wake(now + MOMENT_MS);
+    if (this.#instances.busy || (this.#fenced ?? report.fenced) !== undefined) this.wake(now + MOMENT_MS);
     this.#observe(reply.observed, report, now);
   }
 
