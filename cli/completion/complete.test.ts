@@ -34,7 +34,7 @@ describe('suggestions', () => {
 
   const cases: [line: string, what: string][] = [
     ['mov', 'words move'],
-    ['node ', 'words list drain ready roll reboot slot maintenance remove set-url set-access token'],
+    ['node ', 'words list drain ready roll reboot slot maintenance fence remove set-url set-access token'],
     ['node token cr', 'words create'],
     ['why ', 'words db web'],
     ['why d', 'words db'],

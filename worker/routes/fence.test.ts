@@ -27,5 +27,7 @@ test('fencing needs a known node with a device, and starts an operation that can
     { deadlineMs: 60_000, everyMs: 500, what: 'the order' },
   );
   deepEqual([node, fence], ['alice', { via: 'bob' }]);
+  const audited = (await coordinator.admin('GET', '/v1/clusters/power/audit')).body.entries.at(-1);
+  deepEqual([audited.what, audited.after], ['POST /v1/clusters/power/nodes/alice/fence', id]);
   equal((await post(`operations/${id}/cancel`)).body.state, 'cancelled');
 });

@@ -58,7 +58,6 @@ test('a token that is limited to groups acts on these, reads everything, and cha
   equal((await as(token, 'POST', '/v1/clusters/shop/pause', { reason: 'x' })).status, 403);
   equal((await as(token, 'POST', '/v1/clusters/shop/nodes/alice/standby')).status, 403);
   equal((await as(token, 'POST', '/v1/clusters/shop/nodes/alice/fence')).status, 403);
-  equal((await audit()).at(-1).what, 'POST /v1/clusters/shop/nodes/alice/fence');
   equal((await as(token, 'GET', '/v1/clusters/shop/status')).status, 200);
 });
 
