@@ -149,7 +149,7 @@ function checkLease(lease: WrittenLease, report: Report): LeaseTiming {
 /** A watchdog needs a whole second of a lease. Longer leases are checked on the nodes. */
 function checkFences(timing: LeaseTiming, groups: Readonly<Record<string, GroupConfig>>, report: Report): void {
   const problem = isShort(timing) ? fencingProblem(timing, { kind: 'watchdog' }) : undefined;
-  const demanding = Object.values(groups).find(({ fence }) => fence === 'watchdog');
+  const demanding = Object.values(groups).find(({ fence, powerFenced }) => fence === 'watchdog' && !powerFenced);
   if (problem === undefined || demanding === undefined) return;
   report.atValue(['lease'], `${demanding.name} demands a watchdog on its nodes: ${problem}`, 'default');
 }
