@@ -9,8 +9,15 @@ const verified: Device = { via: 'bob', agents: ['fence_ipmilan'], state: 'on', v
 const devices: Device[] = [verified, { ...verified, via: 'carol', verification: 'none' }];
 const status = clusterWith({}, { alice: { power: { devices } } });
 const operation = {
-  ...{ id: 'op_1', kind: 'stop', group: null, node: 'alice', fence: { via: 'bob' } },
-  ...{ state: 'running', startedAt: status.at, finishedAt: null, progress: 'ordered' },
+  id: 'op_1',
+  kind: 'stop',
+  group: null,
+  node: 'alice',
+  fence: { via: 'bob' },
+  state: 'running',
+  startedAt: status.at,
+  finishedAt: null,
+  progress: 'ordered',
 };
 
 async function fence(args: string, answer?: string, end = { state: 'succeeded', progress: 'off' }) {

@@ -52,7 +52,7 @@ const REJECTED_REPORTS: Readonly<Record<(typeof problemCodes)[number], string>> 
   'node-removed': 'The node was removed. Join it again, or disable its agent.',
   'identity-conflict':
     'Another agent with this key is alive or may hold a lease. If this persists, check for a cloned disk.',
-  'declared-dead': 'An operator confirmed that the node is powered off. Reboot it.',
+  'declared-dead': 'An operator or a power device confirmed that the node is powered off. Reboot it.',
   'history-mismatch': 'The node belongs to a different cluster with the same name. Remove the node and join it again.',
   malformed: 'The report is invalid. Unless a proxy alters requests, this is a bug.',
   gathering: 'A [replacement coordinator](../coordinator.md#replace-the-coordinator) is waiting for the other nodes.',

@@ -37,7 +37,7 @@ const MEANINGS: Readonly<Record<EventKind, string>> = {
   'slot.overdue': 'The work on the node has failed or is late. No other node gets the maintenance slot.',
   'node.leaving': 'The node is shutting down and handing over its groups.',
   'node.removed': 'The node was removed, and its key is rejected.',
-  'node.declared-dead': 'An operator confirmed that the node is powered off.',
+  'node.declared-dead': 'An operator or a power device confirmed that the node is powered off.',
   'node.refuses': 'The node cannot run a resource, meet a need or keep the lease. Run `holdfast doctor` there.',
   'node.accepts': 'A refusal has cleared, or an orphan has stopped.',
   'node.identity-conflict': 'Two agents use the same key, as after cloning a disk. Join the clone under another name.',
