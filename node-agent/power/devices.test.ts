@@ -40,3 +40,9 @@ test('an identity survives a failed read, but not another identity or a changed 
   bob.load([{ ...entry('alice'), digest: 'other' }]);
   deepEqual(bob.devices.reports(), [{ node: 'alice', entry: 'other', agents: ['fence_apc'], state: 'unknown' }]);
 });
+
+test('a long detail keeps its beginning and its end', async () => {
+  const bob = await Executor.probed({ ...entry('alice', []), problem: `place${'x'.repeat(400)}cause` });
+  const detail = bob.devices.reports()?.[0]?.detail;
+  deepEqual([detail?.length, detail?.replaceAll('x', '')], [300, 'place…cause']);
+});

@@ -39,6 +39,12 @@ interface Monitored {
   powerOnFailure?: string | undefined;
 }
 
+/** Cuts the middle, because Python puts the cause at the end. */
+export function shortened(detail: string): string {
+  const half = MAX_DEVICE_DETAIL / 2;
+  return detail.length <= MAX_DEVICE_DETAIL ? detail : `${detail.slice(0, half - 1)}…${detail.slice(-half)}`;
+}
+
 /** Reads every device of the entry. It is off only if all are. */
 export async function readStatus(
   machine: Pick<PowerMachine, 'run'>,
@@ -110,12 +116,12 @@ export class PowerDevices {
     this.#update(monitored, result, probedMs);
   }
 
-  /** Schedules a probe: the failure of an order does not itself change the reported state. */
-  onOrderFailed(node: string): void {
+  /** An order's `status` counts as a probe: orders preempt the probes of a device that times out. */
+  onStatusFailed(node: string, result: PowerResult): void {
     const monitored = this.#monitored?.get(node);
     if (monitored === undefined) return;
     monitored.isAwaited = true;
-    monitored.dueTick = Math.min(monitored.dueTick, this.#tick + 1);
+    this.#update(monitored, result, this.#options.clock.bootMs());
   }
 
   get #all(): Monitored[] {
@@ -211,7 +217,7 @@ function reportOf({ entry, result, probedMs, identities, powerOnFailure }: Monit
     entry: entry.digest,
     agents: entry.devices.map(({ agent }) => agent),
     state,
-    ...(detail !== undefined && { detail: detail.slice(0, MAX_DEVICE_DETAIL) }),
+    ...(detail !== undefined && { detail: shortened(detail) }),
     ...(state === 'off' && { probedMs }),
     ...(identity !== undefined && entry.devices.every((_, index) => identities[index] === identity) && { identity }),
   };

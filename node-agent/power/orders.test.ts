@@ -134,6 +134,8 @@ test('after a failed order, a repaired device is detected without the long backo
   const bob = await Executor.probed(entry('alice'));
   bob.failing.add('status alice');
   bob.reply({});
+  await bob.pass(100);
+  deepEqual(bob.reported, ['failed', 'failed']);
   await bob.pass(600_000);
   bob.failing.clear();
   equal(bob.reported[1], 'failed');

@@ -1,8 +1,8 @@
 /** Executes the coordinator's orders to switch a node off. An order is a lease: protocol.md F2. */
-import { FENCE_TIMEOUT_MS, type FenceOrder, type FenceResult, MAX_DEVICE_DETAIL } from '../../schemas/wire/power.ts';
+import { FENCE_TIMEOUT_MS, type FenceOrder, type FenceResult } from '../../schemas/wire/power.ts';
 import type { PowerDevice } from '../policy/index.ts';
 import type { Timer } from '../system/index.ts';
-import { type PowerDevices, type PowerOptions, readStatus } from './devices.ts';
+import { type PowerDevices, type PowerOptions, readStatus, shortened } from './devices.ts';
 import type { PowerEntry, PowerResult } from './types.ts';
 
 /** Before `on`, power supplies must drain, and a device must finish the `off` of a killed fence agent. */
@@ -30,7 +30,7 @@ interface Run {
   result?: FenceResult;
 }
 
-const failed = (detail: string): Outcome => ({ outcome: 'failed', detail: detail.slice(0, MAX_DEVICE_DETAIL) });
+const failed = (detail: string): Outcome => ({ outcome: 'failed', detail: shortened(detail) });
 const ABORTED: Outcome = { outcome: 'aborted' };
 
 export class FenceOrders {
@@ -119,7 +119,7 @@ export class FenceOrders {
   }
 
   #begin(order: FenceOrder, expiresMs: number): Run {
-    const { devices, log, reportNow } = this.#options;
+    const { log, reportNow } = this.#options;
     const run: Run = { order, expiresMs, abort: new AbortController(), switchedOff: new Set() };
     this.#runs = [...this.#runs, run].slice(-REMEMBERED_RUNS);
     log.info(`fencing ${order.node}: ordered by the coordinator`);
@@ -127,7 +127,6 @@ export class FenceOrders {
       const executed = await this.#execute(run);
       const result = this.#validate(run) ? executed : { ...ABORTED, detail: String(run.abort.signal.reason) };
       run.result = { id: order.id, ...result };
-      if (result.outcome === 'failed') devices.onOrderFailed(order.node);
       if (result.detail === undefined) log.info(`fencing ${order.node}: ${result.outcome}`);
       else log.warn(`fencing ${order.node}: ${result.outcome}: ${result.detail}`);
       reportNow();
@@ -145,7 +144,10 @@ export class FenceOrders {
     for (const [index, device] of entry.devices.entries()) {
       // mutant: status-after-order
       const result = await machine.run(device, 'status', run.abort.signal, entry.place);
-      if (result.state === 'failed') return failed(result.detail);
+      if (result.state === 'failed') {
+        if (this.#validate(run)) devices.onStatusFailed(entry.node, result);
+        return failed(result.detail);
+      }
       if (result.state === 'on') powered.set(index, device);
       else if (this.#mayBeSaved(run.order, device, index))
         return failed(
@@ -179,7 +181,7 @@ export class FenceOrders {
       run.switchedOff.add(index);
     }
     const probedMs = clock.bootMs();
-    const result = await readStatus(machine, entry, run.abort.signal); // mutant: read-back
+    const result = await readStatus(machine, entry, run.abort.signal); // mutant: read-back/power
     if (result.state === 'failed') return failed(result.detail);
     if (result.state === 'on') {
       run.switchedOff.clear();
