@@ -32,6 +32,12 @@ test('`always` requires a watchdog and resets even if the guard could stop the g
   deepEqual([fence, resetAlways], ['watchdog', true]);
 });
 
+test('`power` is a watchdog to older agents, and works with a lease that is too short for one', () => {
+  const result = parseDocument(`${group('power\n    onStopFailure: fence', ', disk: shared')}lease: lan\n`);
+  const { fence, powerFenced, onStopFailure } = (result.ok && result.config.groups.db) || {};
+  deepEqual([fence, powerFenced, onStopFailure], ['watchdog', true, 'fence']);
+});
+
 const with_ = (fence: string, ...resources: string[]) =>
   withGroups(
     `  web:\n${fence === '' ? '' : `    fence: ${fence}\n`}    resources:\n${resources.map((one) => `      - ${one}\n`).join('')}`,
