@@ -46,7 +46,7 @@ export function attemptText(attempt: Pick<FenceAttempt, 'via' | 'phase' | 'failu
     ordered: `${via} is switching ${node} off`,
     off: `the device on ${via} reads off; waiting for ${node} to fall silent`,
     proven: `${via} has proven that ${node} is off`,
-    unproven: `the device on ${via} reads off and ${node} is silent, but that is no proof`,
+    unproven: `the device on ${via} reads off and ${node} is silent, but that does not count as proof yet`,
     failed: `${via} could not switch ${node} off${because(failures[failure])}`,
     withdrawn: `the order for ${via} to switch ${node} off was withdrawn; the device may have acted already`,
   };

@@ -74,7 +74,9 @@ export const NODE_EVENTS = {
   'node.fenced': warning(
     (p: Fencing & { tookMs: number }) => `${attemptText({ ...p, phase: 'proven' }, p.node)}, in ${p.tookMs} ms`,
   ),
-  'node.fenced/unproven': warning((p: Fencing) => attemptText({ ...p, phase: 'unproven' }, p.node)),
+  'node.fenced/unproven': warning(
+    (p: Fencing) => `${attemptText({ ...p, phase: 'unproven' }, p.node)} (docs/power-fencing.md#verify-a-device)`,
+  ),
   'node.fence-failed': error(
     (p: Fencing & Pick<FenceAttempt, 'failure'> & { reason: string | undefined; attemptsLeft: number | undefined }) => {
       const text = attemptText({ ...p, phase: 'failed', detail: p.reason }, p.node);

@@ -33,7 +33,7 @@ test('`always` requires a watchdog and resets even if the guard could stop the g
 });
 
 test('`power` is a watchdog to older agents, and works with a lease that is too short for one', () => {
-  const result = parseDocument(`${group('power\n    onStopFailure: fence', ', disk: shared')}lease: lan\n`);
+  const result = parseDocument(`lease: lan\n${group('power\n    onStopFailure: fence', ', disk: shared')}`);
   const { fence, powerFenced, onStopFailure } = (result.ok && result.config.groups.db) || {};
   deepEqual([fence, powerFenced, onStopFailure], ['watchdog', true, 'fence']);
 });
@@ -125,7 +125,7 @@ testRefusals('fences and risks', {
     '7 .mount.acceptRisk',
     /no risk to accept: leave one of them out/,
   ],
-  'a fence that is none': [group('ipmi', ''), '5 groups.db.fence', /guard, watchdog or always, not “ipmi”/],
+  'a fence that is none': [group('ipmi', ''), '5 groups.db.fence', /guard, watchdog, always or power, not “ipmi”/],
   ...inside(withGroups, {
     'a risk of the group': [
       `  web:\n    ${TWICE}\n    resources: [{ ${CONTAINER} }]\n`,

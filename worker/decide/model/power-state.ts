@@ -31,6 +31,6 @@ export interface PowerRecord {
   readonly incarnations: readonly string[];
   /** The latest order. */
   readonly order?: PowerOrder | undefined;
-  /** Failed automatic orders since the node was last healthy, or a device recovered. */
+  /** Failed automatic orders since the node was last healthy, or a device recovered or began to read off. */
   readonly failures: number;
 }

@@ -43,9 +43,10 @@ export function fenceProgress(state: ClusterState, { id, node: target }: Operati
   const text = attemptText(order, node);
   if (isOpen(order)) return running(text);
   if (order.phase !== 'unproven') return order.phase === 'proven' ? succeeded(text) : failed(text);
+  const verification = verificationOf(state, node, order.via);
+  if (verification === 'pending')
+    return succeeded(`${node} has gone silent; the device on ${order.via} is verified once ${node} has booted again`);
   const problem = isVerified(state, node, order.via) ? unfenceable(state, node) : undefined;
-  const why = problem
-    ? blockerText(problem, node)
-    : `the device is ${verificationText(verificationOf(state, node, order.via))}`;
+  const why = problem ? blockerText(problem, node) : `the device is ${verificationText(verification)}`;
   return succeeded(`${text}: ${why}`);
 }

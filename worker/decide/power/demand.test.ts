@@ -89,6 +89,14 @@ describe('an owner is fenced', () => {
     assert.equal(c.nextOrder().via, 'bob');
   });
 
+  it('again after three attempts if somebody has switched it off', () => {
+    const c = new PowerCluster();
+    c.lose('alice');
+    for (let attempt = 0; attempt < 3; attempt++) c.answer('failed');
+    c.set('bob', { devices: [deviceFor('alice', { state: 'off' })] });
+    assert.equal(c.nextOrder().node, 'alice');
+  });
+
   it('not at once by a node whose own device may still act', () => {
     const c = new PowerCluster(POWER, { carol: { devices: [] } });
     c.fence('bob');

@@ -101,12 +101,16 @@ describe('a device', () => {
     assert.equal(c.events('device.failed/refuted').length, 1);
   });
 
-  it('is not refuted by a probe from before the node booted', () => {
+  it('is not refuted by a probe from before the node booted, even if the clock steps', () => {
     const c = withDevice({});
     c.lose('alice');
     c.set('bob', only({ state: 'off', probedMs: uptime(c, 'bob') }));
     c.answer('already-off');
     c.boot('alice');
+    c.run(1);
+    c.cluster.now += 60_000;
+    for (const node of ['alice', 'bob', 'carol']) c.node(node).bootedAt += 60_000;
+    c.handle({ type: 'late', byMs: 60_000 });
     c.run(60);
     assert.equal(verification(c), 'identity');
   });

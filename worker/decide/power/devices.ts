@@ -103,7 +103,10 @@ function powerAfter(state: ClusterState, node: string, now: number): Partial<Pow
   }
   const incarnations = [...new Set([live?.incarnation ?? [], known.incarnations].flat())].slice(0, INCARNATIONS_KEPT);
   const isHealthy = isReporting(state, node, now) && live?.leftovers.length === 0;
-  const hasRecovered = Object.entries(devices).some(([via, one]) => isFaulty(known.devices[via]) && !isFaulty(one));
+  const hasRecovered = Object.entries(devices).some(([via, one]) => {
+    const was = known.devices[via];
+    return !isFaulty(one) && (isFaulty(was) || (was?.state === 'on' && one.state === 'off'));
+  });
   return { devices, hardware, incarnations, failures: isHealthy || hasRecovered ? 0 : stored.failures };
 }
 

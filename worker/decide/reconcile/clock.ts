@@ -4,6 +4,7 @@ import { trialText } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import { restoredUntil, withoutEpochRequest } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
+import { orderValidUntil } from '../leases/power-off.ts';
 import { doubtMs } from '../leases/short.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -47,12 +48,13 @@ function clampRestoreTime(state: ClusterState, now: number): ClusterState {
   return (state.durable.restored?.since ?? now) > now ? restartRestoreWait(state, now) : state;
 }
 
-/** Shifts the times of needs and replication probes by the clock step, to preserve their ages. */
+/** Shifts the times of the first report, and of needs and replication probes, by the clock step, to preserve their ages. */
 function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   const shift = <T extends { readonly at: number }>(one: T): T => ({ ...one, at: Math.min(now, one.at + byMs) });
   const standings = live.standings && mapValues(live.standings, shift);
   const replication = live.replication && mapValues(live.replication, (probed) => probed && shift(probed));
-  return { ...live, standings, replication };
+  const firstSeenAt = Math.min(now, (live.firstSeenAt ?? now) + byMs);
+  return { ...live, standings, replication, firstSeenAt };
 }
 
 /** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */
@@ -113,6 +115,10 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     const { lease } = group;
     if (lease === null || lease.released || lease.suspectSince === null || !running(group.name)) continue;
     state = withLease(state, group, { suspectSince: now });
+  }
+  for (const node of Object.values(durable.nodes)) {
+    if (stalledAt >= orderValidUntil(before, node.name)) continue;
+    state = withNode(state, { ...node, power: shiftedOrder(node.power, (since) => -Math.min(byMs, now - since)) });
   }
   if (stalledAt < restoredUntil(before)) state = restartRestoreWait(state, now); // mutant: clock-late/restored
   return { state, effects: [event(now, 'coordinator.clock-stepped/forward', { byMs })] };
