@@ -7,7 +7,8 @@ import { describe, test } from 'node:test';
 import { boundsOf, boundsText } from './model/bounds.ts';
 import { Explorer } from './model/explore.ts';
 import { GUARD_NAMES, type GuardName, guardsWithout } from './model/guards.ts';
-import { MUTANTS } from './model/mutants.ts';
+import { FENCING_MUTANTS, MUTANTS } from './model/mutants.ts';
+import { SITUATIONS as MODEL_SITUATIONS, type Situation, VIOLATIONS } from './model/properties.ts';
 import { replayCounterexample } from './model/replay/counterexamples.ts';
 import { SITUATIONS } from './model/replay/lockstep.ts';
 import { walkTogether } from './model/replay/walks.ts';
@@ -50,12 +51,41 @@ describe('the lease protocol, exhaustively within small bounds', () => {
       [{ release: 1 }, ['repeat-renews']],
       [{ pause: 1 }, ['arm-first']],
       [{ drift: 2 }, []],
+      [{ fence: 1 }, ['executor-contact']],
+      [{ 'node-fence': 2 }, ['order-gap']],
     ] as const) {
       const run = (reduced: boolean) =>
         new Explorer(boundsOf(2, faults), guardsWithout(dropped), { reduced }).run({ states: 1e6, seconds: 60 });
       equal(run(true).violation, run(false).violation);
     }
   });
+});
+
+describe('power fencing, exhaustively within small bounds', () => {
+  test('a hung or isolated owner is switched off and replaced, and no property is violated', () => {
+    const result = check(boundsOf(2, { fence: 1, hang: 1, abstain: 1 }));
+    ok(result.complete, [verdict(result), ...counterexample(result)].join('\n'));
+    const expected: readonly Situation[] = [
+      'starts after a proof by fencing',
+      'switched off while hung past its lease',
+      'switched off while a voter abstains',
+      'switched off in the last tick after its return',
+      'boots before the proof by fencing',
+    ];
+    deepEqual(
+      expected.filter((situation) => result.reached.counts[MODEL_SITUATIONS.indexOf(situation)] === 0),
+      [],
+    );
+  });
+
+  /** These take seconds each, and are left to `npm run model`. */
+  const SLOW: readonly GuardName[] = ['hold-after-proof', 'status-after-order', 'result-id', 'proof-covered'];
+  for (const { drop, bounds, violation } of FENCING_MUTANTS) {
+    if (violation === undefined || drop.some((guard) => SLOW.includes(guard))) continue;
+    test(`without ${drop.join(' and ')}, ${VIOLATIONS[violation]}`, () => {
+      equal(check(bounds, drop).violation, violation);
+    });
+  }
 });
 
 describe('the decision code in lockstep with the model', () => {
@@ -162,6 +192,8 @@ describe('the decision code in lockstep with the model', () => {
       ...shells,
       ...rare,
       ...restored,
+      // the replay has no devices: the simulator runs the product's fencing
+      ...FENCING_MUTANTS.map(({ drop }) => drop.join()),
     ]);
     const killed = MUTANTS.filter(({ redundant }) => redundant !== true).map(({ drop }) => drop.join());
     deepEqual(

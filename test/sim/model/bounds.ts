@@ -41,6 +41,16 @@ export const FAULTS = [
   'forfeit',
   /** A clock is off by a tick: the owner's lease ends that much sooner, or a wait ends that much later. */
   'drift',
+  /** The coordinator orders a node to switch the lost owner off. */
+  'fence',
+  /** An order against any node, even a healthy one: `holdfast node fence`, or `onStopFailure: fence`. */
+  'node-fence',
+  /** A device may execute `off` at any later time. A switch, not a budget. */
+  'slow-off',
+  /** A host without a watchdog hangs, and keeps running the group. The group then has `fence: power`. */
+  'hang',
+  /** With `hang`: how many nodes have a watchdog, counted from the last. Not a budget. */
+  'watchdog',
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
@@ -82,6 +92,11 @@ const NO_FAULTS: Bounds['faults'] = {
   delay: 0,
   forfeit: 0,
   drift: 0,
+  fence: 0,
+  'node-fence': 0,
+  'slow-off': 0,
+  hang: 0,
+  watchdog: 0,
 };
 
 /**

@@ -1,7 +1,10 @@
 /** The coordinator's rules (C1–C6, proof of death). */
+
+import { awaitsFencing } from './hang.ts';
 import { AGENT, CAUSE, NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
+import { flagOrders, isFenceTarget, noteAlive } from './orders.ts';
 
 const RENEWS = moveOf('renews');
 const GRANTS = moveOf('grants');
@@ -51,6 +54,7 @@ export const renew: Rule = (m) => {
     if (age === NONE) continue;
     m.begin();
     renewed(m, m.guards['doubt-cleared']);
+    noteAlive(m, m.get(at.owner + epoch), 'report-withdraws');
     if (m.get(at.confirmed) === 0) {
       m.put(at.confirmed, 1);
       m.put(at.confirmedWait, m.takeover);
@@ -121,6 +125,7 @@ function repeat(m: Machine, node: number, epoch: number, age: number): void {
   m.begin();
   if (m.guards['repeat-renews']) renewed(m, true);
   m.put(at.living, 1);
+  noteAlive(m, node, 'report-withdraws');
   sendReply(m, epoch, newest(m), age);
   m.take(REPEATS, node, 0, epoch, age);
 }
@@ -129,6 +134,7 @@ function repeat(m: Machine, node: number, epoch: number, age: number): void {
 function grantTo(m: Machine, node: number, age: number): void {
   const { at } = m;
   if (!isFree(m) || ((eligible(m) >> node) & 1) === 0) return;
+  if (isFenceTarget(m, node) || awaitsFencing(m, node)) return;
   if (highestSlot(m) === at.epochs) {
     m.untried += 1;
     return;
@@ -175,10 +181,11 @@ function grant(m: Machine, node: number, voters: number, age: number): void {
   m.to.fill(NONE, at.request, at.request + at.versions);
   for (const offset of [at.cleanReported, at.releaseSent, at.inForce, at.pending, at.confirmed, at.released, at.proven])
     m.put(offset, 0);
-  for (const offset of [at.restored, at.reported, at.alone]) m.put(offset, 0);
+  for (const offset of [at.restored, at.reported, at.alone, at.ownerRestarted]) m.put(offset, 0);
   m.put(at.confirmedWait, 0);
   m.put(at.clean, 0);
   m.put(at.base, base);
+  flagOrders(m, node, 'granted');
   m.put(at.living, age === NONE ? 0 : 1);
   renewed(m, true);
 }

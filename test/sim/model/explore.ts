@@ -139,12 +139,12 @@ export class Explorer {
     if (this.#found !== undefined) return;
     const m = this.machine;
     this.#transitions += 1;
-    const violation = violated(m, move, epoch);
+    const violation = violated(m, move, epoch, extra);
     if (violation !== undefined) {
       this.#found = { violation, number: this.#expanding, taken: { move, node, other, epoch, extra }, up: nodesUp(m) };
       return;
     }
-    this.#reached.noteStep(m, move, node, epoch);
+    this.#reached.noteStep(m, move, node, epoch, extra);
     this.#normalise();
     this.#seen.mark(this.#words);
     if (!this.#seen.add(this.#expanding)) return;

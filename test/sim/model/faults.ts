@@ -1,9 +1,11 @@
 /** Faults and operator actions, each within its budget. Recovery (resuming, booting) happens at any time, or never. */
 import { endAbstention, restartOwner } from './abstentions.ts';
 import { restartWaits } from './coordinator.ts';
-import { AGENT, GROUP, NONE } from './layout.ts';
+import { isHung, lacksWatchdog } from './hang.ts';
+import { AGENT, GROUP, NONE, ORDER } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
+import { flagOrders, restartExecutor, withdrawOrders } from './orders.ts';
 import { restoredAgain } from './restore.ts';
 
 const PAUSES = moveOf('pauses');
@@ -41,6 +43,10 @@ export const resumes: Rule = (m) => {
     m.put(at.agent + node, AGENT.running);
     m.put(at.late + node, 0);
     if (m.get(at.lost + node) !== 0 && m.get(at.group + node) === GROUP.up) m.put(at.group + node, GROUP.down);
+    if (isHung(m, node)) {
+      m.put(at.hung + node, 0);
+      if (m.get(at.lost + node) !== 0) fireGuard(m, node);
+    }
     m.take(RESUMES, node);
   }
 };
@@ -51,7 +57,7 @@ export const fires: Rule = (m) => {
   for (let node = 0; node < at.nodes; node++) {
     const agent = m.get(at.agent + node);
     if (!m.guards.fuse || m.get(at.group + node) === GROUP.down || m.get(at.held + node) === 0) continue;
-    if (agent !== AGENT.paused && agent !== AGENT.dead) continue;
+    if ((agent !== AGENT.paused && agent !== AGENT.dead) || isHung(m, node)) continue;
     m.begin();
     fireGuard(m, node);
     m.take(FIRES_EARLY, node, 0, m.get(at.held + node));
@@ -119,6 +125,7 @@ export const agentRestarts: Rule = (m) => {
     if (!m.guards['guard-keeps-voters']) m.put(at.version + node, 0);
     if (!m.guards['request-ids']) creditOldReplies(m, node);
     restartOwner(m, node);
+    restartExecutor(m, node);
     m.take(RESTARTS, node);
   }
 };
@@ -146,6 +153,7 @@ function endIncarnation(m: Machine, node: number): void {
   m.put(at.promise + node, 0);
   m.put(at.promised + node, 0);
   m.put(at.late + node, 0);
+  flagOrders(m, node, 'uncovered');
   if (!m.guards['highest-durable']) m.put(at.highest + node, 0);
   if (m.abstains && !m.guards['abstention-durable']) endAbstention(m, node);
   if (m.guards.incarnation || m.guards['request-ids']) forgetRequests(m, node);
@@ -157,16 +165,23 @@ function endIncarnation(m: Machine, node: number): void {
     if (m.get(at.request + version) !== NONE) m.put(at.request + version, m.L);
 }
 
+export function powerOff(m: Machine, node: number): void {
+  const { at } = m;
+  m.put(at.agent + node, AGENT.off);
+  m.put(at.group + node, GROUP.down);
+  m.put(at.quarantine + node, 0);
+  endIncarnation(m, node);
+  if (m.powerFenced) m.put(at.hung + node, 0);
+  if (m.fences && !m.guards['status-after-order']) m.put(at.probedOff + node, 1);
+}
+
 export const losesPower: Rule = (m) => {
   const { at } = m;
   for (let node = 0; node < at.nodes; node++) {
     if (m.left('power') === 0 || m.get(at.agent + node) === AGENT.off) continue;
     m.begin();
     m.spend('power');
-    m.put(at.agent + node, AGENT.off);
-    m.put(at.group + node, GROUP.down);
-    m.put(at.quarantine + node, 0);
-    endIncarnation(m, node);
+    powerOff(m, node);
     m.take(LOSES_POWER, node);
   }
 };
@@ -178,6 +193,7 @@ export const boots: Rule = (m) => {
     m.begin();
     m.put(at.agent + node, AGENT.running);
     m.put(at.quarantine + node, m.guards.quarantine ? m.quarantineLength : 0);
+    restartExecutor(m, node);
     m.take(BOOTS, node);
   }
 };
@@ -188,9 +204,11 @@ export const losesGuard: Rule = (m) => {
     if (m.left('guard') === 0 || !m.runs(node)) continue;
     m.begin();
     m.spend('guard');
-    if (m.guards['restart-stops']) m.put(at.group + node, GROUP.down);
+    const leavesOrphan = lacksWatchdog(m, node) && m.get(at.group + node) === GROUP.up;
+    if (m.guards['restart-stops'] && !leavesOrphan) m.put(at.group + node, GROUP.down);
     endIncarnation(m, node);
     m.put(at.quarantine + node, m.guards.quarantine ? m.quarantineLength : 0);
+    restartExecutor(m, node);
     m.take(LOSES_GUARD, node);
   }
 };
@@ -200,6 +218,7 @@ export const coordinatorRestarts: Rule = (m) => {
   m.begin();
   m.spend('coordinator');
   restartWaits(m);
+  withdrawOrders(m, m.guards['order-durable']);
   restoredAgain(m);
   if (!m.guards['one-instance']) m.put(m.at.stale, m.get(m.at.current));
   m.take(COORDINATOR_RESTARTS);
@@ -214,6 +233,7 @@ export const clockForward: Rule = (m) => {
   m.put(at.wait, 0);
   m.put(at.confirmedWait, 0);
   if (m.get(at.doubt) !== NONE) m.put(at.doubt, 0);
+  for (const order of at.orders) m.put(order + ORDER.hold, 0);
   m.take(CLOCK_FORWARD);
 };
 
@@ -261,13 +281,19 @@ export const provenDead: Rule = (m) => {
   if (mayLive && m.guards['proof-true']) return;
   m.begin();
   m.spend('proof');
+  recordProof(m);
+  m.take(PROVEN_DEAD, m.get(at.owner + m.get(at.current)), 0, m.get(at.current), m.next(at.proven));
+};
+
+/** Records the owner of the current epoch as dead. */
+export function recordProof(m: Machine): void {
+  const { at } = m;
   const sure = m.guards['proof-clean']
     ? m.get(at.clean) !== 0
     : m.get(at.confirmed) !== 0 && m.get(at.confirmedWait) === 0;
   m.put(at.proven, sure || !m.guards['proof-waits'] ? 2 : 1);
   for (const offset of [at.wait, at.seen]) m.put(offset, m.takeover);
-  m.take(PROVEN_DEAD, m.get(at.owner + m.get(at.current)), 0, m.get(at.current), m.next(at.proven));
-};
+}
 
 /** Clock rates differ: a countdown deviates from its worst case. */
 export const drifts: Rule = (m) => {

@@ -28,6 +28,31 @@ export const ABSTENTION = {
   undermined: 4,
 } as const;
 
+/** The fields of a fencing order, as offsets into its slot. */
+export const ORDER = {
+  /** Sets of one node; 0: the slot is unused. */
+  target: 0,
+  executor: 1,
+  evenIfAlive: 2,
+  /** At the coordinator: the order is open; and the remaining T_C since its end. */
+  open: 3,
+  hold: 4,
+  /** The incarnations that the order covers have ended, so any that runs is not covered. */
+  uncovered: 5,
+  /** At the executor: the remaining validity of the newest reply with the order, and the progress (RUN). */
+  valid: 6,
+  run: 7,
+  /** In flight: `off` to the device, and a successful result to the coordinator. */
+  command: 8,
+  result: 9,
+  /** Only for the properties: the rest of L since the coordinator learned that the target is alive, or NONE. */
+  grace: 10,
+  /** Only for the properties: the target was granted the lease after the order. */
+  granted: 11,
+} as const;
+export const ORDER_SIZE = Object.keys(ORDER).length;
+export const RUN = { idle: 0, readOn: 1, sentOff: 2, done: 3 } as const;
+
 export class Layout {
   #next = 0;
   readonly nodes: number;
@@ -68,6 +93,13 @@ export class Layout {
   readonly abstention: number;
   /** Only with a delay: for how many ticks the coordinator has not answered this agent. */
   readonly silence: number;
+  /** Only with fencing: [node, peer] the rest of L since the peer's last message. */
+  readonly contact: number;
+  /** Only with a mutant: a periodic probe has read this node as off. */
+  readonly probedOff: number;
+  /** Only with `hang`: the node has a watchdog; its guard hangs together with its agent. */
+  readonly watchdog: number;
+  readonly hung: number;
 
   // by epoch
   readonly owner: number;
@@ -118,6 +150,10 @@ export class Layout {
   readonly stale: number;
   /** Highest epoch in which the group was ever up. */
   readonly started: number;
+  /** F6: the owner's machine has reported as a later incarnation without an orphan. */
+  readonly ownerRestarted: number;
+  /** The offset of each fencing order's slot. */
+  readonly orders: readonly number[];
 
   /** The remaining budget of each fault, in the order of FAULTS. */
   readonly budget: number;
@@ -150,6 +186,11 @@ export class Layout {
     this.abstained = this.#allocate(abstainers);
     this.abstention = this.#allocate(abstainers);
     this.silence = this.#allocate(bounds.faults.delay > 0 ? n : 0);
+    const orders = bounds.faults.fence + bounds.faults['node-fence'];
+    this.contact = orders === 0 ? -1 : this.#allocate(n * n);
+    this.probedOff = this.#allocate(orders === 0 ? 0 : n);
+    this.watchdog = this.#allocate(bounds.faults.hang > 0 ? n : 0);
+    this.hung = this.#allocate(bounds.faults.hang > 0 ? n : 0);
     this.owner = this.#allocate(byEpoch);
     this.cause = this.#allocate(byEpoch);
     this.voters = this.#allocate(byEpoch * this.versions);
@@ -178,8 +219,15 @@ export class Layout {
     this.alone = this.#allocate(1);
     this.stale = this.#allocate(1);
     this.started = this.#allocate(1);
+    this.ownerRestarted = this.#allocate(1);
+    this.orders = Array.from({ length: orders }, () => this.#allocate(ORDER_SIZE));
     this.budget = this.#allocate(FAULTS.length);
     this.size = (this.#next + 3) & ~3;
+  }
+
+  /** True if this variable has a value for each pair of nodes. */
+  isSquare(row: number): boolean {
+    return row === this.got || row === this.promiseReply || row === this.without || row === this.contact;
   }
 
   #allocate(bytes: number): number {

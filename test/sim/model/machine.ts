@@ -42,6 +42,14 @@ export class Machine {
   /** A1 to A5: nodes may abstain. */
   readonly abstains: boolean;
   readonly replaces: boolean;
+  /** F1 to F5: the coordinator may order fencing. */
+  readonly fences: boolean;
+  /** F6: the group has `fence: power`. */
+  readonly powerFenced: boolean;
+  /** A device executes `off` before the order expires, or never. */
+  readonly offInTime: boolean;
+  /** The properties that limit when a node is switched off apply: no fault breaks their assumptions. */
+  readonly boundsFencing: boolean;
   /** Grants that were skipped because all epoch slots were in use. */
   untried = 0;
   /** Called for every step that a rule takes; `to` then holds the raw next state. */
@@ -62,6 +70,10 @@ export class Machine {
     this.votersInTime = bounds.faults.restore > 0 && guards['voters-in-time'];
     this.abstains = bounds.faults.abstain > 0;
     this.replaces = bounds.faults.replace > 0;
+    this.fences = this.at.orders.length > 0;
+    this.powerFenced = bounds.faults.hang > 0;
+    this.offInTime = bounds.faults['slow-off'] === 0 && guards['off-in-time'];
+    this.boundsFencing = bounds.faults['slow-off'] + bounds.faults['clock-forward'] === 0;
     this.eager = reduced && guards['send-time'] && guards['request-ids'] && guards['lost-is-lost'];
   }
 
@@ -172,6 +184,7 @@ export class Machine {
     for (let n = 0; n < at.nodes; n++) {
       this.put(at.claim + n, NONE);
       this.put(at.ask + n, NONE);
+      if (this.powerFenced && n >= at.nodes - bounds.faults.watchdog) this.put(at.watchdog + n, 1);
       for (let other = 0; other < at.nodes; other++) this.put(at.promiseReply + n * at.nodes + other, NONE);
     }
     this.to.fill(NONE, at.reply, at.reply + (at.epochs + 1) * at.versions);

@@ -116,7 +116,7 @@ function runSuite(suite: readonly Bounds[], limits: Limits, endsMs: number, reco
   return problems;
 }
 
-function runMutant({ drop, bounds, redundant, why }: Mutant, record?: string): string | undefined {
+function runMutant({ drop, bounds, redundant, violation, why }: Mutant, record?: string): string | undefined {
   const result = check(bounds, drop);
   recordRun(record, bounds, drop, result);
   const found = result.violation !== undefined;
@@ -124,6 +124,8 @@ function runMutant({ drop, bounds, redundant, why }: Mutant, record?: string): s
   print([`${label} ${drop.join(' + ')}: ${verdict(result)}, ${result.states.toLocaleString('en')} states. ${why}`]);
   if (found) print(counterexample(result));
   if (redundant === true) return found ? `${drop.join(' + ')} is not redundant` : undefined;
+  if (found && violation !== undefined && violation !== result.violation)
+    return `the mutant without ${drop.join(' + ')} violates ${result.violation} instead of ${violation}`;
   return found ? undefined : `the mutant without ${drop.join(' + ')} survives`;
 }
 

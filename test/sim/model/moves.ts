@@ -54,6 +54,19 @@ export const MOVES = [
   'coordinator replaced',
   'clock is fast',
   'clock is slow',
+  // power fencing
+  'orders fencing',
+  'withdraws the order',
+  'receives a report of the target',
+  'receives a contact',
+  'receives the fence result',
+  'reads the power status',
+  'skips the read-back',
+  'sends off',
+  'is switched off',
+  'hangs',
+  'stops its orphan',
+  'receives another incarnation',
 ] as const;
 export type MoveName = (typeof MOVES)[number];
 /** Index into MOVES: steps are recorded by the hundred million. */

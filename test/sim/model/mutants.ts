@@ -4,6 +4,7 @@
  */
 import { type Bounds, boundsOf } from './bounds.ts';
 import type { GuardName } from './guards.ts';
+import type { Violation } from './properties.ts';
 
 export interface Mutant {
   readonly drop: readonly GuardName[];
@@ -12,12 +13,18 @@ export interface Mutant {
   readonly why: string;
   /** Set: no counterexample is expected within the bounds, which are exhausted. */
   readonly redundant?: true;
+  /** The property that the shortest counterexample violates. */
+  readonly violation?: Violation;
 }
 
 const killed = (drop: GuardName | readonly GuardName[], bounds: Bounds, why: string): Mutant => ({
   drop: typeof drop === 'string' ? [drop] : drop,
   bounds,
   why,
+});
+const violates = (violation: Violation, ...mutant: Parameters<typeof killed>): Mutant => ({
+  ...killed(...mutant),
+  violation,
 });
 const redundant = (drop: GuardName, bounds: Bounds, why: string): Mutant => ({
   drop: [drop],
@@ -28,6 +35,139 @@ const redundant = (drop: GuardName, bounds: Bounds, why: string): Mutant => ({
 
 /** alice and bob are voters of the first epoch, carol is not, and may become one. */
 const third = { voters: 2 } as const;
+
+export const FENCING_MUTANTS: readonly Mutant[] = [
+  violates('mutual', 'one-order', boundsOf(2, { 'node-fence': 2 }), 'two nodes are ordered to switch each other off'),
+  violates(
+    'mutual',
+    'order-gap',
+    boundsOf(2, { 'node-fence': 2 }),
+    'the target of a withdrawn order that is still valid fences its executor',
+  ),
+  violates(
+    'granted',
+    'order-durable',
+    boundsOf(2, { 'node-fence': 1, coordinator: 1, release: 1 }),
+    'a restarted coordinator grants the lease to the target of a valid order',
+  ),
+  violates(
+    'mutual',
+    'order-after-restore',
+    boundsOf(2, { 'node-fence': 2, restore: 1 }),
+    'restored data lacks a valid order, and the opposite order is issued',
+  ),
+  violates(
+    'granted',
+    'target-no-grant',
+    boundsOf(2, { 'node-fence': 1 }),
+    'a node is granted the lease and then switched off',
+  ),
+  violates(
+    'granted',
+    'hold-length',
+    boundsOf(2, { 'node-fence': 1 }),
+    'the target is granted the lease just before the withdrawn order expires',
+  ),
+  violates(
+    'granted',
+    'hold-after-proof',
+    boundsOf(2, { fence: 1, crash: 1 }),
+    'a restarted executor runs the order again, after the target has booted and been granted the lease',
+  ),
+  violates(
+    'alive',
+    'order-expiry',
+    boundsOf(2, { fence: 1 }),
+    'the withdrawal is lost, and an owner that has long returned is switched off',
+  ),
+  violates(
+    'alive',
+    'order-send-time',
+    boundsOf(2, { fence: 1 }),
+    'a late order switches off an owner that has long returned',
+  ),
+  violates(
+    'alive',
+    'off-in-time',
+    boundsOf(2, { fence: 1 }),
+    'a slow device switches off an owner that has long returned',
+  ),
+  violates(
+    'contact',
+    'executor-contact',
+    boundsOf(2, { fence: 1 }),
+    'a voter switches off the owner that relies on its promise',
+  ),
+  violates(
+    'contact',
+    'contact-after-start',
+    boundsOf(2, { fence: 1, crash: 1 }),
+    'a restarted executor has forgotten its contact with the owner',
+  ),
+  violates(
+    'two',
+    'status-after-order',
+    boundsOf(2, { 'node-fence': 1, power: 1 }),
+    'a probe from before the owner booted proves it dead',
+  ),
+  violates('two', 'read-back', boundsOf(2, { fence: 1, hang: 1 }), 'the device accepts `off` without executing it'),
+  violates(
+    'two',
+    'result-id',
+    boundsOf(2, { 'node-fence': 2 }),
+    'the result of an earlier order proves a living owner dead',
+  ),
+  redundant(
+    'proof-covered',
+    boundsOf(2, { 'node-fence': 1 }),
+    'an incarnation that boots while the order is open is granted nothing (target-no-grant)',
+  ),
+  violates(
+    'two',
+    ['proof-covered', 'target-no-grant'],
+    boundsOf(2, { 'node-fence': 1, 'slow-off': 1 }),
+    'the target boots and starts the group before the result arrives',
+  ),
+  violates('two', 'device-verified', boundsOf(2, { fence: 1, hang: 1 }), 'the device switches another machine off'),
+  violates('alive', 'target-lost', boundsOf(2, { fence: 1 }), 'an owner that renews is switched off'),
+  violates(
+    'alive',
+    'report-withdraws',
+    boundsOf(2, { fence: 1 }),
+    'the order is repeated although the owner reports again',
+  ),
+  violates(
+    'alive',
+    'contact-withdraws',
+    boundsOf(3, { fence: 1 }, third),
+    'the order is repeated although a voter reports contact with the owner',
+  ),
+  violates('two', 'takeover-proof', boundsOf(2, { hang: 1 }), 'a hung owner keeps running the group past its lease'),
+  violates(
+    'two',
+    'owner-watchdog',
+    boundsOf(2, { hang: 1, watchdog: 1 }),
+    'the claimant has a watchdog, but the hung owner has none',
+  ),
+  violates(
+    'two',
+    'no-orphan',
+    boundsOf(2, { hang: 1, guard: 1 }),
+    'a new incarnation has not yet stopped the resources of the old one',
+  ),
+  violates(
+    'two',
+    'later-incarnation',
+    boundsOf(2, { hang: 1, power: 1 }),
+    'a late report of an earlier incarnation frees the lease of a hung owner',
+  ),
+  violates(
+    'two',
+    'orphan-blocks',
+    boundsOf(2, { hang: 1, guard: 1, restore: 1 }),
+    'restored data lacks the lease, and the node that has reported an orphan falls silent',
+  ),
+];
 
 export const MUTANTS: readonly Mutant[] = [
   killed('send-time', boundsOf(2), 'a late reply extends a lease past the takeover wait'),
@@ -250,4 +390,5 @@ export const MUTANTS: readonly Mutant[] = [
     boundsOf(3, { abstain: 1 }, third),
     'the next owner’s request frees a voter, which takes over while the previous owner still runs',
   ),
+  ...FENCING_MUTANTS,
 ];

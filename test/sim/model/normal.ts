@@ -3,6 +3,7 @@ import { abstainsFrom, counts, dropAbstentions } from './abstentions.ts';
 import { FAULTS } from './bounds.ts';
 import { AGENT, NONE } from './layout.ts';
 import type { Machine } from './machine.ts';
+import { mayProveOff, normaliseOrders } from './orders.ts';
 import { adoptable } from './owner.ts';
 
 const PROOF = FAULTS.indexOf('proof');
@@ -120,9 +121,10 @@ function dropOfCoordinator(m: Machine): void {
   if (released) m.put(at.confirmed, 1);
   if (released || proven !== 0) {
     m.to.fill(NONE, at.request, at.request + at.versions);
-    for (const offset of [at.clean, at.cleanReported, at.releaseSent, at.confirmedWait]) m.put(offset, 0);
+    for (const offset of [at.clean, at.cleanReported, at.releaseSent, at.confirmedWait, at.ownerRestarted])
+      m.put(offset, 0);
   }
-  const proofs = m.next(at.budget + PROOF) > 0;
+  const proofs = m.next(at.budget + PROOF) > 0 || mayProveOff(m);
   if (!proofs || !m.guards['proof-clean']) for (const offset of [at.clean, at.cleanReported]) m.put(offset, 0);
   if (!proofs || m.guards['proof-clean'] || m.next(at.confirmed) === 0) m.put(at.confirmedWait, 0);
   if (released || proven !== 0 || m.next(at.budget + COORDINATOR) === 0)
@@ -258,6 +260,7 @@ function clearEpoch(m: Machine, epoch: number): void {
 
 export function normalise(m: Machine, ranks: Ranks): void {
   if (m.abstains) dropAbstentions(m);
+  if (m.fences) normaliseOrders(m);
   sendAlways(m);
   if (m.eager) deliver(m);
   dropUseless(m);

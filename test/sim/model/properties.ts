@@ -1,15 +1,25 @@
 /** The safety properties, and the situations that a run must reach to prove anything. */
-import { AGENT, CAUSE, GROUP } from './layout.ts';
+
+import { isHung } from './hang.ts';
+import { AGENT, CAUSE, GROUP, ORDER } from './layout.ts';
 import type { Machine } from './machine.ts';
 import { type Move, moveOf } from './moves.ts';
+import { executorOf, targetOf } from './orders.ts';
 
 export const VIOLATIONS = {
   two: 'two nodes run the group at once',
   back: 'the group starts in an epoch below one in which it ran before',
+  contact: 'a node sends off to an owner that holds its unexpired promise',
+  alive: 'a node is switched off although the coordinator learned in time that it is alive',
+  granted: 'a node is switched off by an order that is older than its grant',
+  mutual: 'two nodes switch each other off',
 } as const;
 export type Violation = keyof typeof VIOLATIONS;
 
 const STARTS = moveOf('starts');
+const SENDS_OFF = moveOf('sends off');
+const SWITCHED_OFF = moveOf('is switched off');
+const RECEIVES_RESULT = moveOf('receives the fence result');
 
 export function nodesUp(m: Machine): number {
   let up = 0;
@@ -18,10 +28,30 @@ export function nodesUp(m: Machine): number {
 }
 
 /** Checks the step just taken, in true time. */
-export function violated(m: Machine, move: Move, epoch: number): Violation | undefined {
+export function violated(m: Machine, move: Move, epoch: number, extra: number): Violation | undefined {
   const up = nodesUp(m);
   if ((up & (up - 1)) !== 0) return 'two';
+  if (move === SENDS_OFF) return violatedByCommand(m, extra);
+  if (move === SWITCHED_OFF && m.boundsFencing) return violatedByPowerOff(m, extra);
   return move === STARTS && epoch > 0 && epoch < m.get(m.at.started) ? 'back' : undefined;
+}
+
+function violatedByCommand(m: Machine, order: number): Violation | undefined {
+  const { at } = m;
+  const [executor, target] = [executorOf(m.from, order), targetOf(m.from, order)];
+  if (m.get(order + ORDER.evenIfAlive) === 0 && m.get(at.got + target * at.nodes + executor) > 0) return 'contact';
+  const isMutual = at.orders.some(
+    (other) =>
+      m.get(other + ORDER.command) !== 0 &&
+      executorOf(m.from, other) === target &&
+      targetOf(m.from, other) === executor,
+  );
+  return isMutual && m.boundsFencing ? 'mutual' : undefined;
+}
+
+function violatedByPowerOff(m: Machine, order: number): Violation | undefined {
+  if (m.get(order + ORDER.grace) === 0) return 'alive';
+  return m.get(order + ORDER.granted) !== 0 ? 'granted' : undefined;
 }
 
 export const SITUATIONS = [
@@ -36,7 +66,13 @@ export const SITUATIONS = [
   'voters are being changed',
   'the lease is suspect',
   'up without a voter that abstains',
+  'starts after a proof by fencing',
+  'switched off while hung past its lease',
+  'switched off while a voter abstains',
+  'switched off in the last tick after its return',
+  'boots before the proof by fencing',
 ] as const;
+export type Situation = (typeof SITUATIONS)[number];
 
 const ADOPTS = moveOf('adopts');
 
@@ -45,10 +81,27 @@ export class Reached {
   readonly counts = new Float64Array(SITUATIONS.length);
 
   /** Called for every step, because a voided promise leads to a state that is reached sooner without a promise. */
-  noteStep(m: Machine, move: Move, node: number, epoch: number): void {
+  noteStep(m: Machine, move: Move, node: number, epoch: number, extra: number): void {
     const { at } = m;
+    if (m.fences) this.#noteFencing(m, move, node, epoch, extra);
     if (move !== ADOPTS || m.get(at.cause + epoch) !== CAUSE.release || m.get(at.promise + node) === 0) return;
     this.counts[2] = (this.counts[2] ?? 0) + 1;
+  }
+
+  #noteFencing(m: Machine, move: Move, node: number, epoch: number, order: number): void {
+    const { at } = m;
+    if (move === STARTS && m.get(at.cause + epoch) === CAUSE.proof && m.bounds.faults.proof === 0)
+      this.#count('starts after a proof by fencing');
+    if (move === RECEIVES_RESULT && epoch !== 0 && m.runs(node)) this.#count('boots before the proof by fencing');
+    if (move !== SWITCHED_OFF) return;
+    if (isHung(m, node) && m.get(at.lost + node) !== 0) this.#count('switched off while hung past its lease');
+    if (m.livesWithout(m.from, node)) this.#count('switched off while a voter abstains');
+    if (m.get(order + ORDER.grace) === 1) this.#count('switched off in the last tick after its return');
+  }
+
+  #count(situation: Situation): void {
+    const index = SITUATIONS.indexOf(situation);
+    this.counts[index] = (this.counts[index] ?? 0) + 1;
   }
 
   noteState(m: Machine, move: Move, epoch: number): void {

@@ -3,9 +3,11 @@
  * the owner, and once all nodes have reported, no other node holds one.
  */
 import { reportVersion } from './coordinator.ts';
+import { hasOrphan } from './hang.ts';
 import { NONE } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
+import { withdrawOrders } from './orders.ts';
 
 const RESTORED = moveOf('data restored');
 const ENTERS = moveOf('enters the owner');
@@ -23,6 +25,7 @@ export const restores: Rule = (m) => {
   for (const epoch of [0, m.get(at.current)]) {
     m.begin();
     m.spend('restore');
+    withdrawOrders(m, false);
     m.put(at.restored, m.takeover + 1);
     m.put(at.reported, 0);
     record(m, epoch, 0);
@@ -47,6 +50,7 @@ function record(m: Machine, epoch: number, version: number): void {
   m.to.fill(NONE, at.request, at.request + at.versions);
   for (const offset of [at.cleanReported, at.releaseSent, at.clean, at.pending, at.proven, at.confirmedWait])
     m.put(offset, 0);
+  m.put(at.ownerRestarted, 0);
   m.put(at.confirmed, 1);
   m.put(at.base, m.all);
   for (const offset of [at.wait, at.seen]) m.put(offset, m.takeover);
@@ -58,7 +62,7 @@ export const reportsLeases: Rule = (m) => {
   if (m.get(at.restored) === 0) return;
   const counts = m.get(at.restored) === 1 || !m.guards['reported-late'];
   for (let node = 0; node < at.nodes; node++) {
-    if (!m.runs(node)) continue;
+    if (!m.runs(node) || (m.guards['orphan-blocks'] && hasOrphan(m, node))) continue;
     const held = m.get(at.lost + node) === 0 ? m.get(at.held + node) : 0;
     const reported = counts ? m.get(at.reported) | (1 << node) : m.get(at.reported);
     if (held > m.get(at.current) && m.guards['enter-owner']) recordOwner(m, node, held, reported);
@@ -135,6 +139,7 @@ function takeOver(m: Machine): void {
     for (let other = 1; other <= at.epochs; other++)
       if (m.get(at.held + m.get(at.owner + other)) !== other)
         m.to.fill(NONE, at.reply + other * at.versions, at.reply + (other + 1) * at.versions);
+  withdrawOrders(m, true);
   m.put(at.awaitsNodes, 0);
   m.put(at.switched, 0);
   record(m, epoch, epoch === 0 ? 0 : m.get(at.version + owner));

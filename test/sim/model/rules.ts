@@ -18,6 +18,8 @@ import {
   provenDead,
   resumes,
 } from './faults.ts';
+import { fencing } from './fencing.ts';
+import { hangs, receiveRestart, stopsOrphan } from './hang.ts';
 import type { Machine, Rule } from './machine.ts';
 import {
   decide,
@@ -69,6 +71,10 @@ const RULES: readonly Rule[] = [
   replaces,
   switchesCoordinator,
   drifts,
+  fencing,
+  hangs,
+  stopsOrphan,
+  receiveRestart,
   tick,
 ];
 

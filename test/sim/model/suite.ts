@@ -36,6 +36,13 @@ export const STANDARD: readonly Bounds[] = [
   // a release on request
   boundsOf(2, { abstain: 1, forfeit: 1, release: 1, restore: 1 }),
   boundsOf(3, { forfeit: 1, release: 1 }, third),
+  // power fencing
+  boundsOf(2, { fence: 1, hang: 1, abstain: 1, coordinator: 1 }),
+  boundsOf(2, { fence: 1, hang: 1, crash: 1 }),
+  boundsOf(2, { fence: 1, hang: 1, watchdog: 1 }),
+  boundsOf(2, { 'node-fence': 1, hang: 1, 'slow-off': 1 }),
+  boundsOf(2, { hang: 1, guard: 1, restore: 1 }),
+  boundsOf(3, { fence: 1, hang: 1 }, third),
 ];
 
 /** Part of `npm run test:slow`. */

@@ -2,6 +2,7 @@
  * Nodes have no features but their state, so states that differ by the nodes' names alone are one state: the nodes are put in an order
  * that follows from their state. Where two nodes look alike the order is arbitrary, which costs a few duplicates and no soundness.
  */
+import { ORDER } from './layout.ts';
 import type { Machine } from './machine.ts';
 
 export class Symmetry {
@@ -54,7 +55,7 @@ export class Symmetry {
       this.#masks[mask] = moved;
     }
     for (let row = at.agent; row < at.owner; row += n) {
-      const square = row === at.got || row === at.promiseReply || row === at.without;
+      const square = at.isSquare(row);
       for (let place = 0; place < n; place++) {
         const node = order[place] ?? 0;
         if (!square) m.put(row + place, old[row + node] ?? 0);
@@ -70,6 +71,8 @@ export class Symmetry {
     }
     for (let place = at.voters; place < at.reply; place++) m.put(place, this.#masks[old[place] ?? 0] ?? 0);
     for (const place of [at.base, at.reported]) m.put(place, this.#masks[old[place] ?? 0] ?? 0);
+    for (const slot of at.orders)
+      for (const place of [slot + ORDER.target, slot + ORDER.executor]) m.put(place, this.#masks[old[place] ?? 0] ?? 0);
     if (m.replaces) m.put(at.switched, this.#masks[old[at.switched] ?? 0] ?? 0);
   }
 }
@@ -80,7 +83,7 @@ function keyOf(m: Machine, node: number): number {
   const n = at.nodes;
   let key = 0;
   for (let row = at.agent; row < at.owner; row += n) {
-    if (row === at.got || row === at.promiseReply || row === at.without) {
+    if (at.isSquare(row)) {
       let sum = 0;
       for (let other = 0; other < n; other++)
         sum += (m.next(row + node * n + other) << 4) + m.next(row + other * n + node);
@@ -95,6 +98,9 @@ function keyOf(m: Machine, node: number): number {
   for (let place = at.voters; place < at.reply; place++)
     key = (Math.imul(key, 0x01000193) ^ ((m.next(place) >> node) & 1)) | 0;
   key = (Math.imul(key, 0x01000193) ^ ((m.next(at.reported) >> node) & 1)) | 0;
+  for (const slot of at.orders)
+    for (const place of [slot + ORDER.target, slot + ORDER.executor])
+      key = (Math.imul(key, 0x01000193) ^ ((m.next(place) >> node) & 1)) | 0;
   if (m.hasSwitched(m.to, node)) key ^= 0x55555555;
   return (Math.imul(key, 0x01000193) ^ ((m.next(at.base) >> node) & 1)) | 0;
 }

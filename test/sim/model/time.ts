@@ -1,6 +1,7 @@
 /** One tick: waits and deadlines count down, messages age, and groups with expired leases go down (O3, O4). */
 import { fireGuard } from './faults.ts';
-import { AGENT, GROUP, NONE } from './layout.ts';
+import { isHung } from './hang.ts';
+import { AGENT, GROUP, NONE, ORDER } from './layout.ts';
 import type { Machine, Rule } from './machine.ts';
 import { moveOf } from './moves.ts';
 
@@ -18,11 +19,17 @@ export const tick: Rule = (m) => {
     if (m.next(at.promise + node) === 0) m.put(at.promised + node, 0);
     for (let offset = node * at.nodes; offset < (node + 1) * at.nodes; offset++) {
       countDown(m, at.got + offset);
+      if (m.fences) countDown(m, at.contact + offset);
       age(m, at.promiseReply + offset);
     }
     age(m, at.claim + node);
     age(m, at.ask + node);
     if (m.bounds.faults.delay > 0) countSilence(m, node);
+  }
+  for (const order of at.orders) {
+    countDown(m, order + ORDER.hold);
+    countDown(m, order + ORDER.grace);
+    if (m.guards['order-expiry']) countDown(m, order + ORDER.valid);
   }
   let stopped = 0;
   for (let node = 0; node < at.nodes; node++) if (expire(m, node)) stopped |= 1 << node;
@@ -59,6 +66,7 @@ function expire(m: Machine, node: number): boolean {
   }
   if (m.next(at.held + node) === 0 || m.next(at.lost + node) !== 0 || m.valid(m.to, node)) return false;
   m.put(at.lost + node, 1);
+  if (isHung(m, node)) return false;
   if (m.next(at.agent + node) === AGENT.running && m.guards['stop-at-deadline']) {
     m.put(at.group + node, GROUP.down);
     return group !== GROUP.down;

@@ -132,6 +132,30 @@ export function stepText(step: Step): string {
       return `the clock on ${node} is fast: its lease ends sooner`;
     case 'clock is slow':
       return `the clock on ${node} is slow: its promise and its quarantine end later`;
+    case 'orders fencing':
+      return `the coordinator ORDERS ${node} to switch ${name(step.other)} off${step.extra === 0 ? '' : ', even if it is alive'}`;
+    case 'withdraws the order':
+      return `the coordinator withdraws the order against ${node}`;
+    case 'receives a report of the target':
+      return `the coordinator receives a report from ${node}`;
+    case 'receives a contact':
+      return `the coordinator learns that ${node} has contact with ${name(step.other)}`;
+    case 'receives the fence result':
+      return `the coordinator receives the result that ${node} is off${step.epoch === 0 ? '' : `: a proof of death for ${epoch}`}`;
+    case 'reads the power status':
+      return `${node} reads the power status of ${name(step.other)}: ${step.extra === 0 ? 'on' : 'off'}`;
+    case 'skips the read-back':
+      return `${node} reports ${name(step.other)} as off without reading the status`;
+    case 'sends off':
+      return `${node} sends off to the device of ${name(step.other)}`;
+    case 'is switched off':
+      return `${node} is SWITCHED OFF by the command of ${name(step.other)}`;
+    case 'hangs':
+      return `${node} hangs, and keeps running the group`;
+    case 'stops its orphan':
+      return `${node} stops its orphan`;
+    case 'receives another incarnation':
+      return `the coordinator receives a report from ${step.extra === 0 ? 'a later' : 'an earlier'} incarnation of ${node}`;
     default:
       return move satisfies never;
   }

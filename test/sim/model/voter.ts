@@ -81,6 +81,7 @@ function givePromise(m: Machine, voter: number, owner: number, epoch: number, ag
   m.put(at.promise + voter, Math.max(m.promiseLength, m.get(at.promise + voter)));
   if (epoch > m.get(at.promised + voter)) m.put(at.promised + voter, epoch);
   m.put(at.highest + voter, Math.max(2 * epoch, m.get(at.highest + voter)));
+  if (m.fences) m.put(at.contact + voter * at.nodes + owner, m.L);
   if (m.keepsClaims) dropClaim(m, voter);
   const offset = at.promiseReply + owner * at.nodes + voter;
   if (age < m.get(offset)) m.put(offset, age);
