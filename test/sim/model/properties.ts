@@ -1,7 +1,7 @@
 /** The safety properties, and the situations that a run must reach to prove anything. */
 
 import { isHung } from './hang.ts';
-import { AGENT, CAUSE, GROUP, ORDER } from './layout.ts';
+import { AGENT, CAUSE, GROUP, NONE, ORDER } from './layout.ts';
 import type { Machine } from './machine.ts';
 import { type Move, moveOf } from './moves.ts';
 import { executorOf, targetOf } from './orders.ts';
@@ -71,6 +71,7 @@ export const SITUATIONS = [
   'switched off while a voter abstains',
   'switched off in the last tick after its return',
   'boots before the proof by fencing',
+  'switched off while a voter’s contact is unreported',
 ] as const;
 export type Situation = (typeof SITUATIONS)[number];
 
@@ -96,6 +97,11 @@ export class Reached {
     if (move !== SWITCHED_OFF) return;
     if (isHung(m, node) && m.get(at.lost + node) !== 0) this.#count('switched off while hung past its lease');
     if (m.livesWithout(m.from, node)) this.#count('switched off while a voter abstains');
+    const isUnreported = m.get(order + ORDER.evenIfAlive) === 0 && m.get(order + ORDER.grace) === NONE;
+    const executor = executorOf(m.from, order);
+    for (let voter = 0; voter < at.nodes; voter++)
+      if (isUnreported && voter !== executor && m.get(at.got + node * at.nodes + voter) > 0)
+        this.#count('switched off while a voter’s contact is unreported');
     if (m.get(order + ORDER.grace) === 1) this.#count('switched off in the last tick after its return');
   }
 

@@ -41,6 +41,7 @@ export const STANDARD: readonly Bounds[] = [
   boundsOf(2, { fence: 1, hang: 1, crash: 1 }),
   boundsOf(2, { fence: 1, hang: 1, watchdog: 1 }),
   boundsOf(2, { 'node-fence': 1, hang: 1, 'slow-off': 1 }),
+  boundsOf(2, { 'node-fence': 2, hang: 1 }),
   boundsOf(2, { hang: 1, guard: 1, restore: 1 }),
   boundsOf(3, { fence: 1, hang: 1 }, third),
 ];
@@ -125,6 +126,17 @@ export const LONG: readonly Bounds[] = [
   boundsOf(2, { abstain: 1, pause: 1, crash: 1, power: 1, coordinator: 1 }),
   boundsOf(2, { abstain: 1, crash: 1, power: 1, release: 1, proof: 1, restore: 1 }),
   boundsOf(4, { abstain: 1 }, third),
+  // power fencing
+  boundsOf(2, { fence: 1, hang: 1, abstain: 1, restore: 1 }),
+  boundsOf(2, { fence: 1, hang: 1, power: 1 }),
+  boundsOf(2, { fence: 1, hang: 1, pause: 1 }),
+  boundsOf(2, { fence: 1, hang: 1, 'clock-forward': 1 }),
+  boundsOf(2, { fence: 1, 'node-fence': 1, hang: 1 }),
+  boundsOf(2, { 'node-fence': 1, hang: 1, release: 1 }),
+  boundsOf(2, { fence: 1, abstain: 1 }),
+  boundsOf(2, { fence: 1, hang: 1 }, { lease: 3 }),
+  boundsOf(3, { fence: 1, hang: 1, abstain: 1 }, third),
+  boundsOf(2, { fence: 1, hang: 1, guard: 1, restore: 1 }),
   // the largest
   boundsOf(3, { voters: 1, guard: 1 }),
   boundsOf(4, { release: 1 }, third),
