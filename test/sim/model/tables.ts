@@ -134,7 +134,7 @@ function mutants(last: ReadonlyMap<string, Run>): string[] {
   return [
     ...table(['without', 'rule', 'steps', 'failure'], killed, new Set([2])),
     '',
-    'These checks are individually redundant: exhaustive searches find no violation, even with three nodes and up to three faults.',
+    'These checks are individually redundant: exhaustive searches find no violation without them.',
     '',
     ...table(['check', 'rule', 'states', 'why it is redundant'], redundantRows, new Set([2])),
   ];
