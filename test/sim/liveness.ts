@@ -13,6 +13,7 @@ import { statusOf } from '../../worker/decide/cluster-status.ts';
 import { startHeldFor } from '../../worker/decide/instances/eligibility.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { startBlocker } from '../../worker/decide/leases/maintenance.ts';
+import { unfencedNode } from '../../worker/decide/leases/power-off.ts';
 import { isDatabase } from '../../worker/decide/model/databases.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
@@ -80,8 +81,6 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
     case 'not-voter':
       return owner !== undefined;
     case 'refuses':
-      // `missedFencing` checks that no device could end the wait
-      if (reason.code === 'owner-not-fenced') return cannotRelease(cluster, reason.resource);
       if (reason.abstains !== undefined)
         return reason.code === 'abstains-rejoined' || cannotRelease(cluster, reason.abstains);
       if (reason.code === 'companion-down' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
@@ -135,6 +134,9 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
       : 'it was removed, but is still on record';
   if (waitReasons(state, name, now).length > 0) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
+  // `missedFencing` checks that no device could end this wait
+  const unfenced = shown.powerFenced && unfencedNode(state, group);
+  if (unfenced !== undefined && cannotRelease(cluster, unfenced)) return undefined;
   const eligible = shown.candidates.filter(
     ({ node, reasons }) => !reasons.some((reason) => isViolation(reason) && excuses(cluster, node, owner, reason)),
   );
