@@ -122,7 +122,9 @@ export class Agent {
       else if (message.type === 'renewals') link.onRenewals(message.renewals);
       else {
         this.host.world.rack?.referee.replyReceived(this, message);
-        link.onReply(asParsed(message));
+        const { fence } = message;
+        const isEndless = fence !== undefined && this.host.world.product.without.has('order-expiry');
+        link.onReply(asParsed(isEndless ? { ...message, fence: { ...fence, validMs: 100 * fence.validMs } } : message));
       }
     });
   }

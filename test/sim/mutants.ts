@@ -6,6 +6,7 @@ import type { OwnershipFacts } from '../../node-agent/agent/ownership.ts';
 import type { KeepEvent, KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { ClusterState, GroupRecord, Lease, Outcome } from '../../worker/decide/index.ts';
 import { leaseAvailability, timingOf } from '../../worker/decide/leases/lease.ts';
+import { POWER_MUTANTS } from './power/mutants.ts';
 import { PRODUCT, type Product, type ShellGuard } from './product.ts';
 
 export interface Mutant {
@@ -290,4 +291,5 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     about: 'a replaced instance keeps replying',
     product: withoutShell('one-instance'),
   },
+  ...POWER_MUTANTS,
 };

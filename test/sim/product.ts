@@ -16,6 +16,10 @@ export type ShellGuard =
   | 'guard'
   /** Nothing leaves the coordinator before it is on disk (C). */
   | 'output-gate'
+  /** An executor stops when its order expires (F2). */
+  | 'order-expiry'
+  /** A guest that reads off may be saved (F3). */
+  | 'saved-guests'
   /** A replaced instance can neither write nor reply (C5). */
   | 'one-instance';
 

@@ -138,7 +138,7 @@ for (const [name, first] of Object.entries({
     assert.ok(mutant);
     const { product, only } = mutant;
     for (let seed = first; seed < first + 40; seed++) {
-      const { violation } = await storm({ seed, product, ...(only === undefined ? {} : { only }) });
+      const { violation } = await storm({ seed, product, ...(only === undefined ? { power: false } : { only }) });
       if (violation !== undefined) return;
     }
     assert.fail(`${name} survives 40 seeds`);

@@ -1,4 +1,5 @@
 /** Faults that need power fencing, and faults of the fencing itself. */
+import type { CopyPage } from '../../../schemas/api/copy.ts';
 import type { Host } from '../host.ts';
 import { COORDINATOR } from '../network.ts';
 import { SHARED } from '../power/layout.ts';
@@ -6,6 +7,7 @@ import { MISTAKES, type Rack } from '../power/rack.ts';
 import type { SwitchFault } from '../power/switch.ts';
 import type { Faults, Kinds } from './faults.ts';
 import { lanCuts, wanCuts } from './network.ts';
+import { canRestore } from './replacement.ts';
 
 const BOTH = ['up', 'down'] as const;
 /** The mean time for which a fault waits to be ended by fencing. */
@@ -58,8 +60,8 @@ export function abstainedAfterMs({ cluster }: Faults): number {
   return Math.max(0, ...delays) + 2 * cluster.timing.leaseMs;
 }
 
-/** The faults that can hit an open order. */
-function racesOf(faults: Faults, rack: Rack, target: Host, executor: Host): Readonly<Record<string, () => void>> {
+/** The faults that can hit an open order. @param pages a backup from before the order. */
+function racesOf(faults: Faults, rack: Rack, target: Host, executor: Host, pages?: readonly CopyPage[]): Readonly<Record<string, () => void>> {
   const { cluster, random } = faults;
   const { wan, coordinator } = cluster;
   const agent = executor.asleep || executor.agent?.ending !== false ? undefined : executor.agent;
@@ -74,6 +76,14 @@ function racesOf(faults: Faults, rack: Rack, target: Host, executor: Host): Read
       faults.allLasting(20_000, wanCuts(faults, target, BOTH));
       target.wake();
       target.powerOn();
+    },
+    'target loses its guard': () => {
+      if (target.maySuspend && !target.asleep && target.guard?.groups.size === 0) target.loseGuard();
+    },
+    'clock steps': () => coordinator.stepClock(random.between(-30_000, 30_000)),
+    'backup is restored': () => {
+      if (pages !== undefined && coordinator.wake() !== undefined)
+        if (coordinator.restoreBackup(pages)) faults.later(10_000, () => cluster.apply());
     },
     'target is saved': () => save(faults, rack, target),
     'executor crashes': () => agent && executor.killAgent('crash', false),
@@ -170,13 +180,16 @@ const KINDS: Readonly<Record<string, (faults: Faults, rack: Rack) => void>> = {
   'fence-races': (faults, rack) => {
     const { random, cluster } = faults;
     const { world } = cluster;
+    const { coordinator } = cluster;
+    const pages = canRestore(cluster) && coordinator.state !== undefined ? coordinator.disk.pages() : undefined;
     rack.referee.onOrder = (node, via) => {
       rack.referee.onOrder = undefined;
       const [target, executor] = [rack.hostOf(node), rack.hostOf(via)];
       for (let left = random.pick([1, 2, 3]); left > 0; left--)
         world.after(random.between(0, random.pick([5, 600, 3_000])), () => {
           if (faults.calm || world.quiet || target === undefined || executor === undefined) return;
-          const [name, inject] = random.pick(Object.entries(racesOf(faults, rack, target, executor)));
+          const backup = coordinator === cluster.coordinator ? pages : undefined;
+          const [name, inject] = random.pick(Object.entries(racesOf(faults, rack, target, executor, backup)));
           world.count(`power race: ${name}`);
           world.note('FAULT', () => name);
           inject();

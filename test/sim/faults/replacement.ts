@@ -17,7 +17,7 @@ const MAX_COORDINATORS = 4;
  * Agents of the first release keep no recovery snapshot, follow no new coordinator, and do not report the resources
  * that a lost document has given them.
  */
-const isPossible = ({ hosts }: Cluster) => hosts.every(({ version }) => version !== 'older');
+export const canRestore = ({ hosts }: Cluster) => hosts.every(({ version }) => version !== 'older');
 
 /** What `holdfast coordinator adopt` reads from the disk of this node. */
 function adoptionOn({ powered, asleep, disk }: Host): Adoption | undefined {
@@ -65,7 +65,7 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
   const { cluster, random } = faults;
   const { world, coordinator: lost } = cluster;
   const isUnderWay = lost.state === undefined || lost.state.durable.restored !== null || cluster.isReplacing;
-  if (!isPossible(cluster) || isUnderWay || cluster.coordinators.length >= MAX_COORDINATORS) return;
+  if (!canRestore(cluster) || isUnderWay || cluster.coordinators.length >= MAX_COORDINATORS) return;
   cluster.isReplacing = true;
   const pages = prepare === undefined ? [] : lost.disk.pages();
   const takeOver = () => {
@@ -99,7 +99,7 @@ export const REPLACEMENT: Kinds = {
   'cluster-restore': (faults) => {
     const { cluster } = faults;
     const { coordinator } = cluster;
-    if (!isPossible(cluster) || coordinator.wake() === undefined) return;
+    if (!canRestore(cluster) || coordinator.wake() === undefined) return;
     const pages = coordinator.disk.pages();
     faults.later(20_000, () => {
       if (coordinator !== cluster.coordinator || coordinator.wake() === undefined) return;

@@ -79,7 +79,7 @@ export class Rack {
       agent: controls.kind.agent,
       secrets: {},
       powerOn: random.chance(0.4),
-      neverSaved: controls.isGuest && !controls.mayBeSaved,
+      neverSaved: controls.isGuest && (!controls.mayBeSaved || world.product.without.has('saved-guests')),
       timeout: random.pick([10_000, 20_000, 60_000]),
     };
     const devices = controls.outlets.map((outlet) => ({ ...common, params: { ip: digest, plug: String(outlet) } }));

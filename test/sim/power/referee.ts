@@ -11,9 +11,12 @@ import { deadIncarnations } from '../../../worker/decide/model/records.ts';
 import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
 import { fencesPower } from './layout.ts';
+import { MASS_LOSS_MS } from './liveness.ts';
 import type { Rack, Wiring } from './rack.ts';
 
 const MAX_ATTEMPTS = 3;
+/** A host's clock starts up to this long before its agent. */
+const BOOT_MS = 20_000;
 
 /** The true times that `ms` on a host's clock can be. */
 const atLeast = (ms: number) => (ms - 2 * CLOCK_GRANULARITY_MS) / (1 + CLOCK_RATE_ERROR);
@@ -164,12 +167,36 @@ export class PowerReferee {
     for (const effect of effects) {
       if (effect.kind === 'decision' && effect.decision.fenced !== undefined)
         this.#world.count('power: grant after a proof');
+      if (effect.kind === 'decision' && effect.decision.cause !== undefined && event.type === 'report') this.#checkGrant(event.report.node, verdicts?.grants ?? []);
       if (effect.kind !== 'event' || !/^(device\.|node\.fenc)/.test(effect.event.kind)) continue;
       const { code = '', node = '', params } = effect.event;
       this.#world.count(`power: ${[code, params?.cause, params?.failure].filter(Boolean).join(' ')}`);
+      if (code === 'node.fencing' && params?.cause === 'lost') this.#checkMassLoss(state, node, now);
       if (code === 'node.fenced') this.#checkProof(before, state, node);
       this.#onEvent(state, code, node, String(params?.via));
     }
+  }
+
+  /** F1. */
+  #checkGrant(node: string, grants: readonly { readonly group: string }[]): void {
+    const executor = this.#rack.cluster.hosts.find(({ agent }) => agent && this.#validOrder(agent)?.node === node);
+    if (executor !== undefined && grants.length > 0)
+      this.#world.violated(`${node} is granted ${grants.map(({ group }) => group)} while ${executor.name} has a valid order to switch it off`);
+  }
+
+  /** F5: when most nodes were lost or have booted, all get time to return. */
+  #checkMassLoss({ durable, volatile }: ClusterState, target: string, wall: number): void {
+    const { now } = this.#world;
+    const members = Object.values(durable.nodes).filter(({ removed }) => !removed);
+    const affected = members.filter(({ name, lost }) => {
+      const last = this.#arrivals.get(`${volatile.instance} ${name}`);
+      if (last?.isAccepted !== true) return false;
+      const agoMs = Math.max(wall - last.wall, now - last.at);
+      const uptimeMs = last.at - last.host.bootedAt + BOOT_MS;
+      return (lost || isRunning(last)) && agoMs + (lost ? 0 : uptimeMs) < atLeast(MASS_LOSS_MS);
+    });
+    if (affected.length > members.length / 2)
+      this.#world.violated(`${target} is fenced just after ${affected.map(({ name }) => name)} were lost or have booted`);
   }
 
   #arrived({ volatile, durable }: ClusterState, report: Report, isAccepted: boolean, wall: number): void {
