@@ -1,6 +1,5 @@
 /** Liveness with power fencing: a healthy, verified device makes `confirm-dead` unnecessary. */
 import type { Status } from '../../../schemas/api/api.ts';
-import type { FenceBlocker } from '../../../schemas/api/power.ts';
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { decide } from '../../../worker/decide/index.ts';
 import { unfencedNode } from '../../../worker/decide/leases/power-off.ts';
@@ -25,10 +24,9 @@ export function isFenceable(rack: Rack, { nodes }: Status, host: Host, isOff = !
   );
 }
 
-/** True if the manual leaves this case to an operator. */
-export function needsOperator({ cluster }: Rack, blocker: FenceBlocker | undefined): boolean {
-  if (blocker === 'newer-writes') return cluster.database !== undefined;
-  return blocker === 'unmanaged' || blocker === 'attempts-exhausted' || blocker === 'restored';
+/** True if the host has a database, and is not fenced for fear of losing its writes. */
+export function mayLoseWrites({ server, node }: Host, status: Status | undefined): boolean {
+  return server !== undefined && status?.nodes[node]?.power?.awaited?.blocker === 'newer-writes';
 }
 
 /** @returns a problem if `confirm-dead` of a fenceable machine would start a waiting group. */
@@ -42,7 +40,7 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
     const blocker = status.nodes[node]?.power?.awaited?.blocker;
     // a device covers no earlier machine or membership
     const hasRejoined = clones.some((one) => one.node === node) || host.hasRejoined;
-    if (hasRejoined || needsOperator(rack, blocker)) continue;
+    if (hasRejoined || mayLoseWrites(host, status) || blocker === 'unmanaged' || blocker === 'attempts-exhausted') continue;
     const confirmed = decide(state, { type: 'confirm-dead', node }, now).state;
     const { groups } = statusOf(confirmed, now);
     for (const [name, { state: shown, reason, paused }] of Object.entries(status.groups)) {

@@ -138,8 +138,8 @@ export const POWER_MUTANTS: Readonly<Record<string, Mutant>> = {
     only: ['host-hangs'],
     product: withState((state) =>
       mapGroups(state, (group) =>
-        group.lease?.expired === true && !group.lease.underWatchdog
-          ? { ...group, lease: { ...group.lease, underWatchdog: true } }
+        group.lease?.expired === true && group.lease.host?.hasWatchdog === false
+          ? { ...group, lease: { ...group.lease, host: { ...group.lease.host, hasWatchdog: true } } }
           : group,
       ),
     ),

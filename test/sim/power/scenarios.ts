@@ -2,9 +2,11 @@
 import { successor } from '../../../messages/takeover.ts';
 import type { Faults } from '../faults/faults.ts';
 import { abstainedAfterMs } from '../faults/power.ts';
-import { statusNow } from '../liveness.ts';
+import { DATA } from '../features.ts';
+import type { Host } from '../host.ts';
+import { reasonOf, statusNow } from '../liveness.ts';
 import { fencesPower, SHARED } from './layout.ts';
-import { isFenceable, MASS_LOSS_MS, needsOperator } from './liveness.ts';
+import { isFenceable, MASS_LOSS_MS, mayLoseWrites } from './liveness.ts';
 import type { Rack } from './rack.ts';
 
 const POLL_MS = 500;
@@ -12,6 +14,8 @@ const POLL_MS = 500;
 const FENCE_MS = 15_000;
 /** For the stop and the forced stop to time out, and for the coordinator's wait after that. */
 const STOP_FAILURE_MS = 30_000;
+/** For a hanging fence agent to time out, and for the next probe. */
+const DEVICE_RECOVERY_MS = 105_000;
 
 /** Before the storm, the operator runs `node fence` for some unverified devices. Exactly the correct ones must pass. */
 export function verifyDevices(rack: Rack): void {
@@ -43,73 +47,104 @@ export function verifyDevices(rack: Rack): void {
   }
 }
 
-/** An owner dies in a long outage, hangs, or cannot stop its volume. Its group must start elsewhere without an operator. */
+interface Scenario {
+  readonly group: string;
+  /** The owner has no power by the time of the order. Otherwise it has no watchdog. */
+  readonly isOff: boolean;
+  /** @param expect to be called when fencing becomes possible, or will be after `delayMs`. */
+  readonly inject: (owner: Host, expect: (delayMs: number) => void) => void;
+}
+
+function scenariosOf(faults: Faults, rack: Rack): Record<string, Scenario> {
+  const { cluster, random } = faults;
+  const { coordinator, config, kind, database } = cluster;
+  const shared = config.groups[SHARED];
+  // an outage can cost a replica, or move a group that another depends on; `missedFencing` covers those groups
+  const isIndependent = (name: string) => name === SHARED || (kind.ruleName === '' && !database && name !== DATA);
+  const independent = cluster.groups.filter(isIndependent);
+  const scenarios: Record<string, Scenario> = {};
+  if (independent.length > 0)
+    scenarios['long outage'] = {
+      group: random.pick(independent),
+      isOff: true,
+      inject: (owner, expect) => {
+        const end = () => {
+          owner.powerOff();
+          faults.later(3_000, () => {
+            coordinator.begin();
+            expect(0);
+          });
+        };
+        faults.lastingFor(abstainedAfterMs(faults), () => coordinator.crash(), end);
+      },
+    };
+  if (shared === undefined) return scenarios;
+  scenarios.hang = {
+    group: SHARED,
+    isOff: false,
+    inject: (owner, expect) => {
+      owner.hang((lease) => rack.layout.isAlwaysFenced(lease));
+      expect(0);
+    },
+  };
+  scenarios['device repair'] = {
+    group: SHARED,
+    isOff: true,
+    inject: (owner, expect) => {
+      rack.switchOf(owner).fault = random.pick(['fails', 'hangs']);
+      const repair = () => {
+        rack.switchOf(owner).fault = undefined;
+        expect(DEVICE_RECOVERY_MS);
+      };
+      faults.lastingFor(random.between(20_000, 150_000), () => owner.powerOff(), repair);
+    },
+  };
+  if (shared.onStopFailure === 'fence')
+    scenarios['failed stop'] = {
+      group: SHARED,
+      isOff: false,
+      inject: (owner, expect) => {
+        owner.troubles.volumeIsBusy = true;
+        faults.act({ type: 'move', group: SHARED, to: null, operation: cluster.operation() });
+        expect(STOP_FAILURE_MS);
+      },
+    };
+  return scenarios;
+}
+
+/** An owner fails so that only fencing frees its group, which must then start again without an operator. */
 export function expectFencing(faults: Faults, rack: Rack, done: () => void): void {
   const { cluster, random } = faults;
-  const { world, coordinator, timing, config, hosts } = cluster;
-  const kinds = [
-    'long outage',
-    ...(SHARED in config.groups ? ['hang'] : []),
-    ...(config.groups[SHARED]?.onStopFailure === 'fence' ? ['failed stop'] : []),
-  ];
-  const kind = random.pick(kinds);
-  const group = kind === 'long outage' ? faults.group() : SHARED;
-  const [status, owner, lease] = [statusNow(cluster), cluster.ownerOf(group), cluster.leaseOf(group)];
-  const shown = status?.groups[group];
-  const isPossible =
-    status !== undefined &&
-    Object.values(status.groups).every(({ state, outage }) => state === 'running' && outage?.settling !== true) &&
-    shown !== undefined &&
-    successor(shown) !== undefined &&
-    owner !== undefined &&
-    isFenceable(rack, status, owner, kind === 'long outage') &&
-    (kind === 'long outage' || owner.maySuspend);
-  if (!isPossible) {
+  const { world, timing, hosts } = cluster;
+  const status = statusNow(cluster);
+  const isSettled = Object.values(status?.groups ?? {}).every(
+    ({ state, outage }) => state === 'running' && outage?.settling !== true,
+  );
+  const possible = Object.entries(scenariosOf(faults, rack)).flatMap(([name, { group, isOff, inject }]) => {
+    const [owner, shown] = [cluster.ownerOf(group), status?.groups[group]];
+    const isReady = status && owner && shown && successor(shown) && isFenceable(rack, status, owner, isOff);
+    return isSettled && isReady && (isOff || owner.maySuspend) ? { name, group, owner, inject } : [];
+  });
+  if (possible.length === 0) {
     done();
     return;
   }
-  const { orders } = rack.referee;
-  const finish = () => {
-    for (const host of hosts) host.heal();
-    done();
-  };
-  const expect = (since: number) => {
+  const { name, group, owner, inject } = random.pick(possible);
+  const [lease, boots, orders] = [cluster.leaseOf(group), owner.boots, rack.referee.orders];
+  const check = (since: number): void => {
     if (world.quiet) return;
     const bootedAt = hosts.map((host) => (host === owner ? since : host.bootedAt)).toSorted((a, b) => b - a);
     const from = Math.max(since, (bootedAt[Math.floor(hosts.length / 2)] ?? 0) + MASS_LOSS_MS);
-    const isRestarted = owner.powered && owner.boots !== boots;
-    if (hosts.some((host) => (host !== owner || isRestarted) && host.holdsAny(lease))) {
-      if (rack.referee.orders > orders) world.count(`power: takeover after a ${kind}`);
-      return finish();
-    }
-    if (world.now < from + FENCE_MS + 4 * timing.leaseMs) return world.after(POLL_MS, () => expect(since));
-    const { groups, nodes } = statusNow(cluster) ?? status;
-    const { awaited } = nodes[owner.node]?.power ?? {};
-    // an outage can cost a replica, or move a group that this one depends on; the unattended check covers those
-    const isIndependent =
-      group === SHARED || (cluster.kind.ruleName === '' && cluster.database === undefined && group !== 'data');
-    if (!isIndependent || (awaited?.blocker === 'newer-writes' && needsOperator(rack, awaited.blocker)))
-      return finish();
-    throw world.violated(`after a ${kind} of ${owner.name}, no node takes ${group} over: ${groups[group]?.reason}`);
+    if (hosts.some((host) => (host !== owner || owner.boots !== boots) && host.holdsAny(lease))) {
+      if (rack.referee.orders > orders) world.count(`power: takeover after a ${name}`);
+    } else if (world.now < from + FENCE_MS + 4 * timing.leaseMs) {
+      world.after(POLL_MS, () => check(since));
+      return;
+    } else if (!mayLoseWrites(owner, statusNow(cluster)))
+      throw world.violated(`after a ${name}, no node takes ${group} over from ${owner.name}: ${reasonOf(cluster, group)}`);
+    for (const host of hosts) host.heal();
+    done();
   };
-  const { boots } = owner;
-  world.note('FAULT', () => `${kind}: ${owner.name} must be fenced for ${group}`);
-  if (kind === 'hang') {
-    owner.hang((one) => rack.layout.isAlwaysFenced(one));
-    expect(world.now);
-  } else if (kind === 'failed stop') {
-    owner.troubles.volumeIsBusy = true;
-    if (faults.act({ type: 'move', group, to: null, operation: cluster.operation() }))
-      expect(world.now + STOP_FAILURE_MS);
-    else finish();
-  } else {
-    const end = () => {
-      owner.powerOff();
-      faults.later(3_000, () => {
-        coordinator.begin();
-        expect(world.now);
-      });
-    };
-    faults.lastingFor(abstainedAfterMs(faults), () => coordinator.crash(), end);
-  }
+  world.note('FAULT', () => `${name}: ${owner.name} must be fenced for ${group}`);
+  inject(owner, (delayMs) => check(world.now + delayMs));
 }
