@@ -26,6 +26,7 @@ export const LINT: Tier = { files: ['test/{dependencies,docs,house,mutants,shown
 export const SLOW: Tier = {
   files: [
     'test/sim/{seeds,storm}.test.ts',
+    'test/sim/power/*.test.ts',
     'cli/commands/node-roll.test.ts',
     'test/browser/*.test.ts',
     'test/openapi/*.test.ts',

@@ -114,7 +114,7 @@ export class Cluster {
   }
 
   /** @param trialMs the document is rolled back unless it is confirmed within this time. */
-  apply(document = this.kind.document(), trialMs?: number): void {
+  apply(document = this.#document ?? this.kind.document(), trialMs?: number): void {
     const config = configOf(this.#withFeatures(document));
     const trial = trialMs === undefined ? {} : { trial: { forMs: trialMs, operation: this.operation() } };
     if (this.coordinator.act({ type: 'apply', config, ...trial })) this.#countKeys(document);

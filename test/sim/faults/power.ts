@@ -5,6 +5,7 @@ import { COORDINATOR } from '../network.ts';
 import { SHARED } from '../power/layout.ts';
 import { MISTAKES, type Rack } from '../power/rack.ts';
 import type { SwitchFault } from '../power/switch.ts';
+import { COORDINATOR_FAULTS } from './coordinator.ts';
 import type { Faults, Kinds } from './faults.ts';
 import { lanCuts, wanCuts } from './network.ts';
 import { canRestore } from './replacement.ts';
@@ -60,55 +61,87 @@ export function abstainedAfterMs({ cluster }: Faults): number {
   return Math.max(0, ...delays) + 2 * cluster.timing.leaseMs;
 }
 
-/** The faults that can hit an open order. @param pages a backup from before the order. */
-function racesOf(faults: Faults, rack: Rack, target: Host, executor: Host, pages?: readonly CopyPage[]): Readonly<Record<string, () => void>> {
-  const { cluster, random } = faults;
-  const { wan, coordinator } = cluster;
-  const agent = executor.asleep || executor.agent?.ending !== false ? undefined : executor.agent;
-  const pause = { forMs: 20_000, reason: 'storm' };
-  return {
-    'target boots': () => {
-      target.powerOff();
-      target.powerOn();
-    },
-    'target returns': () => target.wake(),
-    'target returns to the LAN': () => {
-      faults.allLasting(20_000, wanCuts(faults, target, BOTH));
-      target.wake();
-      target.powerOn();
-    },
-    'target loses its guard': () => {
-      if (target.maySuspend && !target.asleep && target.guard?.groups.size === 0) target.loseGuard();
-    },
-    'clock steps': () => coordinator.stepClock(random.between(-30_000, 30_000)),
-    'backup is restored': () => {
-      if (pages !== undefined && coordinator.wake() !== undefined)
-        if (coordinator.restoreBackup(pages)) faults.later(10_000, () => cluster.apply());
-    },
-    'target is saved': () => save(faults, rack, target),
-    'executor crashes': () => agent && executor.killAgent('crash', false),
-    'executor pauses': () =>
-      faults.lasting(
-        6_000,
-        () => agent?.process.pause(),
-        () => agent?.process.resume(),
-      ),
-    'executor is cut off': () => faults.allLasting(10_000, wanCuts(faults, executor, [random.pick(BOTH)])),
-    'order is late': () => faults.allLasting(6_000, [() => wan.jam(COORDINATOR, executor.name)]),
-    'result is late': () => faults.allLasting(6_000, [() => wan.jam(executor.name, COORDINATOR)]),
-    'coordinator restarts': () =>
-      faults.lasting(
-        200,
-        () => coordinator.crash(),
-        () => coordinator.begin(),
-      ),
-    'device is slow': () => switchFault(faults, rack, 'slow', target),
-    'device refuses': () => switchFault(faults, rack, random.pick(['refuses-off', 'ignores-off']), target),
-    'entry changes': () => rack.wire(executor.node, target, random.chance(0.5) ? random.pick(MISTAKES) : undefined),
-    pause: () => faults.act({ type: 'pause', group: null, ...pause }),
-    maintenance: () => faults.act({ type: 'node-maintenance', node: target.node, ...pause }),
-    'counter-order': () =>
-      faults.act({ type: 'node-fence', node: executor.node, via: target.node, operation: cluster.operation() }),
+interface Race {
+  readonly rack: Rack;
+  readonly target: Host;
+  readonly executor: Host;
+  /** From before the order. */
+  readonly backup: readonly CopyPage[] | undefined;
+}
+
+const PAUSE = { forMs: 20_000, reason: 'storm' };
+const runningAgent = ({ asleep, agent }: Host) => (asleep || agent?.ending !== false ? undefined : agent);
+
+/** The faults that can hit an open order. */
+export const RACES: Readonly<Record<string, (faults: Faults, race: Race) => void>> = {
+  'the target boots': (_faults, { target }) => {
+    target.powerOff();
+    target.powerOn();
+  },
+  'the target returns': (_faults, { target }) => target.wake(),
+  'the target returns without its uplink': (faults, { target }) => {
+    faults.allLasting(20_000, wanCuts(faults, target, BOTH));
+    target.wake();
+    target.powerOn();
+  },
+  'the target loses its guard': (_faults, { target }) => {
+    if (target.maySuspend && !target.asleep && target.guard?.groups.size === 0) target.loseGuard();
+  },
+  'the target is saved': (faults, { rack, target }) => save(faults, rack, target),
+  'the target enters maintenance': (faults, { target }) =>
+    faults.act({ type: 'node-maintenance', node: target.node, ...PAUSE }),
+  'the cluster is paused': (faults) => faults.act({ type: 'pause', group: null, ...PAUSE }),
+  'the executor crashes': (_faults, { executor }) => runningAgent(executor) && executor.killAgent('crash', false),
+  'the executor freezes': (faults, { executor }) => {
+    const process = runningAgent(executor)?.process;
+    faults.lasting(
+      6_000,
+      () => process?.pause(),
+      () => process?.resume(),
+    );
+  },
+  'the executor is cut off': (faults, { executor }) =>
+    faults.allLasting(10_000, wanCuts(faults, executor, [faults.random.pick(BOTH)])),
+  'the executor is fenced': (faults, { target, executor }) =>
+    faults.act({ type: 'node-fence', node: executor.node, via: target.node, operation: faults.cluster.operation() }),
+  'the order is late': (faults, { executor }) =>
+    faults.allLasting(6_000, [() => faults.cluster.wan.jam(COORDINATOR, executor.name)]),
+  'the result is late': (faults, { executor }) =>
+    faults.allLasting(6_000, [() => faults.cluster.wan.jam(executor.name, COORDINATOR)]),
+  'the coordinator restarts': (faults) => COORDINATOR_FAULTS['coordinator-restart']?.(faults),
+  'the clock steps': ({ cluster, random }) => cluster.coordinator.stepClock(random.between(-30_000, 30_000)),
+  'a backup is restored': (faults, { backup }) => {
+    const { cluster } = faults;
+    if (backup === undefined || cluster.coordinator.wake() === undefined) return;
+    if (cluster.coordinator.restoreBackup(backup)) faults.later(10_000, () => cluster.apply());
+  },
+  'the device is slow': (faults, { rack, target }) => switchFault(faults, rack, 'slow', target),
+  'the device stays on': (faults, { rack, target }) =>
+    switchFault(faults, rack, faults.random.pick(['refuses-off', 'ignores-off']), target),
+  'the entry changes': ({ random }, { rack, target, executor }) =>
+    rack.wire(executor.node, target, random.chance(0.5) ? random.pick(MISTAKES) : undefined),
+};
+
+/** Aims these faults of `RACES` at the next order, each after a random delay. */
+export function raceNextOrder(faults: Faults, rack: Rack, names: readonly string[]): void {
+  const { random, cluster } = faults;
+  const { world, coordinator } = cluster;
+  const pages = canRestore(cluster) && coordinator.state !== undefined ? coordinator.disk.pages() : undefined;
+  rack.referee.onOrder = (node, via) => {
+    rack.referee.onOrder = undefined;
+    const [target, executor] = [rack.hostOf(node), rack.hostOf(via)];
+    for (const name of names)
+      world.after(random.between(0, random.pick([5, 600, 600, 3_000])), () => {
+        if (faults.calm || world.quiet || target === undefined || executor === undefined) return;
+        world.count(`power race: ${name}`);
+        world.note('FAULT', () => name);
+        RACES[name]?.(faults, {
+          rack,
+          target,
+          executor,
+          backup: coordinator === cluster.coordinator ? pages : undefined,
+        });
+      });
   };
 }
 
@@ -176,25 +209,13 @@ const KINDS: Readonly<Record<string, (faults: Faults, rack: Rack) => void>> = {
     if (!faults.act({ type: 'node-fence', node: faults.host().node, via, operation }) || random.chance(0.7)) return;
     faults.later(500, () => faults.act({ type: 'cancel', operation }) && cluster.world.count('power: fence cancelled'));
   },
-  // up to three faults hit the next order
   'fence-races': (faults, rack) => {
-    const { random, cluster } = faults;
-    const { world } = cluster;
-    const { coordinator } = cluster;
-    const pages = canRestore(cluster) && coordinator.state !== undefined ? coordinator.disk.pages() : undefined;
-    rack.referee.onOrder = (node, via) => {
-      rack.referee.onOrder = undefined;
-      const [target, executor] = [rack.hostOf(node), rack.hostOf(via)];
-      for (let left = random.pick([1, 2, 3]); left > 0; left--)
-        world.after(random.between(0, random.pick([5, 600, 3_000])), () => {
-          if (faults.calm || world.quiet || target === undefined || executor === undefined) return;
-          const backup = coordinator === cluster.coordinator ? pages : undefined;
-          const [name, inject] = random.pick(Object.entries(racesOf(faults, rack, target, executor, backup)));
-          world.count(`power race: ${name}`);
-          world.note('FAULT', () => name);
-          inject();
-        });
-    };
+    const { random } = faults;
+    raceNextOrder(
+      faults,
+      rack,
+      Array.from({ length: random.pick([1, 2, 3]) }, () => random.pick(Object.keys(RACES))),
+    );
   },
 };
 

@@ -70,7 +70,8 @@ export class FenceAgents implements PowerMachine {
         const outlet = Number(params.plug);
         // as fence agents do, it sends no command if the state is the requested one
         const state = read(rack, wiring, outlet);
-        if (action === 'status' || action === state) return exit({ state });
+        if (action === 'status' || action === state)
+          return exit({ state, ...(action === 'off' && { wasAlready: true }) });
         if (wiring.isAlwaysOff || (fault === 'ignores-off' && action === 'off')) return exit({ state: action });
         onSent?.();
         // killing the fence agent does not recall its command

@@ -40,7 +40,8 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
     const blocker = status.nodes[node]?.power?.awaited?.blocker;
     // a device covers no earlier machine or membership
     const hasRejoined = clones.some((one) => one.node === node) || host.hasRejoined;
-    if (hasRejoined || mayLoseWrites(host, status) || blocker === 'unmanaged' || blocker === 'attempts-exhausted') continue;
+    if (hasRejoined || mayLoseWrites(host, status) || blocker === 'unmanaged' || blocker === 'attempts-exhausted')
+      continue;
     const confirmed = decide(state, { type: 'confirm-dead', node }, now).state;
     const { groups } = statusOf(confirmed, now);
     for (const [name, { state: shown, reason, paused }] of Object.entries(status.groups)) {

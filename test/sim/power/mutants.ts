@@ -96,7 +96,10 @@ export const POWER_MUTANTS: Readonly<Record<string, Mutant>> = {
         for (const { name: node, power: { order } = {} } of Object.values(state.durable.nodes))
           if (order?.phase === 'withdrawn' && order.via === report.node) {
             const { id, entry } = order;
-            return { ...reply, fence: { id, entry, node, incarnation: id, validMs: report.leaseMs, evenIfAlive: false } };
+            return {
+              ...reply,
+              fence: { id, entry, node, incarnation: id, validMs: report.leaseMs, evenIfAlive: false },
+            };
           }
         return reply;
       },

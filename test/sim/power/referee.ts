@@ -167,7 +167,8 @@ export class PowerReferee {
     for (const effect of effects) {
       if (effect.kind === 'decision' && effect.decision.fenced !== undefined)
         this.#world.count('power: grant after a proof');
-      if (effect.kind === 'decision' && effect.decision.cause !== undefined && event.type === 'report') this.#checkGrant(event.report.node, verdicts?.grants ?? []);
+      if (effect.kind === 'decision' && effect.decision.cause !== undefined && event.type === 'report')
+        this.#checkGrant(event.report.node, verdicts?.grants ?? []);
       if (effect.kind !== 'event' || !/^(device\.|node\.fenc)/.test(effect.event.kind)) continue;
       const { code = '', node = '', params } = effect.event;
       this.#world.count(`power: ${[code, params?.cause, params?.failure].filter(Boolean).join(' ')}`);
@@ -181,7 +182,9 @@ export class PowerReferee {
   #checkGrant(node: string, grants: readonly { readonly group: string }[]): void {
     const executor = this.#rack.cluster.hosts.find(({ agent }) => agent && this.#validOrder(agent)?.node === node);
     if (executor !== undefined && grants.length > 0)
-      this.#world.violated(`${node} is granted ${grants.map(({ group }) => group)} while ${executor.name} has a valid order to switch it off`);
+      this.#world.violated(
+        `${node} is granted ${grants.map(({ group }) => group)} while ${executor.name} has a valid order to switch it off`,
+      );
   }
 
   /** F5: when most nodes were lost or have booted, all get time to return. */
@@ -196,7 +199,9 @@ export class PowerReferee {
       return (lost || isRunning(last)) && agoMs + (lost ? 0 : uptimeMs) < atLeast(MASS_LOSS_MS);
     });
     if (affected.length > members.length / 2)
-      this.#world.violated(`${target} is fenced just after ${affected.map(({ name }) => name)} were lost or have booted`);
+      this.#world.violated(
+        `${target} is fenced just after ${affected.map(({ name }) => name)} were lost or have booted`,
+      );
   }
 
   #arrived({ volatile, durable }: ClusterState, report: Report, isAccepted: boolean, wall: number): void {

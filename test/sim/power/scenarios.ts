@@ -141,7 +141,9 @@ export function expectFencing(faults: Faults, rack: Rack, done: () => void): voi
       world.after(POLL_MS, () => check(since));
       return;
     } else if (!mayLoseWrites(owner, statusNow(cluster)))
-      throw world.violated(`after a ${name}, no node takes ${group} over from ${owner.name}: ${reasonOf(cluster, group)}`);
+      throw world.violated(
+        `after a ${name}, no node takes ${group} over from ${owner.name}: ${reasonOf(cluster, group)}`,
+      );
     for (const host of hosts) host.heal();
     done();
   };

@@ -2,12 +2,13 @@
 import type { Host } from '../host.ts';
 import type { Random } from '../random.ts';
 
+export const GUEST = { agent: 'fence_virsh', outlets: 1, namesUuid: true } as const;
 const KINDS = [
   { agent: 'fence_ipmilan', outlets: 1, namesUuid: false },
   { agent: 'fence_redfish', outlets: 1, namesUuid: true },
   { agent: 'fence_redfish', outlets: 1, namesUuid: true },
   { agent: 'fence_apc_snmp', outlets: 2, namesUuid: false },
-  { agent: 'fence_virsh', outlets: 1, namesUuid: true },
+  GUEST,
 ] as const;
 
 /** `refuses-off`: only `status` works. `ignores-off`: it confirms `off`, and stays on. */
@@ -34,7 +35,7 @@ export class PowerSwitch {
   }
 
   get isGuest(): boolean {
-    return this.kind.agent === 'fence_virsh';
+    return this.kind === GUEST;
   }
 
   get outlets(): number[] {
@@ -57,9 +58,9 @@ export class PowerSwitch {
     return isOff ? 'off' : 'on';
   }
 
-  /** A memory image on disk survives. */
+  /** A hibernated host survives. A hypervisor saves no guest after it has accepted this command. */
   off(outlet: number): void {
-    if (this.host?.isSaved === true) return;
+    if (this.hibernates && this.host?.isSaved === true) return;
     this.#cutInBoot.set(outlet, this.host?.boots ?? 0);
     if (this.isSwitchedOff) this.host?.powerOff();
   }
