@@ -1,5 +1,5 @@
 /**
- * The OCF agents of Debian 13, for hosts that otherwise have the packages of this machine's Debian. The agents and their libraries are scripts, so they
+ * The OCF agents and fence agents of Debian 13, for hosts that otherwise have the packages of this machine's Debian. The agents and their libraries are scripts, so they
  * run there unchanged. apt works on lists of its own: the machine's sources, lists and package database stay as they are.
  */
 import { existsSync } from 'node:fs';
@@ -17,24 +17,37 @@ export type OcfAgents =
   | { readonly root?: never; readonly unavailable: string };
 
 const SUITE = 'trixie';
-const PACKAGES = ['resource-agents', 'resource-agents-paf'];
+const PACKAGES = {
+  ocf: ['resource-agents', 'resource-agents-paf'],
+  fence: ['fence-agents-common', 'fence-agents-ipmilan', 'fence-agents-redfish'],
+};
 
 /** The agents and their libraries. The packages' compiled programs outside of these need a newer C library. */
 const DIRECTORIES = ['/usr/lib/ocf/resource.d/heartbeat', '/usr/lib/ocf/lib/heartbeat'];
 
 const env = { ...process.env, LC_ALL: 'C' };
 
+/** True if `HOLDFAST_LAB_AGENTS` selects the agents of Debian 13 for every scenario. */
+export function debian13Selected(): boolean {
+  const name = process.env.HOLDFAST_LAB_AGENTS ?? '';
+  if (name !== '' && name !== 'debian-13')
+    throw new Error(`HOLDFAST_LAB_AGENTS is ${name}; its only value is debian-13`);
+  return name !== '';
+}
+
 /** Downloads the packages once. Remove their directory from the cache to get a newer version. */
-export async function debian13Agents(): Promise<OcfAgents> {
+export async function debian13Agents(kind: keyof typeof PACKAGES = 'ocf'): Promise<OcfAgents> {
   const unavailable = labUnavailable();
   if (unavailable !== undefined) return { unavailable };
-  const root = join(cacheDir, `ocf-agents-${SUITE}`);
+  const packages = PACKAGES[kind];
+  const root = join(cacheDir, `${kind}-agents-${SUITE}`);
   try {
-    if (!existsSync(root)) await withLock('ocf-agents', async () => existsSync(root) || (await download(root)));
+    if (!existsSync(root))
+      await withLock('ocf-agents', async () => existsSync(root) || (await download(packages, root)));
     return { root };
   } catch (error) {
     const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
-    return { unavailable: `it needs Debian 13's ${PACKAGES.join(', ')}: ${reason}` };
+    return { unavailable: `it needs Debian 13's ${packages.join(', ')}: ${reason}` };
   }
 }
 
@@ -52,8 +65,8 @@ export async function debianMirror(): Promise<string> {
   return first;
 }
 
-async function download(root: string): Promise<void> {
-  process.stderr.write(`lab: downloading ${PACKAGES.join(', ')} of ${SUITE}\n`);
+async function download(packages: readonly string[], root: string): Promise<void> {
+  process.stderr.write(`lab: downloading ${packages.join(', ')} of ${SUITE}\n`);
   const work = `${root}.building`;
   await rm(work, { recursive: true, force: true });
   await mkdir(join(work, 'lists/partial'), { recursive: true });
@@ -73,7 +86,7 @@ async function download(root: string): Promise<void> {
     await writeFile(join(work, 'apt.conf'), lines.join(''));
     for (const command of [
       ['--error-on=any', 'update'],
-      ['download', ...PACKAGES],
+      ['download', ...packages],
     ])
       await mustRun(['apt-get', '-qq', '-c', 'apt.conf', ...command], { env, cwd: work });
     for (const archive of (await readdir(work)).filter((name) => name.endsWith('.deb')))

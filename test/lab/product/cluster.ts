@@ -36,6 +36,8 @@ export interface ClusterOptions {
   testHooks?: boolean;
   /** Sets up a proxy in front of the coordinator. */
   front?: (lab: Lab) => Promise<Front>;
+  /** Runs for each host, spare ones included, before any of them joins. */
+  prepare?: (host: Host) => Promise<void>;
   /** Whether fsync is slow on all hosts. */
   slowDisks?: boolean;
   /** Pause between two runs of the command line during a wait. The default, 10 ms, keeps one core busy. */
@@ -89,6 +91,7 @@ export class Cluster {
     });
     try {
       const observer = await lab.observe(options.observe ?? { processes: ['nginx', 'mariadbd'] });
+      for (const host of lab.hosts.values()) await options.prepare?.(host);
       const front = await options.front?.(lab);
       if (options.slowDisks === true)
         for (const machine of [lab.arbiter, ...lab.hosts.values()]) await slowDisk(machine);

@@ -41,6 +41,8 @@ export interface ApiAnswer {
 }
 
 export interface EnrolOptions {
+  /** Default: the product's executable. */
+  binary?: string;
   /** Values of `holdfast join --allow`, for instance `service=mariadb.service`. */
   allow?: readonly string[];
   /** Passes the host's LAN address as `--lan-address`. Default: false. */
@@ -51,6 +53,8 @@ export interface EnrolOptions {
 }
 
 export interface AgentOptions {
+  /** Default: the product's executable. */
+  binary?: string;
   /** More arguments of `holdfast agent`. */
   args?: readonly string[];
   /** Default: `always`, as in the packaged unit. */
@@ -218,14 +222,17 @@ export class Product {
     const lan = (options.lanAddress ?? false) ? ['--lan-address', host.address('lan')] : [];
     const own = ['--name', host.name, ...lan, '--state-dir', stateDir, ...(options.args ?? [])];
     const env = { ...this.#env, ...options.env, HOLDFAST_CLUSTER: this.cluster };
-    await host.mustExec([this.binary, 'join', `${this.url}/${this.cluster}`, '--token-file', file, ...own, ...allow], {
-      env,
-    });
+    await host.mustExec(
+      [options.binary ?? this.binary, 'join', `${this.url}/${this.cluster}`, '--token-file', file, ...own, ...allow],
+      {
+        env,
+      },
+    );
   }
 
   /** Starts `holdfast agent` as a unit that also starts at every boot. Resolves when its process exists. */
   async startAgent(host: Host, options: AgentOptions = {}): Promise<Unit> {
-    const argv = [this.binary, 'agent', '--state-dir', stateDir, ...(options.args ?? [])];
+    const argv = [options.binary ?? this.binary, 'agent', '--state-dir', stateDir, ...(options.args ?? [])];
     const unit =
       this.#agents.get(host.name) ??
       host.unit('holdfast', argv, {

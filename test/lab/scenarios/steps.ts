@@ -15,7 +15,7 @@ export const names = ['alice', 'bob', 'carol'] as const;
 export const stateDir = '/var/lib/holdfast';
 export const VIP6 = '2001:db8:10::10';
 
-interface ScenarioOptions extends ClusterOptions {
+export interface ScenarioOptions extends ClusterOptions {
   readonly timeoutMs?: number;
   /** The skip reason. */
   readonly skip?: string | undefined;

@@ -3,28 +3,12 @@
  * Covers: worker/webhooks worker/cluster/follower worker/cluster/incident cli/commands/webhook cli/commands/incident
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { join } from 'node:path';
 import type { IncidentStory } from '../../../../schemas/api/incident.ts';
-import { type Cluster, documentOf, repoRoot, resources, until } from '../../index.ts';
-import type { Call } from '../../services/webhook-receiver.ts';
+import { type Cluster, documentOf, resources, until } from '../../index.ts';
 import { clusterTest, step } from '../steps.ts';
+import { receiverOf } from '../webhook-steps.ts';
 
 const hosts = ['alice', 'bob'];
-
-async function receiverOf({ lab }: Cluster, port = '9000', address = '127.0.0.1') {
-  const calls: Call[] = [];
-  let listens = false;
-  const script = join(repoRoot, 'test/lab/services/webhook-receiver.ts');
-  const receiver = await lab.arbiter.spawn([process.execPath, script, port, address], {
-    onLine: (line) => {
-      const message = JSON.parse(line) as Call | string;
-      if (typeof message === 'string') listens = true;
-      else calls.push(message);
-    },
-  });
-  await until(() => listens, { deadlineMs: 10_000, what: 'the receiver to listen' });
-  return { calls, kill: (signal: NodeJS.Signals) => receiver.kill(signal) };
-}
 
 /** @returns the id. */
 async function createWebhook({ product }: Cluster, url: string, ...more: readonly string[]): Promise<string> {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { parseDocument } from '../../../../schemas/document/document.ts';
 import { labUnavailable } from '../../hosts/available.ts';
-import { debian13Agents, installAgents, type OcfAgents } from '../../hosts/ocf-agents.ts';
+import { debian13Agents, debian13Selected, installAgents, type OcfAgents } from '../../hosts/ocf-agents.ts';
 import { packagesUnavailable } from '../../hosts/packages.ts';
 import {
   type Cluster,
@@ -47,14 +47,7 @@ export interface ReplicatedOptions {
   readonly more?: Pick<ClusterOptions, 'init' | 'services' | 'packages' | 'allow'>;
 }
 
-/** `HOLDFAST_LAB_AGENTS=debian-13` runs every scenario with the agents of Debian 13. */
-const defaultAgents = await agentsNamed(process.env.HOLDFAST_LAB_AGENTS ?? '');
-
-async function agentsNamed(name: string): Promise<OcfAgents | undefined> {
-  if (name === '') return undefined;
-  if (name !== 'debian-13') throw new Error(`HOLDFAST_LAB_AGENTS is ${name}; its only value is debian-13`);
-  return await debian13Agents();
-}
+const defaultAgents = debian13Selected() ? await debian13Agents() : undefined;
 
 /** A test with the nodes and the policy for the document of this section. The body applies it. */
 export function replicatedTest(
