@@ -90,7 +90,8 @@ test('the timeline has the events of the group and of its nodes', () => {
 
 test('the timeline has no kind that released clients reject', () => {
   const opening = event(4, 'group.failed');
-  deepEqual(timelineOf(incidentOf(spanOf(opening, null), []), [], [opening, event(5, 'invariant.broken')]), [opening]);
+  for (const kind of ['invariant.broken', 'slot.overdue', 'resource.warning-cleared'] as const)
+    deepEqual(timelineOf(incidentOf(spanOf(opening, null), []), [], [opening, event(5, kind)]), [opening]);
 });
 
 test('the timeline follows a group whose name changes meanwhile', () => {

@@ -91,7 +91,7 @@ export function timelineOf(
   return events.filter((event) => {
     const { at, group, node } = event;
     // released clients reject an incident with a kind that they do not know
-    if (event.kind === 'invariant.broken') return false;
+    if (/^(invariant\.|slot\.|resource\.warning)/.test(event.kind)) return false;
     // groups may have swapped names in one document: follow only one step
     const isRenamed = paramsOf(event, 'config.applied/renamed')?.from === name;
     if (at !== renamedAt && group !== undefined && isRenamed) [name, renamedAt] = [group, at];
