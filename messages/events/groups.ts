@@ -85,7 +85,10 @@ const reasonOr = (fallback: string) => (p: { reason: string | undefined }) => p.
 export const GROUP_EVENTS = {
   'group.granted': info(grantText),
   'group.released': info(releaseText),
-  'group.lease-expired': error((p: { forMs: number }) => `not renewed for ${p.forMs} ms: free to be taken over`),
+  'group.lease-expired': error(
+    (p: { forMs: number; unfenced?: string | undefined }) =>
+      `not renewed for ${p.forMs} ms: free to be taken over${p.unfenced === undefined ? '' : ` once ${p.unfenced} is proven off`}`,
+  ),
   'group.lease-expired/fenced': error('freed by power fencing'),
   'group.lease-expired/declared-dead': error('freed by `holdfast confirm-dead`'),
 

@@ -53,6 +53,8 @@ export class FenceAgents {
       const { path, values, secrets, effective } = await this.#prepare(device, signal);
       const env = await this.#hidePassword(values, effective('ipmitool_path'));
       const result = await execute([path], device, signal, inputOf([...values, ['action', action]]), env);
+      if (result.code === 0 && action === 'off' && /Already OFF/i.test(result.stdout))
+        return { state: 'off', wasAlready: true };
       if (result.code === 0) return { state: action === 'off' ? 'off' : 'on' };
       // 2 is also the exit code for invalid arguments
       if (action === 'status' && result.code === 2 && /^Status: OFF\s*$/im.test(result.stdout)) return { state: 'off' };

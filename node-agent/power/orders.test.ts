@@ -88,6 +88,17 @@ test('a guest that is already off counts only if it cannot have been saved', asy
   }
 });
 
+test('a guest that is saved between status and off is neither proven off nor resumed', async () => {
+  const bob = await Executor.probed(entry('alice', ['a'], { agent: 'fence_virsh', powerOn: true }));
+  bob.reply({});
+  await bob.pass(150);
+  bob.off.add('a');
+  await bob.pass(500);
+  deepEqual(bob.orders.result()?.outcome, 'failed');
+  bob.reply(undefined);
+  deepEqual(await bob.pass(6_000), []);
+});
+
 test('powerOn follows an aborted off, yields to another order, and skips a device that was off', async () => {
   const bob = await Executor.probed(entry('alice', ['a', 'b'], { powerOn: true }), entry('carol'));
   bob.off.add('b');

@@ -31,6 +31,10 @@ interface Run {
 }
 
 const failed = (detail: string): Outcome => ({ outcome: 'failed', detail: shortened(detail) });
+const failedAsSaved = ({ node, place }: PowerEntry, { agent }: PowerDevice) =>
+  failed(
+    `${agent}: ${node} was off already, but a saved or suspended guest also reads off and could resume; if it is never saved, set \`neverSaved: true\` at ${place}`,
+  );
 const ABORTED: Outcome = { outcome: 'aborted' };
 
 export class FenceOrders {
@@ -149,10 +153,7 @@ export class FenceOrders {
         return failed(result.detail);
       }
       if (result.state === 'on') powered.set(index, device);
-      else if (this.#mayBeSaved(run.order, device, index))
-        return failed(
-          `${device.agent}: ${entry.node} was off already, but a saved or suspended guest also reads off and could resume; if it is never saved, set \`neverSaved: true\` at ${entry.place}`,
-        );
+      else if (this.#mayBeSaved(run.order, device, index)) return failedAsSaved(entry, device);
     }
     if (powered.size > 0) return this.#switchOff(run, entry, powered);
     devices.record(entry, { state: 'off' }, probedMs);
@@ -178,6 +179,11 @@ export class FenceOrders {
       }
       const result = await machine.run(device, 'off', run.abort.signal, entry.place);
       if (result.state === 'failed') return failed(result.detail);
+      // a guest reads on while it is being saved
+      if (result.wasAlready && this.#mayBeSaved(run.order, device, index)) {
+        this.#toPowerOn.delete(entry.node);
+        return failedAsSaved(entry, device);
+      }
       run.switchedOff.add(index);
     }
     const probedMs = clock.bootMs();

@@ -11,8 +11,10 @@ export interface PowerEntry extends PowerRule {
 
 export type PowerAction = 'status' | 'off' | 'on';
 
-/** The power state that an action has read or set. `detail` contains no secret. */
-export type PowerResult = { readonly state: 'on' | 'off' } | { readonly state: 'failed'; readonly detail: string };
+/** The power state that an action has read or set. `wasAlready`: `off` found it off. `detail` contains no secret. */
+export type PowerResult =
+  | { readonly state: 'on' | 'off'; readonly wasAlready?: true }
+  | { readonly state: 'failed'; readonly detail: string };
 
 export interface PowerMachine {
   /** Delivers the entries in force, first when they are read and then on each change. @returns a function that stops. */

@@ -153,7 +153,7 @@ export const POWER: readonly Mutant[] = [
     guard: 'a changed entry ends the verification',
     edit: force(true),
     why: 'a mistyped address counts',
-    check: [DEVICES, 'when its entry changes'],
+    check: [DEVICES, 'its entry changes'],
   },
   {
     name: 'device-verified/hardware',
@@ -167,7 +167,7 @@ export const POWER: readonly Mutant[] = [
     name: 'device-verified/refuted',
     rule: 'F4',
     guard: 'a device that reads off for a running node is not used',
-    edit: force(true),
+    edit: set('value', '[]'),
     why: 'a device that always reads off proves any owner dead',
     check: [DEVICES, 'is refuted for good'],
   },
@@ -223,7 +223,7 @@ export const POWER: readonly Mutant[] = [
     guard: 'an asynchronous primary that ran alone is spared',
     edit: force(false),
     why: 'hours of writes are discarded',
-    check: [DEMAND, 'an asynchronous primary'],
+    check: [DEMAND, 'an asynchronous'],
   },
   {
     name: 'power/successor',

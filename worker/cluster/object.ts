@@ -438,7 +438,10 @@ export class Cluster extends DurableObject<ClusterEnv> {
     if (!opened.ok) return opened;
     const story = this.#incidents.story(id, now());
     if (story !== null) {
-      const alerts = await this.#follower.alertsOf(opened.value.state.durable.cluster, story.timeline);
+      const alerts = await this.#follower.alertsOf(opened.value.state.durable.cluster, [
+        ...story.timeline,
+        ...(story.fencing ?? []),
+      ]);
       return done({ schema: 'holdfast/incident/v1', ...story, alerts });
     }
     const why =

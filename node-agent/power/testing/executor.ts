@@ -34,6 +34,7 @@ export class Executor {
         this.calls.push(`${action} ${plug}`);
         await Promise.race([this.clock.sleep(100), aborted(signal)]);
         if (signal.aborted || this.failing.has(`${action} ${plug}`)) return { state: 'failed', detail: 'no answer' };
+        if (action === 'off' && this.off.has(plug)) return { state: 'off', wasAlready: true };
         if (action === 'off') this.off.add(plug);
         if (action === 'on') this.off.delete(plug);
         return { state: this.off.has(plug) ? 'off' : 'on' };

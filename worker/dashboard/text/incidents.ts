@@ -83,7 +83,7 @@ function stepText(event: MergedEvent, hasSeveralGroups: boolean): string {
     case 'node.maintenance':
       return `${node} goes into maintenance`;
     case 'group.lease-expired':
-      return `The lease of ${node} on ${what} expires: another node may start ${it}`;
+      return `The lease of ${node} on ${what} expires${'unfenced' in params ? '' : `: another node may start ${it}`}`;
     case 'group.granted':
       return `${node} takes ${what}`;
     case 'group.running':

@@ -6,7 +6,9 @@ export interface DeviceRecord extends Readonly<Omit<DeviceReport, 'node' | 'prob
   /** What is known of its wiring (F4). `read-on` is enough only together with `identity`. */
   readonly evidence: 'none' | 'read-on' | 'pending' | 'fence' | 'refuted';
   /** It read off when this incarnation's clock showed `sentMs`, so the incarnation must not report much later. */
-  readonly offAt?: { readonly incarnation: string; readonly sentMs: number } | undefined;
+  readonly offAt?:
+    | { readonly incarnation: string; readonly machine: string | undefined; readonly sentMs: number }
+    | undefined;
 }
 
 export interface PowerOrder extends Readonly<Omit<FenceAttempt, 'orderedAt' | 'since'>> {

@@ -100,9 +100,12 @@ export function vetoOf(state: ClusterState, { node, cause }: Demand, now: number
   if (state.durable.restored !== null) return 'restored'; // mutant: power/restored
   if (cause === 'stop-failed') return undefined;
   if (isInPeerContact(state, node, now)) return 'in-contact'; // mutant: contact-withdraws
-  // a rebooted node's reports are rejected until the leases of its last incarnation have expired
-  const isRejected = now < (state.volatile.rejectedAt?.[node] ?? 0) + reconnectMs(state); // mutant: target-lost/rejected
-  return isRejected || ownedGroups(state, node, now).length > 0 ? 'delayed' : undefined;
+  return isRejected(state, node, now) || ownedGroups(state, node, now).length > 0 ? 'delayed' : undefined;
+}
+
+/** True if the node reports but counts as lost, as a new incarnation does until the old one's leases have expired. */
+export function isRejected(state: ClusterState, node: string, now: number): boolean {
+  return now < (state.volatile.rejectedAt?.[node] ?? 0) + reconnectMs(state); // mutant: target-lost/rejected
 }
 
 function isUnmanaged(state: ClusterState, node: string, now: number): boolean {

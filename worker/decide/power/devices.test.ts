@@ -79,6 +79,15 @@ describe('a device', () => {
     assert.deepEqual([verification(c), c.power().attempt.failure, c.holder], ['refuted', 'still-running', 'alice']);
   });
 
+  it('is refuted if only the node’s guard restarts', () => {
+    const c = withDevice(ANONYMOUS);
+    c.fence();
+    c.answer('switched-off');
+    c.set('alice', { incarnation: 'alice-2' });
+    c.run(12);
+    assert.deepEqual([verification(c), c.lastOperation.state], ['refuted', 'failed']);
+  });
+
   it('is refuted for good if a probe reads off while the node reports', () => {
     const c = withDevice({});
     const backup = c.cluster.state;

@@ -75,7 +75,7 @@ export function executorsOf(state: ClusterState, node: string, now: number): str
 /** The node's own clock at `now`, extrapolated from its last report. */
 export function nodeClock(state: ClusterState, node: string, now: number): DeviceRecord['offAt'] {
   const live = state.volatile.nodes[node];
-  return live && { incarnation: live.incarnation, sentMs: live.sentMs + now - live.lastSeenAt };
+  return live && { incarnation: live.incarnation, machine: live.machine, sentMs: live.sentMs + now - live.lastSeenAt };
 }
 
 /** Stores the reported devices, hardware and incarnations, because a proof is needed when the node no longer reports. */

@@ -11,7 +11,16 @@ import type { PowerOrder } from '../model/power-state.ts';
 import { iso, withVolatile } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { freedGroups, withProofOfDeath } from '../reconcile/death.ts';
-import { demandsOf, isInPeerContact, MAX_ATTEMPTS, ordersValidUntil, planOf, reconnectMs, vetoOf } from './demand.ts';
+import {
+  demandsOf,
+  isInPeerContact,
+  isRejected,
+  MAX_ATTEMPTS,
+  ordersValidUntil,
+  planOf,
+  reconnectMs,
+  vetoOf,
+} from './demand.ts';
 import {
   deviceEvents,
   isReporting,
@@ -96,7 +105,7 @@ function endingOf(state: ClusterState, { target, order }: OpenOrder, now: number
   const hasBooted = live !== undefined && !order.incarnations.includes(live.incarnation);
   const isLate = now >= order.orderedAt + FENCE_TIMEOUT_MS;
   if (order.phase === 'off') {
-    const isSilent = isGone(state, name, now) && !isInPeerContact(state, name, now);
+    const isSilent = isGone(state, name, now) && !isInPeerContact(state, name, now) && !isRejected(state, name, now);
     if (!hasBooted && !isSilent) return isLate ? STILL_RUNNING : undefined; // mutant: power/silence
     const counts = isVerified(state, name, order.via) && unfenceable(state, name) === undefined; // mutant: device-verified
     return { phase: counts ? 'proven' : 'unproven' };
@@ -174,20 +183,27 @@ export function onFenceResult(before: ClusterState, { node: via, fenced }: Repor
   return { state, effects: deviceEvents(before, state, name, now) };
 }
 
-/** F4: refutes the devices that read off while the reporting incarnation was running. Rejected reports count too. */
-export function refuteDevices(before: ClusterState, { node, incarnation, sentMs = 0 }: Report, now: number): Outcome {
+/** F4: refutes the devices that read off although the node has kept running. Rejected reports count too. */
+export function refuteDevices(before: ClusterState, report: Report, now: number): Outcome {
+  const { node } = report;
   const { devices, order } = powerOf(before, node);
-  const marginMs = 2 * reconnectMs(before);
-  const hasOutlivedProof =
-    order?.phase === 'proven' && order.incarnations.includes(incarnation) && now > order.since + marginMs;
-  return foldSteps(before, Object.entries(devices), (state, [via, { offAt }]): Outcome => {
-    const hasOutlived =
-      offAt?.incarnation === incarnation ? sentMs > offAt.sentMs + marginMs : hasOutlivedProof && order.via === via;
-    if (!hasOutlived) return { state, effects: [] }; // mutant: device-verified/refuted
+  const wrong = Object.keys(devices).filter((via) => hasOutlived(before, report, via, now)); // mutant: device-verified/refuted
+  return foldSteps(before, wrong, (state, via): Outcome => {
     const refuted = withDevice(state, node, via, { evidence: 'refuted', offAt: undefined });
-    const effects = deviceEvents(state, refuted, node, now);
     const open = order?.phase === 'off' && order.via === via ? openOrder(refuted) : undefined;
     const ended = open ? endOrder(refuted, open, STILL_RUNNING, now) : { state: refuted, effects: [] };
-    return { state: ended.state, effects: [...effects, ...ended.effects] };
+    return { state: ended.state, effects: [...deviceEvents(state, refuted, node, now), ...ended.effects] };
   });
+}
+
+function hasOutlived(state: ClusterState, report: Report, via: string, now: number): boolean {
+  const { node, incarnation, machine, sentMs = 0 } = report;
+  const { devices, order } = powerOf(state, node);
+  const { offAt } = devices[via] ?? {};
+  const marginMs = 2 * reconnectMs(state);
+  if (offAt?.incarnation === incarnation) return sentMs > offAt.sentMs + marginMs;
+  if (order?.via !== via) return false;
+  if (order.incarnations.includes(incarnation)) return order.phase === 'proven' && now > order.since + marginMs;
+  // Only its guard has restarted. After a silence the boot id is not compared, because a container's never changes.
+  return order.phase === 'off' && offAt !== undefined && machine === offAt.machine && sentMs > offAt.sentMs;
 }

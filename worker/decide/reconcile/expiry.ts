@@ -6,6 +6,7 @@ import { isOver } from '../leases/exclusive-keys.ts';
 import { currentOwner, leaseAvailability, takeoverMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
+import { unfencedNode } from '../leases/power-off.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
@@ -30,7 +31,11 @@ export function findExpired(before: ClusterState, now: number): Outcome {
     const about = { node: lease.owner, group: group.name, epoch: lease.epoch };
     effects.push(
       lease.provenDeadAt === null
-        ? event(now, 'group.lease-expired', { ...about, forMs: takeoverMs(lease, timing) })
+        ? event(now, 'group.lease-expired', {
+            ...about,
+            forMs: takeoverMs(lease, timing),
+            unfenced: unfencedNode(state, group),
+          })
         : event(now, lease.fenced ? 'group.lease-expired/fenced' : 'group.lease-expired/declared-dead', about),
     );
   }
