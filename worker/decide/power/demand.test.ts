@@ -63,6 +63,7 @@ describe('an owner is fenced', () => {
     const c = new PowerCluster(POWER, {}, { web: ['carol', 'bob'] });
     c.lose('alice', 'carol');
     c.run(90);
+    c.handle({ type: 'tick' });
     assert.equal(c.events('node.fencing').length, 1);
     c.answer('switched-off');
     assert.equal(c.nextOrder().node, 'carol');
