@@ -63,6 +63,36 @@ const RARE = {
   'guard replaced in a pause': ['hands-off', 'guard-lost'],
   'watchdog reset': ['kernel-hangs', 'agent-pause', 'hanging-stops', 'isolation'],
 };
+/** The situations of power fencing, by the faults that cause them. power/races.test.ts has the faults of open orders. */
+const POWER_AIMS = {
+  fencings: [
+    'takeover after a long outage',
+    'takeover after a hang',
+    'takeover after a failed stop',
+    'takeover after a device repair',
+    'hung host switched off',
+    'grant after a proof',
+  ],
+  'node-fence,fence-races,entry-changed': [
+    'verified by identity',
+    'verified by fence',
+    'device.unverified',
+    'device.failed/refuted',
+    'wrong machine switched off',
+    'switched off by a list',
+    'switched on',
+    'fence cancelled',
+    'boot before the proof',
+    'late order',
+    'late or repeated result',
+    'node.fencing/withdrawn',
+    'node.fence-failed executor-lost',
+    'node.fence-failed still-running',
+  ],
+  'device-dies-with-host': ['device.failed', 'device.healthy', 'attempts exhausted'],
+  'host-saved': ['guest saved', 'host hibernated'],
+  failovers: ['failover without fencing'],
+};
 /** For the keys that only a few seeds' documents have. */
 const SHORT_STORMS = { seeds: 200, stormMs: 20_000 };
 
@@ -116,6 +146,21 @@ test('a replicated database loses no write that it may not lose, and has a prima
     assert.ok(tally.count(counter) >= 1, `no “${counter}”`);
 });
 
+test('power fencing frees groups without an operator, and switches off no node that it must spare', async () => {
+  assert.ok(total.seeds === 0 || total.count('power: node.fenced') > 0, 'the ordinary seeds fence no node');
+  for (const [faults, situations] of Object.entries(POWER_AIMS)) {
+    const missing = () => situations.filter((situation) => total.count(`power: ${situation}`) === 0);
+    for (let seed = 1; seed <= AIMED_SEEDS && missing().length > 0; seed++)
+      await runStorm(total, { seed, power: true, only: faults.split(',') });
+    assert.deepEqual(missing(), [], 'no storm reaches these');
+  }
+  for (const layout of [{ edited: true }, { database: true }]) {
+    const tally = new Tally();
+    await aimAt(tally, 'power: grant after a proof', 1, { ...layout, only: ['host-hangs', 'owner-lost-in-outage'] });
+    assert.ok(tally.count('power: grant after a proof') > 0, JSON.stringify(layout));
+  }
+});
+
 test('every operation of the API and every key of the document is covered, or exempt with a reason', async () => {
   const wanted = requiredCoverage();
   const missing = () => wanted.filter((counter) => total.count(counter) === 0);
@@ -132,6 +177,8 @@ for (const [name, first] of Object.entries({
   'asked-all-the-time': 1,
   pets: 1,
   'owns-started': 1,
+  'power-wait': 1,
+  'power-covers': 1,
 }))
   test(`without ${name} a storm fails: ${MUTANTS[name]?.about}`, async () => {
     const mutant = MUTANTS[name];

@@ -43,7 +43,7 @@ export const POWER_MUTANTS: Readonly<Record<string, Mutant>> = {
   'power-expiry': {
     rule: 'F2',
     about: 'an order never expires',
-    only: ['node-fence', 'fence-races', 'slow-device'],
+    only: ['node-fence', 'fence-races', 'slow-device', 'wan-jam', 'coordinator-outage'],
     product: { ...PRODUCT, without: new Set(['order-expiry']) },
   },
   'power-covers': {
@@ -108,7 +108,7 @@ export const POWER_MUTANTS: Readonly<Record<string, Mutant>> = {
   'power-contact': {
     rule: 'F5',
     about: 'a node is fenced although another has contact with it',
-    only: ['host-hangs', 'wan-cut', 'lan-cut-one-way', 'fence-races'],
+    only: ['wan-cut', 'wan-cut-one-way', 'lan-cut-one-way', 'fence-races', 'reboot'],
     product: withReports(({ contacts }) => ({ contacts: contacts && [] })),
   },
   'power-mass-loss': {
