@@ -62,6 +62,10 @@ export class PowerReferee {
   /** The newest order that each agent has received. */
   readonly #held = new WeakMap<Agent, HeldOrder>();
   readonly #operatorOrders = new Set<string>();
+  /** By node: when a report last reached any coordinator. */
+  readonly #reportedAt = new Map<string, number>();
+  /** The nodes that have been silent for L since their latest order. */
+  readonly #fellSilent = new Set<string>();
   /** Counts the automatic orders. */
   orders = 0;
   /** Called when an order is issued, before it is stored. */
@@ -211,6 +215,8 @@ export class PowerReferee {
       this.#arrivals.set(key, { ...sent, wall, at: this.#world.now, isAccepted });
     if (volatile.nodes[report.node]?.leftovers.some(({ stopFailed }) => stopFailed) !== true)
       this.#failures.delete(key);
+    if (this.#world.now - (this.#reportedAt.get(report.node) ?? 0) >= atLeast(report.leaseMs)) this.#fellSilent.add(report.node);
+    this.#reportedAt.set(report.node, this.#world.now);
     if (report.fenced === undefined) return;
     const orders = Object.values(durable.nodes).map(({ power }) => power?.order);
     if (!orders.some((order) => order?.id === report.fenced?.id && order?.phase === 'ordered'))
@@ -227,6 +233,7 @@ export class PowerReferee {
       if (isAutomatic) this.orders += 1;
       if (isAutomatic && failures >= MAX_ATTEMPTS)
         this.#world.violated(`${node} is fenced after ${failures} failed attempts`);
+      this.#fellSilent.delete(node);
       this.onOrder?.(node, via);
     }
     if (code === 'node.fence-failed' && isAutomatic) {
@@ -241,8 +248,8 @@ export class PowerReferee {
   }
 
   /**
-   * F4 assumes that a node does not fail by itself just when `node fence` tests a miswired device. If it does, the
-   * device is rewired, as if it had been the cause.
+   * F4 assumes that a node neither reboots nor falls silent for L by itself when `node fence` tests a miswired device.
+   * If it does, the device is rewired, as if it had been the cause.
    */
   #checkVerification(wiring: Wiring, isByFence: boolean, fenced = ''): void {
     const { via, entry } = wiring;
@@ -250,7 +257,8 @@ export class PowerReferee {
     const boot = this.#incarnations.get(fenced);
     const target = this.#rack.hostOf(entry.node);
     if (this.#rack.isCorrect(wiring) && (!isByFence || wiring.controls.host === boot?.host)) return;
-    if (isByFence && !wiring.isAlwaysOff && target !== undefined && boot !== undefined && !isRunning(boot)) {
+    const hasFailed = (boot !== undefined && !isRunning(boot)) || this.#fellSilent.has(entry.node);
+    if (isByFence && !wiring.isAlwaysOff && target !== undefined && hasFailed) {
       this.#world.count('power: verified by coincidence');
       this.#rack.wire(via, target);
       wiring.controls = this.#rack.switchOf(target);
