@@ -1,5 +1,7 @@
 /** A translator's result. `output/` renders it as document, policies and report. */
+
 import type * as z from 'zod';
+import type { WrittenPowerDevice } from '../node-agent/policy/index.ts';
 import type { groupSchema, resourceSchema } from '../schemas/document/config.ts';
 import type { Span } from './source.ts';
 
@@ -108,11 +110,8 @@ export interface DraftSecret {
 
 export interface DraftDevice {
   readonly name: string;
-  readonly agent: string;
-  readonly params: Readonly<Record<string, string>>;
+  readonly written: WrittenPowerDevice;
   readonly secrets: readonly DraftSecret[];
-  readonly powerOn: boolean;
-  readonly timeout: string | undefined;
 }
 
 /** How one node switches another off. All devices must succeed. */

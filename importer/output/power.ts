@@ -2,7 +2,7 @@
 import { namesText } from '../../schemas/phrases.ts';
 import { distinctBy, oneOrList } from '../collections.ts';
 import type { DraftPower, DraftSecret } from '../draft.ts';
-import { secretPath, writtenDevice } from '../power/index.ts';
+import { secretPath } from '../power/index.ts';
 import { commented, pairLines, scalar } from './yaml.ts';
 
 /** Relative to the output directory. */
@@ -17,7 +17,7 @@ export const secretsOf = (power: readonly DraftPower[]): DraftSecret[] =>
 export function powerLines(power: readonly DraftPower[]): string[] {
   const lines = power.flatMap(({ target, devices }) => {
     const names = [...new Set(devices.map(({ name }) => name))];
-    return commented(pairLines(scalar(target), oneOrList(devices.map(writtenDevice)), '  '), names.join(', '));
+    return commented(pairLines(scalar(target), oneOrList(devices.map((one) => one.written)), '  '), names.join(', '));
   });
   return lines.length === 0 ? [] : ['power:', ...lines];
 }
@@ -29,7 +29,7 @@ export function powerSteps(power: readonly DraftPower[]) {
     commands: masked.map((one) => `(umask 077; mkdir -p secrets; \${EDITOR:-vi} ${secretName(one)})`),
   };
   const install = [...Map.groupBy(power, ({ executor }) => executor)].map(([node, own]) => {
-    const agents = new Set(own.flatMap(({ devices }) => devices.map(({ agent }) => agent)));
+    const agents = new Set(own.flatMap(({ devices }) => devices.map(({ written }) => written.agent)));
     return {
       nodes: [node],
       why: `Install ${namesText([...agents])} from your distribution, and any secrets of the power devices`,

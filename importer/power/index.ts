@@ -1,5 +1,5 @@
 /** Translates a stonith device into entries of the policy's `power`. No text for the report contains a value. */
-import { isSecretParameter, powerDeviceSchema } from '../../node-agent/policy/index.ts';
+import { powerDeviceSchema } from '../../node-agent/policy/index.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { namesText } from '../../schemas/phrases.ts';
 import { FENCE_TIMEOUT_MS, MAX_DEVICES_PER_NODE } from '../../schemas/wire/power.ts';
@@ -29,11 +29,12 @@ export interface Device {
 const DROPPED =
   /^(?:pcmk_.*|stonith.timeout|priority|provides|delay|action|option|method|missing.as.off|verbose.*|debug.*)$/;
 /** Wider than the policy's rule, because the import prints the policies. */
-const SECRET = /^(?!tlskey$|.*_(?:script|file|path)$).*(?:pas+w|pass|pwd|secret|token|key|community|_kg)/i;
+const SECRET = /^(?!tlskey$|.*_(?:script|file|path)$).*(?:pas+w|pass|pwd|pw$|secret|token|key|community|_kg)/i;
 /** A value that crmsh or crm_report masked, or that cibsecret stores outside the CIB. */
 const MASKED = /^(?:\*{3,}|lrm:\/\/)$/;
+/** A URL's user information and a script's arguments may contain a password too. */
 const isSecret = ([name, value]: readonly [string, string]) =>
-  isSecretParameter(name) || SECRET.test(name) || /^[^:]*:.*@/.test(value);
+  SECRET.test(name) || (name.endsWith('_script') ? /\s/ : /^[^:]*:.*@/).test(value);
 
 export const notCarried = (why: string): Device => ({
   entries: new Map(),
@@ -72,30 +73,20 @@ export function fromStonith(stonith: Stonith, nodes: readonly DraftNode[], impli
   if (targets.length === 0) return notCarried('it names no node of the cluster');
   if (isFixed && targets.length > 1) return notCarried('it switches one machine, and no host list says which');
 
+  const timeout = timeoutMs ? formatDuration(Math.min(Math.max(timeoutMs, 1_000), FENCE_TIMEOUT_MS)) : undefined;
   const entryOf = (all: Params): DraftDevice => {
     const pairs = Object.entries(all).flatMap(([key, value]) => (value ? [[key, value] as const] : []));
     const secrets = pairs
       .filter(isSecret)
       .map(([key, value]) => ({ key, file: `${name}.${key}`, value: MASKED.test(value) ? undefined : value }));
-    const timeout = timeoutMs ? formatDuration(Math.min(Math.max(timeoutMs, 1_000), FENCE_TIMEOUT_MS)) : undefined;
-    return {
-      name,
-      agent,
-      params: Object.fromEntries(pairs.filter((pair) => !isSecret(pair))),
-      secrets,
-      powerOn,
-      timeout,
-    };
+    const plain = Object.fromEntries(pairs.filter((pair) => !isSecret(pair)));
+    const paths = secrets[0] && Object.fromEntries(secrets.map((one) => [one.key, secretPath(one)]));
+    return { name, secrets, written: { agent, params: plain, secrets: paths, powerOn: powerOn || undefined, timeout } };
   };
   const entriesOf = ({ old }: DraftNode) => {
     const all = isFixed ? params : { ...params, [argument]: hosts.get(old.toLowerCase()) ?? old };
-    const plugs = takesPlug
-      ? all.plug
-          ?.split(all.plug_separator || ',')
-          .filter(Boolean)
-          .slice(0, MAX_DEVICES_PER_NODE + 1)
-      : undefined;
-    return (plugs ?? [undefined]).map((plug) => entryOf({ ...all, plug }));
+    const plugs = takesPlug ? all.plug?.split(all.plug_separator || ',').filter(Boolean) : undefined;
+    return (plugs ?? [undefined]).slice(0, MAX_DEVICES_PER_NODE + 1).map((plug) => entryOf({ ...all, plug }));
   };
   const entries = new Map(targets.map((node) => [node.name, entriesOf(node)]));
   return checked(stonith, agent, entries);
@@ -106,9 +97,11 @@ function checked({ type, params, timeoutMs }: Stonith, agent: string, entries: D
   const all = [...entries.values()].flat();
   if ([...entries.values()].some(({ length }) => length === 0 || length > MAX_DEVICES_PER_NODE))
     return notCarried(`a node needs 1 to ${MAX_DEVICES_PER_NODE} plugs`);
-  if (!all.every((one) => powerDeviceSchema.safeParse(writtenDevice(one)).success))
+  if (!all.every((one) => powerDeviceSchema.safeParse(one.written).success))
     return notCarried('a parameter is not valid in a policy');
-  const masked = all.flatMap((one) => Object.entries(one.params)).find(([, value]) => MASKED.test(value));
+  const masked = all
+    .flatMap((one) => Object.entries(one.written.params ?? {}))
+    .find((pair) => MASKED.test(`${pair[1]}`));
   if (masked !== undefined) return notCarried(`the value of ${masked[0]} is unknown`);
   const dropped = Object.keys(params).filter((key) => DROPPED.test(key) && !/^pcmk_host|timeout$|action$/.test(key));
   const notes = [
@@ -135,9 +128,3 @@ export const canFence = (power: readonly DraftPower[], nodes: readonly DraftNode
   nodes.every(({ name }) => power.some(({ target }) => target === name));
 
 export const secretPath = ({ file }: DraftSecret): string => `/etc/holdfast/power/${file}`;
-
-/** The device as a policy has it. */
-export function writtenDevice({ agent, params, secrets, powerOn, timeout }: DraftDevice) {
-  const paths = Object.fromEntries(secrets.map((one) => [one.key, secretPath(one)]));
-  return { agent, params, secrets: secrets.length === 0 ? undefined : paths, powerOn: powerOn || undefined, timeout };
-}

@@ -67,6 +67,7 @@ for (const [type, params, ...expected] of [
   ['fence_ipmilan', 'pcmk_host_argument=ipaddr pcmk_host_map="alice:a;bob:b"', { ip: 'a' }],
   ['fence_ipmilan', 'port_as_ip=1 pcmk_host_map="alice:a;bob:b"', { port_as_ip: '1', plug: 'a' }],
   ['fence_aws', 'access_key=hush secret_key=hush proxy=http://u:hush@proxy', { plug: 'alice' }],
+  ['fence_apc', 'passwd_script="echo hush"', { plug: 'alice' }],
   ['external/ipmi', 'hostname=alice ipaddr=a passwd=hush interface=lanplus', { ip: 'a', lanplus: '1' }],
   ['external/riloe', 'hostlist=alice ilo_hostname=a ilo_password=hush', { ip: 'a' }],
   ['apcmastersnmp', 'ipaddr=a port=161 community=hush', { ip: 'a', ipport: '161', plug: 'alice' }],
@@ -105,6 +106,13 @@ test('a masked or unknown password gets a step instead of a file', () => {
       deepEqual([Object.keys(devices()[0].secrets), secrets], [['password'], []]);
       match(steps.before[0].commands[0], /umask 077.*secrets\/d\.password/);
     }
+});
+
+test('an update replaces a parameter that had its deprecated name', () => {
+  const { params, secrets } = run(
+    'pcs stonith create d fence_apc ipaddr=old passwd=hush1\npcs stonith update d ip=new password=hush2',
+  );
+  deepEqual([params()[0].ip, secrets[0].text], ['new', 'hush2\n']);
 });
 
 test('the action and the timeout come from the device or the cluster', () => {

@@ -53,7 +53,7 @@ export function powerOf(cluster: Scope): DraftPower[] {
       // An old level may name each plug twice: with action=off, then with action=on.
       const entries = distinctBy(
         ids.flatMap((id) => entriesOf(id) ?? []),
-        (one) => JSON.stringify([one.agent, one.params]),
+        ({ written }) => JSON.stringify([written.agent, written.params]),
       );
       if (entries.length > MAX_DEVICES_PER_NODE) return [];
       for (const one of [levels[choices.indexOf(ids)], ...ids]) used.add(one);
@@ -91,9 +91,9 @@ function deviceOf(
   if (isFalse(fencingProperty(configuration, 'enabled'))) return notCarried('fencing is disabled');
   if (parts.isStopped(part)) return notCarried('it is disabled');
   if (pairs.some(({ rule }) => rule !== undefined)) return notCarried('its parameters depend on a rule');
-  const params = Object.fromEntries(
-    pairs.toReversed().map((pair) => [pair.name, pair.unexpanded ? '***' : pair.value]),
-  );
+  const params: Record<string, string> = Object.create(null);
+  // The first pair of a name applies. The order is kept, so that an update under another spelling wins.
+  for (const pair of pairs) params[pair.name] ??= pair.unexpanded ? '***' : pair.value;
   const actions = [fencingProperty(configuration, 'action'), params.pcmk_reboot_action ?? params.action];
   const powerOn = !actions.some((action) => /^(?:power)?off$/i.test(action ?? ''));
   const timeout = params.pcmk_off_timeout ?? params.pcmk_reboot_timeout ?? params['stonith-timeout'];
