@@ -105,6 +105,15 @@ describe('an error in the file revokes no permission', () => {
     });
 });
 
+test('a power device without a valid node name is reported, and the rest of the file applies', async () => {
+  for (const power of ['{ Alice: { agent: fence_apc } }', '[alice: { agent: fence_apc }]', '{ agent: fence_apc }']) {
+    write(`${GOOD}power: ${power}\n`);
+    const keeper = newKeeper();
+    ok(await allows(keeper));
+    match(keeper.notice([])[0]?.reason ?? '', /policy\.yaml:7: power.* node name/);
+  }
+});
+
 test('a removed entry stays revoked after a later error in the file', async () => {
   write(GOOD);
   const keeper = newKeeper();

@@ -66,15 +66,11 @@ export class PolicyKeeper {
    * @param groups the names of the real groups.
    */
   notice(groups: readonly string[]): Refusal[] {
-    if (this.#newest?.fileError === undefined) return [];
-    const { line, problem } = this.#newest.fileError;
-    return [
-      {
-        group: groups.includes(POLICY_FILE) ? `${POLICY_FILE}.file` : POLICY_FILE,
-        resource: line === undefined ? 'file' : `line-${line}`,
-        reason: `${problem}; ${FALLBACK_NOTE}`,
-      },
-    ];
+    const error = this.#newest?.fileError;
+    const reason = error === undefined ? this.#newest?.powerProblem : `${error.problem}; ${FALLBACK_NOTE}`;
+    const group = groups.includes(POLICY_FILE) ? `${POLICY_FILE}.file` : POLICY_FILE;
+    const resource = error?.line === undefined ? 'file' : `line-${error.line}`;
+    return reason === undefined ? [] : [{ group, resource, reason }];
   }
 
   /** Reads the defaults from the machine. A list that cannot be read keeps its previous entries. */

@@ -68,6 +68,11 @@ export class Policy {
     return new Policy(rules, defaults, from, { text, fileError });
   }
 
+  /** An error under `power` that names no node, so that no device can report it. */
+  get powerProblem(): string | undefined {
+    return this.#rules.power?.find(({ node }) => node === '')?.problem;
+  }
+
   /** Whether this node may run the resource, with the line of the policy that decided. */
   check(declaration: BareDeclaration): Verdict {
     const { type } = declaration;

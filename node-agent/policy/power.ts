@@ -10,7 +10,9 @@ import { FENCE_TIMEOUT_MS, MAX_DEVICES_PER_NODE } from '../../schemas/wire/power
 
 /** True if the parameter belongs under `secrets`. */
 export const isSecretParameter = (name: string): boolean =>
-  /(?:passw(?:or)?d|passphrase|secret|token|community|(?:secret|api)[_-]?key|hexadecimal[_-]kg)$/i.test(name);
+  /(?:pas+w(?:or)?d|^pass|pwd?|passphrase|secret|token|community|(?:secret|api)[_-]?key|hexadecimal[_-]kg)$/i.test(
+    name,
+  );
 
 /** False for fence agents that cut off storage or a network, only reset, or only observe. */
 export const switchesPower = (agent: string): boolean =>
@@ -78,7 +80,7 @@ export const powerDeviceSchema = z.lazy(() => {
         .pipe(z.number(range).min(1_000, range).max(FENCE_TIMEOUT_MS, range))
         .default(60_000),
     },
-    PAIRS,
+    'must be a map with the keys `agent`, `params` and `secrets`',
   );
 });
 export type PowerDevice = z.output<typeof powerDeviceSchema>;
@@ -100,7 +102,8 @@ export function readPower(power: unknown, placeOf: (node: unknown) => string): P
     const place = placeOf(at);
     return { node, place, devices: [], problem: `${place}: ${problem}` };
   };
-  if (!isMap(power)) return [invalid('', power, 'power must be a map of node names to devices')];
+  if (!isMap(power) || typeof power.get('agent') === 'string')
+    return [invalid('', power, 'power must be a map of node names to devices')];
   const pairs = power.items.filter(({ value }) => !isUnset(value));
   return pairs.map(({ key, value }) => {
     const node = plainValue(String(plain(key)));
@@ -126,9 +129,9 @@ export function readPower(power: unknown, placeOf: (node: unknown) => string): P
 }
 
 function keyHint(key: string): string {
-  const known = Object.keys(powerDeviceSchema.unwrap().shape);
-  const near = nearest(key, known);
-  return near === undefined ? `known are ${known.join(', ')}` : `did you mean ${near}?`;
+  const near = nearest(key, Object.keys(powerDeviceSchema.unwrap().shape));
+  const section = isSecretParameter(key) ? 'name its file under `secrets`' : 'move it under `params`';
+  return near === undefined ? `if it is a parameter of the fence agent, ${section}` : `did you mean ${near}?`;
 }
 
 /** Scalars keep their source text, as in `plug: 010`. A map with a stray key is null: that may be part of a password. */

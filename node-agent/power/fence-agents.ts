@@ -56,8 +56,9 @@ export class FenceAgents {
       if (result.code === 0 && action === 'off' && /Already OFF/i.test(result.stdout))
         return { state: 'off', wasAlready: true };
       if (result.code === 0) return { state: action === 'off' ? 'off' : 'on' };
-      // 2 is also the exit code for invalid arguments
-      if (action === 'status' && result.code === 2 && /^Status: OFF\s*$/im.test(result.stdout)) return { state: 'off' };
+      // a shell or an argument parser also exits with 2, but then writes to standard error
+      const isOff = result.code === 2 && (result.output.trim() === '' || /^Status: OFF\s*$/im.test(result.stdout));
+      if (action === 'status' && isOff) return { state: 'off' };
       return { state: 'failed', detail: `${device.agent} ${action}: ${failureOf(result, device, secrets)}` };
     } catch (error) {
       return { state: 'failed', detail: `${place}: ${device.agent}: ${textOf(error)}` };

@@ -51,8 +51,11 @@ test('parameters go by standard input, in the form that fence agents read', asyn
   equal(read('input'), 'plug=3\nlanplus=0\npassword=""a b" "\naction=status');
 });
 
-test('exit code 2 means off only with the status line, and a failure quotes no secret', async (t) => {
-  equal(await setUp(t, 'echo Status: OFF; exit 2').status(), 'off');
+test('exit code 2 means off unless it comes with an error, and a failure quotes no secret', async (t) => {
+  equal(await setUp(t, 'echo Status: OFF; echo warning >&2; exit 2').status(), 'off');
+  equal(await setUp(t, 'exit 2').status(), 'off');
+  match(await setUp(t, 'fi').status(), /syntax error/i);
+  equal(await setUp(t, 'echo http://u:hunter2@pdu/; exit 1').status(), 'fence_test status: http://***@pdu/');
   const { status, write } = setUp(
     t,
     `echo "2027-01-02 10:00:00,1 ERROR: bad $(grep passw input)\n\nPlease use '-h' for usage" >&2; exit 2`,

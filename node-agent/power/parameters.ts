@@ -80,6 +80,7 @@ export function lastLine(output: string, secrets: readonly string[]): string | u
   return forms
     .sort((a, b) => b.length - a.length)
     .reduce((text, form) => text.replaceAll(form, '***'), output)
+    .replaceAll(/:\/\/[^\s/]+@/g, '://***@')
     .split('\n')
     .map((line) => line.replace(/^[\d-]+ [\d:,]+ [A-Z]+:/, '').trim())
     .findLast((line) => line !== '' && !line.includes("Please use '-h'"));
