@@ -57,7 +57,7 @@ export class PowerReferee {
   readonly #reports = new Map<string, SentReport>();
   /** By coordinator instance and node. */
   readonly #arrivals = new Map<string, Arrival>();
-  /** By coordinator instance and node: failed automatic orders since the node reported or its device recovered. */
+  /** By coordinator instance and node: failed orders since it reported, or a device recovered or began to read off. */
   readonly #failures = new Map<string, number>();
   /** The newest order that each agent has received. */
   readonly #held = new WeakMap<Agent, HeldOrder>();
@@ -215,8 +215,12 @@ export class PowerReferee {
       this.#arrivals.set(key, { ...sent, wall, at: this.#world.now, isAccepted });
     if (volatile.nodes[report.node]?.leftovers.some(({ stopFailed }) => stopFailed) !== true)
       this.#failures.delete(key);
-    if (this.#world.now - (this.#reportedAt.get(report.node) ?? 0) >= atLeast(report.leaseMs)) this.#fellSilent.add(report.node);
+    if (this.#world.now - (this.#reportedAt.get(report.node) ?? 0) >= atLeast(report.leaseMs))
+      this.#fellSilent.add(report.node);
     this.#reportedAt.set(report.node, this.#world.now);
+    for (const { node, state } of report.devices ?? [])
+      if (state === 'off' && durable.nodes[node]?.power?.devices[report.node]?.state === 'on')
+        this.#failures.delete(`${volatile.instance} ${node}`);
     if (report.fenced === undefined) return;
     const orders = Object.values(durable.nodes).map(({ power }) => power?.order);
     if (!orders.some((order) => order?.id === report.fenced?.id && order?.phase === 'ordered'))
