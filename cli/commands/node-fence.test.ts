@@ -51,6 +51,8 @@ test('there is no question for a node without a device, or an unknown node', asy
     deepEqual([exit, orders], [EXIT.refused, []]);
     doesNotMatch(err, /y\/N/);
   }
+  match((await fence('alcie')).err, /did you mean alice/);
+  match((await fence('alice --via alice')).err, /node fence alice --via bob/);
 });
 
 test('with --yes it waits for the operation, and fails with the last line of the fence agent', async () => {

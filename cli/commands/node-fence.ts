@@ -2,6 +2,7 @@
 import { deviceText, isVerified } from '../../messages/devices.ts';
 import { servedBy } from '../../messages/place.ts';
 import type { Status } from '../../schemas/api/api.ts';
+import { namesOffered } from '../../schemas/spelling.ts';
 import { followStarted } from '../client/operation.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { askToContinue, DEFAULT_WAIT, durationOption } from '../options.ts';
@@ -29,12 +30,16 @@ async function fence(setting: Setting, node: string, { via, yes, wait }: Options
 }
 
 /** @throws {CliError} if there is no device, and so nothing to confirm. */
-function consequences({ nodes, groups, coordinator }: Status, node: string, via: string | undefined): string[] {
-  if (!Object.hasOwn(nodes, node)) throw new CliError(EXIT.refused, `no node ${node}`, { next: 'holdfast node list' });
-  const devices = (nodes[node]?.power?.devices ?? []).filter((device) => device.via === (via ?? device.via));
+function consequences({ nodes, groups }: Status, node: string, via: string | undefined): string[] {
+  if (!Object.hasOwn(nodes, node))
+    throw new CliError(EXIT.refused, `no node ${node}${namesOffered(node, Object.keys(nodes))}`);
+  const all = nodes[node]?.power?.devices ?? [];
+  const devices = all.filter((device) => device.via === (via ?? device.via));
   if (devices.length === 0)
     throw new CliError(EXIT.refused, `the coordinator knows no power device for ${node}${via ? ` on ${via}` : ''}`, {
-      next: 'add one (docs/power-fencing.md#set-up-a-device), or upgrade a coordinator or agent older than 0.2.0',
+      next: all[0]
+        ? `holdfast node fence ${node} --via ${all[0].via}`
+        : 'add one (docs/power-fencing.md#set-up-a-device), or upgrade a coordinator or agent older than 0.2.0',
     });
   const runs = Object.entries(groups).flatMap(([name, group]) =>
     group.owner === node || servedBy(group).includes(node) ? name : [],
@@ -47,7 +52,6 @@ function consequences({ nodes, groups, coordinator }: Status, node: string, via:
   return [
     `This cuts the power of ${node} without a shutdown. It runs ${runs.join(', ') || 'no group'}.`,
     'Writes that are not yet on disk or replicated can be lost.',
-    ...(coordinator?.node === node ? ['It also runs the coordinator, so nothing fails over.'] : []),
     ...candidates.map((device) => `Device: ${oneLine(deviceText(device))}`),
     ...(candidates.every(isVerified)
       ? []
@@ -65,6 +69,7 @@ export const registerFence: Register = (node, action) => {
     .description('Switch a node off by its power device, without a shutdown')
     .epilogue(`
 It also fences a node that is healthy or in maintenance. An unverified device is verified once the node has booted again.
+Interrupting the command does not withdraw the order; \`holdfast op cancel\` does.
 
 Example: holdfast node fence alice --via bob`)
     .action(action(fence));

@@ -1,13 +1,13 @@
 /** `status` as text, for people and for monitors. Pure. */
 
 import { firstFailingCheckText } from '../../messages/checks.ts';
-import { isVerified, probeText } from '../../messages/devices.ts';
+import { isVerified, needsConfirmDead, probeText } from '../../messages/devices.ts';
 import { CATALOGUE, isAwaited, neverStarted, together } from '../../messages/findings/index.ts';
 import { adviceOf, type Note } from '../../messages/note.ts';
 import { trialText } from '../../messages/operations.ts';
 import { outageWindowsText } from '../../messages/outage.ts';
 import { onText, servedBy, shareText } from '../../messages/place.ts';
-import { attemptText, verificationText } from '../../messages/power.ts';
+import { verificationText } from '../../messages/power.ts';
 import { briefReason } from '../../messages/reason-parts.ts';
 import { reasonLines } from '../../messages/reasons.ts';
 import { areCandidatesUnknown, isFailoverSuspended, ruledOut, serviceOf, successor } from '../../messages/takeover.ts';
@@ -83,7 +83,9 @@ function groupTable(status: Status, io: Paint): string {
 function takesOver(group: GroupStatus, status: Status, { paint }: Paint): string {
   const nobody = paint('yellow', 'nobody');
   if (isFailoverSuspended(group, status.nodes)) return nobody;
-  return successor(group) ?? ruledOut(group) ?? (areCandidatesUnknown(group) ? '?' : nobody);
+  const next = successor(group);
+  if (next !== undefined && needsConfirmDead(group, status)) return paint('yellow', `${next}, after confirm-dead`);
+  return next ?? ruledOut(group) ?? (areCandidatesUnknown(group) ? '?' : nobody);
 }
 
 function groupState(group: GroupStatus, io: Paint): string {
@@ -115,8 +117,8 @@ export function nodeTable(status: Status, io: Paint): string {
   return table(['NODE', 'STATE', 'SEEN', 'AGENT', 'RUNS'], rows);
 }
 
-/** The power devices, and each node's latest fencing. Empty without devices. */
-function powerText({ nodes, at }: Status, { paint }: Paint): string {
+/** The power devices. Empty if there are none. */
+function powerText({ nodes }: Status, { paint }: Paint): string {
   const rows = Object.entries(nodes).flatMap(([name, { power }]) =>
     (power?.devices ?? []).map((device) => [
       name,
@@ -126,13 +128,7 @@ function powerText({ nodes, at }: Status, { paint }: Paint): string {
       paint(isVerified(device) ? 'green' : 'yellow', verificationText(device.verification)),
     ]),
   );
-  const attempts = Object.entries(nodes).flatMap(([name, { power }]) => {
-    if (power?.attempt === undefined) return [];
-    const age = formatElapsed(Date.parse(at) - Date.parse(power.attempt.orderedAt));
-    return oneLine(`last fencing of ${name}, ${age} ago: ${attemptText(power.attempt, name)}`);
-  });
-  const header = ['POWER OF', 'VIA', 'FENCE AGENT', 'PROBE', 'VERIFICATION'];
-  return rows.length === 0 ? '' : [table(header, rows), ...attempts].join('\n');
+  return rows.length === 0 ? '' : table(['POWER OF', 'VIA', 'FENCE AGENT', 'PROBE', 'VERIFICATION'], rows);
 }
 
 function runsOf({ groups }: Status, node: string): string {

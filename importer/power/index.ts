@@ -71,7 +71,7 @@ export function fromStonith(stonith: Stonith, nodes: readonly DraftNode[], impli
   );
   const targets = hosts.size + named.length > 0 ? named : implied;
   if (targets.length === 0) return notCarried('it names no node of the cluster');
-  if (isFixed && targets.length > 1) return notCarried('it switches one machine, and no host list says which');
+  if (isFixed && targets.length > 1) return notCarried('it switches one machine, and no host list names it');
 
   const timeout = timeoutMs ? formatDuration(Math.min(Math.max(timeoutMs, 1_000), FENCE_TIMEOUT_MS)) : undefined;
   const entryOf = (all: Params): DraftDevice => {

@@ -44,7 +44,7 @@ export const POWER_FINDINGS = {
       predicate: 'could not be fenced',
       cause: attemptText(attempt, name),
       fix: {
-        advice: `repair the device, and \`holdfast node fence ${name}\`; or switch ${name} off by hand, and \`holdfast confirm-dead ${name}\``,
+        advice: `repair the device and, unless that starts a new attempt, run \`holdfast node fence ${name}\`; or switch ${name} off by hand, and \`holdfast confirm-dead ${name}\``,
       },
     }),
     summary: 'that could not be fenced',
@@ -70,7 +70,7 @@ export const POWER_FINDINGS = {
     text: ({ via, detail }, { name }) => ({
       predicate: `has a power device that fails on ${via}`,
       cause: detail,
-      fix: { advice: `repair the device, or \`power.${name}\` in the policy of ${via}` },
+      fix: { advice: `check the device, its credentials, and \`power.${name}\` in the policy of ${via}` },
     }),
     summary: 'with a failed power device',
     alertAfterMs: { 'device.failed': 0 },

@@ -5,8 +5,10 @@ import { incidentText } from '../../cli/text/incident.ts';
 import { groupText, statusText } from '../../cli/text/status.ts';
 import { verdictOf } from '../../messages/verdict.ts';
 import { incidentStorySchema } from '../../schemas/api/incident.ts';
+import { cellOf } from '../../worker/dashboard/text/cells.ts';
 import { headlineOf } from '../../worker/dashboard/text/headline.ts';
 import { stepsOf, storyText } from '../../worker/dashboard/text/incidents.ts';
+import { needsOf } from '../../worker/dashboard/text/needs.ts';
 import { db, simulate } from '../../worker/decide/testing/forecast.ts';
 import { metricsText } from '../../worker/routes/metrics-text.ts';
 import { RELEASES, releaseUnavailable } from '../lab/product/released.ts';
@@ -40,6 +42,23 @@ test('status and metrics mention power fencing only if there are devices', () =>
   match(text, /^holdfast_power_device_verified\{cluster="shop",node="alice",via="bob"\} 1$/m);
   match(text, /it is fenced first/);
   doesNotMatch(text, /confirm-dead/);
+});
+
+test('status and the page promise no automatic takeover with an unverified or failed device', () => {
+  const cluster = new Cluster(POWER_FENCED);
+  for (const device of [{ identity: undefined }, { state: 'failed', detail: 'fence_apc: no route' }] as const) {
+    addDevices(cluster, device);
+    match(statusText(cluster.view.status, plain), /^db .* bob, after confirm-dead$/m);
+    equal(cellOf(cluster.view, 'db', 'bob').detail, 'after confirm-dead');
+  }
+  deepEqual(needsOf(cluster.view)[0]?.lines, ['fence_apc: no route']);
+});
+
+test('status does not present an earlier fencing as the current state', () => {
+  const cluster = withDevices();
+  orderFence(cluster);
+  execute(cluster, 'failed');
+  doesNotMatch(statusText(cluster.view.status, plain), /could not switch/);
 });
 
 test('the incident has the times of the fencing, and names no operator', () => {

@@ -1,4 +1,5 @@
 /** The cells of the placement map. An owner is solid, a successor dashed, an ineligible node hatched. */
+import { needsConfirmDead } from '../../../messages/devices.ts';
 import { isFailoverSuspended, isServed, serviceOf, successor } from '../../../messages/takeover.ts';
 import type { Group, View } from '../view.ts';
 import { shortReason } from './blockers.ts';
@@ -32,6 +33,7 @@ export function cellOf(view: View, name: string, node: string): Cell {
   if (isFailoverSuspended(group, view.status.nodes)) return { style: 'can', word: 'no failover now' };
   const next = successor(group);
   if (next !== node) return { style: 'can', word: next === undefined ? 'could run it' : `after ${next}` };
+  if (needsConfirmDead(group, view.status)) return { style: 'can', word: 'is next', detail: 'after confirm-dead' };
   return { style: 'next', word: 'is next', ...(group.owner === null ? {} : { detail: `if ${group.owner} fails` }) };
 }
 

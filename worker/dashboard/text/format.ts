@@ -20,7 +20,7 @@ export const are = (all: readonly string[]): string => `${names(all)} ${all.leng
 /** Capitalises the first word, unless it is the name of a node or group in `named`. */
 export function sentence(text: string, named?: Pick<View['status'], 'nodes' | 'groups'>): string {
   const [first = ''] = text.split(/[^\w.-]/, 1);
-  if (named?.nodes[first] !== undefined || named?.groups[first] !== undefined) return text;
+  if (first.includes('_') || (named?.nodes[first] ?? named?.groups[first]) !== undefined) return text;
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
