@@ -50,7 +50,8 @@ function headline(why: Why, { paint }: Pick<Io, 'paint'>): string {
     const where = why.state === 'running' ? onText(why) : `: it runs${onText(why)}`;
     return `${paint('bold', why.group)} ${is}${where}${isInTable(why) ? aside : reason}`;
   }
-  if (why.owner === null) return `${paint('bold', why.group)} ${is} and runs nowhere${reason}`;
+  const nowhere = why.reasonCode === 'awaits-fencing' ? '' : ' and runs nowhere';
+  if (why.owner === null) return `${paint('bold', why.group)} ${is}${nowhere}${reason}`;
   const hold = why.halted?.kind === 'hold' ? `, ${paint('red', 'ON HOLD')},` : '';
   const name = paint('bold', why.group);
   const where = `on ${why.owner}, epoch ${why.epoch}`;

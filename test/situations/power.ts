@@ -78,7 +78,7 @@ export const POWER: Record<string, Situation> = {
     happens: (cluster) => loseOwner(cluster, 'failed', 'failed', 'failed'),
     status: 'DOWN: 1 of 1 group not served (db), 1 of 3 nodes that could not be fenced (alice)…',
     check: '2 HOLDFAST CRITICAL…',
-    why: `db is waiting…${TIMED_OUT}; all attempts have failed…`,
+    why: `db is waiting\n  because alice is lost and may still run it…${TIMED_OUT}; all attempts have failed…`,
     webhook: [...LOST, FAILED, FAILED, FAILED],
     doctor: [
       `error: alice could not be fenced: …${TIMED_OUT}`,

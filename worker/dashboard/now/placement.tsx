@@ -109,9 +109,10 @@ function GroupState({ group }: { group: Group }) {
       </small>
     );
   if (!isDown(group)) return null;
+  const runsNowhere = group.owner === null && group.everywhere === undefined && group.reasonCode !== 'awaits-fencing';
   return (
     <small class="state bad">
-      <Icon shape="bad" /> {group.owner === null && group.everywhere === undefined ? 'runs nowhere' : 'not served'}
+      <Icon shape="bad" /> {runsNowhere ? 'runs nowhere' : 'not served'}
     </small>
   );
 }
