@@ -174,11 +174,12 @@ export class PowerReferee {
       if (effect.kind === 'decision' && effect.decision.cause !== undefined && event.type === 'report')
         this.#checkGrant(event.report.node, verdicts?.grants ?? []);
       if (effect.kind !== 'event' || !/^(device\.|node\.fenc)/.test(effect.event.kind)) continue;
-      const { code = '', node = '', params } = effect.event;
-      this.#world.count(`power: ${[code, params?.cause, params?.failure].filter(Boolean).join(' ')}`);
-      if (code === 'node.fencing' && params?.cause === 'lost') this.#checkMassLoss(state, node, now);
+      const { code = '', node = '' } = effect.event;
+      const params: Record<string, unknown> = { ...effect.event.params };
+      this.#world.count(`power: ${[code, params.cause, params.failure].filter(Boolean).join(' ')}`);
+      if (code === 'node.fencing' && params.cause === 'lost') this.#checkMassLoss(state, node, now);
       if (code === 'node.fenced') this.#checkProof(before, state, node);
-      this.#onEvent(state, code, node, String(params?.via));
+      this.#onEvent(state, code, node, String(params.via));
     }
   }
 
