@@ -82,6 +82,7 @@ clusterTest('a stop fails for good', { ...fenceable, allow: ['ocf=holdfast-test:
     await lasting(2 * SETTLED_MS, 'more than the delay before fencing');
     deepEqual(power.commands, []);
     await setFault(power.host, 'hangstop', 'hangstop', undefined);
+    await cluster.settled('running', { deadlineMs: 60_000 });
   });
 
   await step(t, 'with `onStopFailure: fence` the node is switched off, and the group moves', async () => {
