@@ -76,6 +76,17 @@ export const POWER_FINDINGS = {
     alertAfterMs: { 'device.failed': 0 },
   }),
 
+  'unknown-power-target': entry({
+    rank: 235,
+    severity: 'warning',
+    find: ({ unknownTargets = [] }) => unknownTargets.map((target) => ({ target })),
+    text: ({ target }, { name }) => ({
+      predicate: `has a power device for ${target}, which is not a node of the cluster`,
+      fix: { advice: `rename or remove \`power.${target}\` in the policy of ${name}` },
+    }),
+    summary: 'with a power device for an unknown node',
+  }),
+
   /** No device can prove the node off, although it has one or a group relies on one. */
   unfenceable: entry({
     rank: 236,

@@ -73,6 +73,8 @@ export const nodePowerSchema = z.object({
   unfenceable: z.enum(unfenceableCodes).optional(),
   /** The groups that wait for the proof that the node is off. Without `blocker`, an order is open. */
   awaited: z.object({ groups: z.array(z.string()), blocker: blockerSchema.optional() }).optional(),
+  /** The names under `power` in this node's own policy that are neither members nor in the document. */
+  unknownTargets: z.array(nameSchema).optional(),
   /** The latest order. */
   attempt: attemptSchema.optional(),
 });

@@ -33,6 +33,7 @@ const MEANINGS: Readonly<Record<FindingCode, string>> = {
   'fence-failed': 'A group waits for the node to be switched off, and the latest attempt failed.',
   'device-refuted': 'A power device read off while the node kept running.',
   'device-failed': 'A power device for the node fails its probe.',
+  'unknown-power-target': 'The node’s policy has a power device for a name that is not a node of the cluster.',
   unfenceable: 'No power device can prove the node off, although it has one or a group relies on one.',
   'not-started': 'The node has joined, but its agent has never reported.',
   'not-joined': 'The node is in the document but has not joined.',

@@ -38,6 +38,12 @@ export const POWER: Record<string, Situation> = {
       'warning: bob cannot be fenced automatically: it can hibernate',
     ],
   },
+  'a policy misspells the node of a power device': {
+    ...RUNS,
+    happens: (cluster) => addDevices(cluster, { node: 'alcie' }),
+    status: 'DEGRADED: 1 of 3 nodes with a power device for an unknown node (bob)…',
+    doctor: ['warning: bob has a power device for alcie…'],
+  },
   'a power device fails its probe': {
     ...RUNS,
     happens(cluster) {

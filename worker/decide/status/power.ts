@@ -2,7 +2,7 @@
 import { awaitedText } from '../../../messages/power.ts';
 import type { NodePower } from '../../../schemas/api/power.ts';
 import { isOpen } from '../leases/power-off.ts';
-import { iso } from '../model/records.ts';
+import { iso, membersOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { type Demand, demandsOf, planOf } from '../power/demand.ts';
 import { powerOf, unfenceable, verificationOf } from '../power/devices.ts';
@@ -12,7 +12,10 @@ export function powerShown(state: ClusterState, node: string, now: number): Node
   const isNeeded = Object.values(state.durable.config?.groups ?? {}).some(
     ({ on, powerFenced, onStopFailure }) => (powerFenced ?? onStopFailure) && on.includes(node),
   );
-  if (Object.keys(devices).length === 0 && !isNeeded) return undefined;
+  const unknownTargets = (state.volatile.nodes[node]?.devices ?? [])
+    .map((device) => device.node)
+    .filter((name) => !state.durable.config?.nodes.includes(name) && !membersOf(state).includes(name));
+  if (Object.keys(devices).length + unknownTargets.length === 0 && !isNeeded) return undefined;
   const demand = demandsOf(state, now).find((one) => one.node === node);
   return {
     devices: Object.entries(devices).map(([via, { agents, state: reads, detail }]) => ({
@@ -23,6 +26,7 @@ export function powerShown(state: ClusterState, node: string, now: number): Node
       verification: verificationOf(state, node, via),
     })),
     unfenceable: unfenceable(state, node),
+    unknownTargets: unknownTargets.length === 0 ? undefined : unknownTargets,
     awaited: demand && { groups: demand.groups.map(({ name }) => name), blocker: blockerOf(state, demand, now) },
     attempt: order && {
       via: order.via,
