@@ -12,10 +12,11 @@ export function blockerText(blocker: FenceBlocker, node: string): string {
     'hosts-coordinator': `the coordinator runs on ${node}, and could not receive the proof`,
     unmanaged: `${node} is in maintenance or has a paused group; \`holdfast node fence ${node}\` switches it off anyway`,
     restored: 'the coordinator’s data was restored, and is not confirmed yet',
-    'in-contact': `another node still has contact with ${node}`,
+    'in-contact': `${node} still has contact with another node or the coordinator`,
     'no-successor': 'no other node could start its groups',
     'newer-writes': `the database on ${node} may have writes that no standby has; \`holdfast node fence ${node}\` accepts their loss`,
     'attempts-exhausted': `all attempts have failed; repair the device, then \`holdfast node fence ${node}\``,
+    repeated: `${node} was switched off for a failed stop less than an hour ago; repair the resource, or \`holdfast node fence ${node}\``,
     'no-executor': `no node with a verified power device for ${node} is reporting`,
     delayed: `${node} will be switched off unless it recovers first`,
   };
@@ -39,7 +40,7 @@ export function attemptText(attempt: Pick<FenceAttempt, 'via' | 'phase' | 'failu
   const failures: Record<typeof failure, string | undefined> = {
     device: detail,
     timeout: 'the order timed out',
-    'executor-lost': `${via} lost contact with the coordinator, so the order expired`,
+    'executor-lost': detail ?? `${via} lost contact with the coordinator, so the order expired`,
     'still-running': `the device reads off, but ${node} keeps running; check which machine it has switched off`,
   };
   const texts: Record<typeof phase, string> = {

@@ -35,12 +35,14 @@ const blockerSchema = z.enum([
   'unmanaged',
   /** The coordinator's data was restored, and is not confirmed yet. */
   'restored',
-  /** Another node still has contact with it. */
+  /** Another node still has contact with it, or the coordinator rejects its reports. */
   'in-contact',
   'no-successor',
   /** Its database may have writes that no standby has. */
   'newer-writes',
   'attempts-exhausted',
+  /** It was fenced for a failed stop within the last hour. */
+  'repeated',
   /** No node with a verified device for it reports. */
   'no-executor',
   /** Another order is still valid, or the node has not had time to return. */

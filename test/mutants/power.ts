@@ -25,14 +25,14 @@ export const POWER: readonly Mutant[] = [
   {
     name: 'orphan-blocks',
     rule: 'F6',
-    edit: set('value', 'undefined'),
+    edit: set('value', '[]'),
     why: 'a node hangs with an orphan, and another starts the group',
     check: [TAKEOVER, 'waits for a lost node that had an orphan'],
   },
   {
     name: 'no-orphan',
     rule: 'F6',
-    edit: remove(),
+    edit: set('value', 'before'),
     why: 'the rebooted owner has mounted the disk again, and hangs',
     check: [TAKEOVER, 'accepts only a later boot'],
   },
@@ -223,7 +223,7 @@ export const POWER: readonly Mutant[] = [
     guard: 'an asynchronous primary that ran alone is spared',
     edit: force(false),
     why: 'hours of writes are discarded',
-    check: [DEMAND, 'an asynchronous'],
+    check: [DEMAND, 'if it is an asynchronous primary that may have run alone'],
   },
   {
     name: 'power/successor',
@@ -240,6 +240,21 @@ export const POWER: readonly Mutant[] = [
     edit: force(false),
     why: 'a broken device is retried for ever',
     check: [DEMAND, 'in three attempts'],
+  },
+  {
+    name: 'power/repeated',
+    rule: 'F5',
+    guard: 'a failed stop gets a node fenced once an hour',
+    edit: force(false),
+    why: 'the nodes switch each other off in turn',
+    check: [DEMAND, 'twice in an hour'],
+  },
+  {
+    name: 'takeover-proof/keys',
+    rule: 'F6, C8',
+    edit: force(false),
+    why: 'a disk that moves to another group is mounted twice',
+    check: [TAKEOVER, 'still covers a moved resource if the group is removed'],
   },
   {
     name: 'power/reconnect',

@@ -17,7 +17,7 @@ import {
   withoutEndedExtension,
   withPauseExtension,
 } from './leases/paused.ts';
-import { hostOfLease, withOrphanedGroups } from './leases/power-off.ts';
+import { hostOfLease, recordStops } from './leases/power-off.ts';
 import { areReplicasStored, onReplicas } from './leases/replicas.ts';
 import { checkLeaseTiming } from './leases/short.ts';
 import { newestVoters, withReportedVoters } from './leases/voters.ts';
@@ -94,7 +94,7 @@ export function onReport(before: ClusterState, report: Report, now: number): Out
   const leases = renewals.map((renewal) => leaseAnswer(renewed, renewal, now));
   if (!isOutOfOrder(before, report)) {
     run(onOrphans(state, report, now));
-    state = withOrphanedGroups(state, report); // mutant: no-orphan
+    state = recordStops(state, report, now);
     run(onGroupReports(state, report, now));
     run(recordStartedInstances(state, report, now));
     state = onInstances(state, report, now);
@@ -192,7 +192,7 @@ function onRenewal(
   const newVoters = reported.voters !== group.lease.voters;
   let state = withRenewal(before, held.group, now, { backed: held.backed, newVoters });
   let lease = withPauseExtension(group.lease, held.rest, isOld);
-  const host = hostOfLease(before, group.name, report, lease.host);
+  const host = hostOfLease(before, group.name, report, lease);
   if (host !== lease.host) lease = { ...lease, host };
   // mutant: pause-extension/restored
   if (isExtensionLonger(group.lease, held.rest))

@@ -17,6 +17,7 @@ import { staleDataBlocker } from './history.ts';
 import { currentOwner, freeAtOnce, isHeldBy } from './lease.ts';
 import { hasOwnerRestarted } from './liveness.ts';
 import { unmanagedReason } from './maintenance.ts';
+import { needsProof } from './power-off.ts';
 import { promisingNodes } from './voters.ts';
 
 const NONE: ExclusiveKeys = {};
@@ -71,6 +72,7 @@ export function isOver(state: ClusterState, group: GroupRecord, now: number): bo
   const { lease } = group;
   if (lease === null || freeAtOnce(lease)) return true;
   if (currentOwner(state, group, now) !== undefined || promisingNodes(state, group, now).length > 0) return false;
+  if (needsProof(state, group)) return false; // mutant: takeover-proof/keys
   return lease.provenDeadAt !== null || hasOwnerRestarted(state, lease); // mutant: removed-group/voters
 }
 

@@ -77,6 +77,57 @@ describe('fence: power', () => {
     assert.equal(c.cluster.lease().epoch, 2);
   });
 
+  it('waits for both a lost owner and a lost node with an orphan', () => {
+    const c = new PowerCluster();
+    c.report('carol', ORPHAN);
+    c.lose('alice', 'carol');
+    c.answer('switched-off');
+    assert.deepEqual([c.nextOrder().node, c.holder], ['carol', 'alice']);
+  });
+
+  it('trusts a watchdog only with an orphan that ends by the deadline', () => {
+    const holderAfter = (seconds) => {
+      const c = new PowerCluster(POWER, { alice: WATCHDOG });
+      c.set('alice', { ...ORPHAN, leases: [], claims: [] });
+      c.run(seconds);
+      c.lose('alice');
+      c.run(20);
+      return c.holder;
+    };
+    assert.deepEqual([2, 10].map(holderAfter), ['bob', 'alice']);
+  });
+
+  it('remembers that the owner has booted', () => {
+    const c = withLostOwner();
+    c.boot('alice');
+    c.report('alice');
+    c.lose('alice');
+    c.cluster.restart();
+    c.run(20);
+    assert.equal(c.holder, 'bob');
+  });
+
+  const edits = {
+    'is removed': (groups) => delete groups.db,
+    'no longer needs it': ({ db }) => Object.assign(db, { resources: [], fence: 'guard', powerFenced: undefined }),
+  };
+  for (const [name, edit] of Object.entries(edits))
+    it(`still covers a moved resource if the group ${name}`, () => {
+      const c = new PowerCluster(POWER, {}, { web: ['bob'] });
+      c.boot('alice', { machine: 'boot-1-alice', claims: [] });
+      c.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+      c.edit((groups) => {
+        groups.web.resources.push({ ...groups.db.resources[0], id: 'moved' });
+        edit(groups);
+      });
+      const sent = () => c.node('bob').reply.config.groups.find((one) => one.name === 'web').resources.length;
+      c.run(30);
+      assert.equal(sent(), 1);
+      c.handle({ type: 'confirm-dead', node: 'alice' });
+      c.run(2);
+      assert.equal(sent(), 2);
+    });
+
   it('demands a watchdog of an older agent', () => {
     const c = new PowerCluster(POWER, { alice: { abilities: [] } });
     assert.equal(c.holder, 'bob');

@@ -5,7 +5,7 @@ import { leaseName } from '../model/group-names.ts';
 import type { PowerOrder } from '../model/power-state.ts';
 import { mapGroups, unlessEqual } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
-import { timingOf } from './lease.ts';
+import { currentOwner, isHeldBy, timingOf } from './lease.ts';
 import { hasOwnerRestarted, liveNode } from './liveness.ts';
 
 export const isOpen = (order: PowerOrder | undefined): boolean => order?.phase === 'ordered' || order?.phase === 'off';
@@ -17,35 +17,38 @@ export function orderValidUntil(state: ClusterState, node: string): number {
   return order === undefined ? 0 : order.since + timingOf(state).takeoverMs; // mutant: hold-length
 }
 
+/** True if the group has `fence: power`, or had it when it got resources that its lease still covers (C8). */
+function isPowerFenced({ durable }: ClusterState, name: string, lease?: Lease): boolean {
+  const config = durable.config?.groups[name];
+  return config?.powerFenced ?? (lease?.host !== undefined && (config === undefined || lease.things !== undefined));
+}
+
 /** F6: `Lease.host` after the owner's report. A watchdog counts once the owner knows that the group demands it. */
-export function hostOfLease(
-  { durable }: ClusterState,
-  group: string,
-  report: Report,
-  known?: Lease['host'],
-): Lease['host'] {
-  if (durable.config?.groups[group]?.powerFenced !== true) return undefined;
-  const { fuse } = durable.nodes[report.node] ?? {};
-  const isCurrent = fuse?.problem === undefined && documentRevision(report.revision) === durable.revision;
-  const hasWatchdog = fuse?.kind === 'watchdog' && (isCurrent || known?.hasWatchdog === true); // mutant: owner-watchdog
-  return unlessEqual(known, { machine: report.machine, hasWatchdog });
+export function hostOfLease(state: ClusterState, group: string, report: Report, lease?: Lease): Lease['host'] {
+  if (!isPowerFenced(state, group, lease)) return undefined;
+  const { fuse } = state.durable.nodes[report.node] ?? {};
+  const isCurrent = fuse?.problem === undefined && documentRevision(report.revision) === state.durable.revision;
+  const hasWatchdog = fuse?.kind === 'watchdog' && (isCurrent || lease?.host?.hasWatchdog === true); // mutant: owner-watchdog
+  return unlessEqual(lease?.host, { machine: report.machine, hasWatchdog });
 }
 
-/** Stores the orphans that need a proof, so that they still block when their node is lost or the coordinator restarts. */
-export function withOrphanedGroups(state: ClusterState, { node, leftovers = [] }: Report): ClusterState {
-  return mapGroups(state, (group) => {
-    const { powerFenced, onStopFailure } = state.durable.config?.groups[group.name] ?? {};
-    const blocks = leftovers.some(
-      (one) => one.group === group.name && (powerFenced ?? (onStopFailure && one.stopFailed)),
-    );
-    return withOrphanOn(group, node, blocks);
-  });
+/** F6: true if the expiry of the lease does not prove that its owner has stopped. */
+export function needsProof(state: ClusterState, { name, lease }: GroupRecord): boolean {
+  if (lease === null || lease.released || lease.provenDeadAt !== null) return false;
+  return isPowerFenced(state, name, lease) && !lease.host?.hasWatchdog && !lease.host?.hasStopped;
 }
 
-export function withOrphanOn(group: GroupRecord, node: string, isOrphaned: boolean): GroupRecord {
-  const { orphanedOn = [] } = group;
-  if (orphanedOn.includes(node) === isOrphaned) return group;
-  return { ...group, orphanedOn: isOrphaned ? [...orphanedOn, node] : orphanedOn.filter((one) => one !== node) };
+/** F6: the nodes that must report the group stopped or be proven off before `claimant`, or any node, may start it. */
+export function unfencedNodes(state: ClusterState, group: GroupRecord, claimant?: string): string[] {
+  const { name, lease, orphanedOn = [] } = group;
+  const { powerFenced, onStopFailure } = state.durable.config?.groups[name] ?? {};
+  // mutant: orphan-blocks
+  const orphaned = orphanedOn.filter(
+    (node) => (powerFenced ?? onStopFailure) && state.durable.nodes[node]?.removed === false,
+  );
+  const nodes = lease !== null && needsProof(state, group) ? [lease.owner, ...orphaned] : orphaned;
+  // the same machine may take the group again, because it first probes the resources (P2)
+  return nodes.filter((node) => node !== claimant || lease?.barred[node] !== undefined);
 }
 
 /** Since when the last owner of a group with `onStopFailure: fence` has reported that it cannot stop the group. */
@@ -54,22 +57,40 @@ export function stopFailedAt(state: ClusterState, { name, lease }: GroupRecord):
   return liveNode(state, lease.owner)?.leftovers.find(({ group }) => group === name)?.stopFailedAt;
 }
 
-/** F6: a node that must release the group or be proven off, because its silence does not prove that it has stopped. */
-export function unfencedNode(state: ClusterState, group: GroupRecord): string | undefined {
-  const { powerFenced, onStopFailure } = state.durable.config?.groups[group.name] ?? {};
-  if (powerFenced === undefined && onStopFailure === undefined) return undefined;
-  const lease = group.lease?.released === false && group.lease.provenDeadAt === null ? group.lease : undefined;
-  const reset = lease?.host?.hasWatchdog && stopFailedAt(state, group) === undefined ? lease.owner : undefined;
-  if (powerFenced && lease && reset === undefined && !hasReportedStop(state, group, lease)) return lease.owner;
-  // mutant: orphan-blocks
-  return group.orphanedOn?.find((node) => node !== reset && state.durable.nodes[node]?.removed === false);
+/** Stores the reported orphans and stops that F6 needs after the node is lost or the coordinator has restarted. */
+export function recordStops(state: ClusterState, report: Report, now: number): ClusterState {
+  return mapGroups(state, (before) => {
+    const group = withOrphanOn(before, report.node, hasBlockingOrphan(state, before, report, now)); // mutant: no-orphan
+    const { lease } = group;
+    if (lease?.owner !== report.node || !needsProof(state, group)) return group;
+    const hasStopped = isHeldBy(group.lease, report) ? report.retiring : hasBootedSince(state, group, lease);
+    return hasStopped ? { ...group, lease: { ...lease, host: { ...lease.host, hasStopped } } } : group;
+  });
 }
 
-/** True if the incarnation that held the lease has exited cleanly, or its machine has booted since. */
-function hasReportedStop(state: ClusterState, group: GroupRecord, lease: Lease): boolean {
-  const live = state.volatile.nodes[lease.owner];
+function hasBlockingOrphan(state: ClusterState, group: GroupRecord, report: Report, now: number): boolean {
+  const { name, lease, orphanedOn = [] } = group;
+  const { powerFenced = false, onStopFailure } = state.durable.config?.groups[name] ?? {};
+  if (!powerFenced && onStopFailure === undefined) return false;
+  const orphan = report.leftovers?.find((one) => one.group === name);
+  if (!isHeldBy(lease, report)) return orphan !== undefined && (powerFenced || orphan.stopFailed === true);
+  // a restarted agent reports no orphan before its first probe, so only a release or renewal ends the owner's
+  if (orphan === undefined)
+    return orphanedOn.includes(report.node) && !report.retiring && !report.leases.some((one) => one.group === name);
+  // until the lease has expired, the watchdog may still reset the node
+  return !lease.host?.hasWatchdog || currentOwner(state, group, now) === undefined;
+}
+
+export function withOrphanOn(group: GroupRecord, node: string, isOrphaned: boolean): GroupRecord {
+  const { orphanedOn = [] } = group;
+  if (orphanedOn.includes(node) === isOrphaned) return group;
+  return { ...group, orphanedOn: isOrphaned ? [...orphanedOn, node] : orphanedOn.filter((one) => one !== node) };
+}
+
+/** True if the owner's machine has booted since the grant, and is past its quarantine. */
+function hasBootedSince(state: ClusterState, group: GroupRecord, lease: Lease): boolean {
+  const live = liveNode(state, lease.owner);
   if (live === undefined) return false;
-  if (live.incarnation === lease.incarnation) return live.ended === 'retired';
   // A late report of an earlier boot lacks the epoch. So does a node that never got its grant, but that keeps reporting.
   const isSteady = live.lastSeenAt - (live.firstSeenAt ?? live.lastSeenAt) > timingOf(state).takeoverMs;
   // mutant: later-incarnation

@@ -1,4 +1,4 @@
-/** The stored state of power fencing. It belongs to the record of the node that would be switched off. */
+/** The stored state of power fencing. */
 import type { FenceAttempt } from '../../../schemas/api/power.ts';
 import type { DeviceReport, Hardware } from '../../../schemas/wire/power.ts';
 
@@ -25,7 +25,20 @@ export interface PowerOrder extends Readonly<Omit<FenceAttempt, 'orderedAt' | 's
   readonly since: number;
 }
 
+/** The machine of a lease's owner. */
+export interface LeaseHost {
+  /** The id of the boot in which it held the lease. */
+  readonly machine?: string | undefined;
+  /** A watchdog resets it by the deadline. */
+  readonly hasWatchdog?: boolean;
+  /** It has booted since, or its agent has exited cleanly. */
+  readonly hasStopped?: true;
+}
+
+/** Belongs to the node that would be switched off. */
 export interface PowerRecord {
+  /** Stored, because the coordinator may start before the node's agent. */
+  readonly hostsCoordinator?: boolean;
   /** By executor: the node that has the device in its policy. */
   readonly devices: Readonly<Record<string, DeviceRecord>>;
   readonly hardware?: Hardware | undefined;

@@ -24,7 +24,7 @@ import type {
   severities,
   Voters,
 } from '../../../schemas/wire/report.ts';
-import type { PowerRecord } from './power-state.ts';
+import type { LeaseHost, PowerRecord } from './power-state.ts';
 import type { Probed, Roles } from './role-state.ts';
 
 export interface Failure {
@@ -92,8 +92,8 @@ export interface Lease {
   readonly provenDeadAt: number | null;
   /** Present if a power device did. */
   readonly fenced?: Fenced;
-  /** F6, with `fence: power`: the boot of the owner's machine, and whether a watchdog resets it by the deadline. */
-  readonly host?: { readonly machine: string | undefined; readonly hasWatchdog: boolean } | undefined;
+  /** F6. Present with `fence: power`. */
+  readonly host?: LeaseHost | undefined;
   /** The owner lost the lease, and released it after a forced stop. */
   readonly forced?: boolean;
   /** The owner released the lease because the group failed there. */

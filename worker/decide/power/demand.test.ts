@@ -98,6 +98,15 @@ describe('an owner is fenced', () => {
     assert.equal(c.nextOrder().node, 'alice');
   });
 
+  it('again after a pause if the orders only expired', () => {
+    const c = new PowerCluster();
+    c.lose('alice');
+    for (let attempt = 0; attempt < 3; attempt++) c.answer('aborted');
+    c.effects.length = 0;
+    assertSpared(c, 'attempts-exhausted', 290);
+    assert.equal(c.nextOrder().node, 'alice');
+  });
+
   it('not at once by a node whose own device may still act', () => {
     const c = new PowerCluster(POWER, { carol: { devices: [] } });
     c.fence('bob');
@@ -128,7 +137,7 @@ describe('an owner is spared', () => {
   it('while its reports are rejected', () => {
     const c = new PowerCluster();
     c.set('alice', { version: [9, 0] });
-    assertSpared(c, 'delayed');
+    assertSpared(c, 'in-contact');
   });
 
   const pause = { forMs: 3_600_000, reason: 'work' };
@@ -149,6 +158,16 @@ describe('an owner is spared', () => {
       c.lose('alice');
       assertSpared(c, blocker);
     });
+
+  it('if the coordinator on its machine starts before its agent', () => {
+    const c = new PowerCluster();
+    c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-1-alice' });
+    c.handle({ type: 'tick' });
+    c.lose('alice');
+    c.cluster.restart();
+    c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-2-alice' });
+    assertSpared(c, 'hosts-coordinator');
+  });
 
   it('while restored data is unconfirmed', () => {
     const c = new PowerCluster();
@@ -197,6 +216,54 @@ describe('a failed stop', () => {
     c.answer('switched-off');
     c.run(2);
     assert.equal(c.holder, 'bob');
+  });
+
+  it('still blocks while a restarted agent has yet to probe, until it releases', () => {
+    const c = new PowerCluster({ onStopFailure: 'fence' });
+    c.set('alice', stuck(undefined));
+    c.run(2);
+    c.set('alice', { leftovers: [] });
+    c.run(10);
+    assert.equal(c.holder, 'alice');
+    c.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+    c.report('alice', { releases: [{ group: 'db', epoch: 1 }] });
+    c.run(2);
+    assert.equal(c.holder, 'bob');
+  });
+
+  for (const relation of ['after', 'with'])
+    it(`is fenced although the group runs ${relation} another on that node`, () => {
+      const c = new PowerCluster({ onStopFailure: 'fence' }, {}, { web: ['alice', 'bob'] });
+      c.set('alice', { groups: [{ group: 'web', epoch: 1, state: 'running', forMs: 0, resources: [] }] });
+      c.edit(({ db }) => Object.assign(db, { [relation]: ['web'] }));
+      c.set('alice', { ...stuck(true), leases: [{ group: 'web', epoch: 1, voters: 1 }] });
+      assert.equal(c.nextOrder().node, 'alice');
+    });
+
+  it('does not get one node switched off twice in an hour', () => {
+    const c = new PowerCluster({ onStopFailure: 'fence' });
+    for (const node of ['alice', 'bob']) {
+      const { fields } = structuredClone(c.node(node));
+      c.set(node, stuck(true));
+      c.answer('switched-off');
+      c.lose(node);
+      c.run(60);
+      c.node(node).fields = fields;
+      c.boot(node);
+      c.run(5);
+    }
+    c.effects.length = 0;
+    c.set('alice', stuck(true));
+    assertSpared(c, 'repeated');
+  });
+
+  it('of an asynchronous primary is left to the operator', () => {
+    const c = new ClusterWithDatabase({ db: { onStopFailure: 'fence' } });
+    for (const [node, agent] of c.agents)
+      agent.reportFields = { abilities: [...PROBING_CAPABILITIES, FENCES_POWER], ...powerFacts(node) };
+    Object.assign(c.agents.get('alice').reportFields, stuck(true));
+    c.runSeconds(30);
+    assert.equal(statusOf(c.state, c.now).nodes.alice.power.awaited.blocker, 'newer-writes');
   });
 
   it('blocks otherwise', () => {

@@ -1,17 +1,20 @@
 /** F5: the nodes that groups wait for, and whether and when each may be switched off. */
 import type { FenceBlocker } from '../../../schemas/api/power.ts';
 import { FENCES_POWER } from '../../../schemas/wire/capabilities.ts';
+import { FENCE_TIMEOUT_MS } from '../../../schemas/wire/power.ts';
 import { groupsOn, runsEverywhere } from '../instances/instances.ts';
-import { currentOwner, ownedGroups, timingOf } from '../leases/lease.ts';
+import { currentOwner, ownedGroups, ownerNamed, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
 import { maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
-import { orderValidUntil, stopFailedAt, unfencedNode } from '../leases/power-off.ts';
+import { orderValidUntil, stopFailedAt, unfencedNodes } from '../leases/power-off.ts';
 import { earlierOwnerNames, promisingNodes } from '../leases/voters.ts';
 import { databasesOf, primaryOf } from '../model/databases.ts';
 import { memoized } from '../model/memo.ts';
-import { membersOf, supports } from '../model/records.ts';
+import { membersOf, nodesOf, supports } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { chosen } from '../placement/ranking.ts';
+import { leadersOf } from '../placement/relations.ts';
+import { nodeViolations } from '../placement/rules.ts';
 import { withProofOfDeath } from '../reconcile/death.ts';
 import { successors, waitsOf } from '../reconcile/grant-conditions.ts';
 import { executorsOf, isVerified, powerOf, unfenceable } from './devices.ts';
@@ -20,6 +23,8 @@ export const MAX_ATTEMPTS = 3;
 const RETRY_MS = 10_000;
 /** The agent retries a failed stop meanwhile. */
 const STOP_FAILED_MS = 10_000;
+/** A resource that can be stopped nowhere would otherwise get the nodes switched off in turn, without end. */
+const REPEAT_MS = 3_600_000;
 /** After an outage, the least time that nodes get to reconnect once the executor has. */
 const RECONNECT_MS = 4_000;
 /** The time that nodes get to return if most of them were lost or have booted, as after a blackout. */
@@ -40,7 +45,7 @@ export type FencePlan = { readonly blocker: FenceBlocker } | { readonly via: str
 const demands = memoized((state, _all, now): readonly Demand[] => {
   const hasDevices = Object.values(state.durable.nodes).some(({ power }) => power !== undefined);
   const waits = Object.values(state.durable.groups).flatMap((group) => {
-    const isConcerned = hasDevices || unfencedNode(state, group) !== undefined;
+    const isConcerned = hasDevices || unfencedNodes(state, group).length > 0;
     return isConcerned ? awaitedNodes(state, group, now).map((node) => ({ node, group })) : [];
   });
   return [...Map.groupBy(waits, ({ node }) => node)].map(([node, own]) => {
@@ -58,13 +63,12 @@ export const demandsOf = (state: ClusterState, now: number) => demands(state, ''
 function awaitedNodes(state: ClusterState, group: GroupRecord, now: number): string[] {
   const isWanted = group.desired === 'started' && state.durable.config?.groups[group.name] !== undefined;
   if (!isWanted || runsEverywhere(state, group.name) || currentOwner(state, group, now) !== undefined) return [];
-  const owner = unfencedNode(state, group);
+  const unfenced = unfencedNodes(state, group);
   const members = membersOf(state).filter((node) => state.durable.nodes[node]?.declaredDead === null);
-  if (owner === group.lease?.owner && stopFailedAt(state, group) !== undefined)
-    return members.filter((node) => node === owner);
+  const stuck = stopFailedAt(state, group) === undefined ? undefined : group.lease?.owner;
   const lost = members.filter((node) => isGone(state, node, now)); // mutant: target-lost
   const alone = lost.length === 0 ? [] : mayRunAlone(state, group, now);
-  return lost.filter((node) => node === owner || alone.includes(node));
+  return members.filter((node) => node === stuck || (lost.includes(node) && [...unfenced, ...alone].includes(node)));
 }
 
 /** The owners that may still run the group, if that keeps every node from taking over (A3, C3, C6). */
@@ -98,9 +102,11 @@ export function vetoOf(state: ClusterState, { node, cause }: Demand, now: number
   if (problem !== undefined) return problem;
   if (isUnmanaged(state, node, now)) return 'unmanaged'; // mutant: power/unmanaged
   if (state.durable.restored !== null) return 'restored'; // mutant: power/restored
+  if (mayLoseWrites(state, node, now)) return 'newer-writes'; // mutant: power/newer-writes
   if (cause === 'stop-failed') return undefined;
-  if (isInPeerContact(state, node, now)) return 'in-contact'; // mutant: contact-withdraws
-  return isRejected(state, node, now) || ownedGroups(state, node, now).length > 0 ? 'delayed' : undefined;
+  if (state.durable.nodes[node]?.slot !== undefined) return 'unmanaged';
+  if (isInPeerContact(state, node, now) || isRejected(state, node, now)) return 'in-contact'; // mutant: contact-withdraws
+  return ownedGroups(state, node, now).length > 0 ? 'delayed' : undefined;
 }
 
 /** True if the node reports but counts as lost, as a new incarnation does until the old one's leases have expired. */
@@ -109,7 +115,7 @@ export function isRejected(state: ClusterState, node: string, now: number): bool
 }
 
 function isUnmanaged(state: ClusterState, node: string, now: number): boolean {
-  if (maintenance(state, node, now) !== null || state.durable.nodes[node]?.slot !== undefined) return true;
+  if (maintenance(state, node, now) !== null) return true;
   const leased = leasedTo(state, node);
   const instances = groupsOn(state, node).flatMap((name) => state.durable.groups[name] ?? []);
   return (
@@ -120,13 +126,16 @@ function isUnmanaged(state: ClusterState, node: string, now: number): boolean {
 }
 
 export function planOf(state: ClusterState, demand: Demand, now: number): FencePlan {
-  const { node } = demand;
-  const { failures } = powerOf(state, node);
+  const { node, cause } = demand;
+  const { failures, order } = powerOf(state, node);
   const veto = vetoOf(state, demand, now);
   if (veto !== undefined) return { blocker: veto };
-  if (mayLoseWrites(state, node, now)) return { blocker: 'newer-writes' }; // mutant: power/newer-writes
   if (!hasSuccessor(state, demand, now)) return { blocker: 'no-successor' }; // mutant: power/successor
-  if (failures >= MAX_ATTEMPTS) return { blocker: 'attempts-exhausted' }; // mutant: power/attempts
+  const isRepeated = order?.cause === 'stop-failed' && order.phase === 'proven' && now < order.since + REPEAT_MS;
+  if (cause === 'stop-failed' && isRepeated) return { blocker: 'repeated' }; // mutant: power/repeated
+  // no recovery of the device would follow an executor's failure
+  const mayRetry = order?.failure === 'executor-lost' && now >= order.since + FENCE_TIMEOUT_MS;
+  if (failures >= MAX_ATTEMPTS && !mayRetry) return { blocker: 'attempts-exhausted' }; // mutant: power/attempts
   const executors = executorsOf(state, node, now).filter((one) => isVerified(state, node, one));
   const via = executors[failures % executors.length];
   return via === undefined ? { blocker: 'no-executor' } : { via, notBefore: earliestOrder(state, demand, via, now) };
@@ -137,7 +146,9 @@ function mayLoseWrites(state: ClusterState, node: string, now: number): boolean 
   return leasedTo(state, node).some(
     (group) =>
       databasesOf(state, group.name).some(({ roles }) => primaryOf(roles) === node && !roles.promotion?.synchronous) &&
-      (currentOwner(state, group, now) === node || mayRunAlone(state, group, now).includes(node)),
+      (currentOwner(state, group, now) === node ||
+        stopFailedAt(state, group) !== undefined ||
+        mayRunAlone(state, group, now).includes(node)),
   );
 }
 
@@ -146,12 +157,23 @@ function hasSuccessor(before: ClusterState, { groups }: Demand, now: number): bo
   const state = demandsOf(before, now)
     .filter(({ node }) => unfenceable(before, node) === undefined)
     .reduce((sum, { node }) => withFencedNode(sum, node, powerOf(sum, node).incarnations, now), before);
-  return groups.some(({ name }) => {
+  // a dependency that runs on the fenced node fails over first
+  const failsOver = (name: string) => ownerNamed(before, name, now) !== ownerNamed(state, name, now);
+  const known = new Map<string, string | undefined>();
+  const successorOf = (name: string): string | undefined => {
     const group = state.durable.groups[name];
-    if (group === undefined || (startBlocker(state, group, now) ?? unfencedNode(state, group))) return false;
-    const successor = chosen(successors(state, group, now));
-    return successor !== undefined && waitsOf(state, name, now, successor).length === 0;
-  });
+    if (group === undefined || known.has(name) || startBlocker(state, group, now)) return known.get(name);
+    known.set(name, undefined);
+    const leader = leadersOf(state, name).find(failsOver);
+    const node = leader === undefined ? chosen(successors(state, group, now)) : successorOf(leader);
+    if (node === undefined || unfencedNodes(state, group, node).length > 0) return undefined;
+    if (leader && (!nodesOf(state, name).includes(node) || nodeViolations(state, group, node, now).length > 0))
+      return undefined;
+    if (waitsOf(state, name, now, node).every((wait) => failsOver(wait.group) && successorOf(wait.group)))
+      known.set(name, node);
+    return known.get(name);
+  };
+  return groups.some(({ name }) => successorOf(name) !== undefined);
 }
 
 function withFencedNode(state: ClusterState, node: string, incarnations: readonly string[], now: number): ClusterState {

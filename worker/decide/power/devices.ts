@@ -51,13 +51,20 @@ export function isVerified(state: ClusterState, node: string, via: string): bool
 /** Why no device can prove the node off; undefined if one can. */
 export function unfenceable(state: ClusterState, node: string): Unfenceable | undefined {
   const { devices, hardware } = powerOf(state, node);
-  const { machine, nodes } = state.volatile;
-  if (machine !== undefined && nodes[node]?.machine === machine) return 'hosts-coordinator';
+  if (hostsCoordinator(state, node)) return 'hosts-coordinator';
   if (Object.keys(devices).length === 0) return 'no-device';
   const record = state.durable.nodes[node];
   if (record?.agentVersion !== null && !supports(record, FENCES_POWER)) return 'agent-too-old';
   if (hardware?.hibernates === true) return 'hibernates'; // mutant: power/hibernates
   return hardware && Object.keys(devices).some((via) => isVerified(state, node, via)) ? undefined : 'unverified';
+}
+
+function hostsCoordinator(state: ClusterState, node: string): boolean {
+  const { machine, nodes } = state.volatile;
+  if (machine === undefined) return false;
+  if (nodes[node] !== undefined) return nodes[node].machine === machine;
+  // restored data may come from another machine
+  return state.durable.restored === null && powerOf(state, node).hostsCoordinator === true;
 }
 
 export const isReporting = (state: ClusterState, node: string, now: number): boolean =>
@@ -107,7 +114,13 @@ function powerAfter(state: ClusterState, node: string, now: number): Partial<Pow
     const was = known.devices[via];
     return !isFaulty(one) && (isFaulty(was) || (was?.state === 'on' && one.state === 'off'));
   });
-  return { devices, hardware, incarnations, failures: isHealthy || hasRecovered ? 0 : stored.failures };
+  return {
+    devices,
+    hardware,
+    incarnations,
+    hostsCoordinator: hostsCoordinator(state, node),
+    failures: isHealthy || hasRecovered ? 0 : stored.failures,
+  };
 }
 
 function deviceAfter(

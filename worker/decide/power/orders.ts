@@ -3,7 +3,7 @@ import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { FENCE_TIMEOUT_MS, type FenceOrder } from '../../../schemas/wire/power.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { timingOf } from '../leases/lease.ts';
-import { isGone, liveNode } from '../leases/liveness.ts';
+import { isGone, liveNode, nodeTimeoutMs } from '../leases/liveness.ts';
 import { isOpen } from '../leases/power-off.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -105,7 +105,10 @@ function endingOf(state: ClusterState, { target, order }: OpenOrder, now: number
   const hasBooted = live !== undefined && !order.incarnations.includes(live.incarnation);
   const isLate = now >= order.orderedAt + FENCE_TIMEOUT_MS;
   if (order.phase === 'off') {
-    const isSilent = isGone(state, name, now) && !isInPeerContact(state, name, now) && !isRejected(state, name, now);
+    // a node whose agent has exited is gone at once
+    const quietMs = now - (state.volatile.nodes[name]?.lastSeenAt ?? state.volatile.startedAt);
+    const isSilent =
+      quietMs > nodeTimeoutMs(state, name) && !isInPeerContact(state, name, now) && !isRejected(state, name, now);
     if (!hasBooted && !isSilent) return isLate ? STILL_RUNNING : undefined; // mutant: power/silence
     const counts = isVerified(state, name, order.via) && unfenceable(state, name) === undefined; // mutant: device-verified
     return { phase: counts ? 'proven' : 'unproven' };
@@ -172,7 +175,12 @@ export function onFenceResult(before: ClusterState, { node: via, fenced }: Repor
   if (fenced.outcome === 'failed')
     return endOrder(before, open, { phase: 'failed', failure: 'device', detail: fenced.detail }, now);
   if (fenced.outcome === 'aborted')
-    return endOrder(before, open, endingOf(before, open, now) ?? { phase: 'failed', failure: 'executor-lost' }, now);
+    return endOrder(
+      before,
+      open,
+      endingOf(before, open, now) ?? { phase: 'failed', failure: 'executor-lost', detail: fenced.detail },
+      now,
+    );
   const { name } = target;
   const verifies = fenced.outcome === 'switched-off' && order.wasReporting && !isVerified(before, name, via);
   const observed = withDevice(before, name, via, {

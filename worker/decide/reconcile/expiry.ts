@@ -6,7 +6,7 @@ import { isOver } from '../leases/exclusive-keys.ts';
 import { currentOwner, leaseAvailability, takeoverMs, timingOf } from '../leases/lease.ts';
 import { isGone, liveNode } from '../leases/liveness.ts';
 import { maintenance } from '../leases/maintenance.ts';
-import { unfencedNode } from '../leases/power-off.ts';
+import { unfencedNodes } from '../leases/power-off.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { leaseName } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
@@ -34,7 +34,7 @@ export function findExpired(before: ClusterState, now: number): Outcome {
         ? event(now, 'group.lease-expired', {
             ...about,
             forMs: takeoverMs(lease, timing),
-            unfenced: unfencedNode(state, group),
+            unfenced: unfencedNodes(state, group)[0],
           })
         : event(now, lease.fenced ? 'group.lease-expired/fenced' : 'group.lease-expired/declared-dead', about),
     );

@@ -12,7 +12,7 @@ import { type CoveredKey, coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { missingSinceRestore, unreportedSinceStart } from '../leases/history.ts';
 import { claimProblem, currentOwner, freeAtOnce, isSuperseded, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
-import { unfencedNode } from '../leases/power-off.ts';
+import { unfencedNodes } from '../leases/power-off.ts';
 import { promisingNodes, voterViolation } from '../leases/voters.ts';
 import { memoizedByGroup } from '../model/memo.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
@@ -174,11 +174,12 @@ function isNoVoter({ group, node }: Claimant): Reason[] {
   return listed(voterViolation(group.lease, node));
 }
 
-/** F6. The owner's machine may take the group again, because it first probes the resources (P2). */
+/** F6. */
 function isOwnerUnfenced({ state, group, node }: Claimant): Reason[] {
-  const owner = unfencedNode(state, group);
-  if (owner === undefined || (owner === node && group.lease?.barred[node] === undefined)) return [];
-  return [refuses('owner-not-fenced', owner, 'it has neither released the group nor been proven off')];
+  const [owner] = unfencedNodes(state, group, node);
+  return owner === undefined
+    ? []
+    : [refuses('owner-not-fenced', owner, 'it has neither released the group nor been proven off')];
 }
 
 function isNotBest({ node, candidates }: Claimant): readonly Reason[] {

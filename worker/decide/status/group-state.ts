@@ -16,7 +16,7 @@ import { currentOwner, freeAtOnce, isRestarting, remainingMs, timingOf } from '.
 import { awaitsFirstReport, hasOwnerRestarted, isGone, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';
 import { frozenUntil, haltedReason, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { unfencedNode } from '../leases/power-off.ts';
+import { unfencedNodes } from '../leases/power-off.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { memoized, memoizedByGroup } from '../model/memo.ts';
@@ -93,13 +93,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     const violations = firstViolations(candidates, group.name);
     return shownAs('waiting', last.code, `${last.after} no other node can take it (`, ...violations, ')');
   }
-  const unfenced = unfencedNode(state, group);
-  if (
-    best !== undefined &&
-    unfenced !== undefined &&
-    group.lease !== null &&
-    (best !== unfenced || best in group.lease.barred)
-  )
+  if (best !== undefined && group.lease !== null && unfencedNodes(state, group, best).includes(group.lease.owner))
     return shownAs('waiting', 'awaits-fencing', unfencedText(state, group, group.lease, now));
   if (best !== undefined && group.lease?.rest !== undefined && !freeAtOnce(group.lease)) {
     const once = atOnceIfOff(group.lease.owner);
@@ -159,7 +153,7 @@ function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: 
   if (!isLong || group.lease?.provenDeadAt !== null) {
     const is = another ? `${owner} has restarted` : lost;
     const code = another ? 'owner-restarted' : 'owner-lost';
-    const after = `${is}; when its lease has expired${!another && unfencedNode(state, group) ? ' and it is proven off' : ''},`;
+    const after = `${is}; when its lease has expired${!another && unfencedNodes(state, group).includes(owner) ? ' and it is proven off' : ''},`;
     return { code, is, ending: `${is}; its lease must expire`, after } as const;
   }
   const who = another ? `another machine reports as ${owner}; the one before is lost` : lost;

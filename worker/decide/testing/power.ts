@@ -106,6 +106,12 @@ export class PowerCluster {
     return outcome;
   }
 
+  edit(change: (groups: Record<string, GroupConfig>) => void): void {
+    const edited = structuredClone(this.cluster.state.durable.config ?? config({}));
+    change(edited.groups);
+    this.handle({ type: 'apply', config: edited });
+  }
+
   /** The orders in the latest replies. */
   get orders(): (FenceOrder & { via: string })[] {
     return [...this.#nodes].flatMap(([via, { reply }]) => (reply?.fence ? [{ ...reply.fence, via }] : []));
