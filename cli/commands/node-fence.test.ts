@@ -7,7 +7,7 @@ import { ran, stubCoordinator } from '../testing/terminal.ts';
 
 const verified: Device = { via: 'bob', agents: ['fence_ipmilan'], state: 'on', verification: 'fence' };
 const devices: Device[] = [verified, { ...verified, via: 'carol', verification: 'none' }];
-const status = clusterWith({}, { alice: { power: { devices } } });
+const status = clusterWith({ powerFenced: true }, { alice: { power: { devices } } });
 const operation = {
   id: 'op_1',
   kind: 'stop',
@@ -39,10 +39,10 @@ test('nothing is ordered without a yes', async () => {
 });
 
 test('the question warns only if an unverified device may be used', async () => {
-  doesNotMatch((await fence('alice', 'y')).err, /another machine/);
+  doesNotMatch((await fence('alice', 'y')).err, /another machine|stay down/);
   const { exit, orders, err } = await fence('alice --via carol', 'y');
   deepEqual([exit, orders], [EXIT.ok, [{ via: 'carol' }]]);
-  match(err, /another machine, and gives no proof/);
+  match(err, /another machine, and gives no proof.*\ndb .* may stay down/);
 });
 
 test('there is no question for a node without a device, or an unknown node', async () => {

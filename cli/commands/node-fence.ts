@@ -49,6 +49,7 @@ function consequences({ nodes, groups }: Status, node: string, via: string | und
     (one) => isVerified(one) && one.state !== 'failed' && nodes[one.via]?.state !== 'lost',
   );
   const candidates = preferred.length > 0 ? preferred : devices;
+  const waiting = runs.filter((name) => groups[name]?.powerFenced && !candidates.every(isVerified));
   return [
     `This cuts the power of ${node} without a shutdown. It runs ${runs.join(', ') || 'no group'}.`,
     'Writes that are not yet on disk or replicated can be lost.',
@@ -56,6 +57,9 @@ function consequences({ nodes, groups }: Status, node: string, via: string | und
     ...(candidates.every(isVerified)
       ? []
       : [`An unverified device could switch off another machine, and gives no proof that ${node} is off.`]),
+    ...waiting.map(
+      (name) => `${name} has \`fence: power\`, and may stay down until ${node} boots: drain ${node} first.`,
+    ),
   ];
 }
 

@@ -38,7 +38,10 @@ export function powerSteps(power: readonly DraftPower[]) {
   });
   const verify = {
     why: 'Verify the power devices once the old cluster manager is retired and `holdfast doctor` passes on each node (docs/migrate.md#stonith-devices). Until then, a group with `fence: power` does not fail over from a lost node that has no watchdog. For guests that are never saved or suspended, first add `neverSaved: true`, or one that is already off does not count. Each command SWITCHES A NODE OFF: wait until it is back before the next, and switch it on yourself if its entry lacks `powerOn`',
-    commands: power.map(({ target, executor }) => `holdfast node fence ${target} --via ${executor}`),
+    commands: power.map(
+      ({ target, executor }) =>
+        `holdfast node drain ${target} && holdfast node fence ${target} --via ${executor} && holdfast node ready ${target} --wait`,
+    ),
   };
   return { install: masked.length === 0 ? install : [fill, ...install], verify: power.length === 0 ? [] : [verify] };
 }

@@ -51,7 +51,10 @@ test('a BMC gets current parameter names, a file for its password, and steps', (
   );
   deepEqual(
     steps.after.at(-1)?.commands,
-    ['bob', 'carol'].map((via) => `holdfast node fence alice --via ${via}`),
+    ['bob', 'carol'].map(
+      (via) =>
+        `holdfast node drain alice && holdfast node fence alice --via ${via} && holdfast node ready alice --wait`,
+    ),
   );
 });
 
