@@ -175,6 +175,15 @@ describe('O5: a release', () => {
     equal(phaseOf(loop), 'stuck');
   });
 
+  it('is not reported if the guard fails while its holdings are removed', async (t) => {
+    const { guard, coordinator } = await running(t);
+    guard.refusals.set('disarm', 'error held an address is still there');
+    guard.refusals.set('state', 'error syntax malformed request');
+    release(coordinator);
+    await until('the guard is asked again', () => guard.asked('disarm').length > 1);
+    ok(coordinator.reports.every(({ releases }) => releases.length === 0));
+  });
+
   it('of a `fence: power` group is retried, and the holding is reported as a failed stop', async (t) => {
     const fixture = await setUpAgent(t);
     const groups = CONFIG.groups.map((group) => ({ ...group, fence: 'watchdog' as const, powerFenced: true }));

@@ -4,7 +4,7 @@
  */
 import { type GuardClient, GuardError, type GuardLease, type GuardState } from '../guard/index.ts';
 import { holdersOf, isLeased } from '../resources/index.ts';
-import { type Addresses, type Cgroups, type Log, processIdentity } from '../system/index.ts';
+import { type Addresses, type Cgroups, ignoring, type Log, processIdentity } from '../system/index.ts';
 import type { KeepEffect, KeepState } from './keeper/keeper.ts';
 import type { LeaseEnds } from './resets.ts';
 
@@ -173,7 +173,8 @@ export class GuardedLeases {
       group,
     });
     await cgroups?.group(group).kill();
-    const holdings = (await guard.state()).groups.get(group)?.holdings ?? [];
+    // the next attempt to disarm reports a lost guard
+    const holdings = (await guard.state().catch(ignoring(GuardError)))?.groups.get(group)?.holdings ?? [];
     for (const holding of holdings) {
       if (holding.kind !== 'vip') continue;
       const [address = '', registered] = holding.address.split('/');
