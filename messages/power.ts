@@ -6,7 +6,7 @@ import { because } from '../schemas/phrases.ts';
 export function blockerText(blocker: FenceBlocker, node: string): string {
   const texts: Record<FenceBlocker, string> = {
     'no-device': `no other node has a power device for ${node} in its policy (docs/power-fencing.md)`,
-    unverified: `no power device of ${node} is verified; \`holdfast node fence ${node}\` verifies one while the node is running`,
+    unverified: `no power device of ${node} is verified; \`holdfast node fence ${node}\` verifies one if the running node goes off and then boots`,
     hibernates: `${node} can hibernate, so it could read as off and resume; run \`systemctl mask hibernate.target hybrid-sleep.target suspend-then-hibernate.target\` there`,
     'agent-too-old': `the agent of ${node} is too old for power fencing; upgrade it`,
     'hosts-coordinator': `the coordinator runs on ${node}, and could not receive the proof`,
@@ -30,7 +30,7 @@ export function verificationText(verification: Device['verification']): string {
     fence: 'verified by `node fence`',
     pending: 'verified once the node has booted again',
     none: 'not verified',
-    refuted: 'not used, because it read off while the node was running',
+    refuted: 'not trusted, because it read off while the node was running',
   };
   return texts[verification];
 }

@@ -57,7 +57,7 @@ export const POWER_FINDINGS = {
     find: ({ devices }) => devices.flatMap(({ via, verification }) => (verification === 'refuted' ? { via } : [])),
     text: ({ via }, { name }) => ({
       predicate: `kept running while its power device on ${via} read off`,
-      cause: 'the device may switch another machine, and is not used',
+      cause: 'the device may switch another machine, and is not used automatically',
       fix: { advice: `correct the wiring, or \`power.${name}\` in the policy of ${via}; then ${verify(name, via)}` },
     }),
     summary: 'with a wrong power device',
