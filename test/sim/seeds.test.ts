@@ -6,7 +6,7 @@ import { FAILED } from './seeds.ts';
 import { storm } from './storm.ts';
 
 for (const { bug, ...pinned } of FAILED)
-  test(`seed ${options.seed} no longer fails: ${bug}`, async () => {
+  test(`seed ${pinned.seed} no longer fails: ${bug}`, async () => {
     const options = { power: false, ...pinned };
     const { violation } = await storm(options);
     if (violation !== undefined) assert.fail(await explain(options));
