@@ -13,7 +13,7 @@ import { statusOf } from '../../worker/decide/cluster-status.ts';
 import { startHeldFor } from '../../worker/decide/instances/eligibility.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { startBlocker } from '../../worker/decide/leases/maintenance.ts';
-import { unfencedNode } from '../../worker/decide/leases/power-off.ts';
+import { unfencedNodes } from '../../worker/decide/leases/power-off.ts';
 import { isDatabase } from '../../worker/decide/model/databases.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
@@ -135,8 +135,8 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
   if (waitReasons(state, name, now).length > 0) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   // `missedFencing` checks that no device could end this wait
-  const unfenced = shown.powerFenced && unfencedNode(state, group);
-  if (unfenced !== undefined && cannotRelease(cluster, unfenced)) return undefined;
+  const unfenced = shown.powerFenced ? unfencedNodes(state, group) : [];
+  if (unfenced.some((node) => cannotRelease(cluster, node))) return undefined;
   const eligible = shown.candidates.filter(
     ({ node, reasons }) => !reasons.some((reason) => isViolation(reason) && excuses(cluster, node, owner, reason)),
   );

@@ -2,7 +2,7 @@
 import type { Status } from '../../../schemas/api/api.ts';
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { decide } from '../../../worker/decide/index.ts';
-import { unfencedNode } from '../../../worker/decide/leases/power-off.ts';
+import { unfencedNodes } from '../../../worker/decide/leases/power-off.ts';
 import { waitReasons } from '../../../worker/decide/status/group-state.ts';
 import type { Host } from '../host.ts';
 import { fencesPower } from './layout.ts';
@@ -46,7 +46,7 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
     const { groups } = statusOf(confirmed, now);
     for (const [name, { state: shown, reason, paused }] of Object.entries(status.groups)) {
       const group = confirmed.durable.groups[name];
-      if (group === undefined || unfencedNode(confirmed, group) !== undefined) continue;
+      if (group === undefined || unfencedNodes(confirmed, group).length > 0) continue;
       const couldStart = groups[name]?.candidates.some(({ eligible }) => eligible) === true;
       if (shown === 'waiting' && paused === undefined && couldStart && waitReasons(confirmed, name, now).length === 0)
         return `${name} needs \`confirm-dead ${node}\` despite a healthy, verified device (${blocker}): ${reason}`;
