@@ -99,7 +99,8 @@ function scenariosOf(faults: Faults, rack: Rack): Record<string, Scenario> {
       faults.lastingFor(random.between(20_000, 150_000), () => owner.powerOff(), repair);
     },
   };
-  if (shared.onStopFailure === 'fence')
+  // a node is switched off for a failed stop at most once an hour
+  if (shared.onStopFailure === 'fence' && !cluster.world.counts.has('power: node.fencing stop-failed'))
     scenarios['failed stop'] = {
       group: SHARED,
       isOff: false,
