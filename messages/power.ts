@@ -15,7 +15,7 @@ export function blockerText(blocker: FenceBlocker, node: string): string {
     'in-contact': `${node} still has contact with another node or the coordinator`,
     'no-successor': 'no other node could start its groups',
     'newer-writes': `the database on ${node} may have writes that no standby has; \`holdfast node fence ${node}\` accepts their loss`,
-    'attempts-exhausted': `all attempts have failed; repair the device, then \`holdfast node fence ${node}\``,
+    'attempts-exhausted': `all attempts have failed; repair the cause, then \`holdfast node fence ${node}\``,
     repeated: `${node} was switched off for a failed stop less than an hour ago; repair the resource, or \`holdfast node fence ${node}\``,
     'no-executor': `no node with a verified power device for ${node} is reporting`,
     delayed: `${node} will be switched off unless it recovers first`,
@@ -71,3 +71,7 @@ export function awaitedText(
     .filter(Boolean)
     .join('; ');
 }
+
+/** For a group that is stopped or removed. No node is fenced automatically for it. */
+export const unstoppedText = (node: string): string =>
+  `${node} has not reported it stopped, and may still run it; \`holdfast node fence ${node}\` switches the node off`;

@@ -1,5 +1,6 @@
 /** Collects the contents of a report, other than leases, from the agent's components. */
 
+import { MAX_GROUPS } from '../../schemas/limits.ts';
 import type { Facts } from '../../schemas/wire/report.ts';
 import { type KeepState, mustReportEpochs, withCleanups } from '../leases/index.ts';
 import { holdsLease } from './drbd-handlers.ts';
@@ -24,6 +25,10 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     lacks: groups.missingResources,
     standings: needs.statuses,
     leftovers: parts.effects.withHoldings(groups.orphanReports((group) => holdsLease(keep, group))),
+    unverified: groups
+      .all()
+      .flatMap((group) => (holdsLease(keep, group.name) || group.isReady(undefined) ? [] : group.name))
+      .slice(0, MAX_GROUPS),
     found: groups.found(),
     mended: fixWatcher.cleared,
     copies: groups.replicas(),

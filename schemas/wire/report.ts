@@ -233,6 +233,8 @@ export const FACTS = {
   lacks: { schema: z.array(missingResourcesSchema).max(MAX_GROUPS), sent: 'on-change-from-empty', kept: 'custom' },
   /** Orphans. Older agents do not send them. */
   leftovers: { schema: z.array(orphanSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
+  /** Groups without a lease here that are not verified stopped: their absence from `leftovers` proves nothing. */
+  unverified: { schema: z.array(nameSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
   mended: { schema: z.array(repairedSchema).max(MAX_GROUPS), sent: 'if-any', kept: 'custom' },
   /** Of every DRBD resource in groups that may run there. */
   copies: { schema: z.array(drbdReplicaSchema).max(MAX_REPLICAS), sent: 'on-change-from-empty', kept: 'custom' },

@@ -73,6 +73,7 @@ export function isOver(state: ClusterState, group: GroupRecord, now: number): bo
   if (lease === null || freeAtOnce(lease)) return true;
   if (currentOwner(state, group, now) !== undefined || promisingNodes(state, group, now).length > 0) return false;
   if (needsProof(state, group)) return false; // mutant: takeover-proof/keys
+  if (group.orphanedOn?.includes(lease.owner)) return false;
   return lease.provenDeadAt !== null || hasOwnerRestarted(state, lease); // mutant: removed-group/voters
 }
 

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { withVolatile } from '../model/records.ts';
+import { restoredFrom } from '../operations/backup.ts';
 import { ABSTAINED, POWER, PowerCluster } from '../testing/power.ts';
 
 const WATCHDOG = { fuse: { kind: 'watchdog', timeoutMs: 1_000 } };
@@ -17,9 +19,17 @@ describe('fence: power', () => {
     const c = withLostOwner();
     assert.deepEqual([c.holder, c.status.groups.db.reasonCode], ['alice', 'awaits-fencing']);
     assert.equal(c.power().awaited.blocker, 'no-device');
+    c.run(120);
+    assert.deepEqual(c.cluster.group().failures, {}, 'the waiting successor is not at fault');
     c.handle({ type: 'confirm-dead', node: 'alice' });
     c.run(2);
     assert.equal(c.holder, 'bob');
+  });
+
+  it('does not confirm a stop without a proof', () => {
+    const c = withLostOwner();
+    c.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
+    assert.deepEqual([c.lastOperation.state, c.status.groups.db.reasonCode], ['failed', 'stop-unconfirmed']);
   });
 
   it('accepts the expiry of a lease under a watchdog', () => {
@@ -74,6 +84,18 @@ describe('fence: power', () => {
     assert.deepEqual([c.nextOrder().node, c.cluster.lease().epoch], ['carol', 1]);
     c.answer('switched-off');
     c.run(2);
+    assert.equal(c.cluster.lease().epoch, 2);
+  });
+
+  it('keeps an orphan on record until a restarted agent has verified the stop', () => {
+    const c = new PowerCluster();
+    c.report('carol', ORPHAN);
+    c.set('carol', { unverified: ['db'] });
+    c.report('alice', { leases: [], releases: [{ group: 'db', epoch: 1 }] });
+    c.run(60);
+    assert.deepEqual([c.cluster.lease().epoch, c.status.groups.db.reasonCode], [1, 'awaits-fencing']);
+    c.set('carol', { unverified: undefined });
+    c.run(3);
     assert.equal(c.cluster.lease().epoch, 2);
   });
 
@@ -134,4 +156,106 @@ describe('fence: power', () => {
     c.report('alice');
     assert.equal(c.node('alice').reply.config.groups[0].fence, 'watchdog');
   });
+});
+
+describe('a stored orphan', () => {
+  const STUCK = { leases: [], claims: [], leftovers: [{ ...ORPHAN.leftovers[0], stopFailed: true }] };
+
+  function withFailedStop(rules) {
+    const c = new PowerCluster(rules, { bob: { devices: [] }, carol: { devices: [] } }, { web: ['bob'] });
+    c.set('alice', STUCK);
+    c.run(20);
+    c.lose('alice');
+    c.run(10);
+    return c;
+  }
+
+  for (const leftovers of [STUCK.leftovers, []])
+    it(`outlasts an agent that exits and reports ${leftovers.length} orphans`, () => {
+      const c = withFailedStop(POWER);
+      c.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+      c.report('alice', { leftovers, retiring: true });
+      c.boot('alice', { machine: 'boot-1-alice', leftovers: [] });
+      c.run(20);
+      assert.equal(c.holder, 'alice');
+    });
+
+  it('outlasts the quarantine of a new incarnation', () => {
+    const c = withFailedStop({ onStopFailure: 'fence' });
+    c.boot('alice', { machine: 'boot-1-alice', leftovers: [], quarantineMs: 4_000 });
+    c.run(3);
+    assert.equal(c.holder, 'alice');
+    c.set('alice', { quarantineMs: 0 });
+    c.run(20);
+    assert.deepEqual(c.cluster.group().orphanedOn, []);
+  });
+
+  it('withholds a moved resource until it has stopped', () => {
+    const c = withFailedStop(POWER);
+    c.boot('alice');
+    c.run(5);
+    c.edit((groups) => {
+      groups.web.resources.push({ ...groups.db.resources[0], id: 'moved' });
+      delete groups.db;
+    });
+    const sent = () => c.node('bob').reply.config.groups.find((one) => one.name === 'web').resources.length;
+    c.run(5);
+    assert.equal(sent(), 1);
+    c.set('alice', { leftovers: [] });
+    c.run(5);
+    assert.equal(sent(), 2);
+  });
+
+  it('is neither dropped nor revived by a restore', () => {
+    const c = new PowerCluster();
+    const restored = (backup) => restoredFrom(backup, c.cluster.state.durable, 0, c.cluster.now).groups.db.orphanedOn;
+    const healthy = c.cluster.state;
+    c.report('carol', ORPHAN);
+    const orphaned = c.cluster.state;
+    assert.deepEqual(restored(healthy), ['carol']);
+    c.report('carol');
+    assert.deepEqual(restored(orphaned), []);
+  });
+});
+
+it('fences the coordinator’s former host once another node hosts it', () => {
+  const c = new PowerCluster();
+  c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-1-alice' });
+  c.handle({ type: 'tick' });
+  c.lose('alice');
+  c.cluster.restart();
+  c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-1-bob' });
+  assert.equal(c.nextOrder().node, 'alice');
+});
+
+it('judges a boot by the uptime if the lease predates fence: power', () => {
+  const holderAfter = (uptimeMs) => {
+    const c = new PowerCluster({}, { bob: { devices: [] }, carol: { devices: [] } });
+    c.lose('alice');
+    c.edit(({ db }) => Object.assign(db, POWER));
+    c.run(20);
+    c.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+    c.boot('alice', { sentMs: uptimeMs });
+    c.run(5);
+    return c.holder;
+  };
+  assert.deepEqual([3_600_000, 1_000].map(holderAfter), ['alice', 'bob']);
+});
+
+it('restores no proof of death for a node that has returned since', () => {
+  const c = new PowerCluster();
+  c.lose('alice');
+  c.answer('switched-off');
+  const backup = c.cluster.state;
+  c.boot('alice');
+  c.run(10);
+  assert.equal(restoredFrom(backup, c.cluster.state.durable, 0, c.cluster.now).nodes.alice.declaredDead, null);
+});
+
+it('withdraws an order when no successor is left', () => {
+  const c = new PowerCluster();
+  c.lose('alice');
+  c.nextOrder();
+  for (const node of ['bob', 'carol']) c.handle({ type: 'node-standby', node, operation: node });
+  assert.equal(c.power().attempt.phase, 'withdrawn');
 });

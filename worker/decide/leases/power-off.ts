@@ -63,7 +63,9 @@ export function recordStops(state: ClusterState, report: Report, now: number): C
     const group = withOrphanOn(before, report.node, hasBlockingOrphan(state, before, report, now)); // mutant: no-orphan
     const { lease } = group;
     if (lease?.owner !== report.node || !needsProof(state, group)) return group;
-    const hasStopped = isHeldBy(group.lease, report) ? report.retiring : hasBootedSince(state, group, lease);
+    // an exiting agent holds no lease, but may leave an orphan
+    const hasExitedCleanly = report.retiring && !group.orphanedOn?.includes(report.node);
+    const hasStopped = isHeldBy(group.lease, report) ? hasExitedCleanly : hasBootedSince(state, group, lease);
     return hasStopped ? { ...group, lease: { ...lease, host: { ...lease.host, hasStopped } } } : group;
   });
 }
@@ -71,12 +73,15 @@ export function recordStops(state: ClusterState, report: Report, now: number): C
 function hasBlockingOrphan(state: ClusterState, group: GroupRecord, report: Report, now: number): boolean {
   const { name, lease, orphanedOn = [] } = group;
   const { powerFenced = false, onStopFailure } = state.durable.config?.groups[name] ?? {};
-  if (!powerFenced && onStopFailure === undefined) return false;
   const orphan = report.leftovers?.find((one) => one.group === name);
+  const isStored = orphanedOn.includes(report.node);
+  // a new agent may not have probed yet, and does not know that the stop has failed
+  const isUnverified = report.quarantineMs > 0 || report.unverified?.includes(leaseName(group));
+  if (isStored && (orphan !== undefined || isUnverified)) return true;
+  if (!powerFenced && onStopFailure === undefined) return false;
   if (!isHeldBy(lease, report)) return orphan !== undefined && (powerFenced || orphan.stopFailed === true);
-  // a restarted agent reports no orphan before its first probe, so only a release or renewal ends the owner's
-  if (orphan === undefined)
-    return orphanedOn.includes(report.node) && !report.retiring && !report.leases.some((one) => one.group === name);
+  // the guard may still find a holding, so only a release or renewal ends the owner's
+  if (orphan === undefined) return isStored && !report.leases.some((one) => one.group === name);
   // until the lease has expired, the watchdog may still reset the node
   return !lease.host?.hasWatchdog || currentOwner(state, group, now) === undefined;
 }
@@ -95,7 +100,9 @@ function hasBootedSince(state: ClusterState, group: GroupRecord, lease: Lease): 
   const isSteady = live.lastSeenAt - (live.firstSeenAt ?? live.lastSeenAt) > timingOf(state).takeoverMs;
   // mutant: later-incarnation
   const isLater = (live.epochs?.[leaseName(group)] ?? 0) >= lease.epoch || (lease.confirmedAt === null && isSteady);
+  const { machine } = lease.host ?? {};
+  const bootedAt = live.lastSeenAt - live.sentMs;
   // without a boot, a probe that hangs would hide an orphan
-  const hasBooted = live.machine !== lease.host?.machine; // mutant: later-incarnation/boot
+  const hasBooted = live.machine !== machine && (machine !== undefined || bootedAt > lease.grantedAt); // mutant: later-incarnation/boot
   return hasOwnerRestarted(state, lease) && isLater && hasBooted && live.readyAt <= live.lastSeenAt;
 }

@@ -57,7 +57,10 @@ function withMembersOf(backup: ClusterState, present: Durable): ClusterState {
     else if (memberSince(node) > memberSince(saved)) state = withNode(withBarred(state, node.name), node);
     else {
       const power = memberSince(node) === memberSince(saved) && node.power && { power: node.power };
-      state = withNode(state, { ...saved, ...power, declaredDead: node.declaredDead ?? saved.declaredDead });
+      // the backup's proof does not cover an incarnation that has reported since
+      const hasReturned = node.power?.incarnations.slice(1).includes(saved.declaredDead?.incarnation ?? '');
+      const declaredDead = node.declaredDead ?? (hasReturned ? null : saved.declaredDead);
+      state = withNode(state, { ...saved, ...power, declaredDead });
     }
   }
   return state;
@@ -105,11 +108,22 @@ function recordFor({ durable }: ClusterState, group: GroupRecord, now: number): 
   return { ...newGroup(name, now), ...(name === leaseName(group) ? {} : { id: leaseName(group) }) };
 }
 
-function withLeaseOf(state: ClusterState, saved: GroupRecord, { lease, run, alone }: GroupRecord): ClusterState {
+function withLeaseOf(
+  state: ClusterState,
+  saved: GroupRecord,
+  { lease, run, alone, orphanedOn = [] }: GroupRecord,
+): ClusterState {
   const savedEpoch = saved.lease?.epoch ?? 0;
   if (lease === null || lease.epoch < savedEpoch) return withGroup(state, saved); // mutant: backup-drops-leases
   // A move in the backup has long since finished or been cancelled.
-  const group: GroupRecord = { ...saved, lease, run, target: null, ...(alone === undefined ? {} : { alone }) };
+  const group: GroupRecord = {
+    ...saved,
+    lease,
+    run,
+    ...((saved.orphanedOn ?? orphanedOn[0]) && { orphanedOn }),
+    target: null,
+    ...(alone === undefined ? {} : { alone }),
+  };
   if (lease.released || lease.epoch === savedEpoch) return withGroup(state, group);
   // A group granted after the backup keeps running, as if its owner had reported the lease (history.ts).
   const failures = withoutKeys(saved.failures, [lease.owner]);

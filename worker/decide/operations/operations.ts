@@ -1,6 +1,7 @@
 /** Derives the progress and result of operations from the state of groups and nodes. */
 
 import { isAtWork } from '../../../messages/operations.ts';
+import { unstoppedText } from '../../../messages/power.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
@@ -13,6 +14,7 @@ import { lastingViolation } from '../instances/scores.ts';
 import { currentOwner, isRestarting, ownedGroups } from '../leases/lease.ts';
 import { isGone, lostSince } from '../leases/liveness.ts';
 import { maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
+import { unfencedNodes } from '../leases/power-off.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import { isDatabase } from '../model/databases.ts';
 import type { Effect, Outcome } from '../model/events.ts';
@@ -127,7 +129,11 @@ function leasedProgress(state: ClusterState, group: GroupRecord, operation: Oper
   const runs = `${group.shown === 'degraded' ? 'runs degraded' : 'runs'} on ${owner}`;
   if (kind === 'stop') {
     if (owner !== undefined) return running(silence ?? `${owner} is stopping it`);
-    return silentOwnerProgress(state, group, now) ?? succeeded(`${stoppedText(group)}${followersText(state, group)}`);
+    return (
+      silentOwnerProgress(state, group, now) ??
+      unfencedProgress(state, group, now) ??
+      succeeded(`${stoppedText(group)}${followersText(state, group)}`)
+    );
   }
   if (kind === 'start') {
     if (group.restarting?.operation === id && isRestarting(state, group, now))
@@ -167,6 +173,13 @@ function silentOwnerProgress(state: ClusterState, group: GroupRecord, now: numbe
   return failed(
     `nobody knows whether it is down: ${lease.owner} may still run it, and neither it nor any other voter reports; when it is off: \`holdfast confirm-dead ${lease.owner}\``,
   );
+}
+
+/** F6: expiry does not prove that the group has stopped. */
+function unfencedProgress(state: ClusterState, group: GroupRecord, now: number): Progress | undefined {
+  const [node] = unfencedNodes(state, group);
+  if (node === undefined) return undefined;
+  return (isGone(state, node, now) ? failed : running)(unstoppedText(node));
 }
 
 /** Includes the progress that a long start reports. */

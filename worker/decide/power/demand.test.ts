@@ -264,6 +264,10 @@ describe('a failed stop', () => {
     Object.assign(c.agents.get('alice').reportFields, stuck(true));
     c.runSeconds(30);
     assert.equal(statusOf(c.state, c.now).nodes.alice.power.awaited.blocker, 'newer-writes');
+    c.crash('alice');
+    c.restart();
+    c.runSeconds(80);
+    assert.equal(statusOf(c.state, c.now).nodes.alice.power.awaited.blocker, 'newer-writes');
   });
 
   it('blocks otherwise', () => {

@@ -148,12 +148,13 @@ function mayLoseWrites(state: ClusterState, node: string, now: number): boolean 
       databasesOf(state, group.name).some(({ roles }) => primaryOf(roles) === node && !roles.promotion?.synchronous) &&
       (currentOwner(state, group, now) === node ||
         stopFailedAt(state, group) !== undefined ||
+        group.orphanedOn?.includes(node) ||
         mayRunAlone(state, group, now).includes(node)),
   );
 }
 
 /** True if one of the groups could start once the awaited nodes are proven off. */
-function hasSuccessor(before: ClusterState, { groups }: Demand, now: number): boolean {
+export function hasSuccessor(before: ClusterState, { groups }: Demand, now: number): boolean {
   const state = demandsOf(before, now)
     .filter(({ node }) => unfenceable(before, node) === undefined)
     .reduce((sum, { node }) => withFencedNode(sum, node, powerOf(sum, node).incarnations, now), before);

@@ -63,6 +63,7 @@ function hostsCoordinator(state: ClusterState, node: string): boolean {
   const { machine, nodes } = state.volatile;
   if (machine === undefined) return false;
   if (nodes[node] !== undefined) return nodes[node].machine === machine;
+  if (Object.values(nodes).some((other) => other.machine === machine)) return false;
   // restored data may come from another machine
   return state.durable.restored === null && powerOf(state, node).hostsCoordinator === true;
 }

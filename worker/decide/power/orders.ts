@@ -13,6 +13,7 @@ import type { ClusterState, NodeRecord } from '../model/state.ts';
 import { freedGroups, withProofOfDeath } from '../reconcile/death.ts';
 import {
   demandsOf,
+  hasSuccessor,
   isInPeerContact,
   isRejected,
   MAX_ATTEMPTS,
@@ -122,7 +123,9 @@ function endingOf(state: ClusterState, { target, order }: OpenOrder, now: number
 function isWanted(state: ClusterState, node: string, { id, via, cause }: PowerOrder, now: number): boolean {
   if (cause === 'operator') return state.durable.operations[id] !== undefined;
   const demand = demandsOf(state, now).find((one) => one.node === node && one.cause === cause);
-  return demand !== undefined && vetoOf(state, demand, now) === undefined && isVerified(state, node, via);
+  if (demand === undefined || vetoOf(state, demand, now) !== undefined) return false;
+  // after a failed stop, the node's other groups fail over during the order, which only delays their dependants
+  return isVerified(state, node, via) && (cause === 'stop-failed' || hasSuccessor(state, demand, now));
 }
 
 function endOrder(before: ClusterState, { target, order }: OpenOrder, ending: Ending, now: number): Outcome {
@@ -141,7 +144,7 @@ function endOrder(before: ClusterState, { target, order }: OpenOrder, ending: En
       return ended(before, event(now, 'node.fenced/unproven', { node, via }));
     case 'failed': {
       const { failure, detail: reason } = ending;
-      const attemptsLeft = isCounted ? MAX_ATTEMPTS - failures : undefined;
+      const attemptsLeft = isCounted ? Math.max(0, MAX_ATTEMPTS - failures) : undefined;
       return ended(before, event(now, 'node.fence-failed', { node, via, failure, reason, attemptsLeft }));
     }
     case 'proven': {

@@ -8,6 +8,7 @@ import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { unreportedSinceStart } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, takeoverMs, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
+import { unfencedNodes } from '../leases/power-off.ts';
 import { promisingNodes } from '../leases/voters.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -69,6 +70,7 @@ function awaitedNode(state: ClusterState, group: GroupRecord, now: number): stri
   if (notReady(state, group.name, now).length > 0) return undefined;
   const [best, next] = rank(state, group, now, { exceptOwner: true });
   if (best?.chosen !== true || next?.eligible !== true) return undefined;
+  if (unfencedNodes(state, group, best.node).length > 0) return undefined;
   // C8: the node has to wait for another group
   return coveredElsewhere(state, group, now, best.node).length > 0 ? undefined : best.node;
 }

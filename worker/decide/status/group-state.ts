@@ -1,6 +1,7 @@
 /** Derives each group's state and its reason for `status`, `why` and events. */
 
 import { firstFailingCheckText } from '../../../messages/checks.ts';
+import { unstoppedText } from '../../../messages/power.ts';
 import { clauses, type Phrase, quote, reasonFrom } from '../../../messages/reason-parts.ts';
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode } from '../../../messages/refusals.ts';
@@ -60,7 +61,8 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return shownAs('stopping', 'group-removed', `removed from the configuration; ${ending}`);
   }
   if (group.desired === 'stopped') {
-    const code = mayRunOnPromises(state, group) ? 'stop-unconfirmed' : 'group-stopped';
+    const code =
+      mayRunOnPromises(state, group) || unfencedNodes(state, group).length > 0 ? 'stop-unconfirmed' : 'group-stopped';
     if (last === undefined) return shownAs('stopped', code, `stopped by an operator${noContactText(state, group)}`);
     return shownAs('stopping', last.code, last.ending);
   }
@@ -93,8 +95,8 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     const violations = firstViolations(candidates, group.name);
     return shownAs('waiting', last.code, `${last.after} no other node can take it (`, ...violations, ')');
   }
-  if (best !== undefined && group.lease !== null && unfencedNodes(state, group, best).includes(group.lease.owner))
-    return shownAs('waiting', 'awaits-fencing', unfencedText(state, group, group.lease, now));
+  const [unfenced] = best === undefined ? [] : unfencedNodes(state, group, best);
+  if (unfenced !== undefined) return shownAs('waiting', 'awaits-fencing', unfencedText(state, group, unfenced, now));
   if (best !== undefined && group.lease?.rest !== undefined && !freeAtOnce(group.lease)) {
     const once = atOnceIfOff(group.lease.owner);
     const reason = `${best} takes over when it has waited as long by its own clock, ${once}`;
@@ -255,9 +257,11 @@ function unreleased(state: ClusterState, group: GroupRecord, lease: Lease, now: 
   return `${goneText(state, owner)}${noContactText(state, group)}`;
 }
 
-/** F6: why a takeover waits for an owner that fencing does not apply to. */
-function unfencedText(state: ClusterState, group: GroupRecord, lease: Lease, now: number): string {
-  const { owner } = lease;
+/** F6: why a takeover waits for a node that fencing does not apply to. */
+function unfencedText(state: ClusterState, group: GroupRecord, owner: string, now: number): string {
+  const { lease } = group;
+  if (lease === null || group.orphanedOn?.includes(owner))
+    return `${owner} had it without a lease, and has not verified that it has stopped; see \`holdfast doctor\` there`;
   const isPresent = state.durable.nodes[owner]?.removed === false && lostSince(state, owner, now) === undefined;
   if (isPresent && !hasOwnerRestarted(state, lease)) return unreleased(state, group, lease, now);
   const is = isPresent ? `${owner} has restarted` : goneText(state, owner);
@@ -273,6 +277,8 @@ function goneText(state: ClusterState, owner: string): string {
 
 /** A caveat for a stopped group whose owner may not have received the order. */
 function noContactText(state: ClusterState, group: GroupRecord): string {
+  const [unfenced] = unfencedNodes(state, group);
+  if (unfenced !== undefined) return `; ${unstoppedText(unfenced)}`;
   if (group.lease === null || !mayRunOnPromises(state, group)) return '';
   const { owner } = group.lease;
   return `; ${owner} has not reported since, and stops it as soon as it reaches the coordinator or its voters do not answer it`;
